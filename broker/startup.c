@@ -74,6 +74,7 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
     if (status != PST_OK)
         return status;
     settings.dir = log_dir_path(broker->metadata_home.dir);
+    settings.all_dirs = broker->metadata_home.all_dirs;
     settings.directory = log_dir_id(broker->metadata_home.dir);
     if (broker->cluster.peers != NULL && metadata_was_standalone(settings.dir, broker->api.node_id))
         stay_standalone(broker, settings.dir);
@@ -288,6 +289,7 @@ static enum pst_status follow_acls(struct broker *broker)
 {
     const struct metadata_image *image = metadata_acquire(broker->api.metadata);
 
+    broker->authorizer->is_standalone = metadata_is_standalone(broker->api.metadata);
     acl_authorizer_follow(broker->authorizer, image, NULL);
     metadata_release(image);
     return metadata_subscribe_early(broker->api.metadata, acl_authorizer_follow, broker->authorizer);

@@ -21,6 +21,10 @@ static const struct {
          "stalled, so nothing can be written there: check the disk, or thaw its file system"},
     [CHECK_DISK_FULL] = {"disk_full", HEALTH_LEVEL_BAD, "log directory is", "log directories are",
                          "full, so producers are refused: shorten retention or delete topics"},
+    [CHECK_NO_INODES] = {"no_inodes", HEALTH_LEVEL_BAD, "broker has", "brokers have",
+                         "no free inodes, so producers are refused at the next segment: shorten retention, "
+                         "delete topics, or remove other programs' files"},
+    [CHECK_ACLS_SUSPENDED] = {"acls_suspended", HEALTH_LEVEL_BAD, NULL, NULL, ACLS_SUSPENDED_TEXT},
     [CHECK_NO_CONTROLLER] = {"no_controller", HEALTH_LEVEL_BAD, NULL, NULL,
                              "no controller is active, so no broker can fail over: start a majority of them"},
     [CHECK_NO_LEADER] = {"no_leader", HEALTH_LEVEL_BAD, "partition is", "partitions are",
@@ -48,6 +52,9 @@ static const struct {
     [CHECK_REQUESTS_FAILING] = {"requests_failing", HEALTH_LEVEL_DEGRADED, NULL, NULL,
                                 "requests have been failing with broker errors for a minute: see the "
                                 "broker's log"},
+    [CHECK_METADATA_UNPROTECTED] =
+        {"metadata_unprotected", HEALTH_LEVEL_DEGRADED, NULL, NULL,
+         "the broker cannot write both copies of its metadata: free space or repair the disk"},
     [CHECK_BUCKET_TAKEN] = {"bucket_taken", HEALTH_LEVEL_DEGRADED, "broker has", "brokers have",
                             "stopped uploading, because a restored broker owns the bucket: move the clients "
                             "to the restored broker"},
@@ -67,7 +74,14 @@ static const struct {
     [CHECK_SET_ASIDE] =
         {"set_aside", HEALTH_LEVEL_AT_RISK, "log directory holds", "log directories hold",
          "committed records that were set aside: read each folder DIR/*.aside-committed-* with "
-         "`penstock dump --export`, then remove it"},
+         "`penstock dump --export`, then delete it with `penstock recover --discard`"},
+    [CHECK_PARTITION_LOST] =
+        {"partition_lost", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
+         "lost the folders of partitions, which began again empty: stop the broker, and mount the missing "
+         "disk or give a backup to penstock recover --from; a restart ends this warning"},
+    [CHECK_STRAY_FOLDERS] = {"stray_folders", HEALTH_LEVEL_AT_RISK, "broker keeps", "brokers keep",
+                             "records of deleted or unknown topics in folders DIR/*-stray: penstock cluster "
+                             "status names the commands that read and delete them"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
     [CHECK_DISK_FILLING] = {"disk_filling", HEALTH_LEVEL_AT_RISK, NULL, NULL,

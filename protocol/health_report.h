@@ -15,6 +15,8 @@ enum health_check {
     CHECK_DIR_FAILED,
     CHECK_DIR_STALLED,
     CHECK_DISK_FULL,
+    CHECK_NO_INODES,
+    CHECK_ACLS_SUSPENDED,
     CHECK_NO_CONTROLLER,
     CHECK_NO_LEADER,
     CHECK_DAMAGED,
@@ -27,6 +29,7 @@ enum health_check {
     CHECK_NOT_VOTING,
     CHECK_UNDER_REPLICATED,
     CHECK_REQUESTS_FAILING,
+    CHECK_METADATA_UNPROTECTED,
     CHECK_BUCKET_TAKEN,
     CHECK_STORE_FAILING,
     CHECK_UPLOAD_BEHIND,
@@ -34,6 +37,8 @@ enum health_check {
     CHECK_STRAY_OBJECTS,
     CHECK_CLEANUP_PAUSED,
     CHECK_SET_ASIDE,
+    CHECK_PARTITION_LOST,
+    CHECK_STRAY_FOLDERS,
     CHECK_DISK_LOW,
     CHECK_DISK_FILLING,
     CHECK_COUNT,
@@ -67,8 +72,14 @@ struct health_report {
 #define CLEANUP_PAUSED_KEY     "penstock.log.cleanup.paused"
 #define CLEANUP_RESUME_COMMAND "penstock cluster defaults " CLEANUP_PAUSED_KEY "= --execute"
 #define CLEANUP_PAUSED_TEXT                                                                                  \
-    "retention and compaction are paused, as after a restore or a new quorum: check the settings of "        \
+    "retention and compaction are paused, as after a restore or a loss of metadata: check the settings of "  \
     "the topics and the cluster, look for folders DIR/*-stray, and then run `" CLEANUP_RESUME_COMMAND "`"
+
+#define ACLS_SUSPENDED_KEY  "penstock.acls.suspended"
+#define ACLS_RESUME_COMMAND "penstock cluster defaults " ACLS_SUSPENDED_KEY "= --execute"
+#define ACLS_SUSPENDED_TEXT                                                                                  \
+    "only super.users have access, because lost metadata may have withdrawn someone's: as a super user, "    \
+    "check the ACLs and the users, and then run `" ACLS_RESUME_COMMAND "`"
 
 /* CHECK_PASSED is not counted. */
 void health_report_add(struct health_report *report, enum health_check check);

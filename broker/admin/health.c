@@ -33,7 +33,7 @@ void handle_get_health(struct http_call *call)
 {
     int state = call->health->state;
     int membership = call->health->membership;
-    bool is_stalled = call->health->has_stalled_dir;
+    bool is_stalled = call->health->do_appends_hang;
     bool is_behind = call->health->is_control_behind;
     bool is_ready = state == HEALTH_SERVING && membership == MEMBERSHIP_FULL && !is_stalled && !is_behind;
 

@@ -1,9 +1,9 @@
 #include "broker/metadata/export.h"
 
 #include "broker/metadata/image/clock_epoch.h"
+#include "broker/metadata/image/unused_producer_id.h"
 #include "broker/metadata/local.h"
 #include "broker/metadata/quorum_tail.h"
-#include "broker/metadata/unused_producer_id.h"
 #include "protocol/health_report.h"
 #include "protocol/record_batch_builder.h"
 

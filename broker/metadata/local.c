@@ -1,9 +1,7 @@
 #include "broker/metadata/local.h"
 
 #include "broker/metadata/image/batch.h"
-#include "broker/metadata/image/replay.h"
-#include "broker/metadata/incarnation.h"
-#include "broker/metadata/unused_producer_id.h"
+#include "broker/metadata/image/unused_producer_id.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -18,60 +16,13 @@
 #include "msg/partition_change_record.h"
 #include "msg/producer_ids_record.h"
 #include "msg/register_broker_record.h"
-#include "msg/voters_record.h"
 #include "msg/zk_migration_state_record.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define READ_ARENA_BYTES        (1u << 20)
 #define PARTITION_ELR_VERSION   2
 #define REGISTER_BROKER_VERSION 3
-
-/* ---- loading ---- */
-
-static enum pst_status read_local_voters(void *arg, struct str value, char *reason)
-{
-    struct local_metadata *local = arg;
-    struct wire_reader reader = wire_reader_of(value.at, value.length);
-    struct arena *arena = arena_new(READ_ARENA_BYTES);
-    struct voters_record voters;
-    enum pst_status status = arena == NULL ? PST_NOMEM : PST_OK;
-    char *copy;
-
-    if (status == PST_OK)
-        status = message_decode(&voters_record_schema, 0, &reader, arena, &voters);
-    if (status == PST_OK &&
-        (voters.voters_count != 1 || voters.voters[0].voter_id != local->md.settings.node_id)) {
-        snprintf(reason, METADATA_REASON_MAX, "the metadata log has voters other than this node (%d voters)",
-                 voters.voters_count);
-        status = PST_UNSUPPORTED;
-    }
-    if (status == PST_OK) {
-        copy = str_dup(value);
-        if (copy == NULL) {
-            status = PST_NOMEM;
-        } else {
-            free((char *)(uintptr_t)local->voters.at);
-            local->voters = str_of_bytes(copy, value.length);
-            local->voter_directory = voters.voters[0].voter_directory_id;
-        }
-    }
-    arena_free(arena);
-    return status;
-}
-
-static enum pst_status read_local_batch(void *arg, const void *batch, const struct record_batch_info *info,
-                                        bool from_snapshot, char *reason)
-{
-    return replay_batch(arg, batch, info, from_snapshot, reason);
-}
-
-/* No image has been published yet, so the changes so far simply become the base. */
-static enum pst_status settle_locally(struct replay *replay)
-{
-    return replay_from(replay, replay->change.next);
-}
 
 /* ---- writing ---- */
 
@@ -101,7 +52,9 @@ void local_write_begin(struct metadata *md, struct local_write *write)
         return;
     }
     *write = (struct local_write){.md = md, .now_ms = clock_wall_ms(md->settings.clock)};
-    write->status = image_change_begin(md->image, &write->change);
+    write->status = local_restore_files(local); /* the change must not go into a deleted file */
+    if (write->status == PST_OK)
+        write->status = image_change_begin(md->image, &write->change);
     write->begun = write->status == PST_OK;
     settings = batch_settings(local, local_log_end(local->log), 0);
     record_batch_builder_reset(local->builder, &settings);
@@ -272,11 +225,7 @@ static enum pst_status append_leader_change(struct local_metadata *local)
     return status;
 }
 
-/* The features of a new cluster, at the levels that Penstock writes. */
-static const struct {
-    const char *name;
-    int16_t level;
-} new_features[] = {
+const struct local_feature local_features[LOCAL_FEATURE_COUNT] = {
     {"metadata.version", METADATA_VERSION_WRITTEN},
     {"group.version", METADATA_GROUP_VERSION},
     {"transaction.version", METADATA_TRANSACTION_VERSION},
@@ -296,16 +245,16 @@ static void add_bootstrap_records(struct local_write *write)
     message_init(&end_transaction_record_schema, &end);
     begin.name = STR_LITERAL("Bootstrap records");
     local_write_add(write, RECORD_BEGIN_TRANSACTION, 0, &begin_transaction_record_schema, &begin);
-    for (size_t i = 0; i < sizeof new_features / sizeof new_features[0]; i++) {
-        feature.name = str_of(new_features[i].name);
-        feature.feature_level = new_features[i].level;
+    for (size_t i = 0; i < LOCAL_FEATURE_COUNT; i++) {
+        feature.name = str_of(local_features[i].name);
+        feature.feature_level = local_features[i].level;
         local_write_add(write, RECORD_FEATURE_LEVEL, 0, &feature_level_record_schema, &feature);
     }
     local_write_add(write, RECORD_ZK_MIGRATION_STATE, 0, &zk_migration_state_record_schema, &migration);
     local_write_add(write, RECORD_END_TRANSACTION, 0, &end_transaction_record_schema, &end);
 }
 
-static enum pst_status begin_epoch(struct local_metadata *local, bool abort_transaction)
+enum pst_status local_begin_epoch(struct local_metadata *local, bool abort_transaction)
 {
     struct abort_transaction_record abort_record;
     struct local_write write;
@@ -313,8 +262,7 @@ static enum pst_status begin_epoch(struct local_metadata *local, bool abort_tran
 
     if (local_log_epoch(local->log) == INT32_MAX)
         return PST_FULL;
-    status = local_log_begin_epoch(local->log, local_log_epoch(local->log) + 1, local->md.settings.node_id,
-                                   local->md.kraft_version);
+    status = local_log_begin_epoch(local->log, local_log_epoch(local->log) + 1);
     if (status != PST_OK)
         return status;
     local->epoch = local_log_epoch(local->log);
@@ -330,42 +278,6 @@ static enum pst_status begin_epoch(struct local_metadata *local, bool abort_tran
     if (metadata_feature_level(local->md.image, STR_LITERAL("metadata.version")) == 0)
         add_bootstrap_records(&write);
     return local_write_commit(&write);
-}
-
-static enum pst_status replay_all(struct local_metadata *local, const char *path, bool *ret_open_transaction,
-                                  char *reason)
-{
-    struct replay replay = {.timestamp_ms = NO_TIMESTAMP,
-                            .arg = local,
-                            .settle = settle_locally,
-                            .read_voters = read_local_voters};
-    struct metadata_image *empty = image_new();
-    enum pst_status status = empty == NULL ? PST_NOMEM : replay_from(&replay, empty);
-
-    metadata_release(empty);
-    if (status != PST_OK)
-        return status;
-    status = local_log_open(local->md.settings.files, path, read_local_batch, &replay, &local->log, reason);
-    *ret_open_transaction = replay.in_transaction;
-    local->md.kraft_version = replay.kraft_version;
-    if (status == PST_OK && replay.in_transaction)
-        status = replay_from(&replay, replay.change.base);
-    if (status == PST_OK)
-        status = image_change_finish(&replay.change);
-    if (status != PST_OK) {
-        if (reason[0] == '\0')
-            snprintf(reason, METADATA_REASON_MAX, "%s", replay.change.text);
-        goto end;
-    }
-    local->md.image = replay.change.next;
-    replay.change.next->offset = local_log_end(local->log) - 1;
-    replay.change.next->epoch = local_log_epoch(local->log);
-    replay.change.next->timestamp_ms = replay.timestamp_ms;
-    replay.change.next = NULL;
-
-end:
-    image_change_end(&replay.change);
-    return status;
 }
 
 /* ---- registration ---- */
@@ -569,6 +481,8 @@ static void local_close(struct metadata *md)
 {
     struct local_metadata *local = local_metadata_of(md);
 
+    if (local->is_open)
+        local_check_files(local);
     local_log_close(local->log);
     record_batch_builder_free(local->builder);
     buf_free(&local->frame);
@@ -598,71 +512,18 @@ static const struct metadata_provider local_provider = {
     .store_extra_configs = local_store_extra_configs,
 };
 
-/* Loads the metadata. With `begin`, also begins a new epoch, after which the log may be written. Sets *ret
- * even on failure; it is NULL only if out of memory. */
-static enum pst_status open_local(const struct metadata_settings *settings, bool begin,
-                                  struct local_metadata **ret, char **ret_text)
+enum pst_status local_new(const struct metadata_settings *settings, struct local_metadata **ret)
 {
     struct local_metadata *local = calloc(1, sizeof *local);
-    char reason[METADATA_REASON_MAX] = "";
-    char *path = NULL;
-    bool open_transaction;
-    enum pst_status status;
 
-    *ret = local;
     if (local == NULL)
         return PST_NOMEM;
     buf_init(&local->frame, METADATA_BATCH_BYTES_MAX);
     local->builder = record_batch_builder_new();
-    status = metadata_base_init(&local->md, &local_provider, settings);
-    if (status == PST_OK &&
-        (local->builder == NULL || asprintf(&path, "%s/" METADATA_DIR_NAME, settings->dir) < 0))
-        status = PST_NOMEM;
-    if (status == PST_OK && incarnation_was_here(path)) {
-        snprintf(reason, sizeof reason,
-                 "this directory belongs to a cluster with controllers: set process.roles=broker and "
-                 "controller.quorum.bootstrap.servers, or use other log.dirs to run standalone");
-        status = PST_INVALID;
-    }
-    if (status == PST_OK)
-        status = replay_all(local, path, &open_transaction, reason);
-    free(path);
-    if (status == PST_OK && begin) {
-        status = begin_epoch(local, open_transaction);
-        if (status != PST_OK)
-            snprintf(reason, sizeof reason, "the metadata log cannot begin an epoch after epoch %d: %s",
-                     local_log_epoch(local->log), pst_status_text(status));
-    }
-    if (status == PST_OK)
-        metadata_note_seen(&local->md, local->md.image->offset);
-    else if (reason[0] != '\0')
-        *ret_text = str_dup(str_of(reason));
-    return status;
-}
-
-enum pst_status local_open(const struct metadata_settings *settings, struct metadata **ret, char **ret_text)
-{
-    struct local_metadata *local;
-    enum pst_status status = open_local(settings, true, &local, ret_text);
-
-    if (status == PST_OK)
-        *ret = &local->md;
-    else if (local != NULL)
+    if (metadata_base_init(&local->md, &local_provider, settings) != PST_OK || local->builder == NULL) {
         local_close(&local->md);
-    return status;
-}
-
-enum pst_status metadata_read(const struct metadata_settings *settings, const struct metadata_image **ret,
-                              char **ret_text)
-{
-    struct local_metadata *local;
-    enum pst_status status;
-
-    *ret_text = NULL;
-    status = open_local(settings, false, &local, ret_text);
-    if (status == PST_OK)
-        *ret = metadata_acquire(&local->md);
-    if (local != NULL)
-        local_close(&local->md);
-    return status;
+        return PST_NOMEM;
+    }
+    *ret = local;
+    return PST_OK;
 }

@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_METADATA_LOCAL_H
 #define PENSTOCK_BROKER_METADATA_LOCAL_H
 
+#include "broker/metadata/files/local_log.h"
 #include "broker/metadata/image/record.h"
-#include "broker/metadata/local_log.h"
 #include "broker/metadata/metadata_internal.h"
 
 struct local_metadata {
@@ -15,6 +15,7 @@ struct local_metadata {
     struct record_batch_builder *builder;
     struct buf frame; /* the record being encoded */
     int32_t epoch;
+    bool is_open;                /* the start is complete, so the image may replace the files */
     int64_t producer_id_min;     /* lower ids may be in use, although the metadata does not say so */
     struct uuid voter_directory; /* with kraft.version 1 */
     struct str voters;           /* the KRaftVoters record, kept for snapshots; owned */
@@ -24,6 +25,38 @@ static inline struct local_metadata *local_metadata_of(struct metadata *md)
 {
     return CONTAINER_OF(md, struct local_metadata, md);
 }
+
+/* The features of a new cluster, at the levels that Penstock writes. */
+#define LOCAL_FEATURE_COUNT 3
+extern const struct local_feature {
+    const char *name;
+    int16_t level;
+} local_features[LOCAL_FEATURE_COUNT];
+
+struct local_loading {
+    struct local_scan *scan;
+    int64_t now_ms;
+    const char *const *log_dirs; /* their folders are added as topics, with a line in `text` for each */
+    unsigned log_dir_count;
+    struct buf *text;
+    char *reason;              /* of a failure; METADATA_REASON_MAX bytes */
+    bool has_open_transaction; /* out */
+};
+
+/* The steps of an opening, in order. After local_new, metadata_close frees the provider. */
+MUST_CHECK enum pst_status local_new(const struct metadata_settings *settings, struct local_metadata **ret);
+/* Builds the image, and writes nothing. After a loss it also moves the scan's end to an unused offset. */
+MUST_CHECK enum pst_status local_load(struct local_metadata *local, struct local_loading *loading);
+/* Replaces the files by the image, unless they are intact. */
+MUST_CHECK enum pst_status local_open_files(struct local_metadata *local, const struct local_scan *scan,
+                                            char *reason);
+MUST_CHECK enum pst_status local_begin_epoch(struct local_metadata *local, bool abort_transaction);
+
+/* Writes the folder again if it is not intact. No write may be in progress. */
+MUST_CHECK enum pst_status local_restore_files(struct local_metadata *local);
+/* Does the same for the folder and the second copy, and logs a failure. */
+void local_check_files(struct local_metadata *local);
+size_t local_credential_count(const struct metadata_image *image);
 
 /* The local implementations of struct metadata_provider (metadata_internal.h). */
 enum pst_status local_snapshot(struct metadata *md);

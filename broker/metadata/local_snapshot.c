@@ -1,7 +1,8 @@
-/* Writes an image as a snapshot, so that the log before it can be deleted. */
+/* Writes an image as a snapshot, so that the log before it can be deleted, or to replace lost files. */
 #include "broker/metadata/local.h"
 
 #include "broker/metadata/image/batch.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch_builder.h"
 
 #include "msg/config_record.h"
@@ -224,9 +225,10 @@ enum pst_status metadata_encode_snapshot(const struct snapshot_source *source, s
     return snapshot.status;
 }
 
-enum pst_status local_snapshot(struct metadata *md)
+static enum pst_status store_local_image(struct local_metadata *local,
+                                         enum pst_status (*put)(struct local_log *log, struct str content))
 {
-    struct local_metadata *local = local_metadata_of(md);
+    const struct metadata *md = &local->md;
     struct snapshot_source source = {.image = md->image,
                                      .epoch = local->epoch,
                                      .kraft_version = md->kraft_version,
@@ -238,7 +240,67 @@ enum pst_status local_snapshot(struct metadata *md)
     buf_init(&out, SNAPSHOT_BYTES_MAX);
     status = metadata_encode_snapshot(&source, &out);
     if (status == PST_OK)
-        status = local_log_put_snapshot(local->log, local->epoch, buf_view(&out));
+        status = put(local->log, buf_view(&out));
     buf_free(&out);
     return status;
+}
+
+enum pst_status local_snapshot(struct metadata *md)
+{
+    return store_local_image(local_metadata_of(md), local_log_put_snapshot);
+}
+
+/* ---- replacing lost files ---- */
+
+static void log_rewritten_metadata(const struct local_metadata *local, const char *name)
+{
+    LOG_WARN("metadata.repaired",
+             "path=%s/%s reason=\"a file was removed, changed or not writable\" effect=\"the broker has "
+             "written it "
+             "again, and nothing is lost\" help=\"keep other programs out of the data directory\"",
+             local->md.settings.dir, name);
+}
+
+enum pst_status local_restore_files(struct local_metadata *local)
+{
+    enum pst_status status;
+
+    if (!local->is_open || local_log_is_offline(local->log) || local_log_is_intact(local->log))
+        return PST_OK;
+    status = local_snapshot(&local->md);
+    if (status == PST_OK)
+        log_rewritten_metadata(local, METADATA_DIR_NAME);
+    return status == PST_OK || status == PST_NOSPACE ? status : PST_IO;
+}
+
+void local_check_files(struct local_metadata *local)
+{
+    enum pst_status status = local_log_is_offline(local->log) ? PST_OFFLINE : local_restore_files(local);
+
+    if (status == PST_OK && !local_log_has_copy(local->log)) {
+        status = store_local_image(local, local_log_put_copy);
+        if (status == PST_OK && local->is_open)
+            log_rewritten_metadata(local, METADATA_COPY_FILE);
+    }
+    if (status != PST_OK && status != PST_OFFLINE && !local->md.is_unprotected)
+        LOG_ERROR("metadata.unprotected",
+                  "dir=%s reason=\"a copy of the metadata is missing and cannot be written: %s\" help=\"free "
+                  "space or "
+                  "repair the directory, and keep the broker running until penstock cluster status is good\"",
+                  local->md.settings.dir, pst_status_text(status));
+    local->md.is_unprotected = status != PST_OK;
+}
+
+void metadata_watch(struct metadata *md)
+{
+    if (!metadata_is_standalone(md))
+        return;
+    local_check_files(local_metadata_of(md));
+    if (!md->is_unprotected)
+        local_log_keep_space(local_metadata_of(md)->log);
+}
+
+bool metadata_is_unprotected(const struct metadata *md)
+{
+    return md->is_unprotected;
 }

@@ -1,6 +1,6 @@
 #include "broker/metadata/metadata_internal.h"
 
-#include "broker/metadata/local_log.h"
+#include "broker/metadata/files/local_source.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
 #include "common/os/monotonic_cond.h"
@@ -60,7 +60,7 @@ bool metadata_was_standalone(const char *dir, int32_t node_id)
     if (asprintf(&path, "%s/" METADATA_DIR_NAME, dir) < 0)
         return false;
     /* a broker with controllers is never the leader of this log */
-    was_standalone = local_log_last_leader(path) == node_id;
+    was_standalone = local_quorum_number(path, "leaderId") == node_id;
     free(path);
     return was_standalone;
 }

@@ -11,6 +11,7 @@
 #ifndef PENSTOCK_BROKER_METADATA_METADATA_H
 #define PENSTOCK_BROKER_METADATA_METADATA_H
 
+#include "broker/metadata/files/names.h"
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/image/registration.h"
 #include "common/arena.h"
@@ -28,8 +29,6 @@ struct metadata;
 struct broker_options;
 struct peers;
 struct workers;
-
-#define METADATA_DIR_NAME "__cluster_metadata-0"
 
 /* ---- config validation: the caller decides which names and values are legal ---- */
 
@@ -53,7 +52,9 @@ struct metadata_config_rules {
 struct metadata_settings {
     const struct clock *clock;
     const struct file_ops *files;
-    const char *dir;        /* the existing log directory that holds, or will hold, METADATA_DIR_NAME */
+    const char *dir; /* the existing log directory that holds, or will hold, METADATA_DIR_NAME */
+    const char
+        *all_dirs; /* the arguments of `penstock recover`, for the errors of metadata_open; may be NULL */
     const char *cluster_id; /* as in meta.properties */
     int32_t node_id;
     struct metadata_config_rules rules;
@@ -72,19 +73,20 @@ struct metadata_settings {
 };
 
 /* Loads the metadata. A standalone broker reads its snapshot and log (which Apache Kafka may have
- * written), truncates a torn tail durably and begins a new epoch; for a new cluster it writes the first
- * records. A broker with controllers loads its local copy and starts to follow their log. Blocks. The
- * strings of the settings are copied; everything else is borrowed until metadata_close.
+ * written), repairs them from the second copy, truncates a torn tail durably and begins a new epoch; for a
+ * new cluster it writes the first records. A broker with controllers loads its local copy and starts to
+ * follow their log. Blocks. The strings of the settings are copied; everything else is borrowed until
+ * metadata_close.
  *
  * Errors, with details in *ret_text (may be NULL; the caller frees it):
- * - PST_CORRUPT: the log is damaged before its end.
+ * - PST_CORRUPT: changes are lost; see repair.h.
  * - PST_UNSUPPORTED: an unknown record or feature level, or a voter other than this node.
  * - PST_INVALID: the directory belongs to the other provider, or a setting is invalid.
  * - PST_IO, PST_NOSPACE, PST_DENIED, PST_NOMEM. */
 MUST_CHECK enum pst_status metadata_open(const struct metadata_settings *settings, struct metadata **ret,
                                          char **ret_text);
-/* Reads the newest image from the directory of a standalone broker. Writes nothing if that broker has shut
- * down cleanly. Fails like metadata_open. */
+/* Reads the newest image from the directory of a standalone broker. Writes nothing.
+ * Fails like metadata_open. */
 MUST_CHECK enum pst_status metadata_read(const struct metadata_settings *settings,
                                          const struct metadata_image **ret, char **ret_text);
 /* Returns true if the metadata in this log directory was written by a standalone broker, and is not a copy
@@ -343,6 +345,11 @@ void metadata_skip_producer_ids(struct metadata *md, int64_t highest_logged);
 /* Writes a snapshot of the newest image and deletes the log before it. Blocks. This also happens
  * automatically whenever the log has grown by snapshot_bytes. */
 MUST_CHECK enum pst_status metadata_snapshot(struct metadata *md);
+/* On a standalone broker, writes the files again that another program has removed or changed, and keeps disk
+ * space in reserve. Call it about once a second. Blocks. */
+void metadata_watch(struct metadata *md);
+/* Any thread. Returns true while metadata_watch cannot keep both copies on the disk. */
+bool metadata_is_unprotected(const struct metadata *md);
 /* Any thread. Returns true if all operations fail until a restart. On a standalone broker this follows an
  * I/O error. With controllers it follows metadata that this version cannot apply, or a failed log
  * directory that could not be reported to them. Other brokers then take over this broker's leaderships,

@@ -49,10 +49,11 @@ struct subscription {
 
 struct metadata {
     const struct metadata_provider *provider;
-    struct metadata_settings settings;        /* owns its strings */
-    int16_t kraft_version;                    /* from the log; not part of an image */
-    _Atomic int64_t broker_epoch;             /* -1: not registered; read by any thread */
-    _Atomic int64_t seen_offset;              /* of the last record whose change all subscribers have seen */
+    struct metadata_settings settings; /* owns its strings */
+    int16_t kraft_version;             /* from the log; not part of an image */
+    _Atomic int64_t broker_epoch;      /* -1: not registered; read by any thread */
+    _Atomic int64_t seen_offset;       /* of the last record whose change all subscribers have seen */
+    _Atomic bool is_unprotected;
     struct uuid directories[DIRECTORIES_MAX]; /* as registered */
     unsigned directory_count;
     unsigned cordoned_count; /* local provider: how many of them are cordoned */

@@ -157,7 +157,7 @@ static void append_to_log(struct partition *partition, struct log_append *append
             appends[i].leader_epoch = partition_leader_epoch(partition);
     if (!partition_is_led(partition) && (log != NULL || atomic_load(&partition->deleted))) {
         refusal = APPEND_STALE_LEADER;
-    } else if (log != NULL && log_dir_is_stalled(log_dir_of(log)) && !atomic_load(&partition->deleted)) {
+    } else if (log != NULL && log_dir_appends_hang(log_dir_of(log)) && !atomic_load(&partition->deleted)) {
         refusal = APPEND_MOVING;
     } else if (log != NULL && !atomic_load_explicit(&partition->deleted, memory_order_acquire)) {
         refusal = APPEND_BLOCKS;
@@ -256,20 +256,30 @@ bool partition_is_moving(struct partition *partition)
 
     if (log == NULL)
         return false;
-    is_moving = log_is_paused(log) || (is_served && log_dir_is_stalled(log_dir_of(log)));
+    is_moving = log_is_paused(log) || (is_served && log_dir_appends_hang(log_dir_of(log)));
     partition_unpin_log(partition, pin);
     return is_moving;
 }
 
-bool partition_is_stalled(struct partition *partition)
+static bool ask_partition_dir(struct partition *partition, bool (*question)(const struct log_dir *dir))
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
-    bool stalled = log != NULL && log_dir_is_stalled(log_dir_of(log));
+    bool answer = log != NULL && question(log_dir_of(log));
 
     if (log != NULL)
         partition_unpin_log(partition, pin);
-    return stalled;
+    return answer;
+}
+
+bool partition_is_stalled(struct partition *partition)
+{
+    return ask_partition_dir(partition, log_dir_is_stalled);
+}
+
+bool partition_appends_hang(struct partition *partition)
+{
+    return ask_partition_dir(partition, log_dir_appends_hang);
 }
 
 /* ---- reading ---- */

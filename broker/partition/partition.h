@@ -201,6 +201,8 @@ bool partition_is_moving(struct partition *partition);
 /* While the log's directory is stalled, a thread that waits for the disk may hold the log's locks. An event
  * loop then must not call the log's functions that take append_lock. */
 bool partition_is_stalled(struct partition *partition);
+/* The same for work that takes only the locks of an append; false while the page cache takes the writes. */
+bool partition_appends_hang(struct partition *partition);
 /* Applies an assignment that was deferred while the directory was stalled. Blocks. */
 void partition_resume(struct partition *partition);
 

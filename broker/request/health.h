@@ -53,7 +53,8 @@ struct isolation {
 
 struct health {
     struct isolation isolation;
-    _Atomic bool has_stalled_dir; /* this and the next are written by disk_watch.h */
+    _Atomic bool has_stalled_dir; /* this and the next two are written by disk_watch.h */
+    _Atomic bool do_appends_hang;
     _Atomic bool is_control_behind;
     struct voters voters;
     _Atomic int membership;         /* enum health_membership, while serving */
@@ -61,6 +62,8 @@ struct health {
     _Atomic int state;              /* enum health_state */
     _Atomic int64_t verified_bytes; /* progress of a recovery */
     _Atomic int64_t total_bytes;
+    unsigned lost_partitions; /* sole replicas without a folder; this and the next are set before serving */
+    char first_lost_partition[272];
 };
 
 #endif

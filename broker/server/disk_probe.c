@@ -20,8 +20,11 @@ static void write_probe(struct worker_job *job)
     struct disk_probe *probe = CONTAINER_OF(job, struct disk_probe, job);
     int fd = log_dir_descriptor(probe->dir);
 
-    if (file_write_all(probe->files, fd, "\n", 1, 0) == PST_OK && ++probe->writes % WRITES_PER_SYNC == 0)
+    if (file_write_all(probe->files, fd, "\n", 1, 0) == PST_OK && ++probe->writes % WRITES_PER_SYNC == 0) {
+        probe->is_syncing = true;
         (void)probe->files->fdatasync(fd);
+        probe->is_syncing = false;
+    }
     atomic_store(&probe->is_writing, false);
 }
 

@@ -21,8 +21,9 @@ struct disk_probe {
     struct log_dir *dir;
     const struct file_ops *files;
     /* The times are sums of the ticks' lengths, so they stand still while the process is stopped. */
-    int64_t waited_ms; /* since the current write began; 0: the last one has ended in time */
-    int64_t silent_ms; /* the part of that since any other write completed */
+    int64_t waited_ms;       /* since the current write began; 0: the last one has ended in time */
+    int64_t silent_ms;       /* the part of that since any other write completed */
+    _Atomic bool is_syncing; /* the page cache has taken the write */
 
     /* private */
     struct worker_job job;

@@ -2,6 +2,7 @@
 
 #include "broker/log/files/log_dir.h"
 #include "broker/log/manager/log_manager.h"
+#include "broker/metadata/metadata.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/partition/registry.h"
 #include "broker/quota/user_workers.h"
@@ -15,16 +16,19 @@
 
 #include <stdlib.h>
 
-#define WATCH_TICK_MS    500
-#define SILENT_DISK_MS   1000   /* then the pools replace threads */
-#define CONTROL_STUCK_MS 3000   /* while a disk is stalled */
-#define CONTROL_BUSY_MS  120000 /* the longest job that may delay the metadata */
+#define WATCH_TICK_MS        500
+#define METADATA_WATCH_PINGS 2
+#define HUNG_LOOP_RESCUES    2      /* in a row; fewer than it takes to reset the loop's connections */
+#define SILENT_DISK_MS       1000   /* then the pools replace threads */
+#define CONTROL_STUCK_MS     3000   /* while a disk is stalled */
+#define CONTROL_BUSY_MS      120000 /* the longest job that may delay the metadata */
 
 /* What the probes say about the worst disk. */
 struct disks_state {
     bool is_late;
     bool is_silent;
     bool is_stalled;
+    bool do_appends_hang;
     bool has_changed; /* a stall has begun or ended */
 };
 
@@ -40,6 +44,7 @@ struct disk_watch {
     struct ticker ticker;
 
     struct worker_job control_ping;
+    unsigned pings; /* control thread */
     _Atomic bool is_control_pinged;
     _Atomic clockid_t control_cpu_clock; /* set by the first ping */
     int64_t control_cpu_ns;
@@ -52,7 +57,8 @@ struct disk_watch {
      * space. */
     struct worker_job rescue;
     _Atomic bool is_rescuing;
-    struct disks_state disks; /* this and the next two belong to `rescue` while is_rescuing */
+    _Atomic unsigned stuck_rescues; /* in a row that have found a stuck loop */
+    struct disks_state disks;       /* this and the next two belong to `rescue` while is_rescuing */
     bool has_stuck_loops;
     bool has_replaced_workers;
     bool is_change_pending; /* for the next rescue */
@@ -96,8 +102,8 @@ static void log_stall(struct watched_dir *watched)
     if (watched->is_logged)
         LOG_ERROR(
             "log.dir.stalled",
-            "dir=%s reason=\"a write has not ended within penstock.log.dirs.stall.ms\" effect=\"the broker "
-            "is not ready, and the directory's producers wait or move to other replicas\" help=\"check "
+            "dir=%s reason=\"a write has not ended within penstock.log.dirs.stall.ms\" effect=\"nothing is "
+            "synced, and the directory's producers may wait or move to other replicas\" help=\"check "
             "the disk, or thaw its file system; no restart is needed\"",
             log_dir_path(dir));
     else
@@ -183,6 +189,7 @@ static void run_rescue(struct worker_job *job)
             socket_server_avoid_stuck_loops(watch->settings.network, disks->is_stalled);
 
         watch->has_stuck_loops = stuck.count > 0;
+        watch->stuck_rescues = stuck.count > 0 ? watch->stuck_rescues + 1 : 0;
         watch->reset_connections += stuck.reset_connections;
     }
     keep_pools_running(watch, disks->is_silent, disks->has_changed);
@@ -198,6 +205,8 @@ static void answer_control_ping(struct worker_job *job)
 
     if (pthread_getcpuclockid(pthread_self(), &cpu_clock) == 0)
         watch->control_cpu_clock = cpu_clock;
+    if (watch->pings++ % METADATA_WATCH_PINGS == 0 && !watch->settings.api->health->has_stalled_dir)
+        metadata_watch(watch->settings.api->metadata);
     atomic_store(&watch->is_control_pinged, false);
 }
 
@@ -256,6 +265,8 @@ static void hand_over_leaderships(struct disk_watch *watch, bool is_stalled, boo
 static struct disks_state probe_disks(struct disk_watch *watch)
 {
     int64_t threshold_ms = OPTION_NOW(watch->settings.api->options, log_dirs_stall_ms);
+    /* In a cluster, another replica is the better place for new records. */
+    bool may_use_cache = watch->settings.api->peers == NULL && watch->stuck_rescues < HUNG_LOOP_RESCUES;
     struct disks_state state = {0};
 
     for (unsigned i = 0; i < watch->dir_count; i++) {
@@ -270,7 +281,9 @@ static struct disks_state probe_disks(struct disk_watch *watch)
         }
         state.is_stalled |= is_stalled;
         state.has_changed |= is_stalled != log_dir_is_stalled(probe->dir);
+        log_dir_set_caching(probe->dir, may_use_cache && probe->is_syncing);
         log_dir_set_stalled(probe->dir, is_stalled);
+        state.do_appends_hang |= log_dir_appends_hang(probe->dir);
     }
     return state;
 }
@@ -309,6 +322,7 @@ static int64_t run_watch_tick(void *arg)
         watch->has_changed = true; /* the follow-up logs it */
     is_rescued = start_rescue(watch, disks);
     api->health->has_stalled_dir = disks.is_stalled;
+    api->health->do_appends_hang = disks.do_appends_hang;
     if (api->peers != NULL)
         hand_over_leaderships(watch, disks.is_stalled, is_rescued);
     return next_watch_tick_us();

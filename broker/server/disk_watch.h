@@ -7,7 +7,7 @@
  * 2. The disk completes nothing else either: the pools replace their threads that hang.
  * 3. After penstock.log.dirs.stall.ms the directory is stalled (log_dir_is_stalled). Its appends, cold reads
  * and jobs wait without a thread, readiness fails, and replica_dirs.h withdraws its replicas. The connections
- * of stuck loops are reset.
+ * of stuck loops are reset. A standalone broker still appends and stays ready while only syncs hang.
  * 4. If the control thread hangs too, or no thread can be started, the broker asks to be fenced.
  *
  * With or without a stalled disk, the control thread is behind once it has hung for STALE_ACLS_MS, or has

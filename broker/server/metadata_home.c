@@ -2,8 +2,8 @@
 
 #include "broker/log/files/restore_marks.h"
 #include "broker/log/files/text_file.h"
+#include "broker/metadata/files/local_source.h"
 #include "broker/metadata/incarnation.h"
-#include "broker/metadata/local_log.h"
 #include "broker/metadata/metadata.h"
 #include "common/os/logger.h"
 
@@ -59,8 +59,11 @@ static bool has_empty_metadata(const char *dir)
 {
     char path[PATH_MAX];
 
+    snprintf(path, sizeof path, "%s/" METADATA_COPY_FILE, dir);
+    if (access(path, F_OK) == 0) /* metadata_open repairs the folder, or refuses */
+        return false;
     snprintf(path, sizeof path, "%s/" METADATA_DIR_NAME, dir);
-    return dir[0] != '\0' && local_log_is_empty(path) && !incarnation_was_here(path);
+    return dir[0] != '\0' && local_folder_is_empty(path) && !incarnation_was_here(path);
 }
 
 static bool is_same_folder(const char *a, const char *b)
@@ -73,7 +76,8 @@ static bool is_same_folder(const char *a, const char *b)
 }
 
 /* A standalone broker that began a new metadata log would rename every partition that it finds to -stray. */
-static bool refuse_partitions_without_metadata(const struct log_manager *logs, struct buf *messages)
+static bool refuse_partitions_without_metadata(const struct metadata_home *home,
+                                               const struct log_manager *logs, struct buf *messages)
 {
     bool found = false;
 
@@ -93,10 +97,9 @@ static bool refuse_partitions_without_metadata(const struct log_manager *logs, s
         if (found)
             buf_printf(messages,
                        "error: log.dirs: %s has the partition %s, but no directory has " METADATA_DIR_NAME
-                       " with records. Restore that folder, or set metadata.log.dir to the directory that "
-                       "has it. For a new "
-                       "broker, use an empty directory\n",
-                       path, entry->d_name);
+                       " with records. Mount its disk, or set metadata.log.dir to the directory that has it. "
+                       "If it is lost, run `penstock recover %s`. For a new broker, use an empty directory\n",
+                       path, entry->d_name, home->all_dirs);
         closedir(folder);
     }
     return found;
@@ -127,10 +130,17 @@ static bool refuse_missing_authorizer(const struct log_dir *dir, const struct br
         return false;
     buf_printf(messages,
                "error: authorizer.class.name: this data was restored from a broker with access control, and "
-               "would be open to every client. Use that broker's security settings, or remove "
-               "%s/" NEEDS_AUTHORIZER_FILE " to run without them\n",
+               "would be open to every client. Use that broker's security settings. To do without them, run "
+               "`penstock recover --set-aside %s/" NEEDS_AUTHORIZER_FILE "`\n",
                log_dir_path(dir));
     return true;
+}
+
+static void list_data_dir(struct metadata_home *home, const char *path)
+{
+    size_t length = strlen(home->all_dirs);
+
+    snprintf(home->all_dirs + length, sizeof home->all_dirs - length, "%s%s", length > 0 ? " " : "", path);
 }
 
 enum pst_status metadata_home_open(struct metadata_home *home, const struct broker_options *options,
@@ -149,17 +159,20 @@ enum pst_status metadata_home_open(struct metadata_home *home, const struct brok
             named = dir;
         if (found == NULL && !log_dir_is_offline(dir) && has_metadata(log_dir_path(dir)))
             found = dir;
+        list_data_dir(home, log_dir_path(dir));
     }
+    if (named == NULL && found == NULL)
+        list_data_dir(home, wanted);
     /* Kafka refuses to run with the metadata log in another of log.dirs, but earlier versions of Penstock
      * ignored metadata.log.dir and put the log there. */
     if (found != NULL && wanted[0] != '\0' && found != named)
         LOG_WARN("metadata.dir",
                  "dir=%s reason=\"this directory has the metadata log, and metadata.log.dir is not used\" "
-                 "help=\"stop the broker and move " METADATA_DIR_NAME " to metadata.log.dir\"",
-                 log_dir_path(found));
+                 "help=\"stop the broker and run `penstock recover --move-metadata %s %s`\"",
+                 log_dir_path(found), wanted, log_dir_path(found));
     home->dir = found != NULL ? found : named;
     if (is_standalone && has_empty_metadata(found != NULL ? log_dir_path(found) : wanted) &&
-        refuse_partitions_without_metadata(logs, messages))
+        refuse_partitions_without_metadata(home, logs, messages))
         return PST_INVALID;
     if (found != NULL)
         return PST_OK;
@@ -173,7 +186,7 @@ enum pst_status metadata_home_open(struct metadata_home *home, const struct brok
                         "or remove it from log.dirs if it has no " METADATA_DIR_NAME "\n");
         return PST_OFFLINE;
     }
-    if (is_standalone && refuse_partitions_without_metadata(logs, messages))
+    if (is_standalone && refuse_partitions_without_metadata(home, logs, messages))
         return PST_INVALID;
     return named == NULL ? open_separate(home, options, logs, messages) : PST_OK;
 }

@@ -8,10 +8,13 @@
 #include "broker/log/manager/log_manager.h"
 #include "broker/options/options.h"
 
+#include <limits.h>
+
 struct metadata_home {
     const struct log_dir *dir;
     struct log_dir *separate; /* owned; equals `dir` if that is not one of log.dirs, else NULL */
     char cluster_id[CLUSTER_ID_LENGTH_MAX + 1];
+    char all_dirs[PATH_MAX]; /* the data directories, separated by spaces, for messages */
 };
 
 /* Returns the cluster id for the log directories `dirs` if none of them has one yet: that of

@@ -169,8 +169,14 @@ static const char *const loss_reasons[] = {
     [LOG_LOSS_FOLDER] = "no log directory has its folder",
 };
 
-static void report_lost_partition(struct str topic, int32_t index, enum log_loss loss)
+static void report_lost_partition(const struct replica_manager *replicas, struct str topic, int32_t index,
+                                  enum log_loss loss)
 {
+    struct health *health = replicas->env->health;
+
+    if (loss == LOG_LOSS_FOLDER && !replicas->serving && health != NULL && health->lost_partitions++ == 0)
+        snprintf(health->first_lost_partition, sizeof health->first_lost_partition, "%.*s-%d",
+                 STR_FORMAT(topic), index);
     LOG_ERROR("partition.lost",
               "topic=%.*s partition=%d reason=\"%s\" effect=\"there is no other replica, so the "
               "partition continues with what is left\" help=\"if a disk is not mounted, stop the "
@@ -189,7 +195,7 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
 
     if (partition->replica_count == 1) {
         if (loss == LOG_LOSS_TAIL || loss == LOG_LOSS_FOLDER)
-            report_lost_partition(topic, partition->index, loss);
+            report_lost_partition(replicas, topic, partition->index, loss);
         return 0;
     }
     /* A controller without eligible leader replicas keeps the last member in the ISR, even after a crash. */
@@ -231,7 +237,7 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
                          (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
     else if (!replicas->serving && log != NULL &&
              log_manager_loss(replicas->env->logs, name, index) == LOG_LOSS_FOLDER)
-        report_lost_partition(name, index, LOG_LOSS_FOLDER); /* the log itself reports a lost end */
+        report_lost_partition(replicas, name, index, LOG_LOSS_FOLDER); /* the log itself reports a lost end */
     if (replicas->partitions != NULL && log != NULL && log_has_damage(log))
         partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);
@@ -849,8 +855,11 @@ static void log_failed(void *arg, const struct log_identity *identity, enum pst_
                        const char *text)
 {
     (void)arg;
-    LOG_ERROR("partition.offline", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(identity->topic),
-              identity->partition, text != NULL ? text : pst_status_text(status));
+    LOG_ERROR("partition.offline",
+              "topic=%.*s partition=%d reason=\"%s\" help=\"stop the broker and run penstock recover on its "
+              "data directories\"",
+              STR_FORMAT(identity->topic), identity->partition,
+              text != NULL ? text : pst_status_text(status));
 }
 
 static void log_progress(void *arg, const struct log_progress *progress)

@@ -495,6 +495,7 @@ static pst_err_t collect_dirs(struct pst_client *client, const int32_t *brokers,
         if (code != PST_ERR_NONE)
             return code;
         response = reply.message;
+        result->stray_bytes = (int64_t)((uint64_t)result->stray_bytes + (uint64_t)response->stray_bytes);
         if (response->error_code != 0)
             code = error_set_code(error, response->error_code);
         else if (!grow_dirs(arena, result, (size_t)response->results_count))
@@ -575,6 +576,24 @@ static bool copy_store_health(struct arena *arena, struct pst_broker_health *to,
 }
 
 /* Returns false if memory runs out. */
+static bool copy_node_health(struct arena *arena, struct pst_broker_health *to,
+                             const struct describe_log_dirs_response *from)
+{
+    struct pst_store_problem *problems =
+        arena_array(arena, (size_t)from->node_problems_count, sizeof *problems);
+    bool fits = problems != NULL;
+
+    to->node_problems = problems;
+    to->node_problem_count = (size_t)from->node_problems_count;
+    for (size_t i = 0; fits && i < to->node_problem_count; i++) {
+        problems[i].check = arena_str_dup(arena, from->node_problems[i].check);
+        problems[i].detail = arena_str_dup(arena, from->node_problems[i].detail);
+        fits = problems[i].check != NULL && problems[i].detail != NULL;
+    }
+    return fits;
+}
+
+/* Returns false if memory runs out. */
 static bool copy_broker_health(struct arena *arena, struct pst_broker_health *to,
                                const struct describe_log_dirs_response *from)
 {
@@ -610,7 +629,7 @@ static bool copy_broker_health(struct arena *arena, struct pst_broker_health *to
                                                    .partition = problem->partition_index};
         fits = problems[i].check != NULL && problems[i].topic != NULL;
     }
-    return fits && copy_store_health(arena, to, from);
+    return fits && copy_store_health(arena, to, from) && copy_node_health(arena, to, from);
 }
 
 pst_err_t pst_describe_broker_health(struct pst_client *client, int32_t broker, int64_t timeout_ms,

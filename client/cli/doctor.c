@@ -308,15 +308,20 @@ static void report_disk_step(void *doctor, int32_t broker, const struct pst_dir_
     report_step(doctor, check == CHECK_SET_ASIDE, "disk", "broker %d, %s: %s", broker, dir->path, text);
 }
 
-static void report_store_steps(struct doctor *doctor, const struct broker_answer *answer)
+static void report_detail_step(struct doctor *doctor, const char *step, int32_t broker,
+                               const struct pst_store_problem *problem)
 {
-    for (size_t i = 0; answer->health != NULL && i < answer->health->store_problem_count; i++) {
-        const struct pst_store_problem *problem = &answer->health->store_problems[i];
-        enum health_level level = health_check_level(health_check_named(str_of(problem->check)));
+    enum health_level level = health_check_level(health_check_named(str_of(problem->check)));
 
-        report_step(doctor, level < HEALTH_LEVEL_DEGRADED, "store", "broker %d: %s", answer->broker,
-                    problem->detail);
-    }
+    report_step(doctor, level < HEALTH_LEVEL_DEGRADED, step, "broker %d: %s", broker, problem->detail);
+}
+
+static void report_detail_steps(struct doctor *doctor, const struct broker_answer *answer)
+{
+    for (size_t i = 0; answer->health != NULL && i < answer->health->store_problem_count; i++)
+        report_detail_step(doctor, "store", answer->broker, &answer->health->store_problems[i]);
+    for (size_t i = 0; answer->health != NULL && i < answer->health->node_problem_count; i++)
+        report_detail_step(doctor, "node", answer->broker, &answer->health->node_problems[i]);
 }
 
 /* Counts the visible partitions that have no leader. The step `permission` reports a failed request. */
@@ -350,7 +355,7 @@ static void check_disks_and_partitions(struct doctor *doctor, const struct pst_c
     if (brokers_health_read(&doctor->cli, cluster, &report, &brokers)) {
         brokers_health_each_disk(&brokers, report_disk_step, doctor);
         for (size_t i = 0; i < brokers.count; i++)
-            report_store_steps(doctor, &brokers.answers[i]);
+            report_detail_steps(doctor, &brokers.answers[i]);
         count_offline_partitions(doctor, cluster, &brokers, &report);
     } else {
         report_step(doctor, false, "disk", "out of memory");

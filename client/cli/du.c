@@ -170,6 +170,8 @@ static bool query_broker_usage(struct du *du)
     }
     for (size_t i = 0; i < found->remote_size_count; i++)
         count_remote_size(du, &found->remote_sizes[i]);
+    if (found->stray_bytes > 0 && du->cli.argc == 0)
+        find_row(du, "(stray folders)")->bytes = (uint64_t)found->stray_bytes;
     pst_result_free(found);
     return whole;
 }

@@ -45,4 +45,9 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
     }
     HasBackup bool 2+ tag 1007 ignorable # penstock.tier.backup
     BackupAgeMs int64 2+ tag 1008 ignorable # of the oldest record that is not in the bucket; -1: not known yet
+    NodeProblems []DescribeLogDirsNodeProblem 2+ tag 1009 ignorable { # at most one for each check
+        Check string 2+
+        Detail string 2+
+    }
+    StrayBytes int64 2+ tag 1010 ignorable # of the records in folders whose partition the broker does not have
 }

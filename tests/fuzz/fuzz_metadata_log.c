@@ -1,8 +1,13 @@
-/* A metadata log with arbitrary content. It must be refused, or yield an image that survives a snapshot.
+/* A metadata log with arbitrary content. It must be refused, or yield an image that survives a snapshot. A
+ * repair that succeeds must leave a log that opens.
  *
  * Input: one byte, then parts. If bit 0 is clear, the parts are record values, and each gets its own
- * batch. If it is set, the parts are whole files: the segment and, optionally, a snapshot. The target
- * corrects the CRCs of their batches. */
+ * batch. If it is set, the parts are whole files: the segment and, optionally, a snapshot and the second
+ * copy. The target corrects the CRCs of their batches. Bit 1 then changes the byte of the segment that the
+ * other bits choose. */
+#include "broker/log/files/meta_properties.h"
+#include "broker/metadata/files/local_copy.h"
+#include "broker/metadata/repair.h"
 #include "broker/reconfig/config_rules.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
@@ -15,10 +20,12 @@
 
 #define SEGMENT        METADATA_DIR_NAME "/00000000000000000000.log"
 #define SNAPSHOT       METADATA_DIR_NAME "/00000000000000000005-0000000001.checkpoint"
+#define CLUSTER_ID     "penstockVectorsAAAAAAAA"
 #define LOG_BYTES_MAX  (1u << 20)
 #define REPLAYED_BYTES (64u << 10)
 
-static char *root;
+static char *scratch;
+static char *root; /* in it, for one input */
 static struct broker_options options;
 static struct broker_config_context context = {&options, &options, NULL};
 
@@ -69,7 +76,7 @@ static struct metadata *open_metadata(void)
     struct metadata_settings settings = {.clock = &real_clock,
                                          .files = &posix_files,
                                          .dir = root,
-                                         .cluster_id = "penstockVectorsAAAAAAAA",
+                                         .cluster_id = CLUSTER_ID,
                                          .node_id = 1,
                                          .default_partitions = 1,
                                          .default_replication_factor = 1};
@@ -81,6 +88,56 @@ static struct metadata *open_metadata(void)
     status = metadata_open(&settings, &md, &text);
     BUG_ON(status != PST_OK && text == NULL && status != PST_NOMEM); /* the operator needs a message */
     free(text);
+    return md;
+}
+
+/* The part begins with three bytes for the header. */
+static void put_copy(struct str part)
+{
+    struct wire_reader reader = wire_reader_of(part.at, part.length);
+    struct local_copy copy = {.snapshot = STR_LITERAL(""), .batches = STR_LITERAL("")};
+    struct buf file;
+    size_t length;
+
+    copy.id.offset = wire_read_u8(&reader);
+    copy.id.epoch = wire_read_u8(&reader);
+    copy.position.bytes = wire_read_u8(&reader);
+    if (fuzz_next_part(&reader, &part))
+        copy.snapshot = part;
+    if (fuzz_next_part(&reader, &part))
+        copy.batches = part;
+    length = copy.snapshot.length + copy.batches.length;
+    buf_init(&file, LOG_BYTES_MAX);
+    local_copy_encode(&copy, CLUSTER_ID, &file);
+    fuzz_seal_batches(file.at + file.length - length, length);
+    file_put(path_in(root, METADATA_COPY_FILE), file.at, file.length);
+    buf_free(&file);
+}
+
+static void damage_segment(unsigned sixty_fourths)
+{
+    size_t length;
+    char *bytes = file_get(path_in(root, SEGMENT), &length);
+
+    bytes[length * sixty_fourths / 64] ^= 1;
+    file_put(path_in(root, SEGMENT), bytes, length);
+    free(bytes);
+}
+
+static struct metadata *repair_and_open(void)
+{
+    struct metadata_repair repair = {
+        .files = &posix_files, .dir = root, .execute = true, .accepts_loss = true};
+    struct meta_properties meta = {.cluster_id = CLUSTER_ID, .node_id = 1, .directory_id.bytes = {1}};
+    struct metadata_findings found;
+    struct metadata *md = NULL;
+
+    BUG_ON(meta_properties_save(&posix_files, root, &meta) != PST_OK);
+    if (metadata_repair_run(&repair, &found) == PST_OK && found.is_repaired) {
+        md = open_metadata();
+        BUG_ON(md == NULL && metadata_image_epoch(found.image) < INT32_MAX);
+    }
+    metadata_findings_free(&found);
     return md;
 }
 
@@ -126,16 +183,19 @@ static void check_snapshot(struct metadata *md)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct wire_reader reader = wire_reader_of(data, size);
-    bool files = (wire_read_u8(&reader) & 1) != 0;
+    uint8_t mode = wire_read_u8(&reader);
+    bool files = (mode & 1) != 0;
     struct metadata *md;
     struct str part;
 
     if (size > REPLAYED_BYTES)
         return 0;
-    if (root == NULL) {
-        root = fuzz_temp_dir();
+    if (scratch == NULL) {
+        scratch = fuzz_temp_dir();
         BUG_ON(options_init(&options) != PST_OK);
     }
+    root = strdup(path_in(scratch, "data"));
+    BUG_ON(root == NULL || mkdir(root, 0755) != 0);
     BUG_ON(mkdir(path_in(root, METADATA_DIR_NAME), 0755) != 0);
     if (!files)
         put_records(&reader);
@@ -143,9 +203,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         put_sealed(SEGMENT, part);
     if (files && fuzz_next_part(&reader, &part))
         put_sealed(SNAPSHOT, part);
+    if (files && fuzz_next_part(&reader, &part))
+        put_copy(part);
+    if ((mode & 2) != 0 && path_exists(path_in(root, SEGMENT)))
+        damage_segment(mode >> 2);
     md = open_metadata();
+    if (md == NULL)
+        md = repair_and_open();
     if (md != NULL)
         check_snapshot(md);
-    temp_dir_remove(strdup(path_in(root, METADATA_DIR_NAME)));
+    temp_dir_remove(root);
     return 0;
 }

@@ -44,6 +44,7 @@ LAYERS = {
     "broker/security": "principals, certificates, the audit log",
     "broker/peers": "connections to other nodes",
     "broker/metadata/image": "the cluster's metadata and its records",
+    "broker/metadata/files": "the files of a single node's metadata; reserved disk space",
     "broker/metadata/configs": "the settings of topics, groups and subscriptions; links between topics",
     "broker/metadata": "changes the metadata: locally, or through the controllers",
     "broker/security/sasl": "authentication",

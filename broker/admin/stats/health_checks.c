@@ -1,6 +1,7 @@
 #include "broker/admin/stats/health_checks.h"
 
 #include "broker/admin/stats/series.h"
+#include "broker/api/admin/node_health.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
@@ -31,6 +32,11 @@ struct health_scan {
 
 static void check_own_broker(struct health_scan *scan)
 {
+    struct node_health node = {.arena = scan->problems.arena};
+
+    node_health_read(scan->api, &node);
+    for (enum health_check check = 0; check < CHECK_COUNT; check++)
+        scan->report.counts[check] += node.details[check] != NULL;
     for (unsigned i = 0; i < log_manager_dir_count(scan->api->logs); i++) {
         struct disk_facts disk = disk_facts_of(log_manager_dir(scan->api->logs, i));
 
@@ -72,6 +78,8 @@ static void take_broker_health(struct health_scan *scan, const struct peer_call 
     scan->report.counts[CHECK_NOT_VOTING] += response->is_not_voting;
     for (int32_t i = 0; i < response->store_problems_count; i++)
         health_report_add_named(&scan->report, response->store_problems[i].check);
+    for (int32_t i = 0; i < response->node_problems_count; i++)
+        health_report_add_named(&scan->report, response->node_problems[i].check);
     scan->report.is_incomplete |= response->backup_age_ms < 0;
     for (int32_t i = 0; i < response->results_count; i++) {
         const struct describe_log_dirs_response_result *dir = &response->results[i];

@@ -1,5 +1,6 @@
 /* DescribeLogDirs: the replicas in each log directory, its free space, and the broker's health.
  * Thread: a worker. */
+#include "broker/api/admin/node_health.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/metadata/quorum_state.h"
@@ -194,6 +195,23 @@ static bool fill_store_health(const struct call *call, struct describe_log_dirs_
 }
 
 /* Returns false if out of memory. */
+static bool fill_node_health(const struct call *call, struct describe_log_dirs_response *response)
+{
+    struct node_health node = {.arena = call->arena};
+
+    node_health_read(call->env, &node);
+    response->stray_bytes = node.stray_bytes;
+    response->node_problems = arena_array(call->arena, CHECK_COUNT, sizeof *response->node_problems);
+    for (enum health_check check = 0; check < CHECK_COUNT && response->node_problems != NULL; check++) {
+        if (node.details[check] != NULL)
+            response->node_problems[response->node_problems_count++] =
+                (struct describe_log_dirs_response_node_problem){.check = str_of(health_check_name(check)),
+                                                                 .detail = str_of(node.details[check])};
+    }
+    return response->node_problems != NULL;
+}
+
+/* Returns false if out of memory. */
 static bool fill_broker_health(const struct call *call, struct describe_log_dirs_response *response)
 {
     struct replica_problems found = {.arena = call->arena};
@@ -215,7 +233,7 @@ static bool fill_broker_health(const struct call *call, struct describe_log_dirs
     response->is_not_voting = call->env->health != NULL && call->env->health->voters.is_not_voting;
     response->has_controller =
         quorum_state_of(call->env->metadata).silence_us / 1000 <= HEALTH_SILENCE_MS / 2;
-    return fill_store_health(call, response);
+    return fill_store_health(call, response) && fill_node_health(call, response);
 }
 
 void api_handle_describe_log_dirs(struct call *call)

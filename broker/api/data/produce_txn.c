@@ -67,7 +67,7 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
     append->leader_epoch = partition_leader_epoch(partition);
     /* A marker may overtake a remote coordinator's response, or a batch that waits for a move. */
     guard = call->version < VERSION_OF_ADDING ? &append->txn_guard : NULL;
-    if (partition_is_stalled(partition) ||
+    if (partition_appends_hang(partition) ||
         !partition_txn_of(partition, batch.producer_id, batch.producer_epoch, guard, &state))
         return KAFKA_KAFKA_STORAGE_ERROR;
     switch (state) {

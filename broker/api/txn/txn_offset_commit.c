@@ -239,7 +239,7 @@ static void verify_commit(struct txn_commit *commit)
     }
     if (registry_find(call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition, &partition) ==
         PST_OK) {
-        is_stalled = partition_is_stalled(partition); /* begin_guard would block the event loop */
+        is_stalled = partition_appends_hang(partition); /* begin_guard would block the event loop */
         if (!is_stalled)
             state = begin_guard(commit, partition);
         partition_unref(partition);

@@ -41,6 +41,7 @@ struct log_dir {
     _Atomic int64_t room_bytes; /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
     _Atomic bool cordoned;
     _Atomic bool stalled;
+    _Atomic bool caching;
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
     struct set_aside_totals set_aside;
@@ -423,6 +424,16 @@ void log_dir_set_stalled(struct log_dir *dir, bool stalled)
 bool log_dir_is_stalled(const struct log_dir *dir)
 {
     return dir != NULL && atomic_load_explicit(&dir->stalled, memory_order_relaxed);
+}
+
+void log_dir_set_caching(struct log_dir *dir, bool caching)
+{
+    atomic_store(&dir->caching, caching);
+}
+
+bool log_dir_appends_hang(const struct log_dir *dir)
+{
+    return log_dir_is_stalled(dir) && !atomic_load(&dir->caching);
 }
 
 const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir)

@@ -93,6 +93,9 @@ bool log_dir_is_cordoned(const struct log_dir *dir);
 void log_dir_set_stalled(struct log_dir *dir, bool stalled);
 bool log_dir_is_stalled(const struct log_dir *dir);
 const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir); /* for worker_job.held_while */
+/* Appends go on in a stalled directory as long as the watch says that the page cache takes them. */
+void log_dir_set_caching(struct log_dir *dir, bool caching);
+bool log_dir_appends_hang(const struct log_dir *dir);
 
 /* Why records were deleted: retention.ms, retention.bytes, or a request to delete records or a topic. */
 enum log_deletion { LOG_DELETED_BY_TIME, LOG_DELETED_BY_SIZE, LOG_DELETED_ON_REQUEST, LOG_DELETION_COUNT };

@@ -61,9 +61,17 @@ enum set_aside_kind {
     SET_ASIDE_KIND_COUNT,
 };
 
+/* The folders with records that were renamed to "TOPIC-N.ID-stray" as a whole. They never expire. */
+struct stray_folders {
+    unsigned count;
+    int64_t bytes;
+    char largest[256]; /* its name */
+};
+
 /* The sizes of the segment files that are set aside in one log directory, which owns this struct. */
 struct set_aside_totals {
     _Atomic int64_t bytes[SET_ASIDE_KIND_COUNT];
+    struct stray_folders strays; /* under a lock of set_aside.c */
 };
 
 /* A segment's files stay open and readable until its last reference is released. Any thread. */

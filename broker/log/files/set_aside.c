@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -124,12 +125,24 @@ int64_t set_aside_committed_bytes(struct log_dir *dir)
     return log_dir_set_aside(dir)->bytes[SET_ASIDE_COMMITTED];
 }
 
+static pthread_mutex_t strays_lock = PTHREAD_MUTEX_INITIALIZER; /* a leaf lock */
+
+struct stray_folders set_aside_strays(struct log_dir *dir)
+{
+    struct stray_folders strays;
+
+    pthread_mutex_lock(&strays_lock);
+    strays = log_dir_set_aside(dir)->strays;
+    pthread_mutex_unlock(&strays_lock);
+    return strays;
+}
+
 bool set_aside_any(struct log_dir *dir)
 {
     for (int kind = 0; kind < SET_ASIDE_KIND_COUNT; kind++)
         if (log_dir_set_aside(dir)->bytes[kind] > 0)
             return true;
-    return false;
+    return set_aside_strays(dir).count > 0;
 }
 
 /* A folder that cannot be read counts as one byte, because it must not pass for empty (invariant 12). */
@@ -158,11 +171,12 @@ void set_aside_announce(struct log_dir *dir, const char *path, enum set_aside_ki
                  from_offset, end_offset, bytes);
         return;
     }
-    LOG_ERROR("log.set_aside.committed",
-              "path=%s from=%" PRId64 " end=%" PRId64 " bytes=%" PRId64
-              " reason=\"the log has lost records that may have been acknowledged\" help=\"read them with "
-              "penstock dump --export PATH, then remove the folder; see the guide recovery.md\"",
-              path, from_offset, end_offset, bytes);
+    LOG_ERROR(
+        "log.set_aside.committed",
+        "path=%s from=%" PRId64 " end=%" PRId64 " bytes=%" PRId64
+        " reason=\"the log has lost records that may have been acknowledged\" help=\"read them with "
+        "penstock dump --export PATH, then run penstock recover --discard PATH; see the guide recovery.md\"",
+        path, from_offset, end_offset, bytes);
 }
 
 /* ---- removal ---- */
@@ -173,7 +187,22 @@ struct sweep {
     int64_t retention_ms;
     int64_t now_ms;
     int64_t bytes[SET_ASIDE_KIND_COUNT];
+    struct stray_folders strays;
+    int64_t largest_bytes;
 };
+
+/* The old files of a metadata repair hold no user's records. */
+static void count_stray_folder(struct sweep *sweep, const char *name, int64_t bytes)
+{
+    if (bytes == 0 || text_starts_with(name, "__cluster_metadata-0."))
+        return;
+    sweep->strays.count++;
+    sweep->strays.bytes += bytes;
+    if (bytes > sweep->largest_bytes) {
+        sweep->largest_bytes = bytes;
+        snprintf(sweep->strays.largest, sizeof sweep->strays.largest, "%s", name);
+    }
+}
 
 static bool folder_has_expired(const struct sweep *sweep, enum set_aside_kind kind, int64_t time_ms)
 {
@@ -195,10 +224,14 @@ static void sweep_folder(struct sweep *sweep, const char *name)
     int64_t time_ms;
     int64_t bytes;
 
-    if (!set_aside_parse_name(name, &kind, &time_ms) ||
+    if (!text_ends_with(name, NAME_SUFFIX) ||
         snprintf(path, sizeof path, "%s/%s", log_dir_path(sweep->dir), name) >= (int)sizeof path)
         return;
     bytes = folder_bytes(path);
+    if (!set_aside_parse_name(name, &kind, &time_ms)) {
+        count_stray_folder(sweep, name, bytes);
+        return;
+    }
     sweep->bytes[kind] += bytes;
     if (!folder_has_expired(sweep, kind, time_ms) || trash_add(sweep->trash, NULL, path, 0) != PST_OK)
         return;
@@ -222,6 +255,9 @@ void set_aside_sweep(struct log_dir *dir, struct trash *trash, int64_t retention
     while ((entry = readdir(listing)) != NULL)
         sweep_folder(&sweep, entry->d_name);
     closedir(listing);
+    pthread_mutex_lock(&strays_lock);
+    totals->strays = sweep.strays;
+    pthread_mutex_unlock(&strays_lock);
     /* A folder that was announced meanwhile stays in the total, even if the listing has missed it. */
     for (int kind = 0; kind < SET_ASIDE_KIND_COUNT; kind++)
         totals->bytes[kind] += sweep.bytes[kind] - before[kind];

@@ -30,6 +30,9 @@ int set_aside_rename(const struct file_ops *files, const char *from, const char 
  * falls within seconds of their removal. Never blocks, and takes no lock. */
 int64_t set_aside_committed_bytes(struct log_dir *dir);
 
+/* Returns what the last sweep has found. Never waits for the disk. */
+struct stray_folders set_aside_strays(struct log_dir *dir);
+
 /* Returns a unique malloc'ed path for a folder with records of the partition at "…/topic-N", or NULL if out
  * of memory. Never blocks. */
 char *set_aside_path(const char *partition_path, enum set_aside_kind kind, int64_t now_ms);

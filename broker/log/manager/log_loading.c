@@ -415,7 +415,6 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     monotonic_cond_init(&load.idle);
     if (status == PST_OK) {
         log_manager_begin(manager);
-        log_manager_sweep_set_aside(manager, true);
         keep_ours(&load, resolver);
         for (unsigned i = 0; i < manager->dir_count; i++) {
             if (manager->dirs[i].clean || log_dir_is_offline(manager->dirs[i].dir))
@@ -435,6 +434,8 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
             report_load_failure(manager, resolver, load.jobs[i]);
         load_job_free(load.jobs[i]);
     }
+    if (status == PST_OK) /* now that the strays have their names */
+        log_manager_sweep_set_aside(manager, true);
     free(load.jobs);
     pthread_cond_destroy(&load.idle);
     return status;

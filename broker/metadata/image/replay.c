@@ -37,17 +37,19 @@ static enum pst_status replay_record(struct replay *replay, struct str value)
         return replay->settle(replay);
     case RECORD_END_TRANSACTION:
         if (!replay->in_transaction)
-            return PST_CORRUPT;
+            return replay->apply_after_gap != NULL ? PST_OK : PST_CORRUPT;
         replay->in_transaction = false;
         return PST_OK;
     case RECORD_ABORT_TRANSACTION:
         if (!replay->in_transaction)
-            return PST_CORRUPT;
+            return replay->apply_after_gap != NULL ? PST_OK : PST_CORRUPT;
         replay->in_transaction = false;
         return replay_from(replay, replay->change.base);
     default:
         if (type != RECORD_NO_OP)
             replay->applied++;
+        if (replay->apply_after_gap != NULL)
+            return replay->apply_after_gap(&replay->change, value);
         return record_apply(&replay->change, value);
     }
 }

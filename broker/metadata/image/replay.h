@@ -23,6 +23,8 @@ struct replay {
     enum pst_status (*settle)(struct replay *replay);
     /* Receives the KRaftVoters record, which lists the quorum's voters. May be NULL. */
     enum pst_status (*read_voters)(void *arg, struct str value, char *reason);
+    /* NULL, unless batches were lost. It then replaces record_apply, and a transaction may lack its begin. */
+    enum pst_status (*apply_after_gap)(struct image_change *change, struct str value);
 };
 
 /* Begins a new change on `base`, and keeps the callbacks and `arg`. After PST_NOMEM the caller must still

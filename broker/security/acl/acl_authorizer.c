@@ -5,9 +5,12 @@
 #include "broker/security/acl/acl_cache.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "protocol/health_report.h"
 
 #include <sched.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define SCRATCH_BYTES (1u << 20)
 
@@ -199,12 +202,40 @@ static enum pst_status apply_records(struct acl_authorizer *authorizer, struct a
     return status;
 }
 
+/* The live options follow an image too late for the authorizer. */
+static bool image_suspends_acls(const struct acl_authorizer *authorizer, const struct metadata_image *image)
+{
+    char node[24];
+    const char *const resources[] = {node, ""};
+
+    snprintf(node, sizeof node, "%lld", (long long)authorizer->options->node_id);
+    for (size_t i = 0; i < sizeof resources / sizeof resources[0]; i++) {
+        struct str value =
+            metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_BROKER, str_of(resources[i])),
+                                STR_LITERAL(ACLS_SUSPENDED_KEY));
+
+        if (!str_is_null(value))
+            return value.length != strlen("false") || strncasecmp(value.at, "false", value.length) != 0;
+    }
+    return authorizer->is_suspended_by_file;
+}
+
 void acl_authorizer_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
     struct acl_authorizer *authorizer = arg;
     const struct acl_rules *old = authorizer->versions[atomic_load(&authorizer->current)].rules;
+    bool was_suspended = authorizer->is_suspended;
     struct acl_rules *rules;
 
+    authorizer->is_suspended = authorizer->is_standalone && image_suspends_acls(authorizer, image);
+    if (authorizer->is_suspended) {
+        if (!was_suspended)
+            LOG_ERROR("acl.suspended", "text=\"%s\"", ACLS_SUSPENDED_TEXT);
+        publish_rules(authorizer, acl_rules_new(str_of(authorizer->options->super_users), false));
+        return;
+    }
+    if (was_suspended)
+        delta = NULL;
     if (delta != NULL && !changes_entries(delta))
         return;
     rules = delta == NULL || old == NULL ? rules_of_image(authorizer, image) : acl_rules_copy(old);
@@ -236,6 +267,7 @@ enum pst_status acl_authorizer_new(const struct broker_options *options, struct 
         return PST_NOMEM;
     authorizer->base = (struct authorizer){allows, operations_on, allows_any, audit};
     authorizer->options = options;
+    authorizer->is_suspended_by_file = options->acls_suspended;
     authorizer->cache = acl_cache_new();
     authorizer->scratch = arena_new(SCRATCH_BYTES);
     authorizer->versions[0].rules = rules_without_entries(authorizer);

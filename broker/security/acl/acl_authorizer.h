@@ -17,9 +17,12 @@ struct acl_version {
     _Atomic unsigned readers;
 };
 
-/* Every field except `base` is private. */
+/* Every field except the first two is private. */
 struct acl_authorizer {
     struct authorizer base;
+    bool is_standalone; /* penstock.acls.suspended applies; set it before the first image */
+    bool is_suspended_by_file;
+    bool is_suspended; /* control thread */
     const struct broker_options *options;
     struct acl_version versions[2]; /* one is current; the next update replaces the other */
     _Atomic unsigned current;

@@ -31,6 +31,8 @@ static bool take_broker_answer(struct brokers_health *brokers, const struct brok
     report->counts[CHECK_NOT_VOTING] += health->not_voting;
     for (size_t i = 0; i < health->store_problem_count; i++)
         health_report_add_named(report, str_of(health->store_problems[i].check));
+    for (size_t i = 0; i < health->node_problem_count; i++)
+        health_report_add_named(report, str_of(health->node_problems[i].check));
     report->is_incomplete |= health->backup_age_ms < 0;
     for (size_t i = 0; i < health->problem_count; i++) {
         const struct pst_replica_problem *from = &health->problems[i];

@@ -412,12 +412,13 @@ static void print_node_problem(const struct cli *cli, int32_t node, enum health_
         printf("broker %" PRId32 "  %s\n", node, text);
 }
 
-static void print_store_problem(const struct cli *cli, int32_t node, const struct pst_store_problem *problem)
+static void print_problem_detail(const struct cli *cli, int32_t node, const char *label,
+                                 const struct pst_store_problem *problem)
 {
     struct buf *json;
 
     if (!cli->json) {
-        cli_printf(stdout, "broker %" PRId32 "  OBJECT STORE  %s\n", node, problem->detail);
+        cli_printf(stdout, "broker %" PRId32 "  %s  %s\n", node, label, problem->detail);
         return;
     }
     json = json_line_begin();
@@ -456,7 +457,10 @@ static void print_node_problems(const struct cluster_state *status)
         if (answer->health != NULL && answer->health->cleanup_paused)
             print_node_problem(status->cli, answer->broker, CHECK_CLEANUP_PAUSED, "CLEANUP PAUSED");
         for (size_t k = 0; answer->health != NULL && k < answer->health->store_problem_count; k++)
-            print_store_problem(status->cli, answer->broker, &answer->health->store_problems[k]);
+            print_problem_detail(status->cli, answer->broker, "OBJECT STORE",
+                                 &answer->health->store_problems[k]);
+        for (size_t k = 0; answer->health != NULL && k < answer->health->node_problem_count; k++)
+            print_problem_detail(status->cli, answer->broker, "ATTENTION", &answer->health->node_problems[k]);
         if (answer->health != NULL && answer->health->has_backup)
             print_backup_age(status->cli, answer->broker, answer->health->backup_age_ms);
     }

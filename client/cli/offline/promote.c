@@ -9,8 +9,10 @@
 #include "broker/metadata/export.h"
 #include "broker/metadata/incarnation.h"
 #include "broker/metadata/metadata.h"
+#include "protocol/health_report.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -124,6 +126,20 @@ static bool read_promoted(struct promotion *promotion, const char *directory)
     return status == PST_OK;
 }
 
+/* A cluster ignores the suspension. */
+static bool has_reviewed_acls(const struct promotion *promotion)
+{
+    const struct metadata_configs *defaults =
+        metadata_configs_find(promotion->image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+
+    if (!str_equal_text(metadata_config_get(defaults, STR_LITERAL(ACLS_SUSPENDED_KEY)), "true"))
+        return true;
+    cli_error(promotion->cli,
+              "this node has lost metadata: start it, check its ACLs and users, and run `" ACLS_RESUME_COMMAND
+              "` first");
+    return false;
+}
+
 /* The node's last registration tells its port, and whether it is secured.  Returns false after printing an
  * error. */
 static bool plan_promotion_steps(struct promotion *promotion)
@@ -163,6 +179,10 @@ static bool write_promoted(const struct promotion *promotion, const char *direct
     }
     if (ownership_move_to_parent(&promotion->ownership, directory, METADATA_DIR_NAME,
                                  strrchr(promotion->kept, '/') + 1)) {
+        char copy[PATH_MAX];
+
+        snprintf(copy, sizeof copy, "%s/" METADATA_COPY_FILE, directory);
+        (void)unlink(copy);
         /* otherwise a standalone start would begin with empty metadata */
         if (mkdir(promotion->log, MODE_DIR) == 0)
             incarnation_forget(&posix_files, promotion->log);
@@ -230,7 +250,7 @@ int promote_directory(const struct cli *cli, const char *directory, const struct
     promotion.kept = join_text(path, KEPT_SUFFIX);
     promotion.file = join_text(path, "/" BOOTSTRAP_FILE);
     if (promotion.log != NULL && promotion.kept != NULL && promotion.file != NULL && may_promote(cli, path) &&
-        open_promoted(&promotion, path) && read_promoted(&promotion, path) &&
+        open_promoted(&promotion, path) && read_promoted(&promotion, path) && has_reviewed_acls(&promotion) &&
         plan_promotion_steps(&promotion) && (dry_run || write_promoted(&promotion, path))) {
         if (cli->json)
             print_promotion_json(&promotion, dry_run);

@@ -383,6 +383,7 @@ struct pst_log_dirs {
     const bool *cordoned;                       /* one per directory: true if it accepts no new replicas */
     const struct pst_remote_size *remote_sizes; /* without the partitions whose sizes are both 0 */
     size_t remote_size_count;
+    int64_t stray_bytes; /* of the records in folders of deleted or unknown partitions */
 };
 
 /* Describes the log directories of one broker, or of all brokers if `broker` is -1. */
@@ -424,6 +425,8 @@ struct pst_broker_health {
     size_t store_problem_count;
     bool has_backup;       /* the broker backs up to an object store */
     int64_t backup_age_ms; /* of its oldest record that is not in the store; -1 if not known yet */
+    const struct pst_store_problem *node_problems; /* of the node as a whole, in the same form */
+    size_t node_problem_count;
 };
 
 /* Asks one broker for the state of its log directories and replicas. Needs DESCRIBE on the cluster. */

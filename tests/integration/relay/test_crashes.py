@@ -168,6 +168,7 @@ def new_records_at_the_offsets_of_lost_ones_are_copied() -> None:
     send(client, "target", plain(b"d"))
     read_until(client, "copy", b"d")
     broker.kill()
+    os.remove(os.path.join(broker.dir, "metadata.copy"))  # it would bring the epochs back
     for folder in folders:
         shutil.rmtree(folder)
         os.rename(os.path.join(broker.dir + ".old", os.path.basename(folder)), folder)

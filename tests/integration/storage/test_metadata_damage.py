@@ -1,18 +1,39 @@
-"""A single node does not start without metadata that it has acknowledged, but needs no help after a torn append."""
-import os, subprocess
+"""A single node repairs its metadata from the second copy or from memory, and takes no loss of it lightly.
+
+tests/unit/broker/metadata/test_repair.c tries every byte and length."""
+import contextlib, os, shutil, subprocess
 from pathlib import Path
 
+from tests.harness.batches import batch
 from tests.harness.penstock import BUILD, Broker, run, wait_for
 
+FOLDER, COPY = "__cluster_metadata-0", "metadata.copy"
+AUTHORIZER = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true"]
 
-def killed(name):
+
+def segment_of(broker):
+    return max(Path(broker.dir, FOLDER).glob("*.log"))
+
+
+def penstock(*words):
+    done = subprocess.run([os.path.join(BUILD, "penstock"), *words], capture_output=True, text=True, timeout=60)
+    return done.stdout + done.stderr
+
+
+def status(broker):
+    return penstock("cluster", "status", "-b", "127.0.0.1:%d" % broker.port)
+
+
+def killed(name, keeps_copy=False):
     """Returns the broker, its metadata segment, and the segment's size and the synced end before the last change."""
     broker = Broker(name).start()
-    segment = Path(broker.dir, "__cluster_metadata-0", "%020d.log" % 0)
+    segment = segment_of(broker)
     assert broker.client().create_topic("first")[0] == 0
     size, hidden = segment.stat().st_size, {path: path.read_bytes() for path in segment.parent.glob(".*")}
     assert broker.client().create_topic("second")[0] == 0
     broker.kill()
+    if not keeps_copy:
+        Path(broker.dir, COPY).unlink(missing_ok=True)
     return broker, segment, size, hidden
 
 
@@ -20,16 +41,57 @@ def refusal(broker):
     broker.launch()
     wait_for(lambda: broker.process.poll() is not None or broker.has_logged("daemon.ready"), "the outcome of the start")
     assert broker.process.poll() == 1 and not list(Path(broker.dir).glob("*-stray")), broker.text(broker.log_offset)
+    assert "`penstock recover %s`" % broker.dir in broker.text(broker.log_offset)
     return broker.text(broker.log_offset)
 
 
-def expect_only_the_first_topic(broker):
-    topics = broker.start().cli("topics", "list")
+def topics_after_a_start(broker):
+    topics = broker.start().cli("topics", "list", "-q").split()
     broker.kill()
-    assert "first" in topics and "second" not in topics, topics
+    return topics
 
 
-def a_changed_byte_in_the_last_batch_stops_the_start():
+def a_start_repairs_the_log_from_the_second_copy():
+    broker, _, _, _ = killed("repaired", keeps_copy=True)
+    for harm in (lambda path: path.write_bytes(path.read_bytes().replace(b"first", b"firsd")), Path.unlink,
+                 lambda path: os.truncate(path, 100), lambda path: path.with_name(max(path.parent.glob("*.checkpoint")).name).unlink()):
+        harm(segment_of(broker))
+        assert topics_after_a_start(broker) == ["first", "second"] and broker.has_logged("metadata.repaired")
+    assert "paused" not in broker.text()
+
+
+def a_running_broker_writes_lost_files_again():
+    broker = Broker("running").start()
+    assert broker.client().create_topic("first")[0] == 0
+    harms = (lambda: segment_of(broker).unlink(), lambda: os.rename(Path(broker.dir, FOLDER), broker.dir + ".gone"),
+             lambda: max(Path(broker.dir, FOLDER).glob("*.checkpoint")).write_bytes(b"x"), Path(broker.dir, COPY).unlink)
+    for count, harm in enumerate(harms, 1):
+        harm()
+        wait_for(lambda count=count: broker.text().count(" metadata.repaired ") >= count, "the repair")
+    segment_of(broker).unlink()
+    assert broker.client().create_topic("second")[0] == 0  # before the watch looks
+    broker.kill()
+    Path(broker.dir, COPY).unlink()
+    segment_of(broker.start()).unlink()
+    broker.stop()  # likewise
+    Path(broker.dir, COPY).unlink()
+    assert topics_after_a_start(broker) == ["first", "second"]
+
+
+def a_copy_that_misses_a_change_is_removed_and_reported():
+    broker = Broker("unwritable", faults=True).start()
+    for topic, operation, error in (("first", "pwritev", "ENOSPC"), ("second", "pwritev", "EIO")):
+        broker.fail(operation, COPY, error)
+        assert broker.client().create_topic(topic)[0] == 0 and not Path(broker.dir, COPY).exists()
+        wait_for(lambda: "both copies" in status(broker), "the health check")
+        broker.work()
+        wait_for(lambda: "both copies" not in status(broker), "the new copy")
+    broker.kill()
+    segment_of(broker).unlink()
+    assert topics_after_a_start(broker) == ["first", "second"]
+
+
+def damage_without_a_copy_stops_the_start():
     broker, segment, size, _ = killed("byte")
     intact = segment.read_bytes()
     for position in (size + 9, size + 16, len(intact) - 1):  # the length, the magic and a record
@@ -37,11 +99,7 @@ def a_changed_byte_in_the_last_batch_stops_the_start():
         damaged[position] ^= 1
         segment.write_bytes(damaged)
         assert "damaged at byte %d" % size in refusal(broker) and segment.read_bytes() == damaged
-    dry_run = subprocess.run([os.path.join(BUILD, "penstock"), "recover", "--dry-run", broker.dir], capture_output=True, text=True)
-    assert "damaged at byte %d" % size in dry_run.stdout, dry_run
-    os.truncate(segment, size)  # as the manual says
-    expect_only_the_first_topic(broker)
-    assert broker.has_logged("metadata.end.missing")
+    assert "damaged at byte %d" % size in penstock("recover", "--dry-run", broker.dir)
 
 
 def a_torn_append_is_cut_whatever_it_holds():
@@ -49,28 +107,54 @@ def a_torn_append_is_cut_whatever_it_holds():
     segment.write_bytes(segment.read_bytes().replace(b"second", b"secomd"))
     for path, content in hidden.items():
         path.write_bytes(content)
-    expect_only_the_first_topic(broker)
+    assert topics_after_a_start(broker) == ["first"] and "paused" not in broker.text()
 
 
-def a_copy_from_the_middle_of_an_append_opens_even_after_a_power_loss():
-    broker, segment, size, _ = killed("copy")
-    whole, synced = segment.stat().st_size, segment.with_name(".synced-end")
-    ahead = synced.read_bytes()
-    os.truncate(segment, whole - 10)
-    expect_only_the_first_topic(broker)
-    segment.write_bytes(segment.read_bytes()[:size] + bytes(whole))  # that start's first append is torn
-    synced.write_bytes(ahead)
-    expect_only_the_first_topic(broker)
+@contextlib.contextmanager
+def losing_these_changes(broker):
+    """A file backup of a running broker can lose them in this way."""
+    size, copy = segment_of(broker).stat().st_size, Path(broker.dir, COPY)
+    copied = copy.read_bytes() if copy.exists() else b""
+    yield
+    broker.kill()
+    os.truncate(segment_of(broker), size + 10)
+    copy.write_bytes(copied)
 
 
-def a_lost_segment_stops_the_start():
+def a_shortened_segment_pauses_cleanup_and_opens_no_access():
+    broker = Broker("short", AUTHORIZER).start()
+    assert broker.client().create_topic("secret")[0] == 0
+    with losing_these_changes(broker):
+        broker.cli("acls", "deny", "ANONYMOUS", "write", "topic", "secret")
+    for _ in range(2):
+        assert broker.start().client().produce("secret", batch([b"v"]))[0] == 29  # TOPIC_AUTHORIZATION_FAILED
+        assert broker.has_logged("acl.suspended") and broker.has_logged("log.cleanup.paused")
+        broker.stop()
+    assert "has lost metadata" in penstock("cluster", "promote", broker.dir)
+    broker.settings.append("super.users=User:ANONYMOUS")
+    assert "`penstock cluster defaults penstock.acls.suspended= --execute`" in status(broker.start())
+    broker.cli("cluster", "defaults", "penstock.acls.suspended=", "--execute")
+    assert "super.users" not in status(broker)
+    broker.settings.pop()
+    assert broker.restart().client().produce("secret", batch([b"v"]))[0] == 0
+    broker.stop()
+
+
+def a_shortened_segment_stops_a_node_with_users():
+    broker = Broker("users").start()
+    broker.cli("users", "add", "dave", stdin="old password")
+    with losing_these_changes(broker):
+        broker.cli("users", "add", "dave", stdin="new password")
+    assert "shorter than it was" in refusal(broker)
+
+
+def a_lost_segment_without_a_copy_stops_the_start():
     broker, segment, _, _ = killed("lost")
     for path in segment.parent.glob(".*"):  # as an earlier release leaves the folder
         path.unlink()
-    os.truncate(segment, 0)
-    assert "no directory has __cluster_metadata-0 with records" in refusal(broker)
-    segment.unlink()
-    assert "no directory has __cluster_metadata-0 with records" in refusal(broker)
+    for harm in (lambda: os.truncate(segment, 0), segment.unlink, lambda: shutil.rmtree(segment.parent)):
+        harm()
+        assert "no directory has __cluster_metadata-0 with records" in refusal(broker)
 
 
 def a_lost_segment_after_a_snapshot_stops_the_start():
@@ -80,15 +164,15 @@ def a_lost_segment_after_a_snapshot_stops_the_start():
     broker.settings.pop()
     assert broker.start().client().create_topic("second")[0] == 0
     broker.kill()
-    segment, = Path(broker.dir).glob("__cluster_metadata-0/*.log")
-    os.truncate(segment, 0)
-    assert segment.name + " is missing or empty" in refusal(broker)
-    segment.unlink()
-    assert segment.name + " is missing or empty" in refusal(broker)
-    segment.with_name(".synced-end").unlink()  # as the manual says
-    expect_only_the_first_topic(broker)
+    Path(broker.dir, COPY).unlink()
+    segment = segment_of(broker)
+    for harm in (lambda: os.truncate(segment, 0), segment.unlink, segment.with_name(".synced-end").unlink):
+        harm()
+        assert segment.name + " is missing or empty" in refusal(broker)
 
 
-run(a_changed_byte_in_the_last_batch_stops_the_start, a_torn_append_is_cut_whatever_it_holds,
-    a_copy_from_the_middle_of_an_append_opens_even_after_a_power_loss, a_lost_segment_stops_the_start,
+run(a_start_repairs_the_log_from_the_second_copy, a_running_broker_writes_lost_files_again,
+    a_copy_that_misses_a_change_is_removed_and_reported, damage_without_a_copy_stops_the_start,
+    a_torn_append_is_cut_whatever_it_holds, a_shortened_segment_pauses_cleanup_and_opens_no_access,
+    a_shortened_segment_stops_a_node_with_users, a_lost_segment_without_a_copy_stops_the_start,
     a_lost_segment_after_a_snapshot_stops_the_start)

@@ -109,6 +109,21 @@ def calls_that_hang():
     only_the_stalled_directory_waits(broker, lambda: holding(broker))
 
 
+def producers_go_on_while_only_syncs_hang():
+    broker = Node("device", os.path.join(TMP, "hanging")).start()
+    broker.create("cached", broker.slow_dir)
+    broker.create("synced", broker.slow_dir, configs=[("flush.messages", "1")])
+    broker.fail("fdatasync", broker.slow_dir, "HOLD")
+    wait_for(lambda: " log.dir.stalled " in broker.text(), "the stall", 60)
+    waiting = start_producing(broker.client(), "synced", b"v")
+    assert [broker.client().produce("cached", batch([b"v"])) for _ in range(3)] == [(0, 0), (0, 1), (0, 2)]
+    wait_for(lambda: broker.readiness()[0] == 200, "readiness")
+    assert "STALLED" in broker.cli("cluster", "status").stdout
+    broker.work()
+    assert outcome(waiting) == 0
+    broker.stop()
+
+
 def a_frozen_file_system():
     if no_mounts:
         return left_out(no_mounts)
@@ -142,4 +157,5 @@ try:
     enter_mount_namespace()
 except Unavailable as why:
     no_mounts = str(why)
-run(calls_that_hang, a_frozen_file_system, an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards)
+run(calls_that_hang, producers_go_on_while_only_syncs_hang, a_frozen_file_system,
+    an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards)

@@ -9,6 +9,7 @@
 #include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
 
+#include <glob.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,6 +33,7 @@ struct run {
     uint64_t seen[SEEN_MAX]; /* the states that crashes during this operation have left */
     unsigned seen_count;
     int64_t ids_allocated_end; /* producer ids below were handed out */
+    bool is_idle;              /* no operation is in progress, so either copy has everything */
     unsigned one_in;
     unsigned crashes;
 };
@@ -86,15 +88,28 @@ static void ids_allocated(struct metadata_op *op)
     (void)op; /* the result is ready when the call returns */
 }
 
+static void lose_files(const char *dir, const char *pattern)
+{
+    glob_t found;
+
+    assert_int_equal(glob(path_in(dir, pattern), 0, NULL, &found), 0);
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        assert_int_equal(remove(found.gl_pathv[i]), 0);
+    globfree(&found);
+}
+
 static void crash(struct run *run)
 {
     struct metadata_settings settings = run->settings;
     struct metadata *md;
     struct metadata_op op = {.done = ids_allocated, .error = -1};
+    const struct metadata_image *image;
     int64_t first_id;
 
     run->crashes++;
     crash_disk_image(run->image, dice_hit(&run->dice, 5) ? CRASH_KILL : CRASH_POWER, &run->dice);
+    if (run->is_idle && dice_hit(&run->dice, 2))
+        lose_files(run->image, dice_hit(&run->dice, 3) ? METADATA_COPY_FILE : METADATA_DIR_NAME "/0*");
     settings.dir = run->image;
     settings.files = &unsynced_files;
     open_at(&settings, &md);
@@ -103,6 +118,9 @@ static void crash(struct run *run)
     metadata_allocate_producer_ids(md, &first_id, &op);
     assert_int_equal(op.error, KAFKA_NONE);
     assert_true(first_id >= run->ids_allocated_end);
+    image = metadata_acquire(md);
+    assert_null(metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""))); /* no pause */
+    metadata_release(image);
     metadata_close(md);
 }
 
@@ -212,7 +230,9 @@ static void send_operation(struct run *run)
     for (unsigned i = 0; i < run->seen_count; i++)
         assert_true(run->seen[i] == before || run->seen[i] == after);
     run->seen_count = 0;
+    run->is_idle = true;
     crash(run); /* the operation has completed, so it must survive */
+    run->is_idle = false;
     assert_true(run->seen[0] == after);
     arena_clear(run->arena);
 }

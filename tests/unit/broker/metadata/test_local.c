@@ -714,6 +714,7 @@ static void every_truncation_recovers_to_a_prefix_of_whole_operations(void **sta
 
         file_put(path_in(f->root, SEGMENT), bytes, cut);
         assert_int_equal(unlink(path_in(f->root, SYNCED)), 0);
+        assert_int_equal(unlink(path_in(f->root, METADATA_COPY_FILE)), 0);
         open_md(f);
         image = metadata_acquire(f->md);
         seen = (int)metadata_topic_count(image);
@@ -747,6 +748,7 @@ static void damage_before_intact_batches_is_never_truncated(void **state)
     metadata_close(f->md);
     f->md = NULL;
     bytes = file_get(path_in(f->root, SEGMENT), &length);
+    assert_int_equal(unlink(path_in(f->root, METADATA_COPY_FILE)), 0);
     bytes[120] ^= 1; /* inside the second batch */
     file_put(path_in(f->root, SEGMENT), bytes, length);
     free(bytes);

@@ -75,6 +75,9 @@ static enum pst_status open_as_it_is(struct fixture *f, struct metadata **ret, c
 static enum pst_status open_log(struct fixture *f, const void *bytes, size_t length, struct metadata **ret,
                                 char **text)
 {
+    /* These would describe the log of the previous call. */
+    (void)remove(path_in(f->root, METADATA_DIR_NAME "/" SYNCED_END_FILE));
+    (void)remove(path_in(f->root, METADATA_COPY_FILE));
     file_put(path_in(f->root, SEGMENT), bytes, length);
     return open_as_it_is(f, ret, text);
 }
@@ -256,7 +259,6 @@ static void kafkas_log_truncated_anywhere_opens_with_a_prefix(void **state)
         last_count = metadata_topic_count(image);
         metadata_release(image);
         metadata_close(md);
-        assert_int_equal(remove(path_in(f->root, METADATA_DIR_NAME "/" SYNCED_END_FILE)), 0);
     }
     assert_int_equal(last_count, 13);
     free(bytes);
@@ -373,7 +375,7 @@ static void a_gap_in_the_offsets_stops_the_start(void **state)
     add_feature(f, "metadata.version", 21);
     end_batch(f);
     assert_int_equal(open_log(f, f->log.at, f->log.length, &md, &text), PST_CORRUPT);
-    assert_non_null(strstr(text, "expected 1"));
+    assert_non_null(strstr(text, "damaged at byte"));
     free(text);
 }
 

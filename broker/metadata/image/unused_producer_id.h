@@ -3,8 +3,8 @@
  * Nothing tells a restored backup from a restart. A producer that got its id after the backup may still be
  * running, and neither the metadata nor the logs know that id. If a second producer got it too, a log would
  * take one's batches for retries of the other's, and acknowledge them without storing them. */
-#ifndef PENSTOCK_BROKER_METADATA_UNUSED_PRODUCER_ID_H
-#define PENSTOCK_BROKER_METADATA_UNUSED_PRODUCER_ID_H
+#ifndef PENSTOCK_BROKER_METADATA_IMAGE_UNUSED_PRODUCER_ID_H
+#define PENSTOCK_BROKER_METADATA_IMAGE_UNUSED_PRODUCER_ID_H
 
 #include <stdint.h>
 

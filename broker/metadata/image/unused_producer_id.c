@@ -1,4 +1,4 @@
-#include "broker/metadata/unused_producer_id.h"
+#include "broker/metadata/image/unused_producer_id.h"
 
 #include "common/bytes.h"
 #include "common/uuid.h"
