@@ -118,7 +118,7 @@ def damage_without_a_good_copy_costs_no_other_record() -> None:
     for node in 1, 2:
         damage(node, "lost", 5, VALUE)
     damaged = stored(1, "lost")
-    eventually(lambda: [read(1, "lost", 5)] and logged(1, "replica.repair.failed", "lost") and logged(2, "replica.repair.failed", "lost"))
+    eventually(lambda: [read(node, "lost", 5) for node in (1, 2)] and all(logged(node, "replica.repair.failed", "lost") for node in (1, 2)))
     eventually(lambda: read(1, "lost", 5) == CORRUPT_MESSAGE)
     produce("lost", b"more")
     assert stored(1, "lost") == stored(2, "lost") == damaged
