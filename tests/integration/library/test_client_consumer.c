@@ -477,7 +477,7 @@ static void connections_that_break_lose_no_record(void **state)
     stage_needs_own(stage);
     for (size_t i = 0; i < 2; i++) {
         struct pst_client *client =
-            client_open(stage, "max.partition.fetch.bytes=5000", "reconnect.backoff.ms=1",
+            client_open(stage, "batch.size=16384", "max.partition.fetch.bytes=5000", "reconnect.backoff.ms=1",
                         "reconnect.backoff.max.ms=5", "retry.backoff.ms=1", "retry.backoff.max.ms=5", NULL);
         struct faults faults = {.every = 4, .verdict = verdicts[i]};
         const char *topic = topic_make(client, 1, NULL);
