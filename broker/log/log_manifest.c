@@ -6,6 +6,7 @@
 #include "broker/log/files/text_file.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/remote_start.h"
+#include "broker/log/stale_segments.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -22,17 +23,40 @@ static struct manifest_entry entry_of_segment(const struct segment *segment)
     return (struct manifest_entry){.base_offset = segment->base_offset,
                                    .size_bytes = segment->size_bytes,
                                    .aborted_count = segment_aborted_count(segment),
-                                   .damaged_offset = segment->damage.last_offset};
+                                   .damaged_offset = segment->damage.last_offset,
+                                   .end_offset = segment->end.offset,
+                                   .last_crc = segment->end.crc};
 }
 
 static void lower_entry(struct manifest_entry *entry, const struct segment *replacement)
 {
     struct manifest_entry other = entry_of_segment(replacement);
 
+    entry->end_offset = 0;
     if (other.size_bytes < entry->size_bytes)
         entry->size_bytes = other.size_bytes;
     if (other.aborted_count < entry->aborted_count)
         entry->aborted_count = other.aborted_count;
+}
+
+/* Reads the last batch header of each segment that was sealed or replaced since the last save. The caller
+ * holds files_lock, which keeps the segments in the list. */
+static void read_new_ends(struct log *log)
+{
+    int64_t recovery_point = log_offsets(log).recovery_point;
+
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = 0; i + 1 < log->segment_count && log->segments[i + 1]->base_offset <= recovery_point;
+         i++) {
+        struct segment *segment = log->segments[i];
+
+        if (segment->end.is_read || segment->incomplete)
+            continue;
+        pthread_mutex_unlock(&log->state_lock);
+        segment->end = segment_read_end(log->path, segment, NULL);
+        pthread_mutex_lock(&log->state_lock);
+    }
+    pthread_mutex_unlock(&log->state_lock);
 }
 
 /* Lists the segments below the recovery point, and the one after them. Returns false if closed segments are
@@ -96,6 +120,7 @@ static enum pst_status try_to_save(struct log *log, const struct segment *replac
     if (remote_status == PST_IO)
         return PST_IO;
     atomic_store(&log->manifest.is_stale, false);
+    read_new_ends(log);
     pthread_mutex_lock(&log->state_lock);
     manifest.entries = malloc(log->segment_count * sizeof *manifest.entries);
     if (manifest.entries != NULL)
@@ -187,7 +212,10 @@ static void note_incomplete(struct log *log, struct segment *segment, int64_t si
     pthread_mutex_unlock(&log->state_lock);
     if (end_offset < 0)
         return;
-    LOG_ERROR("log.damaged", "file=%s reason=\"%s\" first_offset=%" PRId64 " end_offset=%" PRId64,
+    LOG_ERROR("log.damaged",
+              "file=%s reason=\"%s\" first_offset=%" PRId64 " end_offset=%" PRId64
+              " help=\"if health goes on reporting damage, stop the broker and run penstock recover on its "
+              "data directories\"",
               segment->path, size_bytes < 0 ? "the file is missing" : "the file has lost its end",
               segment->base_offset, end_offset);
     log_mark_damage(log, segment, segment->base_offset,
@@ -225,6 +253,22 @@ void log_check_files(struct log *log)
             log_check_file(log, segment);
         pthread_mutex_unlock(&log->files_lock);
     }
+}
+
+bool log_find_incomplete(struct log *log, int64_t *offset, int64_t *ret_end_offset)
+{
+    bool is_found = false;
+
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = log_segment_index(log, *offset); i < log->segment_count && !is_found; i++) {
+        is_found = log->segments[i]->incomplete && log->segments[i]->base_offset >= *offset;
+        if (is_found) {
+            *offset = log->segments[i]->base_offset;
+            *ret_end_offset = log_end_of_segment(log, i);
+        }
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return is_found;
 }
 
 /* ---- opening ---- */
@@ -372,14 +416,19 @@ static enum pst_status settle_lost_end(struct log *log, const struct log_opening
     return PST_OK;
 }
 
-/* Damage that was known before is looked at again once the log is open. */
-static void note_suspects(struct log *log, const struct manifest *manifest)
+/* Gives the segments their listed ends. Damage that was known before is looked at again once the log is open.
+ */
+static void note_listed(struct log *log, const struct manifest *manifest)
 {
     for (unsigned i = 0; i < manifest->count; i++) {
         const struct manifest_entry *entry = &manifest->entries[i];
         struct segment *segment = log->segments[log_segment_index(log, entry->base_offset)];
 
-        if (segment->base_offset == entry->base_offset && !segment->incomplete)
+        if (segment->base_offset != entry->base_offset)
+            continue;
+        if (entry->end_offset > 0 && segment->size_bytes == entry->size_bytes && segment != log_active(log))
+            segment->end = (struct segment_end){entry->end_offset, (uint32_t)entry->last_crc, true};
+        if (!segment->incomplete)
             segment->damage.was_damaged = entry->damaged_offset >= 0;
     }
 }
@@ -398,10 +447,12 @@ static enum pst_status apply_loaded(struct log *log, const struct manifest *mani
         status = settle_lost_end(log, opening, last_offset);
     if (status != PST_OK || log->segment_count == 0)
         return status;
-    status = expect_segments(log, manifest, opening->log_start_checkpoint, ret_sealed_end);
+    status = log_remove_stale_segments(log, manifest, opening);
+    if (status == PST_OK)
+        status = expect_segments(log, manifest, opening->log_start_checkpoint, ret_sealed_end);
     if (*ret_sealed_end > opening->recovery_point)
         opening->recovery_point = *ret_sealed_end;
-    note_suspects(log, manifest);
+    note_listed(log, manifest);
     return status;
 }
 
@@ -486,16 +537,16 @@ static int64_t end_without_segments(const struct log *log, const struct log_open
     return epoch_start + 1; /* an epoch is saved with its first record */
 }
 
-/* Likewise for an empty last segment. A copy of a running broker can have a checkpoint that is newer than the
- * segment, but no such snapshot. */
+/* Likewise for an empty last segment. A power loss cannot take records below the recovery point. The epochs,
+ * which are saved before that point moves, or a snapshot show that the checkpoint describes this log. */
 static int64_t end_of_emptied(struct log *log, const struct log_opening *opening, int64_t snapshot_offset)
 {
     const struct segment *last = log_active(log);
+    bool has_snapshot = snapshot_offset > last->base_offset && snapshot_offset <= opening->recovery_point;
 
-    if (last->size_bytes > 0 || snapshot_offset <= last->base_offset ||
-        snapshot_offset > opening->recovery_point)
-        return 0;
-    return opening->recovery_point;
+    return last->size_bytes == 0 && (has_snapshot || epoch_cache_count(log->epochs) > 0)
+               ? opening->recovery_point
+               : 0;
 }
 
 enum pst_status log_find_lost_active(struct log *log, struct log_opening *opening, int64_t snapshot_offset,

@@ -47,6 +47,9 @@ MUST_CHECK enum pst_status log_find_lost_active(struct log *log, struct log_open
  * log_apply_manifest. */
 MUST_CHECK enum pst_status log_find_gaps(struct log *log, const struct log_opening *opening,
                                          int64_t sealed_end);
+/* Finds the first segment from *offset on whose file is missing or too short, and sets its offsets. Any
+ * thread. */
+bool log_find_incomplete(struct log *log, int64_t *offset, int64_t *ret_end_offset);
 /* Whether the manifest named segments beyond the last file when the log was opened. Any thread. */
 bool log_lost_last_segments(const struct log *log);
 

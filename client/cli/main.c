@@ -21,7 +21,7 @@ const struct cli_command cli_commands[] = {
     {"perf", "measure throughput and latency", cli_perf},
     {"dump", "show segment, index, checkpoint and metadata files", cli_dump},
     {"du", "show the disk usage of topics", cli_du},
-    {"recover", "show what recovery would do, or give up lost records", cli_recover},
+    {"recover", "examine and repair the data of a stopped broker", cli_recover},
     {"restore", "make a data directory from the backup in a bucket", cli_restore},
     {"bucket", "show and verify a bucket, without a broker", cli_bucket},
     {"cluster", "show health and the quorum; add, drain and remove nodes", cli_cluster},

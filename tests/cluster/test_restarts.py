@@ -8,7 +8,7 @@ import subprocess
 from tests.cluster.nodes import Cluster, eventually
 from tests.cluster.routes import Routes
 from tests.harness.batches import batch
-from tests.harness.penstock import TMP, Broker, run
+from tests.harness.penstock import BUILD, TMP, Broker, run
 
 PREDECESSOR = " cluster.predecessor "
 
@@ -61,9 +61,8 @@ def records_survive_controllers_that_lost_their_metadata() -> None:
     standalone = Broker("standalone", ["penstock.http.listener="]).start()
     assert standalone.client().create_topic("orders")[0] == 0
     standalone.stop()
-    (stray,), folder = glob.glob(os.path.join(two.dir, "orders-0.*-stray")), os.path.join(standalone.dir, "orders-0")
-    shutil.rmtree(folder)
-    shutil.copytree(stray, folder, ignore=shutil.ignore_patterns("partition.metadata"))
+    stray, = glob.glob(os.path.join(two.dir, "orders-0.*-stray"))
+    subprocess.run([os.path.join(BUILD, "penstock"), "recover", "--adopt", stray, standalone.dir], check=True, timeout=60)
     try:
         client = standalone.start().client()
         assert client.produce("orders", batch([b"after"]))[0] == 0

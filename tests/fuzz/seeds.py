@@ -118,7 +118,7 @@ def kafka_files(put):
             put("small_files", path.parent.name + path.name, b"\2" + path.read_bytes())
     for path in KAFKA.glob("*-checkpoint"):
         put("small_files", path.name, b"\0" + path.read_bytes()[:600])
-    put("small_files", "manifest", b"\7" + b"0\n3\n2\n0 500 1 -1\n6 0 0 7\n")
+    put("small_files", "manifest", b"\7" + b"0\n3\n2\n0 500 1 -1 6 12345\n6 0 0 7\n")
     put("small_files", "tiered-manifest", b"\7" + b"1\n6\n3\n1\n6 0 0 -1\n")
     put("tier_object", "name", b"%020d-%020d-%010d-%010d-%020d-%010d-%010d-%010d.seg" % (9, 0, 1, 2, 3, 100, 200, 4))
     put("tier_object", "tail", b"PTL\0" + struct.pack(">qqIIIIqqIIqqqq", 0, 9, 1, 1, 1, 1, 9, 3, 100, 4, 7, 2, 11, 12) + b"se")

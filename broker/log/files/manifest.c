@@ -10,15 +10,26 @@
 #define MANIFEST_BYTES_MAX (256u << 20)
 #define ENTRY_BYTES_MIN    8
 
+static bool parse_entry_end(struct str line, struct manifest_entry *ret)
+{
+    struct str rest = line;
+    struct str more;
+
+    if (!text_word_next(&rest, &more))
+        return true;
+    return text_number_next(&line, 1, INT64_MAX, &ret->end_offset) &&
+           text_number_next(&line, 0, UINT32_MAX, &ret->last_crc) && !text_word_next(&line, &more);
+}
+
 static bool parse_manifest_entry(struct str *rest, int64_t previous_offset, struct manifest_entry *ret)
 {
-    struct str line, more;
+    struct str line;
 
     return text_line_next(rest, &line) &&
            text_number_next(&line, previous_offset + 1, INT64_MAX - 1, &ret->base_offset) &&
            text_number_next(&line, 0, INT32_MAX, &ret->size_bytes) &&
            text_number_next(&line, 0, INT32_MAX, &ret->aborted_count) &&
-           text_number_next(&line, -1, INT64_MAX - 1, &ret->damaged_offset) && !text_word_next(&line, &more);
+           text_number_next(&line, -1, INT64_MAX - 1, &ret->damaged_offset) && parse_entry_end(line, ret);
 }
 
 /* Parses the entries and the CRC. `rest` is the end of `text`. */
@@ -85,8 +96,11 @@ void manifest_encode(struct manifest *manifest, struct buf *to)
     for (unsigned i = 0; i < manifest->count; i++) {
         const struct manifest_entry *entry = &manifest->entries[i];
 
-        buf_printf(to, "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 "\n", entry->base_offset,
-                   entry->size_bytes, entry->aborted_count, entry->damaged_offset);
+        buf_printf(to, "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64, entry->base_offset, entry->size_bytes,
+                   entry->aborted_count, entry->damaged_offset);
+        if (entry->end_offset > 0)
+            buf_printf(to, " %" PRId64 " %" PRId64, entry->end_offset, entry->last_crc);
+        buf_append_text(to, "\n");
     }
     manifest->crc = to->status == PST_OK ? crc32c(0, to->at, to->length) : 0;
     buf_printf(to, "%" PRIu32 "\n", manifest->crc);

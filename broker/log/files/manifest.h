@@ -1,9 +1,9 @@
 /* A partition's manifest: the log start offset and the sealed segments that the directory must have.
  *
  * The file is text. It has a line each for the version (0), the log start offset and the number of entries,
- * then a line "<base offset> <bytes> <aborted transactions> <damaged offset>" per entry, and a last line with
- * the CRC-32C of everything before it. A tiered log has version 1: the start is the local one, and the start
- * of the whole log follows it.
+ * then a line "<base offset> <bytes> <aborted transactions> <damaged offset> [<end offset> <last CRC>]" per
+ * entry, and a last line with the CRC-32C of everything before it. A tiered log has version 1: the start is
+ * the local one, and the start of the whole log follows it.
  *
  * Apache Kafka and earlier releases delete and compact segments without updating the manifest. Both remove
  * all files named "*.deleted" when they open a log, so that suffix keeps a stale manifest from surviving.
@@ -25,6 +25,8 @@ struct manifest_entry {
     int64_t size_bytes;     /* the .log file has at least this size */
     int64_t aborted_count;  /* the .txnindex file has at least this many entries */
     int64_t damaged_offset; /* where a read has failed; -1: nowhere */
+    int64_t end_offset;     /* after the last batch; 0: unknown. If it is known, size_bytes is exact */
+    int64_t last_crc;       /* of that batch */
 };
 
 struct manifest {

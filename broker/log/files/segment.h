@@ -40,6 +40,13 @@ struct segment_damage {
     bool was_damaged; /* when the log was last open */
 };
 
+/* Identifies the last batch of a sealed segment. */
+struct segment_end {
+    int64_t offset; /* after its last record; 0: unknown */
+    uint32_t crc;
+    bool is_read; /* from the file or the manifest, even if without success */
+};
+
 struct segment {
     _Atomic unsigned references;
     const struct file_ops *files;
@@ -56,9 +63,10 @@ struct segment {
     int64_t created_ms;
     int64_t bytes_since_index;
     bool sealed;
-    bool missing;    /* another process has removed the file; state_lock */
-    bool incomplete; /* the file is missing, or shorter than size_bytes; state_lock */
-    bool replaced;   /* replaced or deleted, so its file names are no longer its own; files_lock */
+    bool missing;           /* another process has removed the file; state_lock */
+    bool incomplete;        /* the file is missing, or shorter than size_bytes; state_lock */
+    bool replaced;          /* replaced or deleted, so its file names are no longer its own; files_lock */
+    struct segment_end end; /* for the manifest; files_lock */
 
     bool indexes_loaded; /* a sealed segment loads its indexes on first use */
     bool indexes_saved;  /* the index files are current, so the memory may be freed */

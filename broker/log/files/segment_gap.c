@@ -5,6 +5,7 @@
 #include "protocol/txn_marker.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -18,7 +19,7 @@
 static int64_t last_indexed_position(const char *dir_path, const struct segment *segment)
 {
     char *path = segment_file_path(dir_path, segment->base_offset, ".index");
-    int fd = path == NULL ? -1 : segment->files->open(path, O_RDONLY, 0);
+    int fd = path == NULL ? -1 : open(path, O_RDONLY | O_CLOEXEC);
     struct offset_index_entry last;
     int64_t position = 0;
     struct stat info;
@@ -29,8 +30,63 @@ static int64_t last_indexed_position(const char *dir_path, const struct segment 
     if (fstat(fd, &info) == 0 && info.st_size >= (off_t)sizeof last &&
         pread(fd, &last, sizeof last, info.st_size - (off_t)sizeof last) == (ssize_t)sizeof last)
         position = load_be32(last.position.bytes);
-    segment->files->close(fd);
+    close(fd);
     return position < segment->size_bytes ? position : 0;
+}
+
+/* Follows the headers from *position, which ends up at the last batch. Returns false if they do not lead to
+ * the end of the file. */
+static bool find_last_header(int fd, int64_t size_bytes, int64_t *position, struct record_batch_info *ret)
+{
+    uint8_t raw[RECORD_BATCH_HEADER_BYTES];
+
+    while (file_read_exactly(fd, raw, sizeof raw, *position) == PST_OK &&
+           record_batch_read_header(raw, sizeof raw, ret) == PST_OK) {
+        if (*position + ret->size_bytes >= size_bytes)
+            return *position + ret->size_bytes == size_bytes;
+        *position += ret->size_bytes;
+    }
+    return false;
+}
+
+struct segment_end segment_read_end(const char *dir_path, const struct segment *segment,
+                                    int64_t *ret_position)
+{
+    struct segment_end end = {.is_read = true};
+    int64_t position = last_indexed_position(dir_path, segment);
+    int fd = open(segment->path, O_RDONLY | O_CLOEXEC);
+    struct record_batch_info last;
+    bool is_found;
+
+    if (fd < 0)
+        return end;
+    is_found = find_last_header(fd, segment->size_bytes, &position, &last);
+    if (!is_found) { /* the index may belong to another file */
+        position = 0;
+        is_found = find_last_header(fd, segment->size_bytes, &position, &last);
+    }
+    close(fd);
+    if (is_found && last.last_offset >= segment->base_offset && last.last_offset < INT64_MAX) {
+        end.offset = last.last_offset + 1;
+        end.crc = last.crc;
+    }
+    if (ret_position != NULL)
+        *ret_position = position;
+    return end;
+}
+
+char *segment_kept_path(const char *dir_path, int64_t base_offset)
+{
+    char *path = segment_file_path(dir_path, base_offset, DAMAGED_FILE_SUFFIX);
+
+    for (unsigned i = 2; path != NULL && access(path, F_OK) == 0; i++) {
+        char suffix[32];
+
+        snprintf(suffix, sizeof suffix, ".%u" DAMAGED_FILE_SUFFIX, i);
+        free(path);
+        path = segment_file_path(dir_path, base_offset, suffix);
+    }
+    return path;
 }
 
 /* Reads the headers that begin within `length_bytes` from `position`. Returns the offset after the segment's

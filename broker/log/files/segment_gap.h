@@ -12,6 +12,14 @@
 /* An accepted loss keeps the damaged file under this suffix. */
 #define DAMAGED_FILE_SUFFIX ".log.damaged"
 
+/* Returns a malloc'ed, unused path with that suffix for the segment's file, or NULL. */
+char *segment_kept_path(const char *dir_path, int64_t base_offset);
+
+/* Reads the header of a sealed segment's last batch, whose position goes to *ret_position unless that is
+ * NULL. It opens the file anew, so other threads may use the segment. */
+struct segment_end segment_read_end(const char *dir_path, const struct segment *segment,
+                                    int64_t *ret_position);
+
 /* What the headers that were read show. */
 struct segment_signs {
     bool was_compacted;

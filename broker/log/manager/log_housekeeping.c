@@ -6,6 +6,7 @@
 #include "broker/log/log_manifest.h"
 #include "broker/log/manager/cleaner.h"
 #include "broker/log/manager/log_manager_internal.h"
+#include "broker/log/repair/lost_start.h"
 #include "common/minmax.h"
 
 #include <stdlib.h>
@@ -217,6 +218,10 @@ static void work_on_log(const struct log_manager *manager, enum periodic kind, s
         log_refresh_manifest(log);
     else if (kind == PERIODIC_FILE_CHECK)
         log_check_files(log);
+    if (kind == PERIODIC_MANIFESTS && !manager->env.replicated && log_lost_start_end(log) >= 0) {
+        log_check_files(log); /* a read has found only the first missing file */
+        log_skip_lost_start(log, INT64_MAX);
+    }
 }
 
 static void for_each_log(struct log_manager *manager, enum periodic kind)

@@ -6,6 +6,7 @@
 #include "broker/log/files/set_aside.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/manager/log_manager_internal.h"
+#include "broker/log/repair/lost_start.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/monotonic_cond.h"
@@ -85,15 +86,33 @@ static enum log_loss find_loss(const struct load_job *job, const struct log_open
     return opening->clean && opening->high_watermark_checkpoint < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
 }
 
-/* This is no damage, because a copy of a running broker's directory looks the same. */
-static void report_lost_end(const struct load_job *job, const struct log_opening *opening)
+/* This is no damage, because a power loss and a copy of a running broker's directory look the same. */
+static void report_lost_end(const struct load_job *job, const struct log_opening *opening, int64_t reached)
 {
     int64_t end = log_offsets(job->log).end;
-    int64_t reached = max_i64(opening->recovery_point, opening->high_watermark_checkpoint);
 
     if (reached > end && !log_lost_last_segments(job->log))
-        LOG_ERROR("log.end.missing", "path=%s reason=\"the log ends at offset %lld, but had reached %lld\"",
-                  opening->path, (long long)end, (long long)reached);
+        LOG_ERROR("log.end.missing",
+                  "path=%s reason=\"the log ends at offset %lld, but had reached %lld\" help=\"%s; see the "
+                  "guide recovery.md\"",
+                  opening->path, (long long)end, (long long)reached,
+                  end < opening->recovery_point ? "synced records are gone, as in a restored backup"
+                                                : "a power cut takes the records that were not synced");
+}
+
+/* A standalone broker has no replica to wait for. A log without any record goes on after the offsets that it
+ * had given out, unless a higher start would delete objects from the store. */
+static void settle_standalone(const struct load_job *job, const struct log_opening *opening)
+{
+    int64_t reached = max_i64(opening->recovery_point, opening->high_watermark_checkpoint);
+    struct log_offsets offsets = log_offsets(job->log);
+
+    report_lost_end(job, opening, reached);
+    if (reached > offsets.end && offsets.start == offsets.end && !job->known.config.uploads &&
+        log_restart(job->log, reached) != PST_OK)
+        LOG_WARN("log.end.missing", "path=%s reason=\"the log could not skip its lost offsets\"",
+                 opening->path);
+    log_skip_lost_start(job->log, INT64_MAX);
 }
 
 static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
@@ -110,8 +129,8 @@ static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
     opening.truncated_bytes = &truncated_bytes;
     job->status = log_open(&manager->env, manager->dirs[job->dir].dir, &opening, &job->known.config,
                            &job->log, &job->text);
-    if (job->status == PST_OK && !manager->env.replicated)
-        report_lost_end(job, &opening);
+    if (job->status == PST_OK && job->name != NULL && !manager->env.replicated)
+        settle_standalone(job, &opening);
     free(path);
     if (job->status != PST_OK)
         return;
@@ -378,6 +397,19 @@ static enum pst_status list_jobs(struct load *load)
     return status;
 }
 
+static void note_empty_dirs(const struct load *load)
+{
+    struct manager_dir *dirs = load->manager->dirs;
+    struct str topic;
+    int32_t partition;
+
+    for (unsigned i = 0; i < load->manager->dir_count; i++)
+        dirs[i].was_empty = true;
+    for (unsigned i = 0; i < load->count; i++)
+        if (log_dir_name_parse(str_of(load->jobs[i]->name), &topic, &partition))
+            dirs[load->jobs[i]->dir].was_empty = false;
+}
+
 static void keep_ours(struct load *load, const struct log_resolver *resolver)
 {
     unsigned kept = 0;
@@ -415,6 +447,7 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     monotonic_cond_init(&load.idle);
     if (status == PST_OK) {
         log_manager_begin(manager);
+        note_empty_dirs(&load);
         keep_ours(&load, resolver);
         for (unsigned i = 0; i < manager->dir_count; i++) {
             if (manager->dirs[i].clean || log_dir_is_offline(manager->dirs[i].dir))
@@ -490,8 +523,11 @@ static void run_open(struct worker_job *job)
 }
 
 /* Whether `a` is a better directory than `b` for a new log. */
-static bool is_better_dir(const struct manager_dir *a, const struct manager_dir *b)
+static bool is_better_dir(const struct log_manager *manager, const struct manager_dir *a,
+                          const struct manager_dir *b)
 {
+    if (manager->awaits_disk && a->was_empty != b->was_empty) /* mounting the disk would hide the log */
+        return b->was_empty;
     if (log_dir_is_stalled(a->dir) != log_dir_is_stalled(b->dir))
         return log_dir_is_stalled(b->dir);
     if (log_dir_is_cordoned(a->dir) != log_dir_is_cordoned(b->dir))
@@ -499,20 +535,53 @@ static bool is_better_dir(const struct manager_dir *a, const struct manager_dir 
     return a->partitions < b->partitions;
 }
 
-/* Whether a log that no directory has may be created in any of them. A replica whose directory this broker
- * does not have was on a disk that has been replaced or removed, unless an offline directory may be that
- * disk. A standalone broker has no other copy, and waits for the disk. */
-static bool may_go_anywhere(const struct log_manager *manager, const struct uuid *directory)
+/* Whether the id names a directory that this broker does not have. */
+static bool is_absent_dir(const struct log_manager *manager, const struct uuid *directory)
 {
-    if (uuid_is_zero(directory))
-        return true;
     for (unsigned i = 0; i < manager->dir_count; i++) {
         struct uuid id = manager_dir_id(manager, i);
 
         if (uuid_equal(directory, &id))
             return false;
     }
-    return manager->env.replicated && log_manager_is_complete(manager);
+    return !uuid_is_zero(directory);
+}
+
+/* A new disk and a mount point without its disk look the same. A standalone broker has no other copy, so it
+ * waits for the operator. Returns such a directory, or NULL. */
+static const struct log_dir *find_unmounted(const struct log_manager *manager)
+{
+    for (unsigned i = 0; i < manager->dir_count && !manager->env.replicated; i++)
+        if (manager->dirs[i].was_empty && !log_dir_is_offline(manager->dirs[i].dir))
+            return manager->dirs[i].dir;
+    return NULL;
+}
+
+static char *explain_unmounted(const struct log_manager *manager)
+{
+    struct buf text;
+    char *copy;
+
+    buf_init(&text, 1 << 16);
+    buf_printf(&text,
+               "its disk is absent, and %s is empty. Stop the broker. Mount the disk, or if it is lost, run "
+               "`penstock recover",
+               log_dir_path(find_unmounted(manager)));
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        buf_printf(&text, " %s", log_dir_path(manager->dirs[i].dir));
+    buf_append_text(&text, "`");
+    copy = text.status == PST_OK ? str_dup(buf_view(&text)) : NULL;
+    buf_free(&text);
+    return copy;
+}
+
+/* Whether a log that no directory has may be created in any of them. A log whose directory this broker does
+ * not have was on a disk that has been replaced or removed, unless an offline or empty directory may be that
+ * disk. */
+static bool may_go_anywhere(const struct log_manager *manager, const struct uuid *directory)
+{
+    return uuid_is_zero(directory) || (is_absent_dir(manager, directory) &&
+                                       log_manager_is_complete(manager) && find_unmounted(manager) == NULL);
 }
 
 /* Returns the directory's index, or dir_count if none is usable. */
@@ -530,7 +599,7 @@ static unsigned choose_dir(const struct log_manager *manager, struct str topic,
 
         if (log_dir_is_offline(manager->dirs[i].dir) || (!anywhere && !uuid_equal(&wanted->directory, &id)))
             continue;
-        if (best == manager->dir_count || is_better_dir(&manager->dirs[i], &manager->dirs[best]))
+        if (best == manager->dir_count || is_better_dir(manager, &manager->dirs[i], &manager->dirs[best]))
             best = i;
     }
     return best;
@@ -553,6 +622,11 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
 
     wanted->text = NULL;
     wanted->status = PST_OFFLINE;
+    if (dir == manager->dir_count && is_absent_dir(manager, &wanted->directory) &&
+        find_unmounted(manager) != NULL) {
+        manager->awaits_disk = true;
+        wanted->text = explain_unmounted(manager);
+    }
     if (dir == manager->dir_count || log_dir_is_offline(manager->dirs[dir].dir))
         return NULL;
     wanted->status = PST_NOMEM;

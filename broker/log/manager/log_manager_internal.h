@@ -42,6 +42,7 @@ struct manager_dir {
     bool clean;           /* the last shutdown was clean */
     int64_t broker_epoch; /* of the last shutdown if it was clean, or -1 */
     unsigned partitions;
+    bool was_empty; /* it had no partition's folder at the start, like a mount point without its disk */
     struct offset_checkpoint *recovery_points;
     struct offset_checkpoint *start_offsets;
     struct offset_checkpoint *cleaned_offsets;
@@ -128,6 +129,7 @@ struct log_manager {
     struct files_bound files;
     _Atomic bool stopping;
     _Atomic bool has_full_dir; /* at the last tick */
+    bool awaits_disk;          /* some logs are offline because an empty directory may lack its disk */
     bool has_begun;            /* logs have been opened */
     struct cleaner *cleaner;   /* NULL: compaction is disabled */
 };

@@ -1,10 +1,12 @@
 #include "broker/log/repair/repair.h"
 
 #include "broker/log/files/listing.h"
+#include "broker/log/files/log_dir.h"
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/repair/txn_rebuild.h"
+#include "common/array.h"
 #include "common/minmax.h"
 
 #include <errno.h>
@@ -21,6 +23,7 @@ struct log_repair {
     const struct file_ops *files;
     const _Atomic bool *stop;
     char *dir_path;
+    struct log_dir *dir; /* outlives the log; may be NULL */
 
     /* The state of the log at log_repair_open. */
     struct segment *source;
@@ -53,6 +56,7 @@ struct log_repair {
     int64_t next_offset;
     bool added_txns;
     bool accepts_loss;
+    bool is_survey;
 };
 
 /* ---- lifecycle ---- */
@@ -143,6 +147,7 @@ enum pst_status log_repair_open(struct log *log, int64_t offset, const _Atomic b
     if (repair == NULL)
         return PST_NOMEM;
     repair->files = log->env.files;
+    repair->dir = log->dir;
     repair->stop = stop;
     repair->offset = offset;
     atomic_init(&repair->fd, FILE_CLOSED);
@@ -318,6 +323,18 @@ static enum pst_status find_gap_end(struct log_repair *repair, const struct segm
     return status == PST_CORRUPT ? PST_OK : status;
 }
 
+/* Moves the gap to the next damage. Returns PST_EOF if there is none, and leaves an empty gap at the end. */
+static enum pst_status find_next_gap(struct log_repair *repair, const struct segment *indexed)
+{
+    enum pst_status status = verify_run(repair, &repair->gap_to, &repair->gap.end, INT64_MAX);
+
+    repair->gap_from = repair->gap_to;
+    repair->gap.first = repair->gap.end;
+    if (status == PST_CORRUPT)
+        return find_gap_end(repair, indexed);
+    return status == PST_OK ? PST_EOF : status;
+}
+
 /* Walks from the start of the segment, the only sure way to find batch boundaries, and steps over earlier
  * damage. */
 static enum pst_status find_gap(struct log_repair *repair, const struct segment *indexed)
@@ -326,20 +343,13 @@ static enum pst_status find_gap(struct log_repair *repair, const struct segment 
 
     repair->gap_to = 0;
     repair->gap.end = repair->source->base_offset;
-    do {
-        repair->gap_from = repair->gap_to;
-        repair->gap.first = repair->gap.end;
-        status = verify_run(repair, &repair->gap_from, &repair->gap.first, INT64_MAX);
-        if (status == PST_OK) { /* the batches are intact, so a wrong index misled the check */
-            repair->gap_to = repair->gap_from;
-            repair->gap.end = repair->gap.first;
-            repair->has_indexes = false;
-            return PST_OK;
-        }
-        if (status == PST_CORRUPT)
-            status = find_gap_end(repair, indexed);
-    } while (status == PST_OK && repair->gap_to <= repair->position && repair->gap_to < repair->size_bytes);
-    return status;
+    do
+        status = find_next_gap(repair, indexed);
+    while (status == PST_OK && repair->gap_to <= repair->position && repair->gap_to < repair->size_bytes);
+    if (status != PST_EOF)
+        return status;
+    repair->has_indexes = false; /* the batches are intact, so a wrong index misled the check */
+    return PST_OK;
 }
 
 /* Creates a second segment object for the source's file names. */
@@ -366,6 +376,59 @@ enum pst_status log_repair_find_gap(struct log_repair *repair, struct log_gap *r
     return status;
 }
 
+static bool index_leads_to_batches(const struct log_repair *repair, const struct segment *indexed)
+{
+    struct record_batch_info batch;
+
+    for (uint32_t i = 0; i < indexed->offset_count; i++) {
+        const struct offset_index_entry *entry = &indexed->offsets[i];
+
+        if (segment_read_header(repair->source, load_be32(entry->position.bytes), repair->size_bytes, true,
+                                &batch) != PST_OK ||
+            batch.base_offset > indexed->base_offset + load_be32(entry->relative_offset.bytes))
+            return false;
+    }
+    return true;
+}
+
+enum pst_status log_repair_survey(struct log_repair *repair, struct log_bad_range **ret, size_t *ret_count)
+{
+    struct segment *indexed;
+    size_t capacity = 0;
+    enum pst_status status = new_twin(repair, repair->size_bytes, false, &indexed);
+
+    *ret = NULL;
+    *ret_count = 0;
+    if (status != PST_OK)
+        return status;
+    repair->is_survey = true;
+    repair->has_indexes = segment_load_indexes(indexed) == PST_OK;
+    repair->gap.end = repair->source->base_offset;
+    while (status == PST_OK) {
+        status = find_next_gap(repair, indexed);
+        if (status == PST_EOF && *ret_count == 0 && repair->source->indexes_saved &&
+            !index_leads_to_batches(repair, indexed))
+            status = PST_OK;
+        if (status == PST_OK && !ARRAY_RESERVE(*ret, capacity, *ret_count + 1))
+            status = PST_NOMEM;
+        if (status == PST_OK)
+            (*ret)[(*ret_count)++] = (struct log_bad_range){repair->gap_from, repair->gap_to, repair->gap};
+    }
+    segment_unref(indexed);
+    return status == PST_EOF ? PST_OK : status;
+}
+
+void log_repair_select(struct log_repair *repair, const struct log_bad_range *range)
+{
+    repair->gap_from = range->from;
+    repair->gap_to = range->to;
+    repair->gap = range->gap;
+    repair->has_indexes = range->from < range->to && !repair->is_incomplete;
+    repair->next_offset = range->gap.first;
+    repair->added_bytes = repair->added_records = repair->added_empty_bytes = 0;
+    repair->added_txns = repair->accepts_loss = false;
+}
+
 /* ---- the new file ---- */
 
 struct log_gap log_repair_missing(const struct log_repair *repair)
@@ -375,9 +438,22 @@ struct log_gap log_repair_missing(const struct log_repair *repair)
     return (struct log_gap){first < repair->gap.end ? first : repair->gap.end, repair->gap.end};
 }
 
+/* A repair leaves the reserve alone. It begins only if the whole file fits, so that its attempts do not fill
+ * the disk again and again. */
+static bool has_room_for_repair(const struct log_repair *repair, size_t size_bytes)
+{
+    int64_t needed_bytes = max_i64((int64_t)size_bytes, repair->path == NULL ? repair->size_bytes : 0);
+
+    return repair->dir == NULL ||
+           (!log_dir_is_full(repair->dir) && log_dir_room_bytes(repair->dir) >= needed_bytes);
+}
+
 static enum pst_status write_repaired(struct log_repair *repair, const uint8_t *bytes, size_t size_bytes,
                                       int64_t position)
 {
+    if (!has_room_for_repair(repair, size_bytes))
+        return PST_NOSPACE;
+    log_dir_note_appended(repair->dir, (int64_t)size_bytes);
     if (repair->path == NULL) {
         repair->path = segment_file_path(repair->dir_path, repair->source->base_offset, REPAIR_FILE_SUFFIX);
         if (repair->path == NULL)
@@ -424,12 +500,12 @@ enum pst_status log_repair_add(struct log_repair *repair, const uint8_t *bytes, 
     if (repair->next_offset == before)
         return PST_CORRUPT;
     repair->added_bytes += (int64_t)taken;
-    return write_repaired(repair, bytes, taken, position);
+    return repair->is_survey ? PST_OK : write_repaired(repair, bytes, taken, position);
 }
 
-void log_repair_accept_loss(struct log_repair *repair)
+void log_repair_skip(struct log_repair *repair, int64_t offset)
 {
-    repair->next_offset = repair->gap.end;
+    repair->next_offset = offset;
     repair->accepts_loss = true;
 }
 
@@ -453,6 +529,11 @@ static bool may_replace_damage(const struct log_repair *repair)
          repair->added_bytes - repair->added_empty_bytes > repair->gap_to - repair->gap_from))
         return false;
     return repair->is_compacted || repair->added_records >= repair->gap.end - first;
+}
+
+bool log_repair_fits(const struct log_repair *repair, bool exactly)
+{
+    return exactly ? fills_gap_exactly(repair) : may_replace_damage(repair);
 }
 
 static enum pst_status copy_good_bytes(struct log_repair *repair, int64_t from, int64_t end, int64_t to)

@@ -59,9 +59,27 @@ MUST_CHECK enum pst_status log_repair_commit(struct log *log, struct log_repair 
 MUST_CHECK enum pst_status log_repair_note_intact(struct log *log, struct log_repair *repair);
 /* Records whether all other replicas have answered that they lack the batches; see log_awaits_repair. */
 void log_repair_note_no_copy(struct log *log, const struct log_repair *repair, bool has_no_copy);
-/* Gives up the offsets that are still missing, so that log_repair_finish leaves them out. */
-void log_repair_accept_loss(struct log_repair *repair);
 /* Takes the log directory offline (invariant 6). Call it after PST_IO from any function above. */
 void log_repair_fail(struct log *log);
+
+/* ---- for salvage.h, which finds all damage before it repairs any ---- */
+
+/* The damaged bytes [from, to) of a segment, and their offsets. Both are empty for a wrong index. */
+struct log_bad_range {
+    int64_t from;
+    int64_t to;
+    struct log_gap gap;
+};
+
+/* Reads the whole segment and lists its damage. The caller frees *ret, also after a failure. This repair then
+ * writes nothing, so log_repair_add only checks the batches. */
+MUST_CHECK enum pst_status log_repair_survey(struct log_repair *repair, struct log_bad_range **ret,
+                                             size_t *ret_count);
+/* Takes the place of log_repair_find_gap, and forgets the batches that were added. */
+void log_repair_select(struct log_repair *repair, const struct log_bad_range *range);
+/* Whether the added batches can replace the damaged ones; with `exactly`, only if they have the same size. */
+bool log_repair_fits(const struct log_repair *repair, bool exactly);
+/* Gives up the missing offsets below `offset`. log_repair_finish then accepts whatever was added. */
+void log_repair_skip(struct log_repair *repair, int64_t offset);
 
 #endif

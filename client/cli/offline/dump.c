@@ -1,5 +1,6 @@
 /* penstock dump: segments, indexes, snapshots, checkpoints, as text or JSON. */
 #include "client/cli/offline/dump.h"
+#include "broker/log/files/segment_gap.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 
@@ -42,7 +43,8 @@ static const struct cli_flag flags[] = {
     {'c', "count", "N", CLI_NUMBER(struct dump, count_max, 1, INT64_MAX), NULL,
      "show at most N batches or entries of each file"},
     {0, "verify", NULL, CLI_SWITCH(struct dump, verify), NULL,
-     "like -q, and also check that a partition's files are consistent: offsets across segments, index "
+     "like -q, and also check that a partition's files are consistent: missing segments, offsets across "
+     "segments, index "
      "entries and checkpoints"},
     {0, "export", NULL, CLI_SWITCH(struct dump, export.is_on), NULL,
      "print the records as JSON lines that produce -J reads"},
@@ -181,13 +183,16 @@ static bool dump_directory(struct dump *dump, const char *path, unsigned depth)
         free(names[i]);
     }
     free(names);
+    if (dump->verify)
+        verify_partition(dump, path);
     return shown;
 }
 
 static bool dump_path(struct dump *dump, const char *path, unsigned depth)
 {
     struct stat info;
-    dump_file_fn show = kind_of(path);
+    bool is_kept = text_ends_with(path, DAMAGED_FILE_SUFFIX); /* only if it is named */
+    dump_file_fn show = is_kept ? dump_batches : kind_of(path);
 
     if (stat(path, &info) != 0) {
         cli_error(&dump->cli, "%s: %s", path, strerror(errno));
@@ -195,7 +200,7 @@ static bool dump_path(struct dump *dump, const char *path, unsigned depth)
     }
     if (S_ISDIR(info.st_mode))
         return dump_directory(dump, path, depth + 1);
-    if (dump->export.is_on && !is_segment_name(path)) {
+    if (dump->export.is_on && !is_segment_name(path) && !is_kept) {
         cli_error(&dump->cli, "%s: --export needs a segment (.log, .seg) or a folder with segments", path);
         return false;
     }
@@ -300,8 +305,8 @@ static int run_dump(struct dump *dump)
     if (dump->verify && shown)
         print_verdict(dump);
     if (dump->problem_count > 0)
-        cli_error(&dump->cli, "%llu problems in %llu files", (unsigned long long)dump->problem_count,
-                  (unsigned long long)dump->file_count);
+        cli_error(&dump->cli, "%llu problems in %llu files; penstock recover shows the remedies",
+                  (unsigned long long)dump->problem_count, (unsigned long long)dump->file_count);
     return shown && dump->problem_count == 0 ? CLI_OK : CLI_FAILED;
 }
 
@@ -315,6 +320,8 @@ int cli_dump(int argc, char **argv)
 
     if (code == CLI_OK)
         code = run_dump(&dump);
+    data_dir_close(&dump.data_dir);
+    workers_free(dump.workers);
     cli_end(&dump.cli);
     return code;
 }

@@ -4,6 +4,7 @@
 #define PENSTOCK_CLIENT_CLI_OFFLINE_DUMP_H
 
 #include "client/cli/core/cli.h"
+#include "client/cli/offline/data_dir.h"
 #include "protocol/record_batch.h"
 
 /* The state of --export (dump_export.c). */
@@ -35,6 +36,10 @@ struct dump {
     uint64_t bytes;       /* bytes of batches read */
     uint64_t bytes_total; /* size of all segments, with --verify */
     struct cli_progress progress;
+
+    /* for verify_partition */
+    struct workers *workers;
+    struct data_dir data_dir; /* of the last partition */
 };
 
 /* Prints the file, the byte position and the message on stderr, and counts a problem. */
@@ -60,6 +65,9 @@ void verify_index_entry(struct dump *dump, FILE *log, int64_t entry_position, in
 FILE *verify_open_segment(const struct dump *dump);
 /* Parses a text file with the broker's own parser, and reports a problem if that fails. */
 bool verify_text(struct dump *dump, FILE *file);
+
+/* If `path` is a partition's folder, reports the segments that a start would find missing, short or stale. */
+void verify_partition(struct dump *dump, const char *path);
 
 /* Prints one record. Metadata, group and transaction records are decoded; the file's directory gives the
  * topic. */

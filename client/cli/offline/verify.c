@@ -6,7 +6,12 @@
 #include "broker/log/files/epoch_cache.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/log/files/partition_metadata.h"
+#include "broker/log/files/producer_state.h"
+#include "broker/log/log_manifest.h"
 #include "broker/log/remote_checkpoint.h"
+#include "client/cli/offline/file_tree.h"
+#include "client/cli/offline/mirror.h"
+#include "client/cli/offline/offline_log.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -89,4 +94,69 @@ bool verify_text(struct dump *dump, FILE *file)
         dump_problem(dump, 0, "%s", fault);
     buf_free(&text);
     return true;
+}
+
+/* ---- missing segments ---- */
+
+#define VERIFY_ATTEMPTS 3 /* a running broker may roll or compact while the files are listed */
+
+static void report_absent_segment(struct dump *dump, const char *folder, int64_t offset, int64_t end_offset)
+{
+    char name[32], path[PATH_MAX];
+
+    snprintf(name, sizeof name, "%020lld.log", (long long)offset);
+    dump->path = tree_path(folder, name, path);
+    if (end_offset < 0)
+        dump_problem(dump, 0, "the last segment is missing");
+    else
+        dump_problem(
+            dump, 0,
+            "the segment of offsets %lld to %lld is missing, too short or from another state of the log",
+            (long long)offset, (long long)end_offset - 1);
+    dump->path = NULL;
+}
+
+/* Returns whether a segment is absent. A copy of a running broker may lack the newest one, but then also the
+ * snapshot that is written after the roll. */
+static bool find_absent_segments(struct dump *dump, struct log *log, const char *folder, bool reports)
+{
+    int64_t end_offset = log_offsets(log).end;
+    bool is_found = log_lost_last_segments(log) && producer_snapshot_exists(folder, end_offset);
+
+    if (is_found && reports)
+        report_absent_segment(dump, folder, end_offset, -1);
+    for (int64_t offset = 0; log_find_incomplete(log, &offset, &end_offset); offset++) {
+        if (reports)
+            report_absent_segment(dump, folder, offset, end_offset);
+        is_found = true;
+    }
+    return is_found;
+}
+
+static bool open_verified_dir(struct dump *dump, const char *path, bool reloads)
+{
+    if (dump->workers == NULL && (dump->workers = mirror_start_workers(&dump->cli)) == NULL)
+        return false;
+    if (!reloads && dump->data_dir.path != NULL && strcmp(dump->data_dir.path, path) == 0)
+        return true;
+    data_dir_close(&dump->data_dir);
+    return data_dir_open(&dump->cli, path, DATA_READ_LIVE, &dump->data_dir);
+}
+
+void verify_partition(struct dump *dump, const char *path)
+{
+    char real[PATH_MAX], parent[PATH_MAX];
+    bool is_suspect = realpath(path, real) != NULL && data_is_partition(tree_name(real));
+
+    for (int i = 1;
+         is_suspect && i <= VERIFY_ATTEMPTS && open_verified_dir(dump, tree_parent(real, parent), i > 1);
+         i++) {
+        struct mirror mirror = {
+            .workers = dump->workers, .config = &offline_log_config, .is_replica = dump->data_dir.is_member};
+
+        if (!mirror_open(&mirror, &dump->data_dir, tree_name(real)))
+            cli_error(&dump->cli, "%s: cannot look for missing segments: %s", path, mirror.reason);
+        is_suspect = mirror.log != NULL && find_absent_segments(dump, mirror.log, path, i == VERIFY_ATTEMPTS);
+        mirror_close(&mirror);
+    }
 }

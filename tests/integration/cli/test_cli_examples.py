@@ -112,8 +112,9 @@ def everything_with_a_broker():
 
 def recovery_without_a_broker():
     broker.stop()
+    output("cp -a %s backup" % broker.dir)
     for line in examples(output("penstock recover --help")):
-        output(line)
+        output(line.replace("/srv/backup/penstock", "backup"))
     for line in examples(output("penstock cluster --help")):
         if "promote" in line:
             output(line)

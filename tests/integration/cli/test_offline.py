@@ -141,7 +141,7 @@ def du_counts_files_and_asks_brokers():
 
 
 def wrong_arguments_are_explained():
-    assert "--dry-run" in penstock("recover", TMP, status=2)[1]
+    assert "expected a data directory" in penstock("recover", TMP, status=1)[1]
     assert "expected a data directory" in penstock("recover", "-n", os.path.join(ROOT, "common"), status=1)[1]
     assert "expected a data directory" in penstock("du", "-d", os.path.join(ROOT, "common"), status=1)[1]
     assert "/nowhere" in penstock("du", "-d", "/nowhere", status=1)[1]

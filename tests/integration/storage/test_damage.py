@@ -3,7 +3,7 @@ and never silently serves wrong records."""
 import glob, os, shutil, struct, subprocess, time
 
 from tests.harness.batches import batch, parse_batches, raw_batches
-from tests.harness.penstock import BUILD, Broker, run
+from tests.harness.penstock import BUILD, Broker, run, wait_for
 
 CORRUPT_MESSAGE = 2
 SEGMENTS = [("segment.bytes", "1048576"), ("index.interval.bytes", "4096")]
@@ -95,12 +95,33 @@ def a_lost_segment_stops_consumers_until_the_operator_gives_it_up():
     assert got.returncode != 0 and got.stdout.split() == [str(i) for i in range(26)], got
     assert "stop it first" in command("recover", "--accept-loss", folder).stderr
     broker.stop()
-    assert "is not a partition" in command("recover", "--accept-loss", broker.dir).stderr
+    assert "is not a partition" in command("recover", "--accept-loss", broker.dir + "/__cluster_metadata-0").stderr
     assert command("recover", "--accept-loss", folder).stdout == "t-0: gave up offsets 26 to 51\n"
     assert command("recover", "--accept-loss", folder).stdout == "t-0: no record is missing or damaged\n"
     broker.start()
     assert consume(broker, "beginning").stdout.split() == [str(i) for i in [*range(26), *range(52, 60)]]
     assert not is_damaged(broker)
+    broker.stop()
+
+
+def the_log_starts_after_oldest_segments_that_were_removed():
+    broker, folder = filled("oldest")
+    first, second, _ = sorted(glob.glob(folder + "/*.log"))
+    os.unlink(first)
+    broker.start()
+    assert broker.has_logged("log.start.missing") and not is_damaged(broker), broker.text()
+    os.unlink(second)  # while it runs
+    wait_for(lambda: consume(broker, "beginning").stdout.split() == [str(i) for i in range(52, 60)], "the remaining records")
+    broker.kill()
+    assert not is_damaged(broker.start()) and not broker.has_logged("log.damaged")
+    broker.stop()
+
+
+def a_compacted_topic_does_not_skip_its_oldest_segments():
+    broker, folder = filled("table")
+    os.unlink(sorted(glob.glob(folder + "/*.log"))[0])
+    broker.settings.append("log.cleanup.policy=compact,delete")
+    assert is_damaged(broker.start())
     broker.stop()
 
 
@@ -160,4 +181,5 @@ def records_later_than_the_metadata_begin_a_new_epoch():
 
 run(a_damaged_record_reaches_no_client, a_damaged_header_is_reported_with_file_and_position,
     a_lost_segment_stops_consumers_until_the_operator_gives_it_up, a_lost_partition_is_reported,
+    the_log_starts_after_oldest_segments_that_were_removed, a_compacted_topic_does_not_skip_its_oldest_segments,
     what_can_be_rebuilt_is, records_later_than_the_metadata_begin_a_new_epoch)

@@ -391,6 +391,7 @@ static int recover(struct follower *run, const char *path)
     char *text = NULL;
     int last;
 
+    env.replicated = true; /* a standalone broker never truncates below its recovery point */
     env.files = &unsynced_files;
     env.map_appends = false;
     assert_int_equal(workers_new("", 1, &env.workers), PST_OK);
@@ -398,6 +399,7 @@ static int recover(struct follower *run, const char *path)
     assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &log, &text), PST_OK);
     assert_true(log_last_high_watermark(log) <= log_offsets(log).end);
     assert_false(log_has_damage(log) || log->manifest.lost_end);
+    log_set_high_watermark(log, -1);
     last = check_path(run, log);
     if (last != NOTHING)
         expect_like_fresh(run, log, last);

@@ -2,9 +2,10 @@
 #include "broker/log/log_manifest.h"
 
 #include "broker/log/compaction/compaction.h"
+#include "broker/log/files/log_dir.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/repair/loss.h"
+#include "broker/log/repair/salvage.h"
 #include "broker/log/verify.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
@@ -471,6 +472,92 @@ static void compaction_is_no_damage_but_a_lost_compacted_segment_is(void **state
     free(before);
 }
 
+static void put_stale(int64_t offset, const char *bytes, size_t length, bool clean)
+{
+    log_fixture_close(&fixture);
+    file_put(file_of(offset, ".log"), bytes, length);
+    reopen(clean);
+}
+
+static void a_file_from_before_a_compaction_is_not_served(void **state)
+{
+    size_t length, second_length, compacted_length;
+    char *first = file_get(file_of(0, ".log"), &length);
+    char *second = file_get(file_of(6, ".log"), &second_length);
+    char *compacted, *other;
+
+    (void)state;
+    fixture.config.compact = true;
+    fixture.config.segment_bytes *= 10;
+    reopen(true);
+    compact_log();
+    compacted = file_get(file_of(0, ".log"), &compacted_length);
+    other = file_get(file_of(0, ".log"), &compacted_length);
+    other[compacted_length - 5] ^= 1; /* in its only batch */
+    store_be32(other + offsetof(struct record_batch_header, crc), record_batch_crc(other, compacted_length));
+    for (int clean = 0; clean < 2; clean++) {
+        put_stale(6, second, second_length, clean);
+        assert_false(path_exists(file_of(6, ".log")) || log_has_damage(fixture.log));
+        put_stale(0, first, length, clean);
+        expect_hole(0, 18);
+        put_stale(0, other, compacted_length, clean); /* the size alone proves nothing */
+        expect_hole(0, 18);
+        put_stale(0, compacted, compacted_length, clean);
+        expect_hole(0, 0);
+    }
+    assert_true(path_exists(file_of(0, ".4" DAMAGED_FILE_SUFFIX)));
+    free(first);
+    free(second);
+    free(compacted);
+    free(other);
+}
+
+static void a_manifest_without_last_batches_is_used_and_completed(void **state)
+{
+    struct manifest manifest;
+    struct buf text;
+
+    (void)state;
+    assert_int_equal(manifest_load(fixture.path, &manifest), PST_OK);
+    for (unsigned i = 0; i < manifest.count; i++)
+        manifest.entries[i].end_offset = 0;
+    manifest_encode(&manifest, &text);
+    file_put(path_in(fixture.path, MANIFEST_FILE), text.at, text.length);
+    buf_free(&text);
+    free(manifest.entries);
+    suffer(REMOVED, 0);
+    reopen(true);
+    expect_hole(0, 6);
+    log_fixture_close(&fixture);
+    assert_int_equal(manifest_load(fixture.path, &manifest), PST_OK);
+    assert_int_equal(manifest.entries[1].end_offset, 12);
+    free(manifest.entries);
+}
+
+static void a_repair_leaves_the_reserve_alone(void **state)
+{
+    size_t length;
+    char *healthy = file_get(file_of(6, ".log"), &length);
+    struct log_repair *repair;
+    struct log_dir *dir;
+    struct log_gap gap;
+    char *text;
+
+    (void)state;
+    suffer(REMOVED, 6);
+    reopen(true);
+    assert_int_equal(log_dir_open(&posix_files, fixture.path, &dir, &text), PST_OK);
+    log_dir_watch_space(dir, INT64_MAX / 2, 100);
+    fixture.log->dir = dir;
+    assert_int_equal(log_repair_open(fixture.log, 6, &never, &repair), PST_OK);
+    assert_int_equal(log_repair_find_gap(repair, &gap), PST_OK);
+    assert_int_equal(log_repair_add(repair, (const uint8_t *)healthy, length), PST_NOSPACE);
+    log_repair_free(repair);
+    log_fixture_close(&fixture);
+    log_dir_close(dir);
+    free(healthy);
+}
+
 static void a_truncation_can_end_in_a_lost_segment(void **state)
 {
     (void)state;
@@ -493,9 +580,16 @@ static void a_single_node_does_not_reuse_the_offsets_of_its_last_segments(void *
     expect_hole(12, END);
 }
 
-static void note_gap(void *arg, struct log_gap gap)
+static void note_gap(void *arg, const struct salvage_finding *found)
 {
-    buf_printf(arg, "%d-%d ", (int)gap.first, (int)gap.end);
+    buf_printf(arg, "%d-%d ", (int)found->gap.first, (int)found->gap.end);
+}
+
+static enum pst_status accept_loss(void *arg)
+{
+    return log_salvage(
+        fixture.log,
+        &(struct salvage){.execute = true, .accepts_loss = true, .report = note_gap, .arg = arg});
 }
 
 static void an_accepted_loss_keeps_all_other_records(void **state)
@@ -507,7 +601,7 @@ static void an_accepted_loss_keeps_all_other_records(void **state)
     suffer(REMOVED, 0);
     suffer(CUT_IN_BATCH, 12);
     reopen(false);
-    assert_int_equal(log_accept_loss(fixture.log, note_gap, &gaps), PST_OK);
+    assert_int_equal(accept_loss(&gaps), PST_OK);
     assert_true(str_equal_text(buf_view(&gaps), "0-6 15-18 "));
     assert_true(path_exists(file_of(12, DAMAGED_FILE_SUFFIX)));
     reopen(false);
@@ -539,7 +633,7 @@ static void a_crash_right_after_a_swap_is_no_damage(void **state)
     fixture.config.segment_bytes *= 10;
     suffer(CUT_AT_BATCH, 12);
     reopen(true);
-    assert_int_equal(log_accept_loss(fixture.log, note_gap, &gaps), PST_OK);
+    assert_int_equal(accept_loss(&gaps), PST_OK);
     compact_log();
     fixture.env.files = &posix_files;
     reopen(false);
@@ -635,11 +729,11 @@ static void an_accepted_gap_does_not_return(void **state)
     buf_init(&gaps, 1000);
     suffer(CUT_IN_BATCH, 0);
     reopen(true);
-    assert_int_equal(log_accept_loss(fixture.log, note_gap, &gaps), PST_OK);
+    assert_int_equal(accept_loss(&gaps), PST_OK);
     log_fixture_close(&fixture);
     lose_with_manifest(REMOVED, 12);
     reopen(true);
-    assert_int_equal(log_accept_loss(fixture.log, note_gap, &gaps), PST_OK);
+    assert_int_equal(accept_loss(&gaps), PST_OK);
     assert_true(str_equal_text(buf_view(&gaps), "3-6 12-18 "));
     reopen(false);
     expect_hole(0, 0);
@@ -849,6 +943,9 @@ int main(void)
         CASE(a_full_disk_does_not_stop_a_deletion),
         CASE(a_log_without_a_usable_manifest_begins_at_its_first_file),
         CASE(compaction_is_no_damage_but_a_lost_compacted_segment_is),
+        CASE(a_file_from_before_a_compaction_is_not_served),
+        CASE(a_manifest_without_last_batches_is_used_and_completed),
+        CASE(a_repair_leaves_the_reserve_alone),
         CASE(a_truncation_can_end_in_a_lost_segment),
         CASE(a_single_node_does_not_reuse_the_offsets_of_its_last_segments),
         CASE(an_accepted_loss_keeps_all_other_records),

@@ -8,7 +8,7 @@
 #include "broker/log/files/log_dir.h"
 #include "broker/log/lookup/lookup.h"
 #include "broker/log/manager/log_move.h"
-#include "broker/log/repair/loss.h"
+#include "broker/log/repair/salvage.h"
 #include "broker/log/truncation.h"
 #include "broker/log/truncation_plan.h"
 #include "broker/log/verify.h"
@@ -441,9 +441,15 @@ static void a_scrub(void **state)
     sweep(scrub_log, OFFSETS(0, END));
 }
 
-static void note_loss(void *lost, struct log_gap gap)
+static void note_loss(void *lost, const struct salvage_finding *found)
 {
-    *(unsigned *)lost |= OFFSETS(gap.first, gap.end);
+    *(unsigned *)lost |= OFFSETS(found->gap.first, found->gap.end);
+}
+
+static enum pst_status accept_loss(void *arg)
+{
+    return log_salvage(
+        stored, &(struct salvage){.execute = true, .accepts_loss = true, .report = note_loss, .arg = arg});
 }
 
 static const char *file_of(int base_offset, const char *suffix)
@@ -468,10 +474,10 @@ static void give_up_offset_3(void)
 
     damage_last_batch(path);
     faults_allow(true);
-    if (log_accept_loss(stored, note_loss, &lost) == PST_OK)
+    if (accept_loss(&lost) == PST_OK)
         assert_int_equal(lost, OFFSET(3));
     else
-        assert_int_equal(log_accept_loss(stored, note_loss, &lost), PST_OK);
+        assert_int_equal(accept_loss(&lost), PST_OK);
     faults_suspend(true);
     assert_true(path_exists(arena_printf(node.arena, "%s.damaged", path)));
     assert_int_equal(stored_offsets(), OFFSETS(0, END) - OFFSET(3));
