@@ -113,14 +113,16 @@ static enum pst_status find_decided_end(struct log *backup, int64_t *offset)
         struct txn_index_found found = {0};
 
         before = *offset;
-        log_read_warm(backup, before - 1, backup->end_offset);
         status = log_find_aborted(backup, before - 1, before, &found);
         for (unsigned i = 0; i < found.count; i++)
             if (found.txns[i].last_offset >= before)
                 *offset = min_i64(*offset, found.txns[i].first_offset);
         free(found.txns);
     }
-    return status;
+    if (status != PST_CORRUPT)
+        return status;
+    *offset = backup->start_offset; /* the backup has lost an index of aborted transactions */
+    return PST_OK;
 }
 
 /* ---- one damaged range ---- */

@@ -189,13 +189,15 @@ static bool explain_mirror(struct mirror *mirror, const char *path)
 
 static bool make_scratch(struct mirror *mirror)
 {
-    const char *base = getenv("TMPDIR");
+    const char *bases[] = {getenv("TMPDIR"), "/dev/shm", "/tmp"}; /* /dev/shm has room if the disk is full */
 
-    if (base == NULL || access(base, W_OK) != 0) /* /dev/shm has room even if the disk is full */
-        base = access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp";
-    tree_path(base, "penstock-recover-XXXXXX", mirror->scratch);
-    if (mkdtemp(mirror->scratch) != NULL)
-        return true;
+    for (size_t i = 0; i < sizeof bases / sizeof bases[0]; i++) {
+        if (bases[i] == NULL || bases[i][0] == '\0')
+            continue;
+        tree_path(bases[i], "penstock-recover-XXXXXX", mirror->scratch);
+        if (mkdtemp(mirror->scratch) != NULL)
+            return true;
+    }
     explain_mirror(mirror, mirror->scratch);
     mirror->scratch[0] = '\0';
     return false;

@@ -1,6 +1,7 @@
 /* penstock recover: sets whole folders aside, brings them back, moves and deletes them. */
 #include "client/cli/offline/recover.h"
 
+#include "broker/controller/new_quorum.h"
 #include "broker/controller/storage.h"
 #include "broker/log/files/listing.h"
 #include "broker/log/files/partition_metadata.h"
@@ -201,14 +202,18 @@ bool recover_set_aside(struct recover *recover, const char *path)
 bool recover_discard(struct recover *recover, const char *path)
 {
     const char *name = tree_name(path);
-    char parent[PATH_MAX];
-    bool is_in_data = text_file_find(tree_parent(path, parent), META_PROPERTIES_FILE) == PST_OK ||
+    char parent[PATH_MAX], data[PATH_MAX];
+    bool is_controllers = strcmp(tree_name(tree_parent(path, parent)), CONTROLLER_DIR_NAME) == 0;
+    bool is_in_data = text_file_find(parent, META_PROPERTIES_FILE) == PST_OK ||
                       text_file_find(parent, "../" META_PROPERTIES_FILE) == PST_OK;
-    bool is_old_log =
-        text_starts_with(name, OLD_LOG_PREFIX) && strcmp(tree_name(parent), CONTROLLER_DIR_NAME) == 0;
+    bool is_aside = text_ends_with(name, "-stray") || text_ends_with(name, DAMAGED_FILE_SUFFIX) ||
+                    (is_controllers && text_starts_with(name, OLD_LOG_PREFIX));
 
-    if (!is_in_data ||
-        (!is_old_log && !text_ends_with(name, "-stray") && !text_ends_with(name, DAMAGED_FILE_SUFFIX))) {
+    if (is_in_data && is_controllers &&
+        strcmp(name, NEW_QUORUM_DIR) == 0) { /* a running node would be using it */
+        if (recover_add_dir(recover, &recover->dirs, tree_parent(parent, data)) == NULL)
+            return false;
+    } else if (!is_in_data || !is_aside) {
         cli_error(&recover->cli,
                   "%s was not set aside; expected *-stray, *" DAMAGED_FILE_SUFFIX
                   " or controller/" OLD_LOG_PREFIX "* in a data directory",

@@ -138,6 +138,33 @@ static void note_salvage(void *arg, const struct salvage_finding *finding)
     check->needs_repair = true;
 }
 
+/* Recovery is about to cut the log at end_offset. It would not keep the bad bytes, and on a replica nothing
+ * after them either. */
+static enum pst_status keep_cut_segments(const struct partition_check *check)
+{
+    struct segment_listing listing;
+    char folder[PATH_MAX];
+    enum pst_status status = listing_read(tree_path(check->dir->path, check->name, folder), &listing);
+
+    if (status != PST_OK)
+        return status;
+    for (unsigned i = listing.count; i > 0 && status == PST_OK; i--) {
+        int64_t base_offset = listing.segments[i - 1].base_offset;
+        char *path = segment_file_path(folder, base_offset, ".log");
+        char *kept = segment_kept_path(folder, base_offset);
+
+        status = path == NULL || kept == NULL ? PST_NOMEM : tree_copy(path, kept);
+        if (status != PST_OK && kept != NULL)
+            tree_remove(kept);
+        free(path);
+        free(kept);
+        if (base_offset <= check->end_offset)
+            break;
+    }
+    free(listing.segments);
+    return status == PST_OK ? file_sync_dir(&posix_files, folder) : status;
+}
+
 static enum pst_status repair_real_log(struct partition_check *check)
 {
     struct salvage salvage = {.backup = check->backup.log,
@@ -173,6 +200,8 @@ static void report_short_end(const struct partition_check *check, const struct m
             ? "The broker goes on without them"
             : "The broker goes on without them; if a backup has them, use --from before you start it";
 
+    if (recover->cli.json && recover->accepts_loss) /* scripts take each range for one that was given up */
+        return;
     if (mirror->truncated_bytes > 0)
         recover_report(
             recover, RECOVER_NOTE, check->name, NULL,
@@ -214,6 +243,8 @@ static void check_records(struct partition_check *check)
         recover->read_bytes += (uint64_t)log_size_bytes(mirror.log);
         status = log_salvage(mirror.log, &salvage);
         mirror_close(&mirror);
+        if (status == PST_OK && check->needs_repair && mirror.truncated_bytes > 0)
+            status = keep_cut_segments(check);
         if (status == PST_OK && check->needs_repair)
             status = repair_real_log(check);
         if (recover_check(recover, status, check->name))

@@ -119,7 +119,7 @@ def a_repair_can_be_killed_or_fail_at_any_sync():
     damaged = shutil.copytree(broker.dir, broker.dir + ".damaged")
     emptied = shutil.copytree(broker.dir, broker.dir + ".emptied", ignore=shutil.ignore_patterns("t-0"))
     trace = Path(TMP, "trace")
-    for state, fault in (damaged, "fsync:signal=KILL"), (damaged, "fdatasync:error=ENOSPC"), (emptied, "fdatasync:signal=KILL"):
+    for state, fault in (damaged, "fsync:signal=KILL"), (damaged, "fdatasync:error=ENOSPC"), (emptied, "fsync:signal=KILL"):
         for count in itertools.count(1):
             shutil.rmtree(broker.dir)
             shutil.copytree(state, broker.dir)
@@ -148,7 +148,7 @@ def a_backup_does_not_roll_back_a_compacted_topic():
     broker.start()
     put(2, "a")
     put(3, "c")
-    broker.cli("topics", "alter", "t", "-c", "cleanup.policy=compact")
+    broker.cli("configs", "set", "-t", "t", "cleanup.policy=compact")
     wait_for(lambda: not segment(broker.dir, 8).exists(), "the compaction")
     broker.stop()
     current = served(broker)
@@ -186,6 +186,15 @@ def the_end_of_a_lost_segment_comes_from_the_backup():
         path.unlink()
     broker.start().stop()  # it knows only that there was a record
     assert "restored offsets 0 to 4 " in recover("--from", backup, broker.dir)
+    expect(broker, range(5))
+
+
+def a_repair_keeps_the_bytes_that_recovery_cuts():
+    broker, backup = filled("cut", 5, 5)
+    broker.start().kill()
+    spoil(segment(broker.dir, 0), 4, at=8)
+    damaged = segment(broker.dir, 0).read_bytes()
+    assert "restored offsets 4 to 4 " in recover("--from", backup, broker.dir) and damaged in contents(broker.dir).values()
     expect(broker, range(5))
 
 
@@ -292,6 +301,10 @@ def folders_are_set_aside_moved_and_discarded():
     expect(other, range(15))
     recover("--discard", stray)
     assert not stray.exists()
+    prepared = Path(broker.dir, "controller", "new-quorum")
+    prepared.mkdir(parents=True)
+    recover("--discard", prepared)
+    assert not prepared.exists()
     target.mkdir()
     for _ in range(2):
         recover("--move-metadata", target, other.dir)
@@ -303,4 +316,4 @@ def folders_are_set_aside_moved_and_discarded():
 run(the_printed_remedies_lose_only_what_no_copy_has, a_repair_can_be_killed_or_fail_at_any_sync, a_backup_does_not_roll_back_a_compacted_topic,
     a_partial_backup_shows_no_undecided_transaction, the_end_of_a_lost_segment_comes_from_the_backup, a_wrong_backup_is_not_used,
     small_files_and_metadata_are_repaired, dump_notices_missing_segments, an_empty_disk_waits_for_the_operator,
-    a_disk_that_leaves_log_dirs_is_given_up_and_can_return, folders_are_set_aside_moved_and_discarded)
+    a_disk_that_leaves_log_dirs_is_given_up_and_can_return, folders_are_set_aside_moved_and_discarded, a_repair_keeps_the_bytes_that_recovery_cuts)
