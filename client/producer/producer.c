@@ -4,7 +4,6 @@
 
 #include "client/core/call.h"
 #include "common/os/monotonic_cond.h"
-#include "protocol/record_batch_builder.h"
 
 #include <stdlib.h>
 
@@ -361,8 +360,7 @@ static void destroy(struct pst_producer *producer)
         while (hashmap_next(producer->topic_states, &cursor, &name, &value))
             producer_topic_free(value);
     hashmap_free(producer->topic_states);
-    for (size_t i = 0; i < producer->spare_count; i++)
-        record_batch_builder_free(producer->spares[i]);
+    producer_free_spares(producer);
     buf_free(&producer->scratch);
     ready_fd_close(&producer->ready);
     pthread_cond_destroy(&producer->progress);
@@ -392,6 +390,7 @@ pst_err_t pst_producer_new(struct pst_client *client, pst_delivery_fn on_deliver
     list_init(&producer->active);
     list_init(&producer->all);
     list_init(&producer->reports);
+    list_init(&producer->spares);
     buf_init(&producer->scratch, INT32_MAX);
     list_init(&producer->sendings);
     list_init(&producer->requests);

@@ -22,7 +22,6 @@
 
 #define RECORD_OVERHEAD_BYTES 32u /* upper bound for a record's varints, without its headers */
 #define HEADER_OVERHEAD_BYTES 10u
-#define SPARE_BUILDERS_MAX    8u
 
 /* A thread that waits in pst_produce_wait.  Lives on that thread's stack. */
 struct batch_waiter {
@@ -90,9 +89,8 @@ struct pst_producer {
     struct pst_error fatal; /* the error that stopped the producer; its code is 0 until then */
     struct identity identity;
     struct transaction transaction;
-    struct record_batch_builder
-        *spares[SPARE_BUILDERS_MAX]; /* each has room for a batch of the default size */
-    size_t spare_count;
+    struct list spares; /* finished batches whose memory is used again */
+    size_t spare_bytes;
     uint64_t random;
     struct pst_producer_stats stats;
 
@@ -196,6 +194,7 @@ struct batch *producer_batch_extend(struct pst_producer *producer, struct partit
 void producer_batch_add_waiter(struct batch *batch, struct batch_waiter *waiter);
 /* The caller holds `lock`.  Frees the batch, unless it has a second owner. */
 void producer_batch_release(struct pst_producer *producer, struct batch *batch);
+void producer_free_spares(struct pst_producer *producer);
 /* The caller holds `lock`.  Replaces a batch that is too large with two waiting halves.  Returns false if
  * memory runs out. */
 bool producer_batch_split(struct pst_producer *producer, struct batch *whole);

@@ -12,6 +12,7 @@
 #define BATCH_OVERHEAD_BYTES (sizeof(struct batch) + 320) /* with the builder and malloc's headers */
 #define EXCESS_BYTES_MAX     (2u << 20) /* by which the batches' memory may exceed buffer.memory */
 #define SCRATCH_BYTES_MAX    (2u << 20) /* kept between batches */
+#define SPARE_BYTES_MAX      (2u << 20)
 #define HEADERS_ON_STACK     16u
 
 /* ---- memory ---- */
@@ -53,43 +54,41 @@ bool producer_has_room(const struct pst_producer *producer, size_t record_bytes)
     return producer->buffered_bytes <= most - bytes && bytes <= unallocated_bytes(producer);
 }
 
-/* Returns how many bytes to allocate.  Space for later records must not crowd out other batches. */
-static size_t affordable_bytes(const struct pst_producer *producer, size_t needed, size_t predicted)
+/* Rounds up to 2 or 3 times a power of two.  With few sizes, malloc can fill the gaps between blocks. */
+static size_t usual_block_bytes(size_t bytes)
 {
-    bool has_much_unused =
-        producer->allocated_bytes > producer->buffered_bytes + buffer_memory_of(producer) / 4;
-    size_t wanted = has_much_unused ? needed + needed / 4 : max_size(2 * needed, predicted);
+    size_t step = 16;
 
-    return min_size(wanted, needed + unallocated_bytes(producer) / 2);
+    while (4 * step < bytes)
+        step *= 2;
+    return (bytes + step - 1) & ~(step - 1);
 }
 
-/* The spares save the page faults of large blocks, which malloc returns to the system. */
-static bool open_batch_builder(struct pst_producer *producer, struct batch *batch, size_t capacity)
+/* Space for later records must not crowd out other batches. */
+static bool has_much_unused_space(const struct pst_producer *producer)
 {
-    struct record_batch_settings settings = {
-        .attributes = producer_is_transactional(producer) ? RECORD_BATCH_TRANSACTIONAL : 0,
-        .leader_epoch = -1,
-        .producer_id = NO_PRODUCER_ID,
-        .producer_epoch = -1,
-        .base_sequence = NO_SEQUENCE,
-        .size_max = batch->size_max};
+    return producer->allocated_bytes > producer->buffered_bytes + buffer_memory_of(producer) / 4;
+}
 
-    batch->builder = capacity == DEFAULT_BATCH_BYTES && producer->spare_count > 0
-                         ? producer->spares[--producer->spare_count]
-                         : record_batch_builder_new();
-    if (batch->builder != NULL)
-        record_batch_builder_reset(batch->builder, &settings);
-    return batch->builder != NULL;
+/* Returns how many bytes to allocate. */
+static size_t affordable_bytes(const struct pst_producer *producer, size_t needed, size_t predicted)
+{
+    size_t wanted = has_much_unused_space(producer) ? needed : max_size(needed + needed / 2, predicted);
+
+    return min_size(usual_block_bytes(wanted),
+                    needed + max_size(unallocated_bytes(producer) / 2, DEFAULT_BATCH_BYTES));
+}
+
+static size_t batch_memory_bytes(const struct batch *batch)
+{
+    return BATCH_OVERHEAD_BYTES + batch->capacity_bytes + batch->tag_capacity * sizeof *batch->tags;
 }
 
 static bool grow_batch_records(struct pst_producer *producer, struct batch *batch, size_t needed)
 {
     size_t last = partition_queue_of(batch->queue)->last_batch_bytes;
-    size_t capacity =
-        max_size(needed, min_size(affordable_bytes(producer, needed, last + last / 4), batch->size_max));
+    size_t capacity = max_size(needed, min_size(affordable_bytes(producer, needed, last), batch->size_max));
 
-    if (batch->builder == NULL && !open_batch_builder(producer, batch, capacity))
-        return false;
     if (record_batch_builder_reserve(batch->builder, capacity) != PST_OK)
         return false;
     producer->allocated_bytes += capacity - batch->capacity_bytes;
@@ -114,17 +113,68 @@ static bool grow_batch_tags(struct pst_producer *producer, struct batch *batch, 
     return true;
 }
 
+static void free_batch_memory(struct batch *batch)
+{
+    record_batch_builder_free(batch->builder);
+    free(batch->tags);
+    free(batch);
+}
+
+void producer_free_spares(struct pst_producer *producer)
+{
+    LIST_FOR_EACH (link, &producer->spares)
+        free_batch_memory(CONTAINER_OF(link, struct batch, link));
+}
+
+/* A spare saves four allocations, and the page faults of large ones.  One that is too large is freed. */
+static struct batch *take_spare_batch(struct pst_producer *producer, size_t predicted)
+{
+    struct batch *spare;
+
+    if (list_is_empty(&producer->spares))
+        return NULL;
+    spare = CONTAINER_OF(producer->spares.next, struct batch, link);
+    list_remove(&spare->link);
+    producer->spare_bytes -= batch_memory_bytes(spare);
+    if (spare->capacity_bytes <= 2 * predicted + 4096 && !has_much_unused_space(producer))
+        return spare;
+    free_batch_memory(spare);
+    return NULL;
+}
+
 static struct batch *new_empty_batch(struct pst_producer *producer, struct batch_queue *queue,
                                      size_t size_max)
 {
-    struct batch *batch = malloc(sizeof *batch);
+    struct batch *batch = take_spare_batch(producer, partition_queue_of(queue)->last_batch_bytes);
+    struct record_batch_settings settings = {
+        .attributes = producer_is_transactional(producer) ? RECORD_BATCH_TRANSACTIONAL : 0,
+        .leader_epoch = -1,
+        .producer_id = NO_PRODUCER_ID,
+        .producer_epoch = -1,
+        .base_sequence = NO_SEQUENCE,
+        .size_max = size_max};
 
     if (batch == NULL)
+        batch = calloc(1, sizeof *batch);
+    if (batch == NULL)
         return NULL;
-    *batch = (struct batch){.queue = queue, .size_bytes = RECORD_BATCH_HEADER_BYTES, .size_max = size_max};
+    *batch = (struct batch){.builder = batch->builder != NULL ? batch->builder : record_batch_builder_new(),
+                            .capacity_bytes = batch->capacity_bytes,
+                            .tags = batch->tags,
+                            .tag_capacity = batch->tag_capacity,
+                            .queue = queue,
+                            .size_bytes = RECORD_BATCH_HEADER_BYTES,
+                            .size_max = size_max};
+    if (batch->builder != NULL)
+        record_batch_builder_reset(batch->builder, &settings); /* which may free its memory */
+    if (batch->builder == NULL ||
+        record_batch_builder_reserve(batch->builder, batch->capacity_bytes) != PST_OK) {
+        free_batch_memory(batch);
+        return NULL;
+    }
     list_init(&batch->link);
     list_init(&batch->order);
-    producer->allocated_bytes += BATCH_OVERHEAD_BYTES;
+    producer->allocated_bytes += batch_memory_bytes(batch);
     return batch;
 }
 
@@ -138,15 +188,14 @@ void producer_batch_release(struct pst_producer *producer, struct batch *batch)
     }
     list_remove(&batch->link);
     list_remove(&batch->order);
-    producer->allocated_bytes -=
-        BATCH_OVERHEAD_BYTES + batch->capacity_bytes + batch->tag_capacity * sizeof *batch->tags;
-    if (batch->capacity_bytes == DEFAULT_BATCH_BYTES && producer->spare_count < SPARE_BUILDERS_MAX)
-        producer->spares[producer->spare_count++] = batch->builder;
-    else
-        record_batch_builder_free(batch->builder);
     free(batch->result_text);
-    free(batch->tags);
-    free(batch);
+    producer->allocated_bytes -= batch_memory_bytes(batch);
+    if (producer->spare_bytes + batch_memory_bytes(batch) > SPARE_BYTES_MAX) {
+        free_batch_memory(batch);
+        return;
+    }
+    producer->spare_bytes += batch_memory_bytes(batch);
+    list_push_front(&producer->spares, &batch->link);
 }
 
 /* ---- adding records ---- */
