@@ -71,7 +71,7 @@ static bool has_much_unused_space(const struct pst_producer *producer)
 }
 
 /* Returns how many bytes to allocate. */
-static size_t affordable_bytes(const struct pst_producer *producer, size_t needed, size_t predicted)
+static size_t batch_allocation_bytes(const struct pst_producer *producer, size_t needed, size_t predicted)
 {
     size_t wanted = has_much_unused_space(producer) ? needed : max_size(needed + needed / 2, predicted);
 
@@ -87,7 +87,8 @@ static size_t batch_memory_bytes(const struct batch *batch)
 static bool grow_batch_records(struct pst_producer *producer, struct batch *batch, size_t needed)
 {
     size_t last = partition_queue_of(batch->queue)->last_batch_bytes;
-    size_t capacity = max_size(needed, min_size(affordable_bytes(producer, needed, last), batch->size_max));
+    size_t capacity =
+        max_size(needed, min_size(batch_allocation_bytes(producer, needed, last), batch->size_max));
 
     if (record_batch_builder_reserve(batch->builder, capacity) != PST_OK)
         return false;
@@ -101,7 +102,7 @@ static bool grow_batch_tags(struct pst_producer *producer, struct batch *batch, 
     struct batch_tag *tags;
     size_t predicted = batch->capacity_bytes / max_size(record_bytes - RECORD_OVERHEAD_BYTES, 64);
     size_t capacity =
-        affordable_bytes(producer, (batch->tag_capacity + 1) * sizeof *tags, predicted * sizeof *tags) /
+        batch_allocation_bytes(producer, (batch->tag_capacity + 1) * sizeof *tags, predicted * sizeof *tags) /
         sizeof *tags;
 
     tags = realloc(batch->tags, capacity * sizeof *tags);

@@ -26,8 +26,7 @@ pst_err_t pst_delivery_record(const struct pst_delivery *delivery, struct pst_re
 }
 
 /* The caller holds the lock, which is released meanwhile. */
-static void call_back(struct pst_producer *producer, const struct batch *batch,
-                      const struct batch_result *result)
+static void call_back(struct pst_producer *producer, struct batch *batch, const struct batch_result *result)
 {
     const struct partition_queue *queue = partition_queue_of(batch->queue);
     struct batch_records records = {.batch = batch};
@@ -38,6 +37,8 @@ static void call_back(struct pst_producer *producer, const struct batch *batch,
                      .partition = queue->partition >= 0 ? queue->partition : batch->wanted_partition},
         .records = &records};
 
+    producer->buffered_bytes -= batch->charged_bytes; /* makes room for dead letters */
+    batch->charged_bytes = 0;
     pthread_mutex_unlock(&producer->lock);
     for (; report.index < batch->count; report.index++) {
         const struct batch_tag *tag = &batch->tags[report.index];

@@ -404,7 +404,8 @@ pst_err_t pst_transaction_begin(struct pst_producer *producer, struct pst_error 
 }
 
 /* Waits until every record has a result, or returns PST_ERR_TIMED_OUT. */
-static pst_err_t flush_records(struct pst_producer *producer, int64_t deadline_us, struct pst_error *error)
+static pst_err_t flush_transaction(struct pst_producer *producer, int64_t deadline_us,
+                                   struct pst_error *error)
 {
     pst_err_t code = PST_ERR_NONE;
 
@@ -431,7 +432,7 @@ pst_err_t pst_transaction_commit(struct pst_producer *producer, int64_t timeout_
     if (code != PST_ERR_NONE)
         return code;
     deadline_us = call_deadline_us(producer->client, timeout_ms);
-    code = flush_records(producer, deadline_us, error); /* a retried commit has nothing to flush */
+    code = flush_transaction(producer, deadline_us, error); /* a retried commit has nothing to flush */
     if (code == PST_ERR_TIMED_OUT)
         leave_txn_call(producer, before);
     if (code != PST_ERR_NONE)
@@ -470,7 +471,7 @@ pst_err_t pst_transaction_abort(struct pst_producer *producer, int64_t timeout_m
         return code;
     deadline_us = call_deadline_us(producer->client, timeout_ms);
     reactor_run(&producer->client->reactor, drop_queued, producer);
-    code = flush_records(producer, deadline_us, error);
+    code = flush_transaction(producer, deadline_us, error);
     if (code == PST_ERR_NONE)
         code = abort_at_coordinator(producer, deadline_us, error);
     if (code == PST_ERR_NONE)
@@ -557,17 +558,19 @@ static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct ps
                                   struct pst_error *error)
 {
     bool bumps_epochs = producer->transaction.bumps_epochs;
+    bool is_member =
+        str_of(group->member_id).length > 0 || group->generation != -1 || group->instance_id != NULL;
+    int16_t oldest_version = is_member ? 3 : 0; /* older versions cannot name a member */
     struct txn_offset_commit_request request;
-    struct coordinator_call call = {
-        .call = {.api_key = API_TXN_OFFSET_COMMIT,
-                 .version_min = bumps_epochs ? 5 : 3, /* older versions have no member id */
-                 .version_max = bumps_epochs ? 5 : 4,
-                 .request_schema = &txn_offset_commit_request_schema,
-                 .request = &request,
-                 .response_schema = &txn_offset_commit_response_schema},
-        .kind = COORDINATES_GROUP,
-        .key = group->group_id,
-        .error_of = error_of_offsets};
+    struct coordinator_call call = {.call = {.api_key = API_TXN_OFFSET_COMMIT,
+                                             .version_min = bumps_epochs ? 5 : oldest_version,
+                                             .version_max = bumps_epochs ? 5 : 4,
+                                             .request_schema = &txn_offset_commit_request_schema,
+                                             .request = &request,
+                                             .response_schema = &txn_offset_commit_response_schema},
+                                    .kind = COORDINATES_GROUP,
+                                    .key = group->group_id,
+                                    .error_of = error_of_offsets};
     struct arena *arena = arena_new((size_t)1 << 28);
     struct reply reply;
     pst_err_t code;

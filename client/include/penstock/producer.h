@@ -117,7 +117,7 @@ PST_PUBLIC pst_err_t pst_producer_purge(struct pst_producer *producer, enum pst_
  * pst_producer_flush and pst_producer_free.  Only one thread at a time may call those.
  *
  * When the descriptor is readable, call pst_producer_poll, and then retry any record that got
- * PST_ERR_QUEUE_FULL.  A record uses buffer.memory until its callback has run.  The producer owns the
+ * PST_ERR_QUEUE_FULL.  A record uses buffer.memory until its callback runs.  The producer owns the
  * descriptor: do not read or close it. */
 PST_PUBLIC pst_err_t pst_producer_fd(struct pst_producer *producer, int *ret_fd, struct pst_error *error);
 /* Resets the descriptor and runs the pending delivery callbacks.  Never blocks.  Returns the fatal error that

@@ -96,6 +96,33 @@ static void records_pass_through_every_partition(void **state)
     pst_client_free(client);
 }
 
+/* The topics are auto-created, because each call that controls the mock can take a second. */
+static void one_request_holds_batches_for_many_topics(void **state)
+{
+    enum { TOPICS = 1600 };
+    rd_kafka_mock_cluster_t *single = rd_kafka_mock_cluster_new(((struct mock *)*state)->handle, 1);
+    struct outcomes outcomes = {0};
+    struct pst_producer *producer;
+    struct pst_client *client;
+    struct stage stage = {0};
+    struct pst_error error;
+    const char *topic = NULL;
+
+    snprintf(stage.bootstrap, sizeof stage.bootstrap, "%s", rd_kafka_mock_cluster_bootstraps(single));
+    client = client_open(&stage, "linger.ms=600000", "delivery.timeout.ms=900000", NULL);
+    MUST(pst_producer_new(client, note_delivery, &outcomes, &producer, &error));
+    for (int i = 0; i < TOPICS; i++) {
+        topic = topic_name();
+        put_values(producer, topic, 0, 0, 1, VALUE_BYTES);
+    }
+    MUST(pst_producer_flush(producer, STAGE_WAIT_MS, &error));
+    pst_producer_free(producer);
+    assert_int_equal(outcomes.delivered, TOPICS);
+    expect_partition(client, topic, 0, 1, VALUE_BYTES);
+    pst_client_free(client);
+    rd_kafka_mock_cluster_destroy(single);
+}
+
 static void a_partition_whose_leader_moves_loses_and_repeats_nothing(void **state)
 {
     struct mock *mock = *state;
@@ -280,6 +307,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_group_goes_on_when_its_coordinator_moves),
         cmocka_unit_test(a_partition_is_read_where_the_leader_says),
         cmocka_unit_test(responses_of_old_brokers_are_understood),
+        cmocka_unit_test(one_request_holds_batches_for_many_topics),
     };
 
     if (argc > 1)

@@ -141,7 +141,7 @@ static void a_callback_sends_failed_records_to_another_topic(void **state)
     struct pst_consumer *consumer;
     struct pst_message message;
 
-    start(client_open(*state, "compression.type=zstd", "max.block.ms=0",
+    start(client_open(*state, "compression.type=zstd", "buffer.memory=8000", "max.block.ms=0",
                       "max.in.flight.requests.per.connection=1", NULL),
           send_dead_letter);
     create("dead", 1);

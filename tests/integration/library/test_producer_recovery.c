@@ -4,8 +4,6 @@
 #include "tests/support/stage.h"
 
 #include <malloc.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define VALUE_BYTES 100
@@ -107,27 +105,6 @@ static void memory_stays_within_buffer_memory_and_16_mb(void **state)
         assert_in_range(peak, 0, (32 + 16) << 20);
         stop(state);
     }
-}
-
-static void one_request_holds_batches_for_many_topics(void **state)
-{
-    enum { TOPICS = 1600 };
-    struct pst_new_topic *topics = calloc(TOPICS, sizeof *topics);
-    static char names[TOPICS][16];
-
-    assert_non_null(topics);
-    start(client_open(*state, "linger.ms=600000", "delivery.timeout.ms=900000", "request.timeout.ms=120000",
-                      NULL));
-    for (int i = 0; i < TOPICS; i++) {
-        snprintf(names[i], sizeof names[i], "tenant-%d", i);
-        topics[i] = (struct pst_new_topic){.name = names[i], .partitions = 1, .replication_factor = -1};
-    }
-    MUST(pst_create_topics(client, topics, TOPICS, false, 2 * STAGE_WAIT_MS, &error));
-    free(topics);
-    for (int i = 0; i < TOPICS; i++)
-        put_values(producer, names[i], 0, 0, 1, VALUE_BYTES);
-    expect_delivered(TOPICS);
-    expect_partition(client, names[TOPICS / 2], 0, 1, VALUE_BYTES);
 }
 
 static void batches_are_large_unless_the_topic_refuses_them(void **state)
@@ -368,7 +345,6 @@ int main(int argc, char **argv)
 #define TEST(f) cmocka_unit_test_teardown(f, stop)
     const struct CMUnitTest tests[] = {
         TEST(memory_stays_within_buffer_memory_and_16_mb),
-        TEST(one_request_holds_batches_for_many_topics),
         TEST(batches_are_large_unless_the_topic_refuses_them),
         TEST(a_topic_vanishes_while_a_record_waits_for_room),
         TEST(a_lone_record_creates_a_deleted_topic_again),
