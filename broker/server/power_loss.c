@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
-#define BOOT_FILE      "boot-checkpoint"
+#define BOOT_FILE      "last-boot"
 #define BOOT_BYTES_MAX 16384
 
 /* ext4 and XFS create their folder in sysfs when they are mounted. A mount id would also change with each new

@@ -1,6 +1,6 @@
 /* Tells a power loss, which takes unsynced writes, from a crash of the process, which takes none.
  *
- * The file "boot-checkpoint" names the boot of the machine, the log directories and the mounts of their file
+ * The file "last-boot" names the boot of the machine, the log directories and the mounts of their file
  * systems. An unclean start under other names may have lost writes. That includes a start from a backup of a
  * running broker. */
 #ifndef PENSTOCK_BROKER_SERVER_POWER_LOSS_H

@@ -102,7 +102,7 @@ def write_back_some(disks: list[str], chance: random.Random) -> None:
 
 
 def pretend_reboot(disks: list[str]) -> None:
-    for path in filter(os.path.exists, (os.path.join(disk, "boot-checkpoint") for disk in disks)):
+    for path in filter(os.path.exists, (os.path.join(disk, "last-boot") for disk in disks)):
         overwrite(path, len("boot "), b"earlier")
 
 

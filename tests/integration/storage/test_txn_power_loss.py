@@ -27,7 +27,7 @@ def keep_batches(broker, partition, count):
 
 
 def reboot(broker):
-    for path in Path(broker.dir).glob("boot-checkpoint"):
+    for path in Path(broker.dir).glob("last-boot"):
         path.write_text(path.read_text().replace("boot ", "boot 0"))
 
 
