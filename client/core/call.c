@@ -1,5 +1,6 @@
 #include "client/core/call.h"
 
+#include "client/core/request.h"
 #include "common/os/monotonic_cond.h"
 #include "protocol/api.h"
 
@@ -154,7 +155,7 @@ static pst_err_t decode_reply(struct sync_call *sync, const struct call *call, s
         reply_free(&reply);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
-    if (message_decode(call->response_schema, reply.version, &reader, reply.arena, reply.message) != PST_OK) {
+    if (!request_decode_response(call->response_schema, reply.version, reader, reply.arena, reply.message)) {
         reply_free(&reply);
         return error_set(error, PST_ERR_BAD_RESPONSE, "%s: the %s response cannot be decoded", sync->address,
                          api_find(call->api_key)->name);

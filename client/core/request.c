@@ -1,5 +1,7 @@
 #include "client/core/request.h"
 
+#include "protocol/message_error.h"
+
 #define REQUEST_ARENA_BYTES ((size_t)256 * 1024 * 1024)
 
 static struct request *request_of_exchange(struct exchange *exchange)
@@ -23,10 +25,22 @@ static enum pst_status encode(struct exchange *exchange, int16_t version, struct
     return status;
 }
 
+bool request_decode_response(const struct message_schema *schema, int16_t version, struct wire_reader reader,
+                             struct arena *arena, void *response)
+{
+    enum pst_status status = message_decode(schema, version, &reader, arena, response);
+    int16_t code;
+
+    if (status != PST_INVALID)
+        return status == PST_OK;
+    code = message_get_error(schema, version, response);
+    message_init(schema, response);
+    return code != 0 && message_set_error(schema, version, response, code);
+}
+
 static void request_done(struct exchange *exchange, const struct exchange_result *result)
 {
     struct request *request = request_of_exchange(exchange);
-    struct wire_reader reader = result->reader;
     struct arena *arena;
     void *response;
 
@@ -41,7 +55,8 @@ static void request_done(struct exchange *exchange, const struct exchange_result
     response = arena == NULL ? NULL : arena_alloc_zero(arena, message_struct_size(request->response_schema));
     if (response == NULL)
         request->on_response(request, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY), NULL);
-    else if (message_decode(request->response_schema, result->version, &reader, arena, response) != PST_OK)
+    else if (!request_decode_response(request->response_schema, result->version, result->reader, arena,
+                                      response))
         request->on_response(request, PST_ERR_BAD_RESPONSE, pst_err_text(PST_ERR_BAD_RESPONSE), NULL);
     else
         request->on_response(request, PST_ERR_NONE, "", response);

@@ -37,4 +37,10 @@ void request_send(struct pst_client *client, struct request *request, struct cha
 void request_withdraw(struct request *request);
 void request_withdraw_all(struct list *in_flight);
 
+/* Any thread.  Decodes a response into a zeroed struct.  Returns false if it is malformed.  Some brokers,
+ * such as librdkafka's mock, follow an error code with nulls that the schema forbids.  The result then has
+ * only that code. */
+bool request_decode_response(const struct message_schema *schema, int16_t version, struct wire_reader reader,
+                             struct arena *arena, void *response);
+
 #endif
