@@ -10,8 +10,8 @@ SANITIZED = os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz"
 
 def compile(compiler, source, output, *flags):
     library = os.path.join(BUILD, "libpenstock.so")
-    command = compiler.split() + ["-Wall", "-Wextra", "-Wpedantic", "-Werror", "-I", os.path.join(ROOT, "client/include"),
-                                  *flags, source, "-o", output, library, "-Wl,-rpath," + os.path.abspath(BUILD)]
+    command = compiler.split() + ["-Wall", "-Wextra", "-Wpedantic", "-Werror", *flags, "-I", os.path.join(ROOT, "client/include"),
+                                  source, "-o", output, library, "-Wl,-rpath," + os.path.abspath(BUILD)]
     subprocess.run(command, check=True)
     return output
 
@@ -41,6 +41,8 @@ def the_shared_library_has_its_soname_and_needs_only_what_it_uses():
     assert re.search(r"SONAME.*\[libpenstock\.so\.\d+\]", text), text
     needed = set(re.findall(r"NEEDED.*\[(\w+)", text))
     assert needed <= {"libc", "ld", "libssl", "libcrypto", "libz", "libdeflate", "liblz4", "libzstd", "libsnappy", "libpcre2", "libm"}, needed
+    for library in ("libpenstock.so", "libpenstock.a"):
+        assert not re.search(r" (prometheus|workers)_\w+", subprocess.check_output(["nm", os.path.join(BUILD, library)], text=True)), library
 
 
 def programs_linked_with_the_first_release_go_on_working():
@@ -56,17 +58,47 @@ def programs_linked_with_the_first_release_go_on_working():
     harmless = os.path.join(TMP, "harmless")  # fields that replaced padding, which old programs do not read
     with open(harmless, "w") as f:
         f.write("[suppress_type]\ntype_kind = struct\nname = pst_replica_size\nhas_data_member_inserted_at = end\n")
+        f.write("[suppress_type]\ntype_kind = struct\nname = pst_message\n"
+                "has_data_member_inserted_between = {offset_of(log_append_time), offset_of(key)}\n")
     done = subprocess.run(["abidiff", "--no-added-syms", "--no-architecture", "--suppressions", harmless, baseline, now],
                           capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def the_examples_run():
+def unpack_released_header():
+    path = pathlib.Path(TMP, "released/penstock/penstock.h")
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(gzip.decompress(pathlib.Path(ROOT, "tests/vectors/penstock-0.4.0.h.gz").read_bytes()))
+    return path
+
+
+def the_released_header_keeps_its_prototypes_layouts_and_constants():
+    header = unpack_released_header()
+    text = re.sub(r"/\*.*?\*/", "", header.read_text(), flags=re.S)
+    may_grow = {"pst_broker_health", "pst_log_dirs"}  # results that the library allocates, one at a time
+    numbers = re.findall(r"^    (PST_\w+)(?: =|, *$)", text, re.M) + re.findall(r"^#define (PST_\w+) +[(\dI]", text, re.M)
+    for name, body in re.findall(r"^struct (\w+) \{(.*?)\};", text, re.M | re.S):
+        numbers += [] if name in may_grow else ["sizeof(struct %s)" % name]
+        for field in re.findall(r"(\w+)(?:\[\w+\])?;", body):
+            numbers += ["offsetof(struct %s, %s)" % (name, field), "sizeof(((struct %s *)0)->%s)" % (name, field)]
+    prototypes = re.findall(r"^(?:PST_PUBLIC|typedef) .*?;", text, re.M | re.S)
+    functions = re.findall(r"\b(pst_\w+)\(", "".join(prototypes))
+    assert len(numbers) > 800 and len(functions) == 104, (len(numbers), len(functions))
+    source = pathlib.Path(TMP, "layout.c")
+    source.write_text("\n".join(["#include <penstock/penstock.h>", "#include <stdio.h>", *prototypes,
+                                 *("void (*used_%s)(void) = (void (*)(void))%s;" % (name, name) for name in functions), "int main(void) {",
+                                 *('printf("%s %%lld\\n", (long long)%s);' % (number, number) for number in numbers), "}\n"]))
+    then, now = (set(subprocess.check_output(compile(os.environ.get("CC", "cc"), source, os.path.join(TMP, "layout"), *flags)).splitlines())
+                 for flags in (["-I", header.parents[1]], []))
+    assert then == now, then ^ now
+
+
+def the_example_runs_with_the_released_header_too():
     broker = Broker("library").start()
     try:
-        example = compile(os.environ.get("CC", "cc"), os.path.join(ROOT, "tests/clients/example.c"),
-                          os.path.join(TMP, "example"), "-std=c11")
-        for offset in range(3):
+        for offset, flags in enumerate([[], ["-I", unpack_released_header().parents[1]]]):
+            example = compile(os.environ.get("CC", "cc"), os.path.join(ROOT, "tests/clients/example.c"),
+                              os.path.join(TMP, "example"), "-std=c11", *flags)
             out = subprocess.run([example, "127.0.0.1:%d" % broker.port], check=True, capture_output=True, text=True,
                                  timeout=60).stdout
             assert out == "offset %d: hello\n" % offset, out
@@ -105,7 +137,8 @@ if SANITIZED:
     sys.exit(77)
 for test in [the_shared_library_exports_the_header_and_nothing_else, the_static_library_exports_only_pst_names,
              the_shared_library_has_its_soname_and_needs_only_what_it_uses,
-             programs_linked_with_the_first_release_go_on_working, the_examples_run,
+             programs_linked_with_the_first_release_go_on_working,
+             the_released_header_keeps_its_prototypes_layouts_and_constants, the_example_runs_with_the_released_header_too,
              a_zeroed_timestamp_means_now_and_the_thread_blocks_signals, the_header_works_in_cplusplus]:
     test()
     print("ok", test.__name__)
