@@ -39,6 +39,7 @@ static pst_err_t lookup_coordinator(struct pst_client *client, const struct coor
                         .deadline_us = deadline_us};
     const struct find_coordinator_response *response;
     struct str broker_message = str_null();
+    int32_t broker = -1;
     struct reply reply;
     pst_err_t code;
 
@@ -50,15 +51,17 @@ static pst_err_t lookup_coordinator(struct pst_client *client, const struct coor
     if (reply.version < 4) {
         code = response->error_code;
         broker_message = response->error_message;
-        *ret_broker = response->node_id;
+        broker = response->node_id;
     } else if (response->coordinators_count != 1) {
         code = PST_ERR_BAD_RESPONSE;
     } else {
         code = response->coordinators[0].error_code;
         broker_message = response->coordinators[0].error_message;
-        *ret_broker = response->coordinators[0].node_id;
+        broker = response->coordinators[0].node_id;
     }
-    if (code != PST_ERR_NONE)
+    if (code == PST_ERR_NONE)
+        *ret_broker = broker;
+    else
         error_set(error, code, "%s %.100s: %.*s", kinds[it->kind], it->key,
                   broker_message.length > 0 ? (int)broker_message.length : 1000,
                   broker_message.length > 0 ? broker_message.at : pst_err_text(code));
