@@ -8,13 +8,15 @@ struct log_fetch {
     int64_t offset;
     int64_t end_offset; /* high watermark or last stable offset */
     uint32_t length_max;
-    bool first_whole;   /* include the first batch whatever its size */
-    bool names_aborted; /* isolation.level=read_committed */
+    bool first_whole;     /* include the first batch whatever its size */
+    bool names_aborted;   /* isolation.level=read_committed */
+    bool checks_in_steps; /* the caller may use little of the slice, and calls log_fetch_check_up_to */
     /* out */
     struct log_slice slice;
     /* So many bytes at the start of the slice may be sent as they are. The others may come from the disk,
      * even if they are in the page cache now, and need log_verify_slice. */
     uint32_t intact_bytes;
+    uint32_t unchecked_bytes; /* at the end of the slice; left to log_fetch_check_up_to */
     bool is_remote;       /* the offset is below the local start; a slice then comes from the chunk cache */
     int64_t verified_end; /* set by log_verify_slice: the offset after the last intact batch */
     /* The bytes between the two offsets, even if the slice is shorter. INT64_MAX if the range continues in
@@ -28,6 +30,9 @@ static inline bool log_fetch_needs_verifying(const struct log_fetch *fetch)
 {
     return fetch->intact_bytes < fetch->slice.length_bytes;
 }
+
+/* Brings intact_bytes up to date as far as this file position. Call it before you read that far. */
+void log_fetch_check_up_to(struct log_fetch *fetch, int64_t position);
 
 /* log_fetch reads as log_read does. It shortens a slice with more aborted transactions than this, down to
  * a single batch. After a failure there is nothing to free. */

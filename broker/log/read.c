@@ -19,6 +19,7 @@
 /* A slice this close to the log end is assumed to be in the page cache. */
 #define HOT_TAIL_BYTES   (16u * 1024 * 1024)
 
+#define CHECK_STEP_BYTES (256 << 10)
 #define WARM_AHEAD_BYTES (1 << 20)
 #define NO_ROOM_PAUSE_US 1000
 
@@ -227,14 +228,30 @@ static bool is_recent_offset(const struct log *log, int64_t offset)
     return offset >= atomic_load_explicit(&log->recent_from, memory_order_relaxed);
 }
 
-/* A consumer at the end of the log costs no system call here. */
-static uint32_t count_intact_bytes(const struct log *log, int64_t offset, const struct log_slice *slice)
+void log_fetch_check_up_to(struct log_fetch *fetch, int64_t position)
 {
-    if (log->env.verifies_every_read)
-        return is_recent_offset(log, offset) ? slice->length_bytes : 0;
-    if (slice->hot && is_recent_offset(log, offset))
-        return slice->length_bytes;
-    return (uint32_t)segment_note_read(slice->segment, slice->position_bytes, slice->length_bytes);
+    int64_t checked_bytes = fetch->slice.length_bytes - fetch->unchecked_bytes;
+    int64_t from = fetch->slice.position_bytes + checked_bytes;
+    int64_t length = min_i64(max_i64(position - from, CHECK_STEP_BYTES), fetch->unchecked_bytes);
+    int64_t intact_bytes;
+
+    if (position <= from || length == 0)
+        return;
+    intact_bytes = segment_note_read(fetch->slice.segment, from, length);
+    if (fetch->intact_bytes == checked_bytes)
+        fetch->intact_bytes += (uint32_t)intact_bytes;
+    fetch->unchecked_bytes -= (uint32_t)length;
+}
+
+/* A consumer at the end of the log costs no system call here. */
+static void find_intact_bytes(const struct log *log, int64_t offset, struct log_fetch *fetch)
+{
+    if (is_recent_offset(log, offset) && (fetch->slice.hot || log->env.verifies_every_read))
+        fetch->intact_bytes = fetch->slice.length_bytes;
+    else if (!log->env.verifies_every_read)
+        fetch->unchecked_bytes = fetch->slice.length_bytes;
+    if (!fetch->checks_in_steps)
+        log_fetch_check_up_to(fetch, INT64_MAX);
 }
 
 static enum pst_status read_log_slice(struct log *log, int64_t offset, struct log_fetch *fetch)
@@ -276,7 +293,7 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
     fetch->slice.fd = origin.segment->fd;
     fetch->slice.position_bytes = position;
     fetch->slice.hot = origin.next_offset == INT64_MAX && origin.size_bytes - position <= HOT_TAIL_BYTES;
-    fetch->intact_bytes = count_intact_bytes(log, offset, &fetch->slice);
+    find_intact_bytes(log, offset, fetch);
     fetch->slice.segment_base_offset = origin.segment->base_offset;
     fetch->slice.cold_bytes = log_dir_cold_bytes(log->dir);
     return PST_OK;
@@ -294,6 +311,7 @@ enum pst_status log_fetch_slice(struct log *log, struct log_fetch *fetch)
     enum pst_status status = PST_OUT_OF_RANGE;
 
     fetch->slice = (struct log_slice){.fd = -1};
+    fetch->intact_bytes = fetch->unchecked_bytes = 0;
     fetch->is_remote = false;
     fetch->readable_bytes = 0;
     if (log_is_offline(log))

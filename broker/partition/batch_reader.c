@@ -104,6 +104,7 @@ static enum pst_status get_reader_bytes(struct batch_reader *reader, int64_t pos
         enum pst_status status;
 
         wanted = min_size(wanted, left);
+        log_fetch_check_up_to(&reader->read.fetch, position + (int64_t)wanted);
         status = reserve_reader_buffer(reader, position, wanted);
         if (status == PST_OK)
             status = fill_reader_buffer(reader, needed, wanted);
@@ -156,10 +157,12 @@ static enum pst_status find_local_slice(struct batch_reader *reader, uint32_t le
     for (int warmings = 0;; warmings++) {
         enum pst_status status;
 
-        reader->read = (struct partition_read){
-            .view = reader->view,
-            .shows_expired = reader->shows_expired,
-            .fetch = {.offset = reader->offset, .length_max = length_max, .first_whole = true}};
+        reader->read = (struct partition_read){.view = reader->view,
+                                               .shows_expired = reader->shows_expired,
+                                               .fetch = {.offset = reader->offset,
+                                                         .length_max = length_max,
+                                                         .first_whole = true,
+                                                         .checks_in_steps = reader->reads_headers}};
         status = partition_read(reader->partition, &reader->read);
         *ret_was_cold = warmings > 0;
         if (status == PST_AGAIN && reader->read.fetch.is_remote)

@@ -319,10 +319,11 @@ static void acquire_into_slice(struct acquiring *acquiring)
 static enum pst_status check_verified(struct acquiring *acquiring)
 {
     struct verified_range *verified = &acquiring->share->verified;
-    const struct batch_reader *scan = acquiring->scan;
-    const struct log_fetch *fetch = &scan->read.fetch;
+    struct log_fetch *fetch = &acquiring->scan->read.fetch;
+    int64_t batch_end = acquiring->scan->position + acquiring->scan->batch.size_bytes;
 
-    if (scan->position + scan->batch.size_bytes <= fetch->slice.position_bytes + fetch->intact_bytes)
+    log_fetch_check_up_to(fetch, batch_end);
+    if (batch_end <= fetch->slice.position_bytes + fetch->intact_bytes)
         return PST_OK;
     if (acquiring->offset < verified->from || acquiring->offset >= verified->end ||
         acquiring->now_ms > verified->until_ms)
