@@ -1,5 +1,5 @@
 """Starts the brokers under test, tunes the machine for a run, and builds the helper programs."""
-import glob, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
+import functools, glob, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
 
 from tests import ROOT
 from tests.bench import warm_memory
@@ -191,6 +191,16 @@ class Kafka(Broker):
         return made
 
 
+def floor_seconds(conditions, kind, size, requests, **variables):
+    """Runs floor.c, and returns its seconds per request."""
+    program = build.floor(conditions.folder)
+    environment = dict(os.environ, CLIENT_CPU=str(conditions.client_cpu), **{name: str(value) for name, value in variables.items()})
+    level_ground(size * requests)
+    done = subprocess.run([program, kind, str(size), str(requests), os.path.join(conditions.folder, "floor.data")],
+                          stdout=subprocess.PIPE, check=True, timeout=60, env=environment, preexec_fn=conditions.on_broker_cpu)
+    return float(done.stdout) / requests
+
+
 class build:
     """Small programs, compiled into the run's folder."""
 
@@ -202,9 +212,10 @@ class build:
         return (program, None) if done.returncode == 0 else (None, done.stdout)
 
     @staticmethod
+    @functools.cache
     def floor(folder):
         program, errors = build.compiled(folder, "floor", ["-std=c11", "-Wall", "-I", ROOT, os.path.join(HERE, "floor.c"),
-                                                           os.path.join(ROOT, "common/crc32c.c")])
+                                                           os.path.join(ROOT, "common/crc32c.c"), "-lssl", "-lcrypto"])
         if program is None:
             raise SystemExit(errors)
         return program

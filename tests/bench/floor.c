@@ -5,14 +5,16 @@
  *   floor consume BYTES REQUESTS FILE   responds to each request with BYTES of the file, using sendfile
  *   floor cold BYTES REQUESTS FILE      like consume, from a file that is not in the page cache
  *   floor sync BYTES REQUESTS FILE      CLIENTS processes each serve one client, and sync their own file
- * before each response; prints the elapsed time instead of the CPU time floor relay BYTES REQUESTS FILE like
- * produce at 1,000 requests per second, and also sends the bytes to CLIENTS connections, which then request
- * the next ones floor replicate BYTES REQUESTS FILE like produce, and two followers fetch the bytes and write
- * them to FILE.1 and FILE.2; the files stay, so that the caller can sync them
+ *                                       before each response; prints the elapsed time, not the CPU time
+ *   floor relay BYTES REQUESTS FILE     like produce at 1,000 requests per second, and also sends the bytes
+ *                                       to CLIENTS connections, which then request the next ones
+ *   floor replicate BYTES REQUESTS FILE like produce, and two followers fetch the bytes and write them to
+ *                                       FILE.1 and FILE.2; the files stay, so that the caller can sync them
  *
  * Prints the CPU time of the server and its followers in seconds. The clients are child processes, which run
  * on the CPU that CLIENT_CPU names. If CHECKSUM is set, produce, consume and cold also compute the CRC of the
- * bytes. */
+ * bytes. If TLS_KEY names a PEM file with a key and its certificate, produce and consume use TLS. The
+ * client's records then have the sizes that TLS_RECORDS lists, over and over. */
 #include "common/crc32c.h"
 
 #include <errno.h>
@@ -20,6 +22,7 @@
 #include <limits.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <poll.h>
 #include <sched.h>
 #include <stdint.h>
@@ -43,6 +46,7 @@ enum {
     RATE = 1000,
     FOLLOWERS = 2,
     CLIENTS_MAX = 64,
+    TLS_STEP_BYTES = 128 << 10, /* for one system call */
     CRC_STEP_BYTES = 64 << 10,
 };
 
@@ -51,6 +55,7 @@ static pid_t last_client;
 static int follower_file;
 static int computes_crc;
 static int client_count;
+static SSL *tls; /* of the only connection of this process, or NULL */
 
 static void check(int ok, const char *what)
 {
@@ -67,10 +72,50 @@ static int number_of(const char *variable, int fallback)
     return text == NULL ? fallback : atoi(text);
 }
 
+static void start_tls(int fd, int is_server)
+{
+    const char *key = getenv("TLS_KEY");
+    BIO *output;
+
+    if (key == NULL)
+        return;
+    tls = SSL_new(SSL_CTX_new(TLS_method()));
+    check(tls != NULL && SSL_set_ciphersuites(tls, "TLS_AES_128_GCM_SHA256") && SSL_set_fd(tls, fd), "TLS");
+    if (!is_server) {
+        check(SSL_connect(tls) == 1, "SSL_connect");
+        return;
+    }
+    SSL_set_default_read_buffer_len(tls, TLS_STEP_BYTES);
+    check(SSL_use_certificate_chain_file(tls, key) == 1 &&
+              SSL_use_PrivateKey_file(tls, key, SSL_FILETYPE_PEM) == 1 && SSL_accept(tls) == 1,
+          key);
+    SSL_set_read_ahead(tls, 1);
+    output = BIO_push(BIO_new(BIO_f_buffer()), BIO_new_socket(fd, BIO_NOCLOSE));
+    check(BIO_set_write_buffer_size(output, 2 * TLS_STEP_BYTES) == 1, "a buffer");
+    SSL_set0_wbio(tls, output);
+}
+
+static ssize_t send_encrypted(const char *from, size_t length)
+{
+    static char *sizes;
+    ssize_t sent;
+
+    if (!SSL_is_server(tls) && (sizes == NULL || *sizes == 0))
+        sizes = getenv("TLS_RECORDS");
+    if (sizes != NULL) {
+        size_t size = strtoul(sizes, &sizes, 10);
+
+        length = size < length ? size : length;
+    }
+    sent = SSL_write(tls, from, (int)length);
+    return BIO_flush(SSL_get_wbio(tls)) == 1 ? sent : -1;
+}
+
 static void receive(int fd, size_t length)
 {
     for (size_t got = 0; got < length;) {
-        ssize_t n = recv(fd, buffer + got, length - got, 0);
+        ssize_t n = tls != NULL ? SSL_read(tls, buffer + got, (int)(length - got))
+                                : recv(fd, buffer + got, length - got, 0);
 
         check(n > 0, "recv");
         got += (size_t)n;
@@ -80,7 +125,8 @@ static void receive(int fd, size_t length)
 static void deliver(int fd, size_t length)
 {
     for (size_t sent = 0; sent < length;) {
-        ssize_t n = send(fd, buffer + sent, length - sent, MSG_NOSIGNAL);
+        ssize_t n = tls != NULL ? send_encrypted(buffer + sent, length - sent)
+                                : send(fd, buffer + sent, length - sent, MSG_NOSIGNAL);
 
         check(n > 0, "send");
         sent += (size_t)n;
@@ -169,6 +215,7 @@ static int start_client(int listener, void (*run)(int fd, size_t length, long re
         fd = accept(listener, NULL, NULL);
         check(fd >= 0, "accept");
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+        start_tls(fd, 1);
         return fd;
     }
     if (cpu != NULL) {
@@ -182,6 +229,7 @@ static int start_client(int listener, void (*run)(int fd, size_t length, long re
     fd = socket(AF_INET, SOCK_STREAM, 0);
     check(connect(fd, (struct sockaddr *)&address, sizeof address) == 0, "connect");
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    start_tls(fd, 0);
     run(fd, length, requests);
     exit(0);
 }
@@ -192,6 +240,8 @@ static void wait_for(int poller)
 {
     struct epoll_event event;
 
+    if (tls != NULL && SSL_has_pending(tls))
+        return;
     while (epoll_wait(poller, &event, 1, -1) < 0)
         check(errno == EINTR, "epoll_wait");
 }
@@ -222,9 +272,15 @@ static void serve_produce(int poller, int fd, int file, size_t length, long requ
 static void deliver_file(int fd, int file, off_t position, size_t length)
 {
     while (length > 0) {
-        ssize_t sent = sendfile(fd, file, &position, length);
+        ssize_t sent = tls == NULL
+                           ? sendfile(fd, file, &position, length)
+                           : pread(file, buffer, length < TLS_STEP_BYTES ? length : TLS_STEP_BYTES, position);
 
-        check(sent > 0, "sendfile");
+        check(sent > 0, "the file");
+        if (tls != NULL) {
+            deliver(fd, (size_t)sent);
+            position += sent;
+        }
         length -= (size_t)sent;
     }
 }

@@ -79,14 +79,14 @@ class Clients:
                         "-a", "1", "-p", "0", *options])
         return json.loads(out.strip().splitlines()[-1])
 
-    def java(self, broker, topic, count, size):
-        """Runs Kafka's own ProducerPerformance with default producer settings."""
+    def java(self, broker, topic, count, *options):
+        """Runs Kafka's own ProducerPerformance. The options say what it sends."""
         try:
             install.INSTALL["java"]()
         except install.Skip as why:
             raise Failed(str(why)) from None
         out = self.run(install.java("org.apache.kafka.tools.ProducerPerformance", "--bootstrap-server", broker.address(), "--topic", topic,
-                                    "--num-records", str(count), "--record-size", str(size), "--throughput", "-1", options=("-Xmx512m",)))
+                                    "--num-records", str(count), *options, "--throughput", "-1", options=("-Xmx512m",)))
         found = re.search(r"^(\d+) records sent, ([\d.]+) records/sec.* 99th", out, re.M)
         if not found or int(found[1]) < count:
             raise Failed("not all records went through: " + out.strip()[-300:])

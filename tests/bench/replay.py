@@ -79,8 +79,9 @@ def produce(senders: list[Sender], seconds: float) -> float:
     return now - began
 
 
-def consume(port: int, topic: str, end: int, rate: float = 0, goes_on: Callable[[], bool] = lambda: True, max_wait: int = 0) -> None:
-    """Fetches up to the offset `end` in steps of 1 MB, at `rate` records a second or as fast as it can.
+def consume(port: int, topic: str, end: int, rate: float = 0, goes_on: Callable[[], bool] = lambda: True, max_wait: int = 0,
+            max_bytes: int = 1 << 20, replica: int = -1) -> None:
+    """Fetches up to the offset `end` in steps of `max_bytes`, at `rate` records a second or as fast as it can.
 
     With `max_wait` (ms), a response may be empty, as while the broker downloads the records."""
     with contextlib.closing(Client(port, LOAD_SECONDS_MAX)) as client, client.socket.makefile("rb") as responses:
@@ -88,7 +89,7 @@ def consume(port: int, topic: str, end: int, rate: float = 0, goes_on: Callable[
         while offset < end and goes_on():
             if rate:
                 time.sleep(max(began + offset / rate - time.monotonic(), 0))
-            client.send_request("Fetch", FETCH_VERSION, fetch_request(topic, offset, max_wait=max_wait))
+            client.send_request("Fetch", FETCH_VERSION, {**fetch_request(topic, offset, 0, max_bytes, max_wait), "replicaId": replica})
             size = responses.readinto(buffer[:int.from_bytes(responses.read(4), "big")])
             ends = [raw.end for raw in raw_batches(buffer[FETCH_RECORDS_AT + len(topic):size])]
             if not ends and (not max_wait or time.monotonic() > began + LOAD_SECONDS_MAX):

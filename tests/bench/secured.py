@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Measures what TLS and SASL cost the broker, per record and per connection, compared with Apache Kafka.
+"""Measures what TLS and SASL cost the broker, per record and per connection, compared with Apache Kafka and the previous release.
 
   tests/bench/secured.py              the table goes to standard output
   tests/bench/secured.py --record     and into tests/bench/README.md
@@ -9,13 +9,14 @@ import argparse, base64, functools, hashlib, hmac, os, re, ssl, subprocess, sys
 
 from tests import ROOT
 from tests.bench.brokers import (HERE, JIT_RECORDS_FACTOR, RDKAFKA_SETTINGS, SMALL_BATCHES, Clock, Conditions, Kafka, Penstock, Unavailable, build,
-                                 level_ground)
+                                 floor_seconds, level_ground)
 from tests.bench.loads import create, delete
-from tests.bench.method import APPEND_WRITE, Failed, Meter, Series, add_arguments
+from tests.bench.method import Failed, Meter, Series, add_arguments
 from tests.bench.tables import record, table
 from tests.clients import install, kafka
 from tests.harness.client import Client
 from tests.harness.messages import ask
+from tests.harness.releases import PREVIOUS_RELEASE, build_commit
 
 USER, PASSWORD, MECHANISM = "bench", "changeit", "SCRAM-SHA-512"
 RECORD_BYTES = 1024
@@ -27,6 +28,8 @@ TRANSFERS = {"plain text": "PLAINTEXT", "TLS": "SSL"}  # the listeners
 CONNECTS = {"connect, plain text": "PLAINTEXT", "connect, TLS": "SSL", "connect, TLS with P-384": "SSL", "connect, SCRAM": "SASL_PLAINTEXT",
             "connect, TLS and SCRAM": "SASL_SSL"}
 CURVES = {"connect, TLS with P-384": "secp384r1"}  # for the key exchange; the client offers only this curve
+BARE = "lower bound"
+TLS_OVERHEAD_BYTES = 22  # of a record in TLS 1.3
 USUAL_CURVE = "prime256v1"
 
 
@@ -46,7 +49,7 @@ def listener_settings(ports, certificates, controller=None):
 
 class SecuredPenstock(Penstock):
     def __init__(self, name, program, conditions, certificates):
-        super().__init__(name, program, conditions, [APPEND_WRITE] if name == "write" else [])
+        super().__init__(name, program, conditions)
         self.port, *others = kafka.free_ports(1 + len(LISTENERS))
         self.ports = {"PLAINTEXT": self.port, **dict(zip(LISTENERS, others))}
         self.settings += listener_settings(self.ports, certificates)
@@ -91,8 +94,8 @@ def topic_of(listener):
     return "bench-" + listener
 
 
-def transfer(conditions, load, broker, kind, listener, count, settings=()):
-    out = run(conditions, [load.rdkafka, "-b", "127.0.0.1:%d" % broker.ports[listener], "-t", topic_of(listener), "-p", "0", "-q",
+def transfer(conditions, load, broker, kind, listener, count, settings=(), wrapper=()):
+    out = run(conditions, [*wrapper, load.rdkafka, "-b", "127.0.0.1:%d" % broker.ports[listener], "-t", topic_of(listener), "-p", "0", "-q",
                            "-c", str(count), *RECORDS[kind], *RDKAFKA_SETTINGS, *settings,
                            "-X", "security.protocol=" + listener, "-X", "ssl.ca.location=" + load.authority])
     found = re.search(r"% (\d+) messages \(\d+ bytes\) consumed" if kind == "consume" else r"(\d+) delivered \(offset -?\d+, 0 failed\)", out)
@@ -157,6 +160,23 @@ def transfer_load(conditions, load, broker, name, count):
     return rows
 
 
+def record_sizes(conditions, load, broker):
+    """Returns the sizes of librdkafka's TLS records in the middle of a load. It writes each one with a system call."""
+    create(broker, topic_of("SSL"), 1)
+    trace = os.path.join(conditions.folder, "trace")
+    transfer(conditions, load, broker, "produce", "SSL", 10000, wrapper=["strace", "-f", "--seccomp-bpf", "-z", "-xx", "-e", "write", "-o", trace])
+    delete_topics([broker])
+    with open(trace) as f:
+        sizes = [int(size) - TLS_OVERHEAD_BYTES for size in re.findall(r'"\\x17\\x03\\x03.*, (\d+)\) += ', f.read())]
+    return sizes[len(sizes) // 4:-len(sizes) // 4]
+
+
+def transfer_bounds(conditions, name, count, tls):
+    """Returns the CPU seconds per GB of floor.c, with requests of 1 MB."""
+    return {"%s, %s" % (kind, name): {"process": 1000 * floor_seconds(conditions, kind, 10 ** 6, count // 1000, CHECKSUM=int(kind == "produce"),
+                                                                      **(tls[kind] if name == "TLS" else {}))} for kind in RECORDS}
+
+
 def send_small_batches(conditions, load, broker, count):
     for listener in TRANSFERS.values():
         create(broker, topic_of(listener), 1)
@@ -184,11 +204,11 @@ def delete_topics(brokers):
 
 
 def rows(series, names, measured):
-    yield ["workload", "unit", *names, "auto / kafka", "auto / write"]
+    yield ["workload", "unit", *names, "auto / kafka", "auto / " + BARE]
     for name in measured:
         for row in ["%s, %s" % (kind, name) for kind in RECORDS] if name in TRANSFERS else []:
             yield [row, "CPU-s/GB", *(series.cost(row, who) for who in names), series.ratio(row, "kafka", "total"),
-                   series.ratio(row, "write", "total")]
+                   series.ratio(row, BARE, "process")]
         if name in CONNECTS:
             yield [name, "ms a connection", *(series.cost(name, who) for who in names), series.ratio(name, "kafka", "process"), ""]
 
@@ -197,7 +217,8 @@ def measure(options, conditions, brokers):
     """Prints the table, and returns how many loads failed.  The caller stops the brokers."""
     series, certificates = Series(options.quick, options.passes, options.minutes), os.path.join(conditions.folder, "certificates")
     load = Load(conditions, os.path.join(options.build, "penstock"), certificates)
-    brokers += [SecuredPenstock(name, os.path.join(options.build, "penstockd"), conditions, certificates) for name in ("auto", "write")]
+    brokers += [SecuredPenstock(name, os.path.join(folder, "penstockd"), conditions, certificates)
+                for name, folder in (("auto", options.build), ("previous", build_commit(PREVIOUS_RELEASE)))]
     if not options.no_kafka:
         brokers.append(SecuredKafka(conditions, certificates))
     for broker in brokers:
@@ -215,15 +236,19 @@ def measure(options, conditions, brokers):
         for _ in range(JIT_RECORDS_FACTOR):
             series.attempt("kafka, small batches", send_small_batches, conditions, load, brokers[-1], options.records)
         series.warm_up({name: load_of(brokers[-1], name) for name in measured}, lambda: delete_topics(brokers[-1:]))
+    sizes, key = record_sizes(conditions, load, brokers[0]), {"TLS_KEY": os.path.join(certificates, "broker.pem")}
+    tls = {"produce": {**key, "TLS_RECORDS": " ".join(map(str, sizes))}, "consume": key}
+    series.notes.append("librdkafka's TLS records had %d bytes on average." % (sum(sizes) / len(sizes)))
     text = ""
     for _ in series.turns():
         for name in measured:
             for broker in series.in_order(brokers):
-                if name in TRANSFERS or broker.name != "write":
-                    series.measure(broker.name, name, load_of(broker, name))
+                series.measure(broker.name, name, load_of(broker, name))
+            if name in TRANSFERS:
+                series.measure(BARE, name, functools.partial(transfer_bounds, conditions, name, options.records, tls))
         series.attempt("deleting topics", delete_topics, brokers)
         text = "%s\n\n%s A pass has %s records and %d connections. %s." % (
-            table(list(rows(series, [broker.name for broker in brokers], measured))), series.describe(conditions),
+            table(list(rows(series, [*(broker.name for broker in brokers), BARE], measured))), series.describe(conditions),
             format(options.records, ","), options.connections, "; ".join("%s: %s" % pair for pair in sorted(load.ciphers.items())))
         if options.record:
             record(os.path.join(HERE, "README.md"), "secured figures", text, "tests/bench/secured.py")

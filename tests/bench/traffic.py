@@ -1,24 +1,27 @@
 """The loads of `run` with compressed batches, cold data and busy neighbours, and their lower bounds."""
 import contextlib
+import itertools
 import os
 import statistics
 import subprocess
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import NamedTuple
 
 from tests.bench import events, loads, replay
 from tests.bench.brokers import Broker, evict, level_ground
 from tests.bench.method import Failed, Meter
-from tests.bench.workloads import QUICK_DIVISOR, VERIFIED_SECONDS, Driver
+from tests.bench.workloads import QUICK_DIVISOR, RECENT_SECONDS, Driver
 from tests.harness.client import Client
 from tests.harness.penstock import wait_for
 
 RECORDS_IN_64_KB, RECORDS_IN_1_MB, RECORD_BYTES, SMALL_REQUEST_BYTES = 160, 2500, 400, 520
 BACKLOG, BACKLOG_BATCHES, BACKLOG_RATE = "backlog", 6000, 500000
 GROUPS, WAITING_PRODUCERS = 20, 32
-GZIP = "gzip, batches of 64 KB"
+GZIP_RECORDS = 200000
+GZIP, JAVA_GZIP = "gzip from librdkafka at its defaults", "gzip from Java at its defaults"
 UNITS = {"total": "µs of CPU time a record", "p99": "p99, ms", "rate": "records a second"}
 Figures = dict[str, float]
 
@@ -42,7 +45,8 @@ class Traffic:
     def loads(self) -> list[Load]:
         return [*(Load(codec + ", batches of 64 KB", ("total",), self.compressed, self.compressed_bound, (codec, RECORDS_IN_64_KB))
                   for codec in ("gzip", "zstd", "snappy")),
-                Load("gzip, batches of 1 MB", ("total",), self.compressed, self.compressed_bound, ("gzip", RECORDS_IN_1_MB)),
+                Load(GZIP, ("total",), self.gzip_from_kcat, lambda: self.compressed_bound("gzip", RECORDS_IN_1_MB)),
+                Load(JAVA_GZIP, ("total",), self.gzip_from_java),
                 Load("small requests alone", ("p99",), self.small_requests),
                 Load("small requests beside 1 MB of gzip", ("p99",), self.small_requests, None, ("gzip",)),
                 Load("small requests beside 1 MB uncompressed", ("p99",), self.small_requests, None, ("uncompressed",)),
@@ -70,6 +74,24 @@ class Traffic:
         size = int(statistics.mean(map(len, events.pool(codec, records).batches)))
         return {"total": self.floor("produce", size, 10 ** 8 // size, CHECKSUM=1) * 1e6 / records + events.codec_us(codec, records)}
 
+    def from_file(self, broker: Broker, send: Callable[[str, str, int], object]) -> Figures:
+        """`send` gets a topic, a file with a record in each line, and the number of its lines."""
+        topic, path, count = self.topic(broker), Path(broker.conditions.folder, "events"), int(GZIP_RECORDS * self.scale)
+        if not path.exists():
+            path.write_bytes(b"".join(event + b"\n" for event in itertools.islice(itertools.cycle(events.events()), count)))
+        level_ground(200 << 20)
+        meter = Meter(broker)
+        send(topic, str(path), count)
+        return meter.stop(1e6 / count)
+
+    def gzip_from_kcat(self, broker: Broker) -> Figures:
+        return self.from_file(broker, lambda topic, path, _: self.driver.clients.run(
+            ["kcat", "-P", "-b", broker.address(), "-t", topic, "-z", "gzip", "-l", path]))
+
+    def gzip_from_java(self, broker: Broker) -> Figures:
+        return self.from_file(broker, lambda topic, path, count: self.driver.clients.java(
+            broker, topic, count, "--payload-file", path, "--command-property", "compression.type=gzip"))
+
     def small_requests(self, broker: Broker, codec: str | None = None) -> Figures:
         topic = self.topic(broker, 7)
         small = [replay.Sender(broker.port, topic, events.pool("uncompressed", 1).batches, index, rate=333) for index in range(6)]
@@ -94,7 +116,7 @@ class Traffic:
                 if any(client.produce(BACKLOG, batches[index % len(batches)])[0] for index in range(count)):
                     raise Failed("the backlog was not written")
             self.backlog_times[broker] = time.monotonic()
-        time.sleep(max(self.backlog_times[broker] + VERIFIED_SECONDS * self.scale - time.monotonic(), 0))
+        time.sleep(max(self.backlog_times[broker] + RECENT_SECONDS * self.scale - time.monotonic(), 0))
         level_ground(count * len(batches[0]))
         evict(broker.segments(BACKLOG))
         return count * RECORDS_IN_64_KB

@@ -1,9 +1,13 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Measures the broker's CPU time for sending recent records, for verifying and sending older ones, and for the scrub.
+"""Measures the broker's CPU time for sending cached records that are no longer recent, and for the scrub.
 
-  tests/bench/verification.py              about a minute; the table goes to standard output
-  tests/bench/verification.py --record     and into tests/bench/DETAILS.md"""
+  tests/bench/verification.py                        about two minutes; the table goes to standard output
+  tests/bench/verification.py --record               and into tests/bench/DETAILS.md
+  tests/bench/verification.py --against COMMIT       another build for the comparison
+
+The followers' rows need Java, for a controller."""
 import argparse
+import contextlib
 import functools
 import os
 import re
@@ -12,37 +16,56 @@ import time
 import urllib.request
 
 from tests import ROOT
-from tests.bench import loads
-from tests.bench.brokers import HERE, Clock, Conditions
+from tests.bench import loads, replay
+from tests.bench.brokers import HERE, SMALL_BATCHES, Clock, Conditions, Penstock
 from tests.bench.console import WatchedPenstock
 from tests.bench.method import Failed, Series, add_arguments
-from tests.bench.tables import record, spread, table
-from tests.bench.workloads import RECENT_SECONDS_MIN, VERIFIED_SECONDS
+from tests.bench.tables import estimate, median, record, table
+from tests.bench.workloads import RECENT_SECONDS
+from tests.cluster import nodes
+from tests.cluster.routes import Routes
+from tests.harness import penstock, share_client
+from tests.harness.client import Client
+from tests.harness.releases import build_commit
 
-RECORD_BYTES = 1024
-RECENT, CACHED = "recent records, not verified", "older records in the page cache"
+RECORD_BYTES, FOLLOWER = 1024, 9
+SIZES = {"1 MB": 1 << 20, "128 KB": 128 << 10}
+WITHOUT_VERIFYING = "60a87a8a"  # the last release that verified no read
 SCRUB = "the scrub"
 SCRUB_SECONDS_MAX = 120
 
 
-def reads(broker: WatchedPenstock, clients: loads.Clients, topic: str, count: int) -> dict:
-    """Consumes the same records twice."""
-    def consume() -> dict:
-        clock = Clock(broker.process.pid)
-        clients.bulk(broker, "consume", topic, count, RECORD_BYTES)
-        return {"process": clock.seconds() * 1e12 / (count * RECORD_BYTES)}
-    loads.create(broker, topic, 1)
-    began = time.monotonic()
-    clients.bulk(broker, "produce", topic, count, RECORD_BYTES)
-    rows = {RECENT: consume()}
-    if time.monotonic() > began + RECENT_SECONDS_MIN:
-        raise Failed("the machine is too slow to consume the records while they are recent")
-    time.sleep(VERIFIED_SECONDS)
-    broker.cache(topic)
-    rows[CACHED] = consume()
-    loads.delete(broker, [topic])
-    broker.wait_for_deletions()
-    return rows
+class Leader(Penstock):
+    def __init__(self, like: Penstock, cluster: nodes.Cluster, node_id: int) -> None:
+        super().__init__(like.name, like.program, like.conditions)
+        self.server = cluster.add(node_id, like.settings)
+        self.server.program, self.folder, self.port = os.path.abspath(like.program), self.server.dir, self.server.fixed_port
+
+
+def consumer(broker: Penstock, count: int, size: int) -> None:
+    replay.consume(broker.port, broker.name, count, max_bytes=size)
+
+
+def follower(broker: Penstock, count: int, size: int) -> None:
+    replay.consume(broker.port, broker.name, count, max_bytes=size, replica=FOLLOWER)
+
+
+def share_group(broker: Penstock, count: int, size: int) -> None:
+    with contextlib.closing(Client(broker.port)) as client:
+        partition, acks = (share_client.topic_id(client, broker.name), 0), []
+        member, most = share_client.Member(client, "group-%d" % time.monotonic_ns(), [partition]), size // RECORD_BYTES
+        share_client.initialize(client, member.group, partition)
+        while not acks or acks[-1][1] < count - 1:
+            part = member.send("ShareFetch", {partition: acks}, maxWaitMs=10000, minBytes=1, maxBytes=50 << 20, maxRecords=most, batchSize=most)[partition]
+            acks = [(one["firstOffset"], one["lastOffset"], share_client.ACCEPT) for one in part["acquiredRecords"]]
+        member.close()
+
+
+def read(row: str, reader, broker: Penstock, count: int, size: int) -> dict:
+    broker.cache(broker.name)
+    clock = Clock(broker.process.pid)
+    reader(broker, count, size)
+    return {row: {"process": clock.seconds() * 1e12 / (count * RECORD_BYTES)}}
 
 
 def scrubbed_bytes(broker: WatchedPenstock) -> int:
@@ -50,45 +73,72 @@ def scrubbed_bytes(broker: WatchedPenstock) -> int:
         return int(re.search(rb"^penstock_log_scrub_read_bytes_total\S* (\d+)", response.read(), re.M)[1])
 
 
-def scrub(broker: WatchedPenstock, size_bytes: int) -> dict:
+def scrub(broker: WatchedPenstock, clients: loads.Clients, count: int) -> dict:
+    broker.settings += ["penstock.log.scrub.bytes.per.second=200000000", "penstock.log.scrub.interval.ms=1000"]
+    broker.start()
+    loads.create(broker, "scrubbed", 1, [("segment.bytes", str(count * RECORD_BYTES // 4))])
+    clients.bulk(broker, "produce", "scrubbed", count, RECORD_BYTES)
     before, clock, end = scrubbed_bytes(broker), Clock(broker.process.pid), time.monotonic() + SCRUB_SECONDS_MAX
-    while (done := scrubbed_bytes(broker) - before) < size_bytes:
+    while (done := scrubbed_bytes(broker) - before) < 3 * count * RECORD_BYTES:
         if time.monotonic() > end:
             raise Failed("the scrub has read only %d bytes" % done)
         time.sleep(1)
     return {SCRUB: {"process": clock.seconds() * 1e12 / done}}
 
 
-def measure(broker: WatchedPenstock, clients: loads.Clients, series: Series, count: int) -> None:
-    broker.settings.append("penstock.log.scrub.bytes.per.second=0")
-    broker.start()
-    for turn in series.turns():
-        series.measure(broker.name, "reads", functools.partial(reads, broker, clients, "bench-%d" % turn, count))
-    broker.stop()
-    broker.erase()
-    broker.settings[-1:] = ["penstock.log.scrub.bytes.per.second=200000000", "penstock.log.scrub.interval.ms=1000"]
-    broker.start()
-    loads.create(broker, "scrubbed", 1, [("segment.bytes", str(count * RECORD_BYTES // 4))])
-    clients.bulk(broker, "produce", "scrubbed", count, RECORD_BYTES)
-    for repeat in range(series.passes):
-        series.measure(broker.name, SCRUB, functools.partial(scrub, broker, count * RECORD_BYTES), repeat)
+def start_leaders(singles: list[Penstock], cluster: nodes.Cluster) -> list[Leader]:
+    """Each one leads a topic of its name. The other replica is stopped, so that the benchmark can fetch in its place."""
+    cluster.add(FOLLOWER).start().stop()
+    del cluster.brokers[FOLLOWER]
+    leaders = [Leader(single, cluster, node_id) for node_id, single in enumerate(singles, 1)]
+    for leader in leaders:
+        leader.process = leader.server.start().process
+    for leader in leaders:
+        Routes(cluster).create(leader.name, [[leader.server.node_id, FOLLOWER]])
+    return leaders
+
+
+def measure(singles: list[Penstock], leaders: list[Leader], clients: loads.Clients, series: Series, count: int) -> None:
+    for broker in singles:
+        broker.start()
+        loads.create(broker, broker.name, 1)
+    for broker in singles + leaders:
+        clients.bulk(broker, "produce", broker.name, count, RECORD_BYTES, settings=SMALL_BATCHES[1:])
+    os.sync()
+    time.sleep(RECENT_SECONDS)
+    for _ in series.turns():
+        for reader, brokers in (consumer, singles), (follower, leaders), (share_group, singles):
+            for words, size in SIZES.items():
+                row = "%s, fetches of %s" % (reader.__name__.replace("_", " "), words)
+                for broker in series.in_order(brokers):
+                    series.measure(broker.name, row, functools.partial(read, row, reader, broker, count, size))
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    add_arguments(parser, ROOT, passes=5, kafka=False)
+    add_arguments(parser, ROOT, passes=11, kafka=False)
+    parser.add_argument("--against", default=WITHOUT_VERIFYING, metavar="COMMIT")
     options = parser.parse_args()
+    program, other = (os.path.join(folder, "penstockd") for folder in (options.build, build_commit(options.against)))
     series, count = Series(options.quick, options.passes, options.minutes), 10000 if options.quick else 200000
-    with Conditions(tune=not options.quick) as conditions:
-        broker = WatchedPenstock(os.path.join(options.build, "penstockd"), conditions)
-        clients = loads.Clients(options.build, conditions)
-        series.notes += [clients.why_not] if clients.why_not else []
-        try:
-            measure(broker, clients, series, count)
-        finally:
-            broker.kill()
-        rows = [[row, spread(series.values(row, broker.name, "process"))] for row in (RECENT, CACHED, SCRUB)]
-        text = "%s\n\n%s A pass has %s records." % (table([["read", "CPU-ms/GB"], *rows]), series.describe(conditions), format(count, ","))
+    with Conditions(tune=not options.quick) as conditions, contextlib.ExitStack() as stack:
+        penstock.TMP, penstock.BUILD = conditions.folder, options.build
+        singles = [Penstock("once", program, conditions), Penstock("always", program, conditions, ["penstock.log.verify.reads=always"]),
+                   Penstock(options.against, other, conditions)]
+        scrubbing, clients = WatchedPenstock(program, conditions), loads.Clients(options.build, conditions)
+        for broker in [*singles, scrubbing]:
+            stack.callback(broker.kill)
+        cluster = stack.enter_context(nodes.Cluster())
+        conditions.on_broker_cpu()
+        leaders = start_leaders(singles, cluster)
+        conditions.on_client_cpu()
+        measure(singles, leaders, clients, series, count)
+        series.measure("once", SCRUB, functools.partial(scrub, scrubbing, clients, count))
+        names = [broker.name for broker in singles]
+        rows = [[row, *(median(series.values(row, name, "process")) for name in names), estimate(series.ratios(row, "once", options.against, "process"))]
+                for row, name in series.results if name == "once"]
+        text = "%s\n\n%s A pass has %s records." % (table([["CPU-ms/GB", *names, "once / " + options.against], *rows]), series.describe(conditions),
+                                                   format(count, ","))
     print(text)
     if options.record:
         record(os.path.join(HERE, "DETAILS.md"), "verification figures", text, "tests/bench/verification.py")

@@ -25,7 +25,7 @@ WORKLOADS = [
 STEADY = ("produce", "latency", "trickle", "sporadic")  # the client sets the rate
 QUICK_DIVISOR = 20
 WINDOW_CLOSED_SECONDS = 6.5  # a partition releases its mapped window within this time after its last append
-RECENT_SECONDS_MIN, VERIFIED_SECONDS = 4, 6.5  # between these ages, the broker begins to verify a record that it sends
+RECENT_SECONDS = 6.5  # after this time, the broker no longer assumes that a record is in the page cache
 
 
 def row_names(w):
@@ -56,7 +56,7 @@ class Driver:
             report = self.clients.perf(broker, kind, topic, count, w.size, "-r", "1000", "-X", "linger.ms=0")
             return report["seconds"], {key: report["latency_ms"][key] for key in ("p50", "p99", "p99.9")}
         if kind == "java":
-            return self.clients.java(broker, topic, count, w.size), {}
+            return self.clients.java(broker, topic, count, "--record-size", str(w.size)), {}
         if kind in ("trickle", "sporadic"):
             seconds = loads.trickle(broker, topic, count, w.size, w.partitions)
             time.sleep(WINDOW_CLOSED_SECONDS if kind == "sporadic" and not self.quick else 0)
@@ -67,7 +67,7 @@ class Driver:
         return loads.profiled(broker, row) if broker.name in self.profiled else contextlib.nullcontext()
 
     def read_back(self, broker, w, topic, produced_at):
-        time.sleep(0 if self.quick else max(produced_at + VERIFIED_SECONDS - time.monotonic(), 0))
+        time.sleep(0 if self.quick else max(produced_at + RECENT_SECONDS - time.monotonic(), 0))
         return self.metered(broker, w, w.consumed, "consume", topic)
 
     def metered(self, broker, w, row, kind, topic):
