@@ -99,6 +99,7 @@ LAYERS = {
     "client/cli/core": "the command line's flags, input and output",
     "client/cli/records": "reads, prints, decodes and encodes records",
     "client/cli/offline": "commands that work on data directories",
+    "client/cli/offline/recover": "examines and repairs the data of a stopped broker",
     "client/cli/cluster": "commands that show and change a cluster's nodes and partitions",
     "client/cli/access": "commands for certificates, users, ACLs and quotas",
     "client/cli/schemas": "the command for schema registries",

@@ -31,10 +31,6 @@ def start(name, directory, *settings):
     return broker.start()
 
 
-def penstock(broker, *words):
-    return command(os.path.join(BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % broker.port)
-
-
 def value(number):
     return b"%010d" % number * 10
 

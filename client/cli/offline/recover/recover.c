@@ -1,5 +1,5 @@
 /* penstock recover: examines and repairs the data directories of a stopped broker. */
-#include "client/cli/offline/recover.h"
+#include "client/cli/offline/recover/recover.h"
 
 #include "broker/log/files/text_file.h"
 #include "broker/metadata/metadata.h"

@@ -1,5 +1,5 @@
 /* penstock recover --dry-run: shows what a start would truncate, rebuild or refuse. */
-#include "client/cli/offline/recover.h"
+#include "client/cli/offline/recover/recover.h"
 
 #include "broker/log/damage.h"
 #include "broker/log/log_manifest.h"

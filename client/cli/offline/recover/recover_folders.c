@@ -1,5 +1,5 @@
 /* penstock recover: sets whole folders aside, brings them back, moves and deletes them. */
-#include "client/cli/offline/recover.h"
+#include "client/cli/offline/recover/recover.h"
 
 #include "broker/controller/new_quorum.h"
 #include "broker/controller/storage.h"

@@ -1,6 +1,6 @@
 /* penstock recover: the partitions. Each is examined on a mirror, and its real files are opened only if
  * there is something to repair. */
-#include "client/cli/offline/recover.h"
+#include "client/cli/offline/recover/recover.h"
 
 #include "broker/log/files/listing.h"
 #include "broker/log/files/partition_metadata.h"

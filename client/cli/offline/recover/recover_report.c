@@ -1,5 +1,5 @@
 /* The findings of penstock recover, and the commands that it recommends. */
-#include "client/cli/offline/recover.h"
+#include "client/cli/offline/recover/recover.h"
 
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"

@@ -1,5 +1,5 @@
 /* penstock recover: a broker's directories, their identity and its metadata. */
-#include "client/cli/offline/recover.h"
+#include "client/cli/offline/recover/recover.h"
 
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/manager/log_manager.h"

@@ -1,6 +1,6 @@
 /* Shared by the files of `penstock recover`. Main thread only. */
-#ifndef PENSTOCK_CLIENT_CLI_OFFLINE_RECOVER_H
-#define PENSTOCK_CLIENT_CLI_OFFLINE_RECOVER_H
+#ifndef PENSTOCK_CLIENT_CLI_OFFLINE_RECOVER_RECOVER_H
+#define PENSTOCK_CLIENT_CLI_OFFLINE_RECOVER_RECOVER_H
 
 #include "broker/log/repair/repair.h"
 #include "broker/metadata/repair.h"
