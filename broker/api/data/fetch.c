@@ -1,6 +1,7 @@
 /* Fetch. The request or its session selects the partitions, a partition_reader reads them and waits for
  * more records, and the response refers to slices of the segment files. */
 #include "broker/api/data/fetch_session.h"
+#include "broker/api/data/response_slice.h"
 #include "broker/options/options.h"
 #include "broker/partition/partition_log.h"
 #include "broker/partition/partition_reader.h"
@@ -10,7 +11,6 @@
 #include "broker/request/error_map.h"
 #include "broker/request/handlers.h"
 #include "broker/request/leader_hints.h"
-#include "broker/request/response_slice.h"
 #include "broker/request/session.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"

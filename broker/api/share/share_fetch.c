@@ -1,9 +1,9 @@
 /* ShareFetch and ShareAcknowledge. The share thread does the work (broker/share/share_request.h), and the
  * loop sends the response, which refers to slices of the segment files. */
+#include "broker/api/data/response_slice.h"
 #include "broker/options/options.h"
 #include "broker/request/handlers.h"
 #include "broker/request/leader_hints.h"
-#include "broker/request/response_slice.h"
 #include "broker/request/session.h"
 #include "broker/share/share_connection.h"
 #include "broker/share/share_request.h"

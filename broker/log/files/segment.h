@@ -6,11 +6,11 @@
 #ifndef PENSTOCK_BROKER_LOG_FILES_SEGMENT_H
 #define PENSTOCK_BROKER_LOG_FILES_SEGMENT_H
 
-#include "broker/log/files/intact_ranges.h"
 #include "broker/log/files/open_files.h"
 #include "broker/log/files/txn_index.h"
 #include "common/bytes.h"
 #include "common/os/file_ops.h"
+#include "common/os/intact_ranges.h"
 #include "common/status.h"
 
 #include <assert.h>

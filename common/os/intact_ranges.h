@@ -5,8 +5,8 @@
  * So the broker calls intact_ranges_check before it reads a segment for any purpose.
  *
  * Positions are in bytes, and `to` is exclusive. Threads: any. No function waits for the disk. */
-#ifndef PENSTOCK_BROKER_LOG_FILES_INTACT_RANGES_H
-#define PENSTOCK_BROKER_LOG_FILES_INTACT_RANGES_H
+#ifndef PENSTOCK_COMMON_OS_INTACT_RANGES_H
+#define PENSTOCK_COMMON_OS_INTACT_RANGES_H
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -1,6 +1,6 @@
 /* Puts a slice of a log into a response. Thread: the connection's loop. */
-#ifndef PENSTOCK_BROKER_REQUEST_RESPONSE_SLICE_H
-#define PENSTOCK_BROKER_REQUEST_RESPONSE_SLICE_H
+#ifndef PENSTOCK_BROKER_API_DATA_RESPONSE_SLICE_H
+#define PENSTOCK_BROKER_API_DATA_RESPONSE_SLICE_H
 
 #include "broker/log/log.h"
 #include "broker/net/conn.h"

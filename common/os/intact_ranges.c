@@ -1,4 +1,4 @@
-#include "broker/log/files/intact_ranges.h"
+#include "common/os/intact_ranges.h"
 
 #include "common/minmax.h"
 #include "common/os/page_cache.h"

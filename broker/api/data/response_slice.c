@@ -1,4 +1,4 @@
-#include "broker/request/response_slice.h"
+#include "broker/api/data/response_slice.h"
 
 static void release_segment(void *segment)
 {
