@@ -25,8 +25,10 @@ static const struct {
                          "no free inodes, so producers are refused at the next segment: shorten retention, "
                          "delete topics, or remove other programs' files"},
     [CHECK_ACLS_SUSPENDED] = {"acls_suspended", HEALTH_LEVEL_BAD, NULL, NULL, ACLS_SUSPENDED_TEXT},
-    [CHECK_NO_CONTROLLER] = {"no_controller", HEALTH_LEVEL_BAD, NULL, NULL,
-                             "no controller is active, so no broker can fail over: start a majority of them"},
+    [CHECK_NO_CONTROLLER] =
+        {"no_controller", HEALTH_LEVEL_BAD, NULL, NULL,
+         "no controller is active, so no broker can fail over: start a majority of them; if a majority have "
+         "lost their logs, see penstock cluster recover-quorum --help"},
     [CHECK_NO_LEADER] = {"no_leader", HEALTH_LEVEL_BAD, "partition is", "partitions are",
                          "offline and cannot be read or written"},
     [CHECK_DAMAGED] = {"damaged", HEALTH_LEVEL_BAD, "partition has", "partitions have",
@@ -47,6 +49,9 @@ static const struct {
                                "down"},
     [CHECK_NOT_VOTING] = {"not_voting", HEALTH_LEVEL_DEGRADED, "node runs", "nodes run",
                           "a controller that does not vote: see the controller's lines in that node's log"},
+    [CHECK_CONTROLLER_LOG_REMOVED] = {"controller_log_removed", HEALTH_LEVEL_DEGRADED, "node has",
+                                      "nodes have",
+                                      "lost the controller's log: " CONTROLLER_LOG_REMOVED_HELP},
     [CHECK_UNDER_REPLICATED] = {"under_replicated", HEALTH_LEVEL_DEGRADED, "partition is", "partitions are",
                                 "under-replicated"},
     [CHECK_REQUESTS_FAILING] = {"requests_failing", HEALTH_LEVEL_DEGRADED, NULL, NULL,

@@ -27,6 +27,7 @@ enum health_check {
     CHECK_BROKER_SILENT,
     CHECK_CONTROLLER_DOWN,
     CHECK_NOT_VOTING,
+    CHECK_CONTROLLER_LOG_REMOVED,
     CHECK_UNDER_REPLICATED,
     CHECK_REQUESTS_FAILING,
     CHECK_METADATA_UNPROTECTED,
@@ -74,6 +75,10 @@ struct health_report {
 #define CLEANUP_PAUSED_TEXT                                                                                  \
     "retention and compaction are paused, as after a restore or a loss of metadata: check the settings of "  \
     "the topics and the cluster, look for folders DIR/*-stray, and then run `" CLEANUP_RESUME_COMMAND "`"
+
+#define CONTROLLER_LOG_REMOVED_HELP                                                                          \
+    "restart such a node, or, if a majority of the controllers are affected, see penstock cluster "          \
+    "recover-quorum --help"
 
 #define ACLS_SUSPENDED_KEY  "penstock.acls.suspended"
 #define ACLS_RESUME_COMMAND "penstock cluster defaults " ACLS_SUSPENDED_KEY "= --execute"

@@ -301,6 +301,7 @@ static enum pst_status take_new_identity(struct controller_storage *storage)
     storage->is_log_pending = true;
     storage->cursor = (struct raft_log_cursor){0};
     storage->reached = (struct snapshot_id){0, 0};
+    storage->reached_in[0] = '\0';
     storage->voters.path[0] = '\0';
     return status;
 }
@@ -457,6 +458,8 @@ void controller_storage_watch(struct controller_storage *storage)
         storage->reached = storage->cursor.end;
         save_log_end(storage);
     }
+    if (!raft_log_is_behind(storage->cursor.end, storage->reached) && storage->cursor.position > 0)
+        memcpy(storage->reached_in, storage->cursor.segment, sizeof storage->reached_in);
     if (!storage->is_log_pending)
         return;
     if (storage->reached.offset == 0 && !(read_metadata_folder(storage->dir, &folder) && folder.has_snapshot))
@@ -464,6 +467,14 @@ void controller_storage_watch(struct controller_storage *storage)
     storage->past = NODE_VOTER;
     storage->is_log_pending =
         storage->files->unlink(storage_path(storage->dir, METADATA_DIR_NAME "/" PENDING_FILE, path)) != 0;
+}
+
+bool controller_storage_lacks_end(const struct controller_storage *storage)
+{
+    const char *last = strcmp(storage->cursor.segment, storage->reached_in) > 0 ? storage->cursor.segment
+                                                                                : storage->reached_in;
+
+    return last[0] != '\0' && access(last, F_OK) != 0 && errno == ENOENT;
 }
 
 enum pst_status controller_storage_check(struct controller_storage *storage, const char **ret_reason)

@@ -34,6 +34,7 @@ struct controller_storage {
     bool is_log_pending; /* the controller has not written to its log yet */
     struct raft_log_cursor cursor;
     struct snapshot_id reached;     /* the furthest that the log has ever been */
+    char reached_in[PATH_MAX];      /* the segment in which this process has seen that, or "" */
     struct raft_batch_place voters; /* as controller_storage_check has last found them */
 };
 
@@ -54,6 +55,9 @@ MUST_CHECK enum pst_status controller_storage_put(const struct controller_storag
 MUST_CHECK enum pst_status controller_storage_found(struct controller_storage *storage, struct str snapshot);
 /* Notes how far the controller has written its log. From then on, a shorter log means a lost one. */
 void controller_storage_watch(struct controller_storage *storage);
+/* Returns true if the file with the end of the log is gone, and no later one follows. That is also so for a
+ * moment when a snapshot replaces the log. */
+bool controller_storage_lacks_end(const struct controller_storage *storage);
 /* Reads the whole log, while no controller runs. Returns PST_CORRUPT and a static *ret_reason if the log is
  * lost, so that the identity must end. Any other failure says nothing about the log. */
 MUST_CHECK enum pst_status controller_storage_check(struct controller_storage *storage,

@@ -15,6 +15,7 @@
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/thread.h"
+#include "protocol/health_report.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -39,6 +40,7 @@
 #define ARCHIVE_US     20000000 /* the controller has loaded its classes this long after it has a log */
 #define STOP_US        20000000 /* after the broker's minute, this fits into a service manager's 90 s */
 #define STORES_POLL_US 2000000
+#define REMOVED_TICKS  20 /* for which the end of the log must be missing */
 #define PORT_WAIT_US   5000000
 #define PORT_PAUSE_MS  20
 
@@ -56,8 +58,11 @@ struct supervisor {
         outdated_since_us; /* when the running controller's stores were first replaced; 0: they were not */
     bool has_unwritten_settings;
     bool is_restarting; /* the controller was asked to stop, so that it loads new stores */
+    unsigned missing_ticks;
     pthread_t thread;
 };
+
+static _Atomic bool is_log_removed; /* a process has one supervisor */
 
 static bool supervisor_is_stopped(const struct supervisor *supervisor, int pause_ms)
 {
@@ -160,9 +165,30 @@ static bool is_controller_restart_due(struct supervisor *supervisor, int64_t now
 
 /* ---- one run of the controller ---- */
 
-static void maintain_controller_storage(struct controller_storage *storage)
+/* The controller keeps running, because its open files may be the quorum's last copy. */
+static void watch_for_removal(struct supervisor *supervisor)
 {
+    if (!controller_storage_lacks_end(&supervisor->storage))
+        supervisor->missing_ticks = 0;
+    else if (++supervisor->missing_ticks == REMOVED_TICKS)
+        LOG_ERROR(
+            "controller.log.removed",
+            "dir=%s reason=\"another program has removed the log of the running controller\" help=\"%s\"",
+            supervisor->storage.dir, CONTROLLER_LOG_REMOVED_HELP);
+    is_log_removed = supervisor->missing_ticks >= REMOVED_TICKS;
+}
+
+bool supervisor_log_is_removed(void)
+{
+    return is_log_removed;
+}
+
+static void maintain_controller_storage(struct supervisor *supervisor)
+{
+    struct controller_storage *storage = &supervisor->storage;
+
     controller_storage_watch(storage);
+    watch_for_removal(supervisor);
     controller_space_maintain(storage->files, storage->dir, storage->cursor.segment);
 }
 
@@ -192,7 +218,7 @@ static int supervise_controller(struct supervisor *supervisor, pid_t pid, int ou
         if (supervisor->storage.is_log_pending)
             archive_at_us = now_us + ARCHIVE_US;
         if (now_us >= maintain_at_us) {
-            maintain_controller_storage(&supervisor->storage);
+            maintain_controller_storage(supervisor);
             if (now_us >= archive_at_us)
                 java_make_archive(supervisor->java);
             maintain_at_us = now_us + TICK_US;

@@ -18,5 +18,7 @@ MUST_CHECK enum pst_status supervisor_start(const struct broker_options *options
 void supervisor_stop(struct supervisor *supervisor);
 /* Appends a warning if Java or the jars are missing. */
 void supervisor_warn(const struct broker_options *options, struct buf *messages);
+/* Returns true if the log was removed under this process's controller. Any thread. */
+bool supervisor_log_is_removed(void);
 
 #endif

@@ -138,6 +138,17 @@ bool partition_epoch_end(struct partition *partition, int32_t epoch, int32_t cur
     return true;
 }
 
+void partition_skip_lost_start(struct partition *partition, int64_t limit)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+
+    if (log == NULL)
+        return;
+    (void)log_skip_lost_start(log, limit);
+    partition_unpin_log(partition, pin);
+}
+
 bool partition_describe_log(struct partition *partition, struct replica_log *ret)
 {
     struct epoch_entry epochs[REPLICA_LOG_EPOCHS];

@@ -51,6 +51,7 @@ MUST_CHECK bool partition_offsets(struct partition *partition, struct log_offset
 MUST_CHECK enum pst_status partition_leader_offsets(struct partition *partition, struct log_offsets *ret);
 MUST_CHECK bool partition_epoch_end(struct partition *partition, int32_t epoch, int32_t current_epoch,
                                     int32_t *ret_epoch, int64_t *ret_end_offset);
+void partition_skip_lost_start(struct partition *partition, int64_t limit); /* as log_skip_lost_start */
 /* Describes the end of the log for an election. Returns false if the log is unusable or its disk is stalled.
  */
 MUST_CHECK bool partition_describe_log(struct partition *partition, struct replica_log *ret);

@@ -1,7 +1,7 @@
 #include "broker/replication/lost_starts.h"
 
-#include "broker/log/repair/lost_start.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "common/minmax.h"
 
@@ -65,17 +65,6 @@ static int64_t lowest_kept_offset(const struct queried_partition *queried)
     return lowest;
 }
 
-static void skip_lost_start_of(struct partition *partition, int64_t limit)
-{
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
-
-    if (log == NULL)
-        return;
-    (void)log_skip_lost_start(log, limit); /* the next failed repair leads here again */
-    partition_unpin_log(partition, pin);
-}
-
 void lost_starts_apply(struct lost_starts *starts)
 {
     for (size_t i = 0; i < starts->query.count; i++) {
@@ -83,7 +72,7 @@ void lost_starts_apply(struct lost_starts *starts)
         struct partition *partition = find_led_partition(starts, queried->topic, queried->partition);
 
         if (partition != NULL)
-            skip_lost_start_of(partition, lowest_kept_offset(queried));
+            partition_skip_lost_start(partition, lowest_kept_offset(queried));
         partition_unref(partition);
     }
     lost_starts_end(starts);

@@ -38,6 +38,8 @@ struct voters {
     int32_t epoch;              /* this and the next two belong to the peers thread */
     int64_t epoch_seen_ms;
     bool was_denied;
+    _Atomic bool is_copying; /* the control thread is to save the broker's copy of the metadata */
+    int64_t copied_offset;   /* of the image that it has saved for that; control thread */
 };
 
 /* Why no controller responds, as isolation.h finds out. */

@@ -1,5 +1,7 @@
 #include "broker/server/voters.h"
 
+#include "broker/controller/supervisor.h"
+#include "broker/metadata/metadata.h"
 #include "broker/peers/peers.h"
 #include "broker/request/env.h"
 #include "common/os/logger.h"
@@ -99,11 +101,51 @@ static void quorum_described(struct peer_request *peer, link_err_t error, const 
     voters->is_asking = false;
 }
 
+struct copy_job {
+    struct worker_job job;
+    const struct api_env *api;
+    struct voters *voters;
+};
+
+/* Thread: control. */
+static void save_metadata_copy(struct worker_job *job)
+{
+    struct copy_job *copy = CONTAINER_OF(job, struct copy_job, job);
+    const struct metadata_image *image = metadata_acquire(copy->api->metadata);
+    int64_t offset = metadata_image_offset(image);
+
+    metadata_release(image);
+    if (offset != copy->voters->copied_offset && !metadata_is_offline(copy->api->metadata)) {
+        enum pst_status status = metadata_snapshot(copy->api->metadata);
+
+        if (status == PST_OK)
+            copy->voters->copied_offset = offset;
+        else
+            LOG_WARN("metadata.copy", "reason=\"%s\"", pst_status_text(status));
+    }
+    copy->voters->is_copying = false;
+    free(copy);
+}
+
+/* The other controllers may have lost their logs too. A new quorum then begins with a broker's copy. */
+static void keep_metadata_copy(const struct api_env *api, struct voters *voters)
+{
+    struct copy_job *copy = voters->is_copying ? NULL : malloc(sizeof *copy);
+
+    if (copy == NULL)
+        return;
+    *copy = (struct copy_job){.job.run = save_metadata_copy, .api = api, .voters = voters};
+    voters->is_copying = true;
+    workers_submit(api->control, &copy->job);
+}
+
 void voters_watch(const struct api_env *api, struct voters *voters)
 {
     int64_t now_us = clock_monotonic_us(api->clock);
     struct voters_request *request;
 
+    if (supervisor_log_is_removed())
+        keep_metadata_copy(api, voters);
     if (voters->is_asking || (voters->has_own_caught_up && now_us - voters->counted_us < WATCH_INTERVAL_US))
         return;
     request = malloc(sizeof *request);

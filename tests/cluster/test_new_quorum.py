@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 
+from tests.cluster import disks
 from tests.cluster.combined import (START_SECONDS, CombinedCluster, CombinedNode, directory_id, has_whole_quorum, wait_for_replicas, wait_for_values,
                                     wait_for_whole_quorum, write)
 from tests.cluster.nodes import eventually, free_ports
@@ -136,6 +137,24 @@ def one_survivor_founds_a_new_quorum() -> None:
     resume_cleanup()
 
 
+def logs_that_are_removed_under_running_controllers_are_reported() -> None:
+    def has_copy(node: CombinedNode) -> bool:
+        return any(b"after-removal" in disks.content(path) for path in glob.glob(node.dir + "/__cluster_metadata-0/*.checkpoint"))
+    for node in nodes:
+        eventually(lambda node=node: shutil.rmtree(node.dir + "/controller") or True)
+    eventually(lambda: "3 nodes have lost the controller's log" in status(), START_SECONDS)
+    routes.create_topic("after-removal", 1, 3)
+    write(routes, "after-removal", b"kept")
+    written["after-removal"] = [b"kept"]
+    eventually(lambda: all(has_copy(node) for node in nodes), START_SECONDS)
+    kill(*nodes)
+    for node in nodes:
+        recover(node)
+    start(*nodes)
+    check_cluster(b"after the removal")
+    resume_cleanup()
+
+
 def all_controllers_are_restored_from_backups() -> None:
     """The partitions are newer than all backups, and node 2 has the newest backup. A broker without a controller keeps running."""
     def back_up(node: CombinedNode) -> None:
@@ -240,5 +259,6 @@ with CombinedCluster(['penstock.scram.initial.users=admin="secret"', "super.user
     routes.ask_any("AlterClientQuotas", 1, {"entries": [{"entity": QUOTA_USER, "ops": [{"key": "producer_byte_rate", "value": 1000.0}]}]})
     written = {"orders": [], "single": []}
     check_cluster(b"first")
-    penstock.run(all_addresses_change_together, one_survivor_founds_a_new_quorum, all_controllers_are_restored_from_backups,
+    penstock.run(all_addresses_change_together, one_survivor_founds_a_new_quorum,
+                 logs_that_are_removed_under_running_controllers_are_reported, all_controllers_are_restored_from_backups,
                  outdated_settings_apply_only_once_confirmed, a_late_node_with_the_old_log_joins_the_new_quorum, the_log_moves_to_metadata_log_dir)

@@ -1,5 +1,6 @@
 #include "broker/api/admin/node_health.h"
 
+#include "broker/controller/supervisor.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/set_aside.h"
 #include "broker/log/manager/log_manager.h"
@@ -58,6 +59,9 @@ void node_health_read(const struct api_env *api, struct node_health *health)
         node_problem_add(health, CHECK_PARTITION_LOST,
                          "partitions without a folder at the start: %u, such as %s",
                          api->health->lost_partitions, api->health->first_lost_partition);
+    if (supervisor_log_is_removed())
+        node_problem_add(health, CHECK_CONTROLLER_LOG_REMOVED,
+                         "another program has removed the log of the running controller");
     if (!metadata_is_standalone(api->metadata))
         return;
     if (metadata_is_offline(api->metadata))

@@ -143,6 +143,27 @@ static void a_log_may_lose_only_what_was_never_seen(void **state)
     remove_node(&node);
 }
 
+static void a_removed_segment_is_noticed_unless_a_later_one_follows(void **state)
+{
+    const char *later = "controller/__cluster_metadata-0/00000000000000000009.log";
+    struct node node;
+
+    (void)state;
+    make_voter(&node);
+    controller_storage_watch(&node.storage);
+    assert_false(controller_storage_lacks_end(&node.storage));
+    assert_int_equal(unlink(path_in(node.dir, LOG_FILE)), 0);
+    controller_storage_watch(&node.storage);
+    assert_true(controller_storage_lacks_end(&node.storage));
+    file_put(path_in(node.dir, later), "", 0);
+    controller_storage_watch(&node.storage);
+    assert_false(controller_storage_lacks_end(&node.storage));
+    assert_int_equal(unlink(path_in(node.dir, later)), 0);
+    controller_storage_watch(&node.storage);
+    assert_true(controller_storage_lacks_end(&node.storage));
+    remove_node(&node);
+}
+
 static void a_shortened_log_ends_the_identity_wherever_the_renewal_fails(void **state)
 {
     bool is_renewed = false;
@@ -345,6 +366,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_log_may_lose_only_what_was_never_seen),
+        cmocka_unit_test(a_removed_segment_is_noticed_unless_a_later_one_follows),
         cmocka_unit_test(a_shortened_log_ends_the_identity_wherever_the_renewal_fails),
         cmocka_unit_test(a_new_quorum_is_founded_whole_or_not_at_all),
         cmocka_unit_test(a_backup_that_is_restored_twice_gets_other_numbers),
