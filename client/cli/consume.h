@@ -28,8 +28,8 @@ struct consumed_partition {
     int64_t first, next; /* the offsets that this generation has printed; -1: none */
     int64_t taken;       /* the offset after the last record that the reader took; -1: none */
     int64_t last_ms;     /* the timestamp of the last printed record */
-    bool resumes;       /* it was revoked before the reader had taken its records; see consume_skip_printed */
-    int64_t resumed_at; /* the first offset that was polled since; -1: none */
+    bool resumes;        /* it was revoked, and may not be committed up to `next`; see consume_skip_printed */
+    int64_t resumed_at;  /* the first offset that was polled since; -1: none */
 
     char topic[];
 };

@@ -125,7 +125,9 @@ static void rebalanced(struct pst_consumer *consumer, enum pst_rebalance event,
             consume->has_failed = true;
             return;
         }
-        part->resumes |= part->taken < part->next;
+        /* The commit that follows may fail.  After a loss, however, an operator may have rewound the group.
+         */
+        part->resumes |= part->taken < part->next || (event == PST_REBALANCE_REVOKED && part->next >= 0);
         part->resumed_at = -1;
         if (assigned && !part->resumes)
             forget_printed(part);

@@ -34,7 +34,8 @@ static void report_poll_error(const struct consume *consume, const struct pst_me
     cli_report_error(&consume->cli, "consume", error);
     if ((error->code == KAFKA_CORRUPT_MESSAGE || error->code == PST_ERR_CORRUPT) && about->topic != NULL)
         cli_error(&consume->cli,
-                  "%s %d is damaged at offset %lld; on the broker, penstock dump --verify shows the damage",
+                  "%s %d is damaged at offset %lld; on the stopped broker, penstock recover DIRECTORY shows "
+                  "the remedies",
                   about->topic, about->partition, (long long)about->offset);
 }
 

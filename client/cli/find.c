@@ -109,8 +109,10 @@ static void take_found(const void *message, int16_t version, struct leader_item 
         snprintf(items->outcome->text, sizeof items->outcome->text,
                  "the topic has no index for this; add %s to its setting penstock.index", find->field);
     } else if (found->error_code == KAFKA_CORRUPT_MESSAGE) { /* otherwise it would be retried */
-        outcome_set(items->outcome, PST_ERR_CORRUPT,
-                    STR_LITERAL("the log is damaged; on the broker, penstock dump --verify shows where"));
+        outcome_set(
+            items->outcome, PST_ERR_CORRUPT,
+            STR_LITERAL(
+                "the log is damaged; on the stopped broker, penstock recover DIRECTORY shows the remedies"));
     } else if (found->error_code == KAFKA_NONE &&
                (!found->is_find || found->found_offsets_count > OFFSETS_MAX)) {
         outcome_set(

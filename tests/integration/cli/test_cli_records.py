@@ -163,6 +163,7 @@ def a_kcat_file_names_the_broker():
 
 def a_trace_shows_connections_and_requests():
     penstock("topics list -v", says="connected: 127.0.0.1:%d" % broker.port)
+    penstock("topics list -vv", says="Metadata")
 
 
 # ---- consume ----
