@@ -53,6 +53,11 @@ class Transfers(Worker):
             self.ended = number
             self.successes += 1
 
+    def finish(self) -> None:
+        """Leaves no transaction open."""
+        while self.producer is None:
+            self.turn()
+
 
 class LedgerCheck:
     """Checks the transfers that have ended by now, while the worker goes on. Call it until it raises no AssertionError."""

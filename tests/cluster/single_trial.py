@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 from tests.cluster import accident_judge as judge, disks, single_accidents
 from tests.cluster.accident_ledger import LEDGERS, LedgerCheck, Transfers
-from tests.cluster.accident_load import PARTITIONS, SYNCED, TOPICS, Commits, PipelinedWriter, Surveys, TableWriter, abandon
+from tests.cluster.accident_load import PARTITIONS, SYNCED, TOPICS, Commits, PipelinedWriter, Surveys, TableWriter
 from tests.cluster.accident_trial import SETTINGS, AccidentBed, is_suspended, schedule, without_interruption
 from tests.cluster.cluster_faults import say
 from tests.cluster.drives import FolderDrive, LoopDrive, can_mount, copy_folder
@@ -127,9 +127,11 @@ class SingleTrial:
         self.copy_disks("after-accident")
         operator = self.recover(accident, backups)
         self.excuse(accident, operator, before, after)
+        self.serving("although health says that all is well")
+        self.end_load()
         found = self.check(after)
-        if not found:
-            self.end_load()
+        for kind in [] if found else KINDS:
+            self.delete(kind)
         say("%s after %.1f s" % ("failed" if found else "recovered", time.monotonic() - begun))
         return found
 
@@ -178,16 +180,13 @@ class SingleTrial:
                                  for folder in self.folders(kind)), "closed segments")
 
     def end_load(self) -> None:
-        workers, self.bed.workers = self.bed.workers, []
-        for worker in workers:
-            abandon(worker)
-        for worker in workers:
-            worker.join()
+        for worker in self.bed.workers:
+            worker.ending.set()
+        for worker in self.bed.workers:
+            self.bed.wait(lambda: not worker.is_alive(), "the last turn of " + worker.name)
             worker.routes.forget()
         self.counts["records acknowledged"] += sum(len(writer.acknowledged) for writer in self.writers)
         self.counts["transfers"] += sum(ledger.ended for ledger in self.ledgers)
-        for kind in KINDS:
-            self.delete(kind)
 
     # ---- the accident ----
 
@@ -328,7 +327,6 @@ class SingleTrial:
 
     def check(self, survey: Survey) -> list[str]:
         routes = self.bed.routes
-        self.serving("although health says that all is well")
         checks = [lambda writer=writer: judge.check_records(routes, writer, survey) for writer in self.writers]
         checks += [lambda: judge.check_commits(routes, self.commits), *(LedgerCheck(routes, ledger) for ledger in self.ledgers)]
         return next(filter(None, map(self.bed.verdict, checks)), [])
