@@ -521,7 +521,6 @@ static void drop_lagging_followers(struct partition *partition, int64_t end_offs
     publish_replication(partition);
 }
 
-/* This runs for thousands of partitions per tick, so it pins and locks only once. */
 #define STUCK_TICKS 5
 
 /* A follower refuses a batch that has changed in this broker's page cache, but cannot say so. Returns the
@@ -541,6 +540,7 @@ static int64_t find_stuck_offset(struct replication *replication)
     return -1;
 }
 
+/* This runs for thousands of partitions per tick, so it pins and locks only once. */
 void partition_tick(struct partition *partition)
 {
     bool has_start = false; /* the log start offset has changed */
