@@ -98,6 +98,8 @@ LAYERS = {
     "client/share": "the share consumer",
     "client/cli/core": "the command line's flags, input and output",
     "client/cli/records": "reads, prints, decodes and encodes records",
+    "client/cli/produce": "`penstock produce`",
+    "client/cli/consume": "`penstock consume`",
     "client/cli/offline": "commands that work on data directories",
     "client/cli/offline/recover": "examines and repairs the data of a stopped broker",
     "client/cli/cluster": "commands that show and change a cluster's nodes and partitions",

@@ -1,5 +1,5 @@
 /* kafka-console-consumer. */
-#include "client/cli/consume.h"
+#include "client/cli/consume/consume.h"
 #include "client/cli/kafka/tools.h"
 #include "common/list.h"
 #include "common/uuid.h"

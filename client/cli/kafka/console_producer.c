@@ -1,6 +1,6 @@
 /* kafka-console-producer. */
 #include "client/cli/kafka/tools.h"
-#include "client/cli/produce.h"
+#include "client/cli/produce/produce.h"
 #include "common/array.h"
 #include "common/list.h"
 

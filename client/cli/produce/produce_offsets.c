@@ -1,4 +1,4 @@
-#include "client/cli/produce_offsets.h"
+#include "client/cli/produce/produce_offsets.h"
 
 #include "common/os/output.h"
 #include "common/text/json_writer.h"

@@ -1,12 +1,12 @@
 /* penstock produce: sends standard input or files as records. */
-#include "client/cli/produce.h"
+#include "client/cli/produce/produce.h"
 
 #include "client/cli/core/escape.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/lines.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
-#include "client/cli/produce_offsets.h"
+#include "client/cli/produce/produce_offsets.h"
 #include "client/cli/records/json_record.h"
 #include "client/cli/records/scanner.h"
 #include "client/cli/records/serializers.h"

@@ -1,5 +1,5 @@
 /* penstock consume: polls records and prints them, as fast as the reader of standard output takes them. */
-#include "client/cli/consume.h"
+#include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"

@@ -1,6 +1,6 @@
 /* penstock consume: finds the topics and partitions that the command line names, also those that appear
  * later. */
-#include "client/cli/consume.h"
+#include "client/cli/consume/consume.h"
 #include "common/array.h"
 #include "common/hashmap.h"
 #include "common/text/regex.h"

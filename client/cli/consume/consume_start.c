@@ -1,5 +1,5 @@
 /* penstock consume: chooses the start and stop offsets of a consumer without a group. */
-#include "client/cli/consume.h"
+#include "client/cli/consume/consume.h"
 #include "client/cli/core/when.h"
 #include "common/os/clock.h"
 #include "common/str.h"

@@ -1,5 +1,5 @@
 /* penstock consume: prints records from chosen partitions, or as a member of a group. */
-#include "client/cli/consume.h"
+#include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "common/array.h"
 #include "common/hashmap.h"

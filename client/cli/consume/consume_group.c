@@ -1,6 +1,6 @@
 /* penstock consume as a member of a group.  It commits a record only when the reader of standard output has
  * taken it. */
-#include "client/cli/consume.h"
+#include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/print.h"
 
