@@ -44,7 +44,8 @@ def packing_counts() -> None:
     broker = start("packing")
     alice = broker.client_of("alice")
     create(broker.client(120), "a.source")
-    send(broker.client(120), "a.source", [Sent(bytes(random.Random(1).choices(b"ab", k=500000)), [])])
+    for _ in range(6):
+        send(broker.client(120), "a.source", [Sent(bytes(random.Random(1).choices(b"ab", k=500000)), [])])
     create(alice, "a.copy", {"penstock.copy.of": "a.source", "compression.type": "gzip", "compression.gzip.level": "9"})
     await_pause(broker)
     broker.stop()
