@@ -31,8 +31,10 @@ static const struct {
          "lost their logs, see penstock cluster recover-quorum --help"},
     [CHECK_NO_LEADER] = {"no_leader", HEALTH_LEVEL_BAD, "partition is", "partitions are",
                          "offline and cannot be read or written"},
-    [CHECK_DAMAGED] = {"damaged", HEALTH_LEVEL_BAD, "partition has", "partitions have",
-                       "damaged records that consumers cannot read: see log.damaged in the broker's log"},
+    [CHECK_DAMAGED] =
+        {"damaged", HEALTH_LEVEL_BAD, "partition has", "partitions have",
+         "damaged records that consumers cannot read: see log.damaged in the broker's log. A cluster repairs "
+         "them from other replicas; stop a single node and run `penstock recover DIR...`"},
     [CHECK_REMOTE_MISSING] = {"remote_missing", HEALTH_LEVEL_BAD, "broker does", "brokers do",
                               "not find tiered records, so consumers cannot read them: check "
                               "penstock.tier.url, and run `penstock bucket verify`"},
@@ -83,7 +85,7 @@ static const struct {
     [CHECK_PARTITION_LOST] =
         {"partition_lost", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
          "lost the folders of partitions, which began again empty: stop the broker, and mount the missing "
-         "disk or give a backup to penstock recover --from; a restart ends this warning"},
+         "disk or run `penstock recover --from BACKUP DIR...`; a restart ends this warning"},
     [CHECK_STRAY_FOLDERS] = {"stray_folders", HEALTH_LEVEL_AT_RISK, "broker keeps", "brokers keep",
                              "records of deleted or unknown topics in folders DIR/*-stray: penstock cluster "
                              "status names the commands that read and delete them"},
@@ -179,6 +181,9 @@ void health_report_describe(const struct health_report *report, enum health_chec
     }
     if (report->needs_election)
         append_health_text(to, "; where no broker is absent, `penstock partitions elect` shows the replicas");
+    else if (report->awaited_count == 0)
+        append_health_text(
+            to, "; to see why a log is offline, stop its broker and run `penstock recover DIR...`");
 }
 
 enum health_check health_of_disk(const struct disk_facts *disk)

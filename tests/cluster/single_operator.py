@@ -24,12 +24,11 @@ class Operator:
         return any("--accept-loss" in words for words in self.commands)
 
     def advice(self, text: str) -> list[list[str]]:
-        """Returns the commands in the text whose placeholders the operator can fill in."""
+        """Returns the commands in the text whose placeholders the operator can fill in. Without a backup, its flag is left out."""
         found = []
         for line in re.findall(r"`penstock ([^`]+)`", text):
             line = re.sub(r"\bDIR(\.\.\.)?(?= |$)", shlex.join(self.daemon.disks), line)
-            if self.backups:
-                line = line.replace("--from BACKUP", " ".join("--from " + shlex.quote(backup) for backup in self.backups))
+            line = line.replace("--from BACKUP", " ".join("--from " + shlex.quote(backup) for backup in self.backups))
             if not re.search(r"(^| )[A-Z]{3}", line):
                 found.append(shlex.split(line))
         return found

@@ -302,6 +302,8 @@ class SingleTrial:
         self.counts["commands of the operator"] += len(operator.commands)
         if operator.commands and not accident & NEED_OPERATOR:
             raise Violation("the node needed its operator: penstock " + " ".join(operator.commands[0]))
+        if "folder_lost" in accident and not operator.commands:
+            raise Violation("health has not reported the lost folder")
         return operator
 
     def excuse_unsynced(self, survey: Survey) -> None:
@@ -317,7 +319,7 @@ class SingleTrial:
         for ledger in self.ledgers:
             if "disk_replaced" in accident or accident.loses_power() and not ledger.topic.startswith(SYNCED):
                 ledger.excuse()
-        is_by_hand = accident & {"oldest_removed", "active_emptied"}
+        is_by_hand = accident & {"oldest_removed", "active_emptied", "folder_lost"}
         for writer in self.writers if is_by_hand or operator.has_accepted_loss() else []:
             destroyed = before.held(writer.name) - after.held(writer.name)
             if not is_by_hand and not isinstance(writer, TableWriter):

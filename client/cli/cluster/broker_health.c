@@ -129,5 +129,6 @@ void note_leaderless(struct health_report *report, const struct pst_cluster *clu
             is_any_absent = true;
         }
     }
-    report->needs_election |= !is_any_absent;
+    /* A single node reports an offline log as a partition without a leader. */
+    report->needs_election |= !is_any_absent && cluster->broker_count > 1;
 }
