@@ -112,9 +112,9 @@ def everything_with_a_broker():
 
 def recovery_without_a_broker():
     broker.stop()
-    output("cp -a %s backup" % broker.dir)
+    output("cp -a %s data-backup" % broker.dir)
     for line in examples(output("penstock recover --help")):
-        output(line.replace("/srv/backup/penstock", "backup"))
+        output(line.replace("/srv/backup/penstock", "data-backup"))
     for line in examples(output("penstock cluster --help")):
         if "promote" in line:
             output(line)
