@@ -55,6 +55,13 @@ groups:
         annotations:
           summary: "A replica in {{ $labels.dir }} on {{ $labels.instance }} had to give up committed records"
           action: Read each folder DIR/*.aside-committed-* with `penstock dump --export` before it expires, then remove it.
+      - alert: PenstockNodeNeedsAttention
+        expr: penstock_health_problems{check=~"no_inodes|acls_suspended|metadata_unprotected|partition_lost"} > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.check }}"
+          action: Run `penstock cluster status`, which names the node and the remedy.
       - alert: PenstockDamagedRecords
         expr: penstock_damaged_replicas > 0
         for: 5m

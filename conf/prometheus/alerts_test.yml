@@ -360,6 +360,8 @@ tests:
         values: 2+0x10
       - series: 'penstock_health_problems{instance="a", check="hanging_transaction"}'
         values: 2+0x10
+      - series: 'penstock_health_problems{instance="a", check="no_inodes"}'
+        values: 1+0x10
       - series: 'penstock_health_problems{instance="a", check="broker_silent"}'
         values: 2+0x10
     alert_rule_test:
@@ -398,6 +400,13 @@ tests:
             exp_annotations:
               summary: 2 partitions have a transaction that no coordinator ends
               action: Bring back offline partitions. If it stays, run `penstock transactions hanging --older-than 0s --execute`.
+      - alertname: PenstockNodeNeedsAttention
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, check: no_inodes}
+            exp_annotations:
+              summary: a reports no_inodes
+              action: Run `penstock cluster status`, which names the node and the remedy.
       - alertname: PenstockBrokerSilent
         eval_time: 10m
         exp_alerts:

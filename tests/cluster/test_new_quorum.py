@@ -39,7 +39,8 @@ def status() -> str:
 def resume_cleanup() -> None:
     eventually(lambda: "`penstock %s`" % RESUME in status(), START_SECONDS, "a warning that names the command")
     ask(*RESUME.split())
-    eventually(lambda: "\nall is well" in status(), START_SECONDS, "the end of the warning")
+    eventually(lambda: RESUME not in (text := status()) and ("\nall is well" in text or "\nworking, with a" in text),  # strays may remain
+               START_SECONDS, "the end of the warning")
 
 
 def make_harmless(topic: str) -> None:

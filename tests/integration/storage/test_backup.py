@@ -151,8 +151,8 @@ def restore_and_judge(directory, steps):
         end = client.list_offset("orders", -1)[2]
         assert [Idempotent(client).send("orders", b"new") for _ in range(3)] == [end, end + 1, end + 2]
         broker.stop()
-        # A segment that was started during the copy is reported as a missing end.
-        assert not [line for line in broker.text().splitlines() if " ERROR " in line and "log.end.missing" not in line], broker.text()
+        # A segment that was started or extended during the copy is reported as a missing end.
+        assert not [line for line in broker.text().splitlines() if " ERROR " in line and ".end.missing" not in line], broker.text()
     finally:
         broker.kill()
 

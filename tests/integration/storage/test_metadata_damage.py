@@ -140,6 +140,22 @@ def a_shortened_segment_pauses_cleanup_and_opens_no_access():
     broker.stop()
 
 
+def access_returns_without_a_restart():
+    broker = Broker("live", [*AUTHORIZER, "super.users=User:ANONYMOUS", "sasl.enabled.mechanisms=SCRAM-SHA-512",
+                             "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"]).start()
+    broker.cli("topics", "create", "public", "secret")
+    broker.cli("users", "add", "dave", stdin="password")
+    login = ["-b", "127.0.0.1:%d" % broker.port_of("SASL_PLAINTEXT"), "-X", "security.protocol=SASL_PLAINTEXT",
+             "-X", "sasl.mechanism=SCRAM-SHA-512", "-X", "sasl.username=dave", "-X", "sasl.password=password"]
+    broker.cli("cluster", "defaults", "penstock.acls.suspended=true", "--execute")
+    broker.cli("acls", "deny", "dave", "all", "topic", "secret")
+    assert "public" not in penstock("topics", "list", *login)
+    broker.cli("cluster", "defaults", "penstock.acls.suspended=", "--execute")
+    visible = penstock("topics", "list", *login)
+    assert "public" in visible and "secret" not in visible, visible
+    broker.stop()
+
+
 def a_shortened_segment_stops_a_node_with_users():
     broker = Broker("users").start()
     broker.cli("users", "add", "dave", stdin="old password")
@@ -175,4 +191,4 @@ run(a_start_repairs_the_log_from_the_second_copy, a_running_broker_writes_lost_f
     a_copy_that_misses_a_change_is_removed_and_reported, damage_without_a_copy_stops_the_start,
     a_torn_append_is_cut_whatever_it_holds, a_shortened_segment_pauses_cleanup_and_opens_no_access,
     a_shortened_segment_stops_a_node_with_users, a_lost_segment_without_a_copy_stops_the_start,
-    a_lost_segment_after_a_snapshot_stops_the_start)
+    a_lost_segment_after_a_snapshot_stops_the_start, access_returns_without_a_restart)
