@@ -193,7 +193,7 @@ static enum pst_status load_for_start(struct local_metadata *local, struct local
     if (status == PST_OK)
         status = local_load(local, loading);
     else
-        snprintf(loading->reason, METADATA_REASON_MAX, "%s", scan->fault);
+        snprintf(loading->reason, METADATA_REASON_MAX, "%.200s", scan->fault);
     if (status != PST_OK || scan->condition != METADATA_LOST)
         return status;
     /* The backup of a running broker can look like this. But no pause keeps a deleted user from logging in.
@@ -201,7 +201,7 @@ static enum pst_status load_for_start(struct local_metadata *local, struct local
     if (may_write && scan->is_shortened && local_credential_count(local->md.image) == 0)
         return PST_OK;
     snprintf(loading->reason, METADATA_REASON_MAX,
-             "%s. Changes of topics, settings, users or ACLs may be lost, and the second copy cannot "
+             "%.200s. Changes of topics, settings, users or ACLs may be lost, and the second copy cannot "
              "replace them. Run `penstock recover %s`",
              scan->fault, settings->all_dirs != NULL ? settings->all_dirs : settings->dir);
     return PST_CORRUPT;

@@ -179,7 +179,7 @@ enum pst_status metadata_repair_run(const struct metadata_repair *repair, struct
         status = local_new(&settings, &local);
     if (status == PST_OK &&
         (status = local_scan_run(repair->dir, repair->backup_dir, meta.cluster_id, &scan)) != PST_OK)
-        snprintf(reason, sizeof reason, "%s", scan.fault);
+        snprintf(reason, sizeof reason, "%.200s", scan.fault);
     if (status == PST_OK)
         status = repair_scanned(repair, local, &scan, ret, reason);
     if (status != PST_OK)

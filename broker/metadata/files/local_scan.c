@@ -68,7 +68,7 @@ static enum pst_status add_scan_source(struct local_scan *scan, unsigned index, 
     if (status == PST_OK && source->known_end > LOCAL_OFFSET_MAX)
         status = PST_CORRUPT;
     if (status != PST_OK) {
-        snprintf(scan->fault, sizeof scan->fault, "%s",
+        snprintf(scan->fault, sizeof scan->fault, "%.199s",
                  source->fault[0] != '\0' ? source->fault : pst_status_text(status));
         return status;
     }
@@ -187,7 +187,7 @@ static void describe_folder_fault(struct local_scan *scan)
     if (!log->exists)
         snprintf(scan->fault, size, "the folder is missing");
     else if (log->fault[0] != '\0')
-        snprintf(scan->fault, size, "%s", log->fault);
+        snprintf(scan->fault, size, "%.199s", log->fault);
     else if (first > log->snapshot_id.offset)
         snprintf(scan->fault, size, "the snapshot or segment before offset %lld is missing",
                  (long long)first);
