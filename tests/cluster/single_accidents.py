@@ -41,6 +41,10 @@ class Accident(frozenset):
             raise ValueError("%r is not part of an accident" % min(unknown))
         return accident
 
+    def may_need_operator(self) -> bool:
+        """A start that is cut short may leave the metadata's second copy an epoch behind. It then cannot prove that it is complete."""
+        return bool(self & NEED_OPERATOR or "power_twice" in self and self & {"metadata_short", "metadata_damaged", "metadata_deleted"})
+
     def loses_power(self) -> bool:
         return bool(self & {"power", "power_twice"})
 

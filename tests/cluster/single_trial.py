@@ -17,7 +17,7 @@ from tests.cluster.cluster_faults import say
 from tests.cluster.drives import FolderDrive, LoopDrive, can_mount, copy_folder
 from tests.cluster.nodes import free_ports
 from tests.cluster.routes import Routes
-from tests.cluster.single_accidents import NEED_OPERATOR, Accident
+from tests.cluster.single_accidents import Accident
 from tests.cluster.single_operator import NODE, Operator
 from tests.cluster.survey import Survey
 from tests.cluster.testbed import Violation, sanitizer_reports
@@ -300,7 +300,7 @@ class SingleTrial:
         operator.start()
         bed.wait(is_well, "good health and readable partitions")
         self.counts["commands of the operator"] += len(operator.commands)
-        if operator.commands and not accident & NEED_OPERATOR:
+        if operator.commands and not accident.may_need_operator():
             raise Violation("the node needed its operator: penstock " + " ".join(operator.commands[0]))
         if "folder_lost" in accident and not operator.commands:
             raise Violation("health has not reported the lost folder")
