@@ -4,6 +4,7 @@
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 
+#define IDLE_US     1000000
 #define BATCH_OF(l) CONTAINER_OF(l, struct batch, link)
 
 void batch_queue_init(struct batch_queue *queue, bool idempotent, bool serial)
@@ -32,6 +33,9 @@ static struct batch *first_of(const struct list *list)
 
 void batch_queue_push(struct batch_queue *queue, struct batch *batch)
 {
+    if (queue->flight_count == 0 && batch->created_us - queue->last_created_us >= IDLE_US)
+        queue->accepted = false;
+    queue->last_created_us = batch->created_us;
     batch->queue = queue;
     list_push_back(&queue->waiting, &batch->link);
 }

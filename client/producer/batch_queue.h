@@ -16,7 +16,8 @@
  *   then a new epoch starts.
  * - Only one batch is in flight until the broker has accepted the first batch of an epoch.  A broker
  *   accepts any sequence number from an unknown producer, so it could otherwise write the second batch
- *   after rejecting the first. */
+ *   after rejecting the first.  The same holds after an idle second, because the producer id may have
+ *   expired, or the topic may have been created again. */
 #ifndef PENSTOCK_CLIENT_PRODUCER_BATCH_QUEUE_H
 #define PENSTOCK_CLIENT_PRODUCER_BATCH_QUEUE_H
 
@@ -90,7 +91,8 @@ struct batch_queue {
     bool wants_epoch;  /* a request to the producer, which clears it */
     bool wants_new_id; /* a new epoch is not enough */
     struct identity identity;
-    bool accepted; /* the broker has accepted a batch with this id and epoch */
+    bool accepted; /* the broker has recently accepted a batch with this id and epoch */
+    int64_t last_created_us;
     int32_t next_sequence;
 };
 

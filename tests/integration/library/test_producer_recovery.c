@@ -166,6 +166,40 @@ static void a_lone_record_creates_a_deleted_topic_again(void **state)
     expect_delivered(1);
 }
 
+static enum proxy_verdict hold_produce(struct proxy_frame *frame, void *is_held)
+{
+    while (frame->api_key == API_PRODUCE && *(_Atomic bool *)is_held)
+        pause_briefly();
+    return PROXY_PASS;
+}
+
+/* As after producer.id.expiration.ms, the broker accepts any sequence number.  The small last batch must not
+ * overtake the one that is too large. */
+static void records_keep_their_order_if_the_broker_has_forgotten_an_idle_producer(void **state)
+{
+    enum { RECORDS = 67, BYTES = 4000 };
+    static _Atomic bool is_held = true;
+    struct stage *stage = *state;
+    struct pst_new_topic again = PST_NEW_TOPIC_INIT;
+    int64_t used_ms;
+
+    stage_needs_own(stage);
+    start(client_open(stage, "linger.ms=60000", "metadata.max.age.ms=20", "allow.auto.create.topics=false",
+                      NULL));
+    again.name = used_and_deleted_topic();
+    used_ms = now_ms();
+    again.settings = &(struct pst_setting){"max.message.bytes", "17000"};
+    again.setting_count = 1;
+    MUST(pst_create_topics(client, &again, 1, false, STAGE_WAIT_MS, &error));
+    WAIT_FOR(now_ms() - used_ms > 1000);
+    proxy_set_hook(stage->proxy, hold_produce, &is_held);
+    put_values(producer, again.name, 0, 0, RECORDS, BYTES);
+    pst_producer_flush(producer, 100, NULL);
+    is_held = false;
+    expect_delivered(RECORDS);
+    expect_partition(client, again.name, 0, RECORDS, BYTES);
+}
+
 /* ---- refusals ---- */
 
 static void add_acl(int resource, const char *name, int operation, int permission)
@@ -348,6 +382,7 @@ int main(int argc, char **argv)
         TEST(batches_are_large_unless_the_topic_refuses_them),
         TEST(a_topic_vanishes_while_a_record_waits_for_room),
         TEST(a_lone_record_creates_a_deleted_topic_again),
+        TEST(records_keep_their_order_if_the_broker_has_forgotten_an_idle_producer),
         TEST(a_forbidden_topic_is_used_once_it_is_allowed),
         TEST(a_refused_producer_id_is_requested_again),
         TEST(accepted_records_outlast_failed_logins),
