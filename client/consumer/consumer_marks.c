@@ -22,6 +22,11 @@ static pst_err_t mark_records(struct pst_consumer *consumer, const struct pst_me
         return code;
     if (with_earlier)
         unfinished_remove_through(&cursor->unfinished, message->offset, message->generation);
+    else if (unfinished_covers_gaps(&cursor->unfinished))
+        code = error_set(
+            error, PST_ERR_INVALID_ARGUMENT,
+            "%.100s-%d: too many records were polled before the first mark; use pst_consumer_mark_through",
+            message->topic, message->partition);
     else if (!unfinished_remove(&cursor->unfinished, message->offset, message->generation))
         code = error_set_code(error, PST_ERR_NO_MEMORY);
     pthread_mutex_unlock(&consumer->lock);

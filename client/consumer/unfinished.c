@@ -26,9 +26,13 @@ static bool extend_last_range(struct unfinished *set, const struct pst_message *
     range = &set->ranges[set->end - 1];
     if (message->offset <= range->last) /* only in a malformed log */
         return true;
-    if (range->generation != message->generation || range->epoch != message->leader_epoch ||
-        (range->last != message->offset - 1 && set->end - set->head < UNFINISHED_RANGES_MAX))
+    if (range->generation != message->generation || range->epoch != message->leader_epoch)
         return false;
+    if (range->last != message->offset - 1) {
+        if (set->has_single_marks || set->end - set->head < UNFINISHED_RANGES_MAX)
+            return false;
+        set->merged_end = message->offset;
+    }
     range->last = message->offset;
     return true;
 }
@@ -71,6 +75,7 @@ bool unfinished_remove(struct unfinished *set, int64_t offset, uint32_t generati
 
     if (!reserve_range(set))
         return false;
+    set->has_single_marks = true;
     at = search_ranges(set, offset);
     range = &set->ranges[at];
     if (at == set->end || offset < range->first ||
@@ -114,6 +119,8 @@ void unfinished_remove_from(struct unfinished *set, int64_t offset)
     if (at < set->end && set->ranges[at].first < offset)
         set->ranges[at++].last = offset - 1;
     set->end = at;
+    if (set->merged_end > offset)
+        set->merged_end = offset;
 }
 
 int64_t unfinished_count(const struct unfinished *set)

@@ -13,7 +13,7 @@
 #define GENERATION_NONE       UINT32_MAX /* of a message that holds no record */
 
 /* Bounds the memory of an application that never marks.  Beyond it, the last range also covers gaps, which
- * only unfinished_remove_through can then remove. */
+ * only unfinished_remove_through can then remove.  The first unfinished_remove lifts the bound. */
 #define UNFINISHED_RANGES_MAX ((size_t)1 << 18)
 
 struct unfinished_range {
@@ -28,6 +28,8 @@ struct unfinished {
     size_t head;
     size_t end;
     size_t capacity;
+    int64_t merged_end; /* the ranges below this offset may cover gaps */
+    bool has_single_marks;
 };
 
 /* Adds records that follow all earlier ones.  Returns false, and adds nothing, if memory runs out. */
@@ -47,9 +49,15 @@ static inline const struct unfinished_range *unfinished_first(const struct unfin
     return set->head < set->end ? &set->ranges[set->head] : NULL;
 }
 
+static inline bool unfinished_covers_gaps(const struct unfinished *set)
+{
+    return set->head < set->end && set->ranges[set->head].first < set->merged_end;
+}
+
 static inline void unfinished_clear(struct unfinished *set)
 {
     set->head = set->end = 0;
+    set->merged_end = 0;
 }
 
 #endif

@@ -183,7 +183,8 @@ PST_PUBLIC pst_err_t pst_consumer_stats(struct pst_consumer *consumer, const str
  * and on any thread, while the consumer exists.  The record's bytes need not be valid any more, so a copy of
  * the struct is enough.  If poll has returned the offset again since, after a seek or a rebalance, the old
  * message marks nothing.  Returns PST_ERR_UNKNOWN_PARTITION if the partition is no longer assigned; its new
- * owner then reads the record again. */
+ * owner then reads the record again.  Returns PST_ERR_INVALID_ARGUMENT if poll has passed more than 262,144
+ * gaps in a partition's offsets before its first mark; use pst_consumer_mark_through then. */
 PST_PUBLIC pst_err_t pst_consumer_mark(struct pst_consumer *consumer, const struct pst_message *message,
                                        struct pst_error *error);
 /* Marks the record and all earlier ones of its partition. */

@@ -171,7 +171,8 @@ PST_PUBLIC pst_err_t pst_transaction_begin(struct pst_producer *producer, struct
 /* Adds a consumer group's offsets to the transaction, so that they are committed with it.  Pass the result
  * of pst_consumer_membership as `group`, so that the coordinator rejects a consumer that has lost its
  * partitions.  That consumer must have enable.auto.commit=false.  The `outcome` fields are not set: if one
- * offset fails, the whole call fails. */
+ * offset fails, the whole call fails.  Marks do not limit these offsets: pass only those whose results are
+ * in the transaction. */
 PST_PUBLIC pst_err_t pst_transaction_send_offsets(struct pst_producer *producer,
                                                   const struct pst_membership *group,
                                                   const struct pst_commit *commits, size_t count,

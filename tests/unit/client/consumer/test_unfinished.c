@@ -86,11 +86,46 @@ static void one_slow_record_does_not_make_the_set_grow(void **state)
     unfinished_free(&set);
 }
 
+static void many_gaps_stay_exact_for_an_application_that_marks(void **state)
+{
+    const int64_t end = 2 * (int64_t)UNFINISHED_RANGES_MAX + 20;
+    struct unfinished set = {0};
+
+    (void)state;
+    add(&set, 0, 1);
+    assert_true(unfinished_remove(&set, 0, 1));
+    for (int64_t offset = 2; offset < end; offset += 2)
+        add(&set, offset, 1);
+    for (int64_t offset = 2; offset < end; offset += 2)
+        assert_true(unfinished_remove(&set, offset, 1));
+    assert_null(unfinished_first(&set));
+    unfinished_free(&set);
+}
+
+static void gaps_are_merged_for_an_application_that_never_marks(void **state)
+{
+    struct pst_message message = {.generation = 1};
+    struct unfinished set = {0};
+
+    (void)state;
+    for (size_t i = 0; i < UNFINISHED_RANGES_MAX + 10; i++, message.offset += 2) {
+        assert_true(unfinished_add(&set, &message, 1));
+        assert_int_equal(unfinished_covers_gaps(&set), i >= UNFINISHED_RANGES_MAX);
+    }
+    assert_int_equal(set.end, UNFINISHED_RANGES_MAX);
+    unfinished_remove_through(&set, message.offset - 2, 1);
+    assert_true(unfinished_add(&set, &message, 1));
+    assert_false(unfinished_covers_gaps(&set));
+    unfinished_free(&set);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_polls_marks_and_seeks_agree_with_a_plain_array),
         cmocka_unit_test(one_slow_record_does_not_make_the_set_grow),
+        cmocka_unit_test(many_gaps_stay_exact_for_an_application_that_marks),
+        cmocka_unit_test(gaps_are_merged_for_an_application_that_never_marks),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
