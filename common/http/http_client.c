@@ -275,8 +275,7 @@ static enum pst_status exchange_http_request(struct http_client_connection *conn
 
 /* ---- proxies ---- */
 
-/* Parses [http://][USER:PASSWORD@]HOST[:PORT]. The caller calls http_url_free in any case. */
-static bool parse_proxy(const char *text, struct http_url *ret, struct str *ret_login)
+bool http_proxy_url_parse(const char *text, struct http_url *ret, struct str *ret_login)
 {
     const char *rest = strncasecmp(text, "http://", 7) == 0 ? text + 7 : text;
     const char *sign = strrchr(rest, '@');
@@ -319,45 +318,24 @@ static enum pst_status open_tunnel(struct http_client_connection connection, int
     return PST_IO;
 }
 
-static enum pst_status connect_through_proxy(struct http_client_connection *connection, const char *proxy,
-                                             const struct http_url *url, int *ret_fd)
-{
-    struct http_url proxy_url;
-    enum pst_status status;
-    struct str login;
-
-    if (!parse_proxy(proxy, &proxy_url, &login)) {
-        buf_append_text(connection->reason, "https_proxy must be http://[USER:PASSWORD@]HOST:PORT");
-        http_url_free(&proxy_url);
-        return PST_IO;
-    }
-    status = connect_to_any(connection, &proxy_url, ret_fd);
-    if (status == PST_OK) {
-        status = open_tunnel(*connection, *ret_fd, url, login);
-        if (status != PST_OK)
-            close(*ret_fd);
-    }
-    if (status != PST_OK)
-        buf_printf(connection->reason, " (at the proxy %s; check https_proxy and no_proxy)",
-                   proxy_url.authority);
-    http_url_free(&proxy_url);
-    return status;
-}
-
-enum pst_status http_client_send(const struct http_client_request *request,
-                                 struct http_client_response *response, struct buf *ret, struct buf *reason)
+/* `proxy` is NULL for a direct connection. */
+static enum pst_status send_http_request(const struct http_client_request *request,
+                                         const struct http_url *proxy, struct str proxy_login,
+                                         struct http_client_response *response, struct buf *ret,
+                                         struct buf *reason)
 {
     struct http_client_connection connection = {
         .until_us = clock_monotonic_us(&real_clock) + request->timeout_ms * 1000,
         .cancel_fd = request->cancel_fd == NULL ? -1 : *request->cancel_fd,
         .reason = reason};
-    enum pst_status status;
-    const char *proxy =
-        request->url->encrypted && !request->is_direct ? http_proxy_for(request->url->host) : NULL;
     int fd = -1;
+    enum pst_status status = connect_to_any(&connection, proxy != NULL ? proxy : request->url, &fd);
 
-    status = proxy == NULL ? connect_to_any(&connection, request->url, &fd)
-                           : connect_through_proxy(&connection, proxy, request->url, &fd);
+    if (status == PST_OK && proxy != NULL) {
+        status = open_tunnel(connection, fd, request->url, proxy_login);
+        if (status != PST_OK)
+            close(fd);
+    }
     if (status != PST_OK)
         return status;
     connection.transport = request->url->encrypted
@@ -365,5 +343,28 @@ enum pst_status http_client_send(const struct http_client_request *request,
                                : transport_plain(fd);
     status = exchange_http_request(&connection, request, response, ret);
     transport_close(&connection.transport);
+    return status;
+}
+
+enum pst_status http_client_send(const struct http_client_request *request,
+                                 struct http_client_response *response, struct buf *ret, struct buf *reason)
+{
+    const char *setting =
+        request->url->encrypted && !request->is_direct ? http_proxy_for(request->url->host) : NULL;
+    enum pst_status status = PST_IO;
+    struct http_url proxy;
+    struct str login;
+
+    if (setting == NULL)
+        return send_http_request(request, NULL, str_null(), response, ret, reason);
+    if (http_proxy_url_parse(setting, &proxy, &login)) {
+        status = send_http_request(request, &proxy, login, response, ret, reason);
+        if (status != PST_OK) /* also after the tunnel has opened: some proxies replace certificates */
+            buf_printf(reason, " (via %s; check https_proxy and no_proxy)", proxy.authority);
+    } else {
+        buf_printf(reason, "https_proxy must be http://[USER:PASSWORD@]HOST:PORT, unless no_proxy covers %s",
+                   request->url->host);
+    }
+    http_url_free(&proxy);
     return status;
 }

@@ -23,6 +23,9 @@ struct http_url {
 MUST_CHECK bool http_url_parse(const char *text, struct http_url *ret);
 /* Like http_url_parse, for the Location of a redirect from `base`, which may be relative. */
 MUST_CHECK bool http_url_resolve(const struct http_url *base, const char *location, struct http_url *ret);
+/* Parses [http://][USER:PASSWORD@]HOST[:PORT]. *ret_login is null or points into `text`. The caller calls
+ * http_url_free in any case. */
+bool http_proxy_url_parse(const char *text, struct http_url *ret, struct str *ret_login);
 void http_url_free(struct http_url *url);
 
 struct http_client_request {

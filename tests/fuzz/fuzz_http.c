@@ -1,12 +1,34 @@
 /* An identity provider's HTTP response to the client library. For every prefix of it, the library must
  * know whether more bytes are needed.
  *
- * Input: the response. */
+ * Input: the response. It also serves as https_proxy. */
 #include "client/oauth/token_endpoint.h"
 #include "common/bug.h"
+#include "common/http/http_basic.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>
+
+/* Messages show the authority, so it must not contain the login. The login must stay within one header. */
+static void check_proxy_url(struct str input)
+{
+    char *text = str_dup(input);
+    struct http_url url;
+    struct str login;
+    struct buf header;
+
+    if (text == NULL)
+        return;
+    buf_init(&header, 2 * input.length + 64);
+    if (http_proxy_url_parse(text, &url, &login)) {
+        BUG_ON(url.encrypted || strpbrk(url.authority, "@\r\n") != NULL);
+        http_append_basic(&header, "Proxy-Authorization", login, true);
+        BUG_ON(memchr(header.at, '\n', header.length - 1) != NULL);
+    }
+    buf_free(&header);
+    http_url_free(&url);
+    free(text);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -17,6 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct http_client_response response, early_response;
     char *text;
 
+    check_proxy_url(reply);
     buf_init(&body, HTTP_RESPONSE_BYTES_MAX);
     buf_init(&early, HTTP_RESPONSE_BYTES_MAX);
     whole = http_response_read(reply, true, &response, &body);

@@ -92,7 +92,8 @@ def https_goes_through_the_proxy_unless_no_proxy_covers_the_host():
     list_schemas(SECOND, https_proxy=address)
     refusal = list_schemas(HTTPS_PROXY="ann:wrong@" + address, status=1)
     assert "407" in refusal and "https_proxy" in refusal and "wrong" not in refusal, refusal
-    assert "certificate" in list_schemas("two.test", https_proxy="ann:p@ss@" + address, status=1)
+    refusal = list_schemas("two.test", https_proxy="ann:p@ss@" + address, status=1)
+    assert "certificate" in refusal and "no_proxy" in refusal, refusal
     assert "https_proxy must be" in list_schemas(https_proxy="socks5://" + address, status=1)
 
 
