@@ -297,6 +297,7 @@ static void a_missing_topic_is_polled_with_growing_intervals(void **state)
 
 /* A simulated election.  In the new leader's log, the earlier epochs end at `end`. */
 struct election {
+    _Atomic int error;       /* of the next validation; counts down to 0 */
     _Atomic int32_t epochs;  /* added to the broker's real epoch */
     _Atomic int64_t end;     /* -1 if the leader does not know them; INT64_MAX if nothing was truncated */
     _Atomic unsigned checks; /* OffsetForLeaderEpoch responses */
@@ -341,6 +342,10 @@ static void truncate_log(void *message, struct arena *arena, void *arg)
             struct offset_for_leader_epoch_response_epoch_end_offset *of = &response->topics[t].partitions[p];
 
             assert_int_equal(of->error_code, 0);
+            while (pst_err_is_fatal(election->error))
+                election->error--;
+            if (election->error > 0)
+                of->error_code = (int16_t)election->error--;
             if (of->end_offset > election->end)
                 of->end_offset = election->end;
             if (election->end < 0)
@@ -393,7 +398,8 @@ static void start_reading(struct reader *reader, struct stage *stage, const char
     stage_needs_own(stage);
     *reader = (struct reader){.stage = stage, .election.end = INT64_MAX};
     proxy_set_hook(stage->proxy, elect, &reader->election);
-    reader->client = client_open(stage, reset, "metadata.max.age.ms=20", "retry.backoff.ms=5", NULL);
+    reader->client = client_open(stage, reset, "metadata.max.age.ms=20", "retry.backoff.ms=5",
+                                 "retry.backoff.max.ms=5", NULL);
     assignment.topic = reader->topic = topic_make(reader->client, 1, NULL);
     put_all(reader->client, reader->topic, 0, 0, RECORDS, VALUE_BYTES);
     MUST(pst_consumer_new(reader->client, &reader->consumer, &error));
@@ -430,6 +436,20 @@ static void a_new_leader_with_the_same_log_is_read_on(void **state)
         put_all(reader.client, reader.topic, 0, round * RECORDS, RECORDS, VALUE_BYTES);
         expect_values(reader.consumer, round * RECORDS, RECORDS, VALUE_BYTES, round * RECORDS);
     }
+    stop_reading(&reader);
+}
+
+static void truncation_is_found_after_each_error_of_the_validation(void **state)
+{
+    struct pst_message message;
+    struct reader reader;
+
+    start_reading(&reader, *state, "auto.offset.reset=none", RECORDS);
+    reader.election.error = PST_KAFKA_SHARE_SESSION_LIMIT_REACHED;
+    change_leader(&reader, 1, 1);
+    WAIT_FOR(pst_consumer_poll(reader.consumer, 10, &message, NULL) == PST_ERR_LOG_TRUNCATED);
+    assert_int_equal(reader.election.error, 0);
+    assert_int_equal(message.offset, 1);
     stop_reading(&reader);
 }
 
@@ -592,6 +612,7 @@ int main(int argc, char **argv)
         TEST(a_producer_reports_a_deleted_topic_and_resumes_when_it_is_recreated),
         TEST(a_missing_topic_is_polled_with_growing_intervals),
         TEST(a_new_leader_with_the_same_log_is_read_on),
+        TEST(truncation_is_found_after_each_error_of_the_validation),
         TEST(a_truncated_log_is_reported_without_a_reset_policy),
         TEST(a_truncated_log_is_read_from_where_it_differs),
         TEST(a_leader_that_knows_no_epoch_means_a_reset),

@@ -387,6 +387,40 @@ static void a_share_consumer_survives_each_error(void **state)
     pst_client_free(client);
 }
 
+static pst_err_t accept_one_record(struct pst_client *client, const char *topic,
+                                   struct pst_share_consumer *consumer)
+{
+    struct pst_share_message message;
+    struct pst_error error;
+    size_t count;
+
+    WAIT_FOR(
+        (put_all(client, topic, 0, 0, 1, 20), pst_share_poll(consumer, 100, &message, 1, &count, NULL) == 0));
+    MUST(pst_share_acknowledge(consumer, &message, PST_ACK_ACCEPT, &error));
+    return pst_share_commit(consumer, STAGE_WAIT_MS, NULL);
+}
+
+static void a_failed_acknowledgement_is_reported_and_the_next_one_works(void **state)
+{
+    struct stage *stage = *state;
+    struct pst_client *client =
+        WATCHED("group.id", "acks", "retry.backoff.max.ms", "10", "fetch.max.wait.ms", "10");
+    const char *topic = topic_make(client, 1, NULL);
+    struct pst_share_consumer *consumer;
+    struct pst_error error;
+
+    MUST(pst_share_consumer_new(client, &consumer, &error));
+    MUST(pst_share_subscribe(consumer, &topic, 1, &error));
+    for (size_t i = 0; i < sizeof group_errors / sizeof group_errors[0]; i++) {
+        start_editing(stage, API_SHARE_ACKNOWLEDGE, set_error, group_errors[i]);
+        assert_int_equal(accept_one_record(client, topic, consumer), group_errors[i]);
+        stop_editing(stage);
+        assert_int_equal(accept_one_record(client, topic, consumer), PST_ERR_NONE);
+    }
+    pst_share_consumer_free(consumer);
+    pst_client_free(client);
+}
+
 static void a_member_of_the_consumer_protocol_survives_each_error(void **state)
 {
     struct stage *stage = *state;
@@ -426,6 +460,7 @@ int main(int argc, char **argv)
                                   stage_reset),
         cmocka_unit_test_teardown(a_lower_epoch_counts_only_if_it_persists, stage_reset),
         cmocka_unit_test_teardown(a_share_consumer_survives_each_error, stage_reset),
+        cmocka_unit_test_teardown(a_failed_acknowledgement_is_reported_and_the_next_one_works, stage_reset),
         cmocka_unit_test_teardown(a_member_of_the_consumer_protocol_survives_each_error, stage_reset),
     };
 

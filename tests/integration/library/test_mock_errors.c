@@ -2,7 +2,10 @@
  * application that follows the manual must finish its work, unless the error is fatal.
  *
  * Each case is a process with a cluster of its own.  Many run at once, because the mock delays a join by
- * three seconds.  Usage: test_mock_errors [REQUEST [ERROR]] */
+ * three seconds.
+ *
+ * Usage: test_mock_errors [REQUEST [ERROR]], or test_mock_errors --every-code [REQUEST [ERROR]].  The second
+ * form takes minutes, and also tries the codes that no broker gives for a request. */
 #if defined(__SANITIZE_THREAD__)
 #define NO_MOCK                                                                                              \
     "librdkafka starts threads with thrd_create, which ThreadSanitizer does not know: it would crash"
@@ -44,6 +47,7 @@ enum expectation {
     SURVIVED, /* calls may fail */
     REPORTED, /* a call or an event gives the code */
     FATAL,    /* a call fails with a fatal error */
+    ENDED,    /* the work ends, with or without a fatal error */
     EXPECTATION_COUNT
 };
 
@@ -221,7 +225,7 @@ static void administering(void)
 
     producing();
     REPEAT(pst_watermarks(trial.client, TOPIC, 0, STAGE_WAIT_MS, &low, &high, &error));
-    require(high == RECORDS, "the end offset is wrong");
+    require(trial.has_stopped || high == RECORDS, "the end offset is wrong");
     REPEAT(pst_group_offsets(trial.client, "group", &partition, 1, STAGE_WAIT_MS, &stored, &error));
     pst_result_free(stored);
 }
@@ -353,7 +357,7 @@ static void run_case(const struct row *row, int code, enum expectation expected)
     row->work();
     pst_client_free(trial.client);
     require(trial.has_stopped || injections_left(row->api_key) < 2, "the request was never sent");
-    require(trial.has_stopped == (expected == FATAL),
+    require(expected == ENDED || trial.has_stopped == (expected == FATAL),
             trial.has_stopped ? "the client stops" : "the client goes on");
     require(expected != HIDDEN || !trial.has_failed_call, "a call fails");
     require(expected != REPORTED || trial.is_reported, "the error is not reported");
@@ -408,12 +412,28 @@ static void start_row(const struct row *row)
     }
 }
 
+static void start_every_code(const struct row *row)
+{
+    for (int code = 1; code < FUTURE; code++) {
+        bool may_stop =
+            pst_err_is_fatal(code) || (row->work == transacting && code == KAFKA_INVALID_PRODUCER_EPOCH);
+
+        /* DUPLICATE_SEQUENCE_NUMBER would claim that the mock has written the batch */
+        if (strcmp(pst_err_name(code), "UNKNOWN") != 0 && code != KAFKA_DUPLICATE_SEQUENCE_NUMBER)
+            start_case(row, code, may_stop ? ENDED : SURVIVED);
+    }
+}
+
 int main(int argc, char **argv)
 {
+    bool tries_every_code = argc > 1 && strcmp(argv[1], "--every-code") == 0;
+
+    argc -= tries_every_code;
+    argv += tries_every_code;
     only_error = argc > 2 ? argv[2] : NULL;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
         if (argc < 2 || strcmp(argv[1], api_find(rows[i].api_key)->name) == 0)
-            start_row(&rows[i]);
+            (tries_every_code ? start_every_code : start_row)(&rows[i]);
     while (running > 0)
         await_case();
     printf("%u of %u cases failed\n", failures, started);
