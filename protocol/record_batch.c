@@ -529,7 +529,8 @@ enum pst_status record_batch_find_time(const void *bytes, size_t size_bytes, siz
         if (source.status == PST_OK && timestamp_ms >= target_ms) {
             *ret_offset = offset_of(&info, outline.offset_delta);
             *ret_timestamp_ms = timestamp_ms;
-            status = PST_OK;
+            /* Recovery checks a batch's CRC, but not the offsets of its records. */
+            status = *ret_offset < info.base_offset || *ret_offset > info.last_offset ? PST_CORRUPT : PST_OK;
             break;
         }
     }

@@ -147,6 +147,7 @@ struct contents {
     unsigned brokers;
     unsigned features;
     int64_t producer_id;
+    int32_t epoch;
 };
 
 static struct contents read_contents(struct metadata *md)
@@ -158,6 +159,7 @@ static struct contents read_contents(struct metadata *md)
         .brokers = metadata_broker_count(image),
         .features = metadata_feature_count(image),
         .producer_id = metadata_next_producer_id(image),
+        .epoch = metadata_image_epoch(image),
     };
 
     metadata_release(image);
@@ -171,6 +173,8 @@ static void check_snapshot(struct metadata *md)
 
     BUG_ON(metadata_snapshot(md) != PST_OK);
     metadata_close(md);
+    if (before.epoch >= INT32_MAX - 1) /* each start needs a higher one */
+        return;
     md = open_metadata();
     BUG_ON(md == NULL);
     after = read_contents(md);
