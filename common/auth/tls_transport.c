@@ -345,22 +345,37 @@ static void look_for_alert(struct tls_stream *stream)
         keep_openssl_error(stream);
 }
 
+static bool kernel_encrypts(const struct tls_stream *stream)
+{
+    return BIO_get_ktls_send(SSL_get_wbio(stream->ssl));
+}
+
 /* Passes the next `length` bytes of the parts to OpenSSL. This and the next function fail with errno. */
 static bool encrypt_records(struct tls_stream *stream, struct send_cursor *parts, size_t length)
 {
     uint8_t gathered[TLS_RECORD_BYTES];
     enum transport_wait ignored;
+    bool is_for_kernel = kernel_encrypts(stream);
+    uint8_t *room =
+        buf_reserve(&stream->socket.unsent, is_for_kernel ? TLS_RECORD_BYTES : length + OVERHEAD_BYTES);
     int result = 1;
 
+    if (room == NULL) {
+        stream_fail(stream, ENOMEM);
+        return false;
+    }
     ERR_clear_error();
     errno = 0;
-    (void)!buf_reserve(&stream->socket.unsent, length + OVERHEAD_BYTES); /* the write reports a failure */
     stream->socket.collects = true;
     while (length > 0 && result == 1) {
         const uint8_t *from;
         size_t step = next_records(parts, length, gathered, &from);
         size_t written;
 
+        /* With kTLS, OpenSSL retries from the first call's address, despite
+         * SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER. `room` stays in place until the record has been sent. */
+        if (is_for_kernel)
+            from = memcpy(room, from, step);
         result = SSL_write_ex(stream->ssl, from, step, &written);
         length -= step;
     }
@@ -391,7 +406,7 @@ static ssize_t tls_send(struct transport *transport, const struct iovec *parts, 
 
     if (!is_stream_usable(stream))
         return -1;
-    batch_bytes = BIO_get_ktls_send(SSL_get_wbio(stream->ssl)) ? TLS_RECORD_BYTES : TLS_BATCH_BYTES;
+    batch_bytes = kernel_encrypts(stream) ? TLS_RECORD_BYTES : TLS_BATCH_BYTES;
     for (int i = 0; i < count; i++)
         total += parts[i].iov_len;
     parts_skip(&left, 0);
@@ -424,7 +439,7 @@ static ssize_t tls_send_file(struct transport *transport, int file, off_t positi
 
     if (!is_stream_usable(stream))
         return -1;
-    if (!BIO_get_ktls_send(SSL_get_wbio(stream->ssl))) {
+    if (!kernel_encrypts(stream)) {
         errno = ENOSYS;
         return -1;
     }

@@ -1,10 +1,12 @@
 /* TLS connections over a socket pair. */
 #include "common/auth/tls.h"
 
+#include "common/minmax.h"
 #include "tests/support/certificates.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <setjmp.h>
@@ -14,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -635,6 +638,55 @@ static void records_of_any_size_arrive_in_buffers_of_any_size(void **state)
     free(bytes);
 }
 
+static bool pretends_kernel_tls, kernel_has_key;
+
+/* Replaces the C library's function for OpenSSL too. The pretended kTLS sends plain text. */
+__attribute__((visibility("default"))) int setsockopt(int fd, int level, int name, const void *value,
+                                                      socklen_t size)
+{
+    if (!pretends_kernel_tls || (level != SOL_TCP && level != SOL_TLS))
+        return (int)syscall(SYS_setsockopt, fd, level, name, value, size);
+    kernel_has_key |= level == SOL_TLS;
+    return 0;
+}
+
+/* Each retry passes the same bytes at another address, and the old address holds other bytes by then. */
+static void send_from_moving_buffers(struct pair *pair)
+{
+    static uint8_t copies[2][30000], got[7000];
+    uint8_t *bytes = pattern_bytes();
+
+    for (size_t at = 0, taken = 0, turn = 0; taken < BULK_BYTES; turn++) {
+        size_t length = min_size(BULK_BYTES - at, sizeof copies[0]);
+        struct iovec part = {memcpy(copies[turn % 2], bytes + at, length), length};
+        ssize_t count = transport_send(&pair->broker, &part, 1, false);
+
+        assert_true(count >= 0 || errno == EAGAIN);
+        at += count > 0 ? (size_t)count : 0;
+        memset(copies, 0, sizeof copies);
+        count = read(pair->client.fd, got, sizeof got);
+        assert_true(count > 0 && memcmp(got, bytes + taken, (size_t)count) == 0);
+        taken += (size_t)count;
+    }
+    free(bytes);
+}
+
+static void kernel_tls_sends_the_right_bytes_after_a_full_socket(void **state)
+{
+    struct pair pair;
+
+    (void)state;
+    pretends_kernel_tls = true;
+    connect_pair(&pair, broker_context(TLS_CLIENT_AUTH_NONE), client_context(NULL), "a.example");
+    pretends_kernel_tls = false;
+    if (kernel_has_key)
+        send_from_moving_buffers(&pair);
+    transport_close(&pair.broker); /* first, because kTLS would raise SIGPIPE */
+    transport_close(&pair.client);
+    if (!kernel_has_key)
+        skip(); /* OpenSSL was built without kTLS */
+}
+
 static void buffered_bytes_are_reported(void **state)
 {
     struct pair pair;
@@ -860,6 +912,7 @@ int main(void)
         cmocka_unit_test(a_truncated_handshake_fails_and_nothing_else),
         cmocka_unit_test(parts_arrive_whole_and_in_order),
         cmocka_unit_test(records_of_any_size_arrive_in_buffers_of_any_size),
+        cmocka_unit_test(kernel_tls_sends_the_right_bytes_after_a_full_socket),
         cmocka_unit_test(buffered_bytes_are_reported),
         cmocka_unit_test(data_that_arrives_with_the_handshake_is_reported),
         cmocka_unit_test(an_end_is_seen_after_the_last_byte),
