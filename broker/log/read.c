@@ -17,11 +17,12 @@
 #include <unistd.h>
 
 /* A slice this close to the log end is assumed to be in the page cache. */
-#define HOT_TAIL_BYTES   (16u * 1024 * 1024)
+#define HOT_TAIL_BYTES      (16u * 1024 * 1024)
 
-#define CHECK_STEP_BYTES (256 << 10)
-#define WARM_AHEAD_BYTES (1 << 20)
-#define NO_ROOM_PAUSE_US 1000
+#define SMALLEST_PAGE_BYTES 4096
+#define CHECK_STEP_BYTES    (256 << 10)
+#define WARM_AHEAD_BYTES    (1 << 20)
+#define NO_ROOM_PAUSE_US    1000
 
 /* A position from which to scan for an offset. */
 struct scan_start {
@@ -30,7 +31,13 @@ struct scan_start {
     uint32_t batch_bytes; /* size of the batch there if it is known to hold the offset; 0: a scan is needed */
     int64_t size_bytes;   /* published size of the segment */
     int64_t next_offset;  /* base offset of the next segment; INT64_MAX for the active one */
+    bool is_recent;       /* the offset was appended in the last seconds, so its pages are cached */
 };
+
+static bool is_recent_offset(const struct log *log, int64_t offset)
+{
+    return offset >= atomic_load_explicit(&log->recent_from, memory_order_relaxed);
+}
 
 static bool find_in_tail(const struct log *log, int64_t offset, struct scan_start *origin)
 {
@@ -92,6 +99,7 @@ static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t 
     ret->segment->used = ++log->index_uses;
     ret->segment->file_used = open_files_clock();
     ret->batch_bytes = 0;
+    ret->is_recent = is_recent_offset(log, offset);
     if (ret->segment->base_offset > offset)
         status = PST_OUT_OF_RANGE; /* the log start was raised after the caller's check */
     else if ((ret->segment->missing && ret->segment->fd < 0) || take_failure(ret->segment, offset))
@@ -138,6 +146,7 @@ static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, 
                                int64_t *ret_position, uint32_t *ret_batch_bytes)
 {
     int64_t position = origin->position;
+    int64_t checked_to = wait || origin->is_recent ? INT64_MAX : 0; /* a read that waits checks by itself */
     struct record_batch_info batch = {.last_offset = -1, .magic = RECORD_BATCH_MAGIC};
 
     while (batch.last_offset < offset) {
@@ -145,6 +154,12 @@ static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, 
         enum pst_status status;
 
         position += batch.size_bytes;
+        /* A fast disk can complete even a read that does not wait, and the scan would not notice that. */
+        if (position + RECORD_BATCH_HEADER_BYTES > checked_to) {
+            segment_note_read(origin->segment, position, RECORD_BATCH_HEADER_BYTES);
+            checked_to =
+                ((position + RECORD_BATCH_HEADER_BYTES - 1) / SMALLEST_PAGE_BYTES + 1) * SMALLEST_PAGE_BYTES;
+        }
         status = segment_read_header(origin->segment, position, origin->size_bytes, wait, &batch);
         if (status == PST_OK && batch.base_offset < lowest) /* otherwise the reader would skip the batch */
             status = PST_CORRUPT;
@@ -197,6 +212,7 @@ static int64_t last_position_before(struct log *log, const struct scan_start *or
     pthread_mutex_lock(&log->state_lock);
     end.position = origin->segment->indexes_loaded ? segment_find(origin->segment, end_offset - 1) : 0;
     pthread_mutex_unlock(&log->state_lock);
+    end.is_recent = is_recent_offset(log, end_offset);
     *status = scan_to(&end, end_offset, wait, &position, &batch_bytes);
     if (*status == PST_EOF) { /* the whole segment is below end_offset */
         *status = PST_OK;
@@ -221,11 +237,6 @@ static uint32_t slice_length(struct log *log, const struct scan_start *origin, i
     if (boundary > from && boundary <= bound)
         return (uint32_t)(boundary - from);
     return first_bytes <= fetch->length_max || fetch->first_whole ? first_bytes : 0;
-}
-
-static bool is_recent_offset(const struct log *log, int64_t offset)
-{
-    return offset >= atomic_load_explicit(&log->recent_from, memory_order_relaxed);
 }
 
 void log_fetch_check_up_to(struct log_fetch *fetch, int64_t position)
@@ -268,9 +279,6 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
         return status;
     position = origin.position;
     batch_bytes = origin.batch_bytes;
-    /* A fast disk can complete even a read that does not wait, and the scan would not notice that. */
-    if (batch_bytes == 0 && !is_recent_offset(log, offset))
-        segment_note_read(origin.segment, position, RECORD_BATCH_HEADER_BYTES);
     if (batch_bytes == 0)
         status = scan_to(&origin, offset, false, &position, &batch_bytes);
     if (status == PST_EOF) { /* compaction left nothing from `offset` on in this segment */

@@ -149,6 +149,7 @@ static bool map_span(struct window *window)
     size_t length = (size_t)(window->end - window->begin);
     bool huge = window->kind == WINDOW_HUGE_PAGES;
 
+    segment_note_read(window->segment, window->begin, (int64_t)length); /* a fault may load earlier batches */
     window->at = window->log->env.files->map(window->segment->fd, window->begin, length);
     if (window->at == NULL)
         return false;

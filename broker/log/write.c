@@ -68,6 +68,9 @@ static enum pst_status write_parts(struct log *log, const struct iovec *parts, u
     if (padding > 0)
         padded[count++] = (struct iovec){zeros, padding};
     window_await_trim(log);
+    /* After a pause the last page may have been evicted, and then the write loads it. */
+    if (segment->size_bytes > 0 && log->recent_from >= log->end_offset)
+        segment_note_read(segment, segment->size_bytes - 1, 1);
     return file_write_parts(log->env.files, segment->fd, padded, (int)count, segment->size_bytes);
 }
 

@@ -76,6 +76,7 @@ struct conn {
     int64_t active_us;
     int64_t unsent_since_us; /* since when the socket has accepted no byte; 0 if nothing waits */
     bool blocked;            /* the socket is full because the peer reads slowly */
+    bool was_blocked;        /* since the queue of responses was last empty */
     /* Received bytes of incomplete or waiting frames, in the range [pending_at, pending_length). */
     uint8_t *pending;
     size_t pending_at;

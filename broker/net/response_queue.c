@@ -223,6 +223,7 @@ static void drop_done_slots(struct conn *conn)
             return;
         slot_free(conn, slot);
     }
+    conn->was_blocked = false;
 }
 
 static void memory_was_sent(struct conn *conn, size_t sent)
@@ -259,7 +260,7 @@ static enum send_result send_refused(struct conn *conn)
     if (errno == EINTR)
         return SEND_MORE;
     if (errno == EAGAIN) {
-        conn->blocked = true;
+        conn->blocked = conn->was_blocked = true;
         wait_writable(conn);
     } else {
         bool ordinary = errno == EPIPE || errno == ECONNRESET;
@@ -380,6 +381,9 @@ static enum send_result send_slice(struct conn *conn, struct response_slot *slot
         start_warming_slice(conn);
         return SEND_PAUSE;
     }
+    /* Even a hot slice may be evicted while it waits for a slow peer. */
+    if (slice->hot && conn->was_blocked && !page_cache_has_pages(slice->fd, position, length))
+        report_cold_slice(slice, position);
     conn->warmed = false;
     /* The loop's read buffer is free while a connection is flushed. */
     sent = transport_send_file(&conn->transport, slice->fd, position, length, conn->loop->read_buffer,

@@ -3,6 +3,8 @@
 #include "common/minmax.h"
 #include "common/os/page_cache.h"
 
+#define HEADER_BYTES_MAX 64 /* less than a batch with a record */
+
 void intact_ranges_init(struct intact_ranges *ranges)
 {
     *ranges = (struct intact_ranges){.written_from = INT64_MAX, .lock = PTHREAD_MUTEX_INITIALIZER};
@@ -49,17 +51,21 @@ static bool has_intact_bytes_after(const struct intact_ranges *ranges, int64_t p
     return ranges->written_from != INT64_MAX;
 }
 
+/* The caller holds the lock. */
+static void forget_bytes_after(struct intact_ranges *ranges, int64_t position)
+{
+    for (unsigned i = 0; i < INTACT_RANGES_MAX; i++)
+        if (ranges->verified[i].to > position)
+            ranges->verified[i] = (struct intact_range){0};
+    ranges->written_from = INT64_MAX;
+}
+
 /* Read-ahead may reach any later byte. The earlier ranges stay, so that a consumer of cold data verifies them
  * for those that follow it, unless the kernel has begun to evict intact bytes. */
 void intact_ranges_forget(struct intact_ranges *ranges, int64_t position)
 {
     pthread_mutex_lock(&ranges->lock);
-    if (end_of_intact_bytes(ranges, position) > position)
-        position = 0;
-    for (unsigned i = 0; i < INTACT_RANGES_MAX; i++)
-        if (ranges->verified[i].to > position)
-            ranges->verified[i] = (struct intact_range){0};
-    ranges->written_from = INT64_MAX;
+    forget_bytes_after(ranges, end_of_intact_bytes(ranges, position) > position ? 0 : position);
     pthread_mutex_unlock(&ranges->lock);
 }
 
@@ -70,6 +76,10 @@ int64_t intact_ranges_check(struct intact_ranges *ranges, int fd, int64_t from, 
 
     pthread_mutex_lock(&ranges->lock);
     end = min_i64(end_of_intact_bytes(ranges, from), to);
+    /* The kernel resumes its read-ahead at cached pages that nobody has read yet. A header does not count,
+     * because the search for a range's first batch begins before the range. */
+    if (end < to && to - from > HEADER_BYTES_MAX)
+        forget_bytes_after(ranges, end);
     has_later = end < to && has_intact_bytes_after(ranges, end);
     pthread_mutex_unlock(&ranges->lock);
     if (end > from && !page_cache_has_pages(fd, from, (size_t)(end - from))) {

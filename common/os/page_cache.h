@@ -11,10 +11,11 @@
 /* Returns whether the whole range is cached. The range must be non-empty and within the file. */
 bool page_cache_holds(int fd, int64_t position, size_t length);
 
-/* The same, but pages count that are still being read. Since Linux 6.5, it starts no read itself. */
+/* The same, but pages count that are still being read, and the result is false if the file system cannot
+ * tell. Since Linux 6.5, it starts no read itself. */
 bool page_cache_has_pages(int fd, int64_t position, size_t length);
 
-/* The fallback for kernels before 6.5: tries a non-blocking read of one byte every 128 KB. */
+/* Its fallback for kernels before 6.5: tries a non-blocking read of one byte every 128 KB. */
 bool page_cache_holds_samples(int fd, int64_t position, size_t length);
 
 #endif

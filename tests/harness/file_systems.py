@@ -1,11 +1,12 @@
 """File systems for one test: tmpfs, or any other on a loop device.  They are mounted in a private mount namespace, so they go away
 with the process.  Needs root."""
-import contextlib, ctypes, fcntl, os, struct, subprocess
+import contextlib, ctypes, fcntl, os, struct, subprocess, tempfile
 
 from tests.harness.penstock import TMP
 
 CLONE_NEWNS, MS_REC, MS_PRIVATE = 0x20000, 0x4000, 1 << 18
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LOOP_SIZE_LIMIT_AT = 0x4C04, 0x4C05, 232, 32
+SYS_CACHESTAT = 451
 MKFS_OPTIONS = {"ext4": ["-F", "-m", "0", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0"]}
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -33,6 +34,14 @@ def evict(path: str, position: int = 0, length: int = 0) -> None:
 
 def can_evict() -> bool:
     return command("stat", "-f", "-c", "%T", TMP) != "tmpfs"
+
+
+def counts_cached_pages() -> bool:
+    """Whether cachestat(2) sees a page that was just written. It does not before Linux 6.5, or on overlayfs."""
+    counts = (ctypes.c_uint64 * 5)()
+    with tempfile.TemporaryFile(dir=TMP, buffering=0) as file:
+        file.write(b"x")
+        return libc.syscall(SYS_CACHESTAT, file.fileno(), (ctypes.c_uint64 * 2)(), counts, 0) == 0 and counts[0] > 0
 
 
 def limit_memory(size: int) -> None:

@@ -541,6 +541,7 @@ static enum pst_status copy_good_bytes(struct log_repair *repair, int64_t from, 
     uint8_t *buffer = malloc(REPAIR_BUFFER_BYTES);
     enum pst_status status = buffer == NULL ? PST_NOMEM : PST_OK;
 
+    segment_note_read(repair->source, from, end - from);
     while (status == PST_OK && from < end) {
         size_t length =
             end - from < (int64_t)REPAIR_BUFFER_BYTES ? (size_t)(end - from) : REPAIR_BUFFER_BYTES;

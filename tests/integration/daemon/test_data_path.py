@@ -14,6 +14,7 @@ from pathlib import Path
 from tests.harness.batches import batch
 from tests.harness.certificates import make_self_signed
 from tests.harness.client import Client, produce_request, produce_results
+from tests.harness.file_systems import counts_cached_pages
 from tests.harness.messages import encode_request
 from tests.harness.penstock import TMP, Broker, is_sanitized, left_out, run
 
@@ -87,6 +88,9 @@ def a_produce_is_received_once_and_stays_on_its_loop() -> None:
 if __name__ == "__main__":
     if is_sanitized():
         print("a sanitizer makes system calls of its own")
+        sys.exit(77)
+    if not counts_cached_pages():
+        print("the limits hold only where the kernel counts cached pages")
         sys.exit(77)
     if not shutil.which("strace"):
         left_out("no strace on this machine")

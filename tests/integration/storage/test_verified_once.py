@@ -1,16 +1,19 @@
 """Records are verified on their way from the disk, once. Damage reaches no consumer, whichever of the broker's reads has loaded it."""
 import os
 import re
+import socket
 from pathlib import Path
 
 from tests.harness.batches import batch, raw_batches
-from tests.harness.file_systems import can_evict, evict
+from tests.harness.client import fetch_request
+from tests.harness.file_systems import can_evict, counts_cached_pages, evict
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.share_client import SETTINGS, Member, Queue, acks_of
 
 CORRUPT_MESSAGE = 2
 BATCH, COUNT, DAMAGED = batch([b"v" * 50000]), 120, 90
-TOPICS = ("written", "cold", "ahead", "middle", "searched", "reloaded")
+TOPICS = ("written", "cold", "ahead", "middle", "searched", "reloaded", "stalled")
+SMALL = batch([b"v" * 100])
 
 
 def segment(topic: str) -> str:
@@ -32,9 +35,9 @@ def consume(topic: str, offset: int = 0) -> tuple[int, int, int]:
     return offset, error, round((copied_bytes(broker) - before) / (COUNT * len(BATCH)))
 
 
-def damage(topic: str) -> None:
+def damage(topic: str, position: int = DAMAGED * len(BATCH) + 30000) -> None:
     with open(segment(topic), "r+b") as file:
-        os.pwrite(file.fileno(), b"?", DAMAGED * len(BATCH) + 30000)
+        os.pwrite(file.fileno(), b"?", position)
 
 
 def wait_until_records_are_old() -> None:
@@ -88,23 +91,49 @@ def what_a_search_loads_is_verified() -> None:
     assert consume("searched")[:2] == (DAMAGED, CORRUPT_MESSAGE)
 
 
+def what_an_append_loads_is_verified() -> None:
+    """The kernel reads the last page before it writes a part of it."""
+    damage("quiet", len(SMALL) - 10)
+    evict(segment("quiet"))
+    assert broker.client().produce("quiet", SMALL) == (0, 1)
+    assert broker.client().fetch("quiet", 0)[0] == CORRUPT_MESSAGE
+
+
+def what_a_stalled_response_loads_is_verified_for_others() -> None:
+    Path(segment("stalled")).read_bytes()
+    slow = broker.client()
+    slow.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 100000)
+    slow.send_request("Fetch", 6, fetch_request("stalled", 0, max_bytes=COUNT * len(BATCH)))
+    slow.socket.recv(1, socket.MSG_PEEK)
+    damage("stalled")
+    evict(segment("stalled"), 4 << 20)
+    slow.receive()
+    assert consume("stalled")[:2] == (DAMAGED, CORRUPT_MESSAGE)
+
+
 def a_new_process_trusts_nothing() -> None:
     broker.stop()
     damage("reloaded")
     broker.start()
     assert consume("reloaded")[:2] == (DAMAGED, CORRUPT_MESSAGE)
-    assert [consume("written"), consume("written")] == [(COUNT, 0, 1), (COUNT, 0, 0)]
+    if counts_cached_pages():
+        assert [consume("written"), consume("written")] == [(COUNT, 0, 1), (COUNT, 0, 0)]
 
 
 if __name__ == "__main__":
-    broker = Broker(settings=[*SETTINGS, "penstock.log.append.mode=write"]).start()  # mapped pages cannot be evicted
+    # Pages cannot be evicted while they are mapped or in a socket.
+    broker = Broker(settings=[*SETTINGS, "penstock.log.append.mode=write", "socket.send.buffer.bytes=100000"]).start()
     queues = {topic: Queue(broker, topic) for topic in TOPICS}
     assert all(queue.client.produce(topic, BATCH)[0] == 0 for topic, queue in queues.items() for _ in range(COUNT))
+    assert broker.client().create_topic("quiet")[0] == 0 and broker.client().produce("quiet", SMALL) == (0, 0)
     wait_until_records_are_old()
     Path(segment("written")).read_bytes()  # some machines evict pages after seconds without use
-    run(written_records_are_not_copied)
+    if counts_cached_pages():
+        run(written_records_are_not_copied)
+    if counts_cached_pages() and can_evict():
+        run(cold_records_are_copied_for_their_first_consumer_only)
     if can_evict():
-        run(cold_records_are_copied_for_their_first_consumer_only, what_the_kernel_reads_ahead_is_verified, an_evicted_part_is_verified,
-            what_a_search_loads_is_verified)
+        run(what_the_kernel_reads_ahead_is_verified, an_evicted_part_is_verified, what_a_search_loads_is_verified,
+            what_an_append_loads_is_verified, what_a_stalled_response_loads_is_verified_for_others)
     run(a_new_process_trusts_nothing)
     broker.stop()

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -33,7 +34,10 @@ static void freshly_written_pages_are_cached(void **state)
     assert_true(page_cache_holds(fd, 0, FILE_BYTES));
     assert_true(page_cache_holds(fd, FILE_BYTES - 1, 1));
     assert_true(page_cache_holds(fd, 4095, 2));
-    assert_true(page_cache_holds_samples(fd, 0, FILE_BYTES));
+    /* Some file systems, such as tmpfs, refuse reads that do not wait. */
+    assert_int_equal(page_cache_holds_samples(fd, 0, FILE_BYTES),
+                     preadv2(fd, &(struct iovec){&(char){0}, 1}, 1, 0, RWF_NOWAIT) == 1);
+    assert_false(page_cache_has_pages(-1, 0, 1));
     close(fd);
     temp_dir_remove(dir);
 }
