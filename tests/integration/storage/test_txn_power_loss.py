@@ -211,7 +211,8 @@ def a_new_epoch_does_not_continue_a_transaction_without_a_marker():
 
 
 def only_a_broker_may_have_a_producer_fenced():
-    broker = start("acls", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true", http=False)
+    broker = start("acls", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true",
+                   http=False)
     client = broker.client()
     create(client, "t")
     producer = Producer(client, "app")
