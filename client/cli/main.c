@@ -2,8 +2,10 @@
 #include "client/cli/core/cli.h"
 #include "common/os/output.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 const struct cli_command cli_commands[] = {
     {"produce", "send lines or files as records", cli_produce},
@@ -117,10 +119,20 @@ static int run_command(int argc, char **argv)
     return command->run(argc - 1, argv + 1);
 }
 
+/* Otherwise one of the client's own descriptors would get the number, and records would be written to it. The
+ * placeholder can be neither read nor written. */
+static void reserve_closed_streams(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        if (fcntl(fd, F_GETFD) < 0 && open("/", O_PATH | O_CLOEXEC) < 0)
+            return;
+}
+
 int main(int argc, char **argv)
 {
     int code;
 
+    reserve_closed_streams();
     signal(SIGPIPE, SIG_DFL);
     if (!cli_run_kafka_tool(argc, argv, &code) && !cli_run_kafka_tool(argc - 1, argv + 1, &code))
         code = run_command(argc, argv);

@@ -120,6 +120,9 @@ static const struct cli_flag flags[] = {
     {'c', "count", "N", CLI_NUMBER(struct consume, count, 1, INT64_MAX), NULL, "exit after N records"},
     {'e', "exit", NULL, CLI_SWITCH(struct consume, exit_at_end), NULL,
      "exit when the end of every partition is reached"},
+    {0, "commit-unread", NULL, CLI_SWITCH(struct consume, commits_unread), NULL,
+     "with -G and -e or -c: commit the records that are still in the pipe and exit; they are lost if the "
+     "reader then fails"},
     {'f', "format", "FORMAT", CLI_TEXT(struct consume, printer.format), NULL,
      "%t topic, %p partition, %o offset, %T timestamp, %k key, %s or %v value, %K and %S their lengths (-1: "
      "null), "
@@ -162,6 +165,9 @@ static int configure_consume(struct consume *consume)
             "without -G");
     consume->commits =
         has_group_id && strcasecmp(pst_config_get(cli->config, "enable.auto.commit"), "true") == 0;
+    if (consume->commits_unread && !cli->syntax->is_kafka_tool &&
+        (!consume->commits || consume_is_endless(consume)))
+        cli_error(cli, "--commit-unread has no effect, unless the command commits and has -e or -c");
     /* If retention deletes unread records, continue at the log start instead of skipping to the end. */
     if (consume->group == NULL && !cli_has_setting(cli, "auto.offset.reset") &&
         !cli_set(cli, "auto.offset.reset", "earliest"))
@@ -259,5 +265,8 @@ int consume_run_and_free(struct consume *consume, int code)
     output_tracker_close(&consume->tracker);
     printer_close(&consume->printer);
     cli_end(&consume->cli);
+    if (interrupt_signal() ==
+        SIGHUP) /* nobody asked for this end, so a script must not take it for success */
+        interrupt_raise();
     return code;
 }

@@ -8,7 +8,8 @@
 #include "client/cli/records/deserializers.h"
 #include "client/cli/records/printer.h"
 
-#define CONSUME_POLL_MS 200
+#define CONSUME_POLL_MS        200
+#define CONSUME_SLOW_READER_US 5000000 /* then a command with an end says that it waits for its reader */
 
 /* A topic or a pattern from the command line. */
 struct consumed_name {
@@ -58,6 +59,7 @@ struct consume {
     int64_t count;       /* 0: no limit */
     int64_t idle_ms;     /* the reading ends after this time without a record; 0: never */
     bool exit_at_end;
+    bool commits_unread; /* at its end, the command commits the records that are left in the pipe */
 
     struct pst_consumer *consumer;
     bool commits;

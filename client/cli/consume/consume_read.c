@@ -6,10 +6,10 @@
 
 #include <string.h>
 
-#define POLL_RECORDS   512
-#define WRITE_BYTES    (64u << 10) /* it collects this much output only while more records are ready */
-#define LAST_WAIT_MS   1000        /* for the reader, after a signal or an error */
-#define SLOW_READER_US 5000000
+#define POLL_RECORDS  512
+#define WRITE_BYTES   (64u << 10) /* it collects this much output only while more records are ready */
+#define LAST_WAIT_MS  1000        /* for the reader, after a signal or an error */
+#define FIRST_READ_US 30000000
 
 /* An open transaction holds back all later records, so the partition may look shorter than it is. */
 static void report_open_transaction(const struct consume *consume, const struct consumed_partition *part)
@@ -183,21 +183,39 @@ static void poll_without_printing(struct consume *consume)
     }
 }
 
-/* Waits until the reader has taken the last records, has exited, or has hung for max.poll.interval.ms. */
+/* A parent that waits for the exit before it reads looks like a worker that starts slowly and may yet fail.
+ * So nothing is committed for a reader that has never read, but it gets less time. */
+static int64_t reader_limit_us(const struct consume *consume)
+{
+    return output_tracker_was_read(&consume->tracker) ||
+                   cli_has_setting(&consume->cli, "max.poll.interval.ms")
+               ? cli_setting_number(&consume->cli, "max.poll.interval.ms") * 1000
+               : FIRST_READ_US;
+}
+
+/* Waits until the reader has taken the last records, has exited, or has hung for too long. */
 static void await_output_reader(struct consume *consume)
 {
-    int64_t limit_us = cli_setting_number(&consume->cli, "max.poll.interval.ms") * 1000;
-    int64_t active_us = cli_now_us(), hint_us = active_us + SLOW_READER_US;
+    struct output_tracker *tracker = &consume->tracker;
+    int64_t active_us = cli_now_us();
+    bool has_warned = false;
 
-    while (interrupt_signal() == 0 && !consume->tracker.failed && cli_now_us() - active_us < limit_us &&
-           !output_tracker_drain(&consume->tracker, CONSUME_POLL_MS)) {
+    while (interrupt_signal() == 0 && !tracker->failed &&
+           cli_now_us() - active_us < reader_limit_us(consume) &&
+           !output_tracker_drain(tracker, consume->commits_unread ? LAST_WAIT_MS : CONSUME_POLL_MS)) {
+        if (consume->commits_unread && tracker->out.length == 0 && interrupt_signal() == 0)
+            output_tracker_assume_taken(tracker);
         if (consume_mark_taken(consume) > 0)
             active_us = cli_now_us();
         poll_without_printing(consume);
-        if (cli_now_us() >= hint_us) {
-            cli_hint(&consume->cli,
-                     "waiting for the reader to take the last records, so that they can be committed");
-            hint_us = INT64_MAX;
+        if (!has_warned && cli_now_us() - active_us >= CONSUME_SLOW_READER_US) {
+            cli_error(&consume->cli,
+                      "waiting up to %lld s for the output to be read, so that it can be committed%s",
+                      (long long)(reader_limit_us(consume) / 1000000),
+                      tracker->out.length > 0
+                          ? ""
+                          : "; if your program reads only after the exit, add --commit-unread");
+            has_warned = true;
         }
     }
 }
@@ -212,8 +230,9 @@ int consume_read(struct consume *consume)
     if (consume->commits && !output_tracker_drain(tracker, LAST_WAIT_MS) && output_tracker_discard(tracker) &&
         interrupt_signal() == 0)
         ok = false;
-    while (!output_tracker_write(tracker, CONSUME_POLL_MS) &&
-           !tracker->failed) /* the reader must get whole records */
+    if (consume->commits && !output_tracker_write(tracker, LAST_WAIT_MS) && !tracker->failed)
+        cli_error(&consume->cli, "the output is full; waiting to write the rest of the last record");
+    while (!output_tracker_write(tracker, CONSUME_POLL_MS) && !tracker->failed)
         continue;
     return ok && !tracker->failed ? CLI_OK : CLI_FAILED;
 }

@@ -33,6 +33,8 @@ static int configure_share_reader(struct share_reader *reader)
         return cli_usage(&consume->cli, "--ack needs --share GROUP");
     if (consume->group != NULL || consume->range_count > 0)
         return cli_usage(&consume->cli, "-G and -p cannot be used with --share");
+    if (consume->commits_unread)
+        return cli_usage(&consume->cli, "--commit-unread cannot be used with --share");
     if (consume->start != NULL || consume->until != UNTIL_STOPPED)
         return cli_usage(
             &consume->cli,
@@ -114,6 +116,7 @@ static bool pass_share_records(struct share_reader *reader)
 {
     struct consume *consume = reader->consume;
     struct output_tracker *tracker = &consume->tracker;
+    int64_t warning_us = cli_now_us() + CONSUME_SLOW_READER_US;
 
     reader->acknowledged = 0;
     reader->may_renew = true;
@@ -131,6 +134,10 @@ static bool pass_share_records(struct share_reader *reader)
         if (interrupt_signal() != 0 && output_tracker_write(tracker, 0)) {
             cli_error(&consume->cli, "the reader has not taken the last records, so they were released");
             return false;
+        }
+        if (!consume_is_endless(consume) && !output_tracker_was_read(tracker) && cli_now_us() >= warning_us) {
+            cli_error(&consume->cli, "waiting for the output to be read, so that it can be acknowledged");
+            warning_us = INT64_MAX;
         }
         renew_share_records(reader);
     }

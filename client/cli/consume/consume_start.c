@@ -16,7 +16,7 @@ static void set_consume_start(struct consume *consume, const char *start)
 {
     if (consume->start != NULL)
         cli_error(&consume->cli, "-o gives more than one start; only the last counts");
-    consume->start = start;
+    consume->start = strcmp(start, "start") == 0 ? "beginning" : start; /* rpk's word */
 }
 
 /* Takes START:END, in which either part may be empty. */

@@ -35,3 +35,11 @@ int interrupt_signal(void)
 {
     return first_signal;
 }
+
+void interrupt_raise(void)
+{
+    if (first_signal == 0)
+        return;
+    signal(first_signal, SIG_DFL);
+    raise(first_signal);
+}

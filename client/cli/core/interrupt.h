@@ -7,5 +7,7 @@
 void interrupt_catch(void);
 /* Returns the number of the first signal, or 0. */
 int interrupt_signal(void);
+/* Dies from that signal, if there was one, so that a shell loop stops too. */
+void interrupt_raise(void);
 
 #endif

@@ -82,6 +82,15 @@ enum lines_result lines_read_more(struct lines *lines)
     return LINES_INTERRUPTED;
 }
 
+bool lines_end_last_line(struct lines *lines)
+{
+    if (lines->unread_bytes == 0 || lines->unread[lines->unread_bytes - 1] == '\n' ||
+        !make_room_for_input(lines))
+        return false;
+    lines->unread[lines->unread_bytes++] = '\n';
+    return true;
+}
+
 void lines_take(struct lines *lines, size_t bytes)
 {
     lines->number++;

@@ -42,6 +42,8 @@ enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_l
 enum lines_result lines_read_more(struct lines *lines);
 /* Takes one record of this size from the unread bytes. */
 void lines_take(struct lines *lines, size_t bytes);
+/* After LINES_END, adds a newline to unread bytes that do not end with one.  Returns whether it did. */
+bool lines_end_last_line(struct lines *lines);
 
 void lines_free(struct lines *lines);
 

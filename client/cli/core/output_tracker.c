@@ -166,6 +166,12 @@ bool output_tracker_drain(struct output_tracker *tracker, int timeout_ms)
     return tracker->taken == tracker->written;
 }
 
+void output_tracker_assume_taken(struct output_tracker *tracker)
+{
+    if (!tracker->failed)
+        tracker->taken = tracker->written;
+}
+
 bool output_tracker_discard(struct output_tracker *tracker)
 {
     size_t kept = find_record_beyond(tracker, tracker->written);

@@ -43,6 +43,8 @@ void output_tracker_note(struct output_tracker *tracker, struct output_tracker_r
 bool output_tracker_write(struct output_tracker *tracker, int timeout_ms);
 /* Writes, and waits for up to timeout_ms until the reader has taken everything.  Returns whether it has. */
 bool output_tracker_drain(struct output_tracker *tracker, int timeout_ms);
+/* Counts the written records as taken, unless the output has failed. */
+void output_tracker_assume_taken(struct output_tracker *tracker);
 /* Forgets the noted records of which no byte is written yet.  Returns whether there were any. */
 bool output_tracker_discard(struct output_tracker *tracker);
 /* Returns the records that the reader has taken since the last call, oldest first.  They are valid until the
@@ -53,6 +55,11 @@ const struct output_tracker_record *output_tracker_taken(struct output_tracker *
 static inline size_t output_tracker_pending(const struct output_tracker *tracker)
 {
     return tracker->count - tracker->first;
+}
+
+static inline bool output_tracker_was_read(const struct output_tracker *tracker)
+{
+    return tracker->taken > 0;
 }
 
 #endif

@@ -15,6 +15,7 @@
 #include "protocol/scheduled/headers.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -425,6 +426,9 @@ static bool send_lines(struct produce *produce, struct lines *lines)
 
     while (sent && (result = lines_next(lines, &line, &length)) == LINES_MORE) {
         produce->read_bytes = before + lines->bytes;
+        if (length == 0 &&
+            produce->scanner.format.count > 1) /* a blank line cannot be a record of such a format */
+            continue;
         if (produce->cli.json)
             sent = send_json(produce, lines, line, length);
         else if (produce->input_format != NULL)
@@ -449,6 +453,8 @@ static bool send_framed_records(struct produce *produce, struct lines *lines)
             result = lines_read_more(lines);
             continue;
         }
+        if (scanned == SCANNER_INCOMPLETE && produce->scanner.is_text && lines_end_last_line(lines))
+            continue;
         lines_take(lines, used);
         produce->read_bytes += used;
         if (!send_scanned(produce, lines, scanned))
@@ -489,11 +495,22 @@ static bool is_one_record(const struct produce *produce, const char *name)
     return strcmp(name, "-") != 0 && !produce->lines && !produce->cli.json && produce->input_format == NULL;
 }
 
+/* A named pipe then waits for its writer in lines_read_more, where a signal ends the wait. */
+static FILE *open_without_waiting(const char *name)
+{
+    int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "rb");
+
+    if (file == NULL && fd >= 0)
+        close(fd);
+    return file;
+}
+
 static bool send_file(struct produce *produce, const char *name)
 {
     bool is_input = strcmp(name, "-") == 0, sent;
     struct lines lines = {.cli = &produce->cli,
-                          .file = is_input ? stdin : fopen(name, "rb"),
+                          .file = is_input ? stdin : open_without_waiting(name),
                           .name = is_input ? "standard input" : name,
                           .delimiter = produce->delimiter,
                           .before_wait = print_delivered_offsets,
@@ -796,9 +813,6 @@ int cli_produce(int argc, char **argv)
     free((char *)(uintptr_t)produce.delimiter.at);
     json_record_free(&produce.json);
     cli_end(&produce.cli);
-    if (interrupt_signal() != 0) { /* die from the signal, so that a shell loop stops too */
-        signal(interrupt_signal(), SIG_DFL);
-        raise(interrupt_signal());
-    }
+    interrupt_raise();
     return code;
 }

@@ -7,7 +7,8 @@ from tests.harness.penstock import BUILD, TMP, Broker, reserve_port, run, wait_f
 PROGRAM = os.path.abspath(os.path.join(BUILD, "penstock"))
 SECONDS = 60
 QUICK = "-X auto.commit.interval.ms=50 -X heartbeat.interval.ms=100 -X metadata.max.age.ms=200"
-broker = Broker("records", ["group.initial.rebalance.delay.ms=0", "allow.everyone.if.no.acl.found=true",
+broker = Broker("records", ["group.initial.rebalance.delay.ms=0", "share.coordinator.state.topic.num.partitions=1",
+                            "group.share.assignment.interval.ms=0", "allow.everyone.if.no.acl.found=true",
                             "group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=100",
                             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]).start()
 os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
@@ -84,6 +85,36 @@ def a_signal_drops_an_unfinished_record():
             process.send_signal(number)
             assert process.wait(SECONDS) == -number and b"dropped" in process.stderr.read()
     assert content("halves", "-D '|'") == b"ann,70|ann,7|ann|70\nbob|"
+
+
+def a_signal_ends_the_wait_for_a_named_pipe():
+    fill("named")
+    first, second = os.path.join(TMP, "first"), os.path.join(TMP, "second")
+    os.mkfifo(first)
+    os.mkfifo(second)
+    with running("produce named %s %s" % (first, second)) as process:
+        with open(first, "wb") as writer:
+            writer.write(b"x")
+        wait_for(lambda: content("named") == b"x\n", "the first record", SECONDS)
+        process.terminate()
+        assert process.wait(SECONDS) == -signal.SIGTERM and content("named") == b"x\n"
+
+
+def closed_input_and_output_are_errors():
+    """The client's eventfd must not take their place: it accepts a write of eight bytes."""
+    fill("closed", 4)
+    penstock("consume -G closed closed -o beginning -e >&-", status=1, says="Bad file")
+    assert content("closed", "-G closed") == numbers(4)
+    penstock("produce closed <&-", status=1, says="Bad file")
+
+
+def formats_read_files_as_editors_save_them():
+    fill("edited")
+    penstock(r"produce edited -f '%k %s\n'", b"a 1\r\n\r\nb 2\n\n")
+    penstock(r"produce edited -f '%k\n%s\n'", b"c\n3\nd\n4")
+    penstock(r"produce edited -f '%k\n%s\n'", b"e", 1, "ends within")
+    penstock(r"produce edited -f '%s\n'", b"\n")
+    assert content("edited", "-K = -D ,") == b"a=1,b=2,c=3,d=4,=,"
 
 
 def offsets_are_printed_as_records_are_delivered():
@@ -178,6 +209,7 @@ def topics_partitions_and_ranges_add_up():
     assert places("'^m.a' m.a -p 1 -o :1") == "m.a/1/0 mxa/1/0"
     assert places("m.a -p 0,2-3 -o 1:2") == "m.a/0/1 m.a/2/1 m.a/3/1"
     assert places("m.a -p 0 -o 2:end") == places("m.a -p 0 -o 2:9 -e") == "m.a/0/2"
+    assert places("m.a -p 0 -o start -c 1") == "m.a/0/0"
     assert set(content("-G mixed m.a '^m.[b]'", r"-f '%t\n'").split()) == {b"m.a", b"m.b"}
     with running("consume m.a -p 0 -o 2:5") as process:
         assert next_line(process.stdout) == b"2\n"
@@ -217,8 +249,26 @@ def records_in_the_pipe_are_not_committed():
                 next_line(process.stdout)
                 wait_for(lambda: (committed(group)[0] or 0) >= count, "a commit", SECONDS)
             process.send_signal(number)
-            assert process.wait(SECONDS) == (-number if number == signal.SIGKILL else 1)
+            assert process.wait(SECONDS) == (1 if number == signal.SIGTERM else -number)
             assert committed(group) == [2] and process.stdout.read().endswith(b"\n")
+
+
+def a_parent_may_wait_before_it_reads():
+    fill("late", 3)
+    penstock("configs set -G late-queue share.auto.offset.reset=earliest")
+    line = "consume late -q -o beginning -e -G "
+    with running(line + "late") as told, running(line + "never -X max.poll.interval.ms=6000") as never, \
+            running("consume late -e --share late-queue") as queue:
+        for group, start in ("asked", "consume late -o beginning -e --commit-unread -G "), \
+                ("tool", "kafka-console-consumer --bootstrap-server $PENSTOCK_BROKER --topic late --from-beginning --max-messages 3 --group "):
+            with running(start + group) as process:
+                assert process.wait(SECONDS) == 0 and committed(group) == [3] and process.stdout.read() == numbers(3)
+        await_message(told, "up to 30 s")
+        assert told.stdout.read() == numbers(3) and told.wait(SECONDS) == 0 and committed("late") == [3]
+        assert never.wait(SECONDS) == 1 and content("late", "-G never") == numbers(3)
+        await_message(queue, "waiting for the output")
+        queue.terminate()
+        assert queue.wait(SECONDS) == 1 and penstock("consume late -e --share late-queue") == numbers(3)
 
 
 def a_rebalance_does_not_repeat_the_records_in_the_pipe():
@@ -263,13 +313,52 @@ def a_refused_commit_is_a_failure():
         assert process.wait(SECONDS) == 1 and b"may not be committed" in process.stderr.read()
 
 
+def a_commit_fails_during_a_rebalance():
+    fill("aside")
+    for name in "stopped", "resumed", "replaced":
+        fill(name, 2)
+        with running("consume -G %s %s -o beginning %s -X auto.commit.interval.ms=600000" % (name, name, QUICK)) as process:
+            assert next_line(process.stdout) + next_line(process.stdout) == numbers(2)
+            penstock("acls allow '*' describe topic " + name)
+            penstock("consume -G %s aside -e %s" % (name, QUICK))
+            await_message(process, "commit")
+            if name == "stopped":
+                process.terminate()
+                assert process.wait(SECONDS) == 1 and b"are not committed" in process.stderr.read()
+                continue
+            process.send_signal(signal.SIGSTOP)
+            penstock("acls delete '*' describe topic " + name)
+            if name == "replaced":
+                penstock("topics delete " + name)
+                fill(name)
+            penstock("produce " + name, numbers(2, 5))
+            process.send_signal(signal.SIGCONT)
+            for number in range(2, 5):
+                assert next_line(process.stdout) == b"%d\n" % number
+            wait_for(lambda: "Stable" in penstock("groups describe -J " + name).decode(), "the rebalance", SECONDS)
+            process.terminate()
+            assert process.wait(SECONDS) == 0, process.stderr.read()
+            assert content(name, "-G " + name) == b""
+
+
+def a_refused_acknowledgement_is_a_failure():
+    fill("unacknowledged", 1)
+    penstock("configs set -G unacknowledged share.auto.offset.reset=earliest")
+    with running("consume --share unacknowledged unacknowledged -c 1") as process:
+        wait_for(lambda: unread(process.stdout) > 0, "the record", SECONDS)
+        penstock("acls allow '*' describe topic unacknowledged")
+        assert process.stdout.read() == b"0\n" and process.wait(SECONDS) == 1 and b"acknowledge: " in process.stderr.read()
+
+
 try:
     run(a_pipe_is_one_whole_record, a_signal_drops_an_unfinished_record, offsets_are_printed_as_records_are_delivered,
         a_file_is_not_mistaken_for_a_topic, keys_and_tombstones_are_read_as_by_kcat_and_rpk, produce_reads_the_formats_that_consume_prints,
         nothing_is_ignored_without_a_word, a_kcat_file_names_the_broker, a_trace_shows_connections_and_requests,
         topics_partitions_and_ranges_add_up, added_partitions_and_topics_are_read, stored_leaves_the_start_to_the_setting,
         records_in_the_pipe_are_not_committed, a_rebalance_does_not_repeat_the_records_in_the_pipe, a_member_without_partitions_exits,
-        a_forbidden_topic_is_reported_and_read_once_it_is_allowed, a_refused_commit_is_a_failure)
+        a_forbidden_topic_is_reported_and_read_once_it_is_allowed, a_refused_commit_is_a_failure,
+        a_signal_ends_the_wait_for_a_named_pipe, closed_input_and_output_are_errors, formats_read_files_as_editors_save_them,
+        a_parent_may_wait_before_it_reads, a_commit_fails_during_a_rebalance, a_refused_acknowledgement_is_a_failure)
     broker.stop()
 finally:
     broker.kill()
