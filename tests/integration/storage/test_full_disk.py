@@ -81,15 +81,12 @@ def producers_get_errors_and_consumers_are_served(mapped, name="tmpfs"):
         error, text = client.create_topic("later-%d" % turn)
         assert error == 0, (name, text)
         assert client.produce("later-%d" % turn, batch([b"v"])) == (0, 0)
-        if turn == 1:  # killed on a full disk: the broker reports that at the start, and continues when there is room
+        if turn == 1:  # killed on a full disk: the metadata's reserve allows a start, and writes continue when there is room
             disk.fill()
             broker.kill()
-            if name == "tmpfs":  # elsewhere the last block of a file may have room for a start
-                refused_without_room(broker)
-            disk.free()
-            broker.start()
-            client = broker.client()
+            client = broker.start().client()
             assert client.read_all("t", check_crc=False) == sent
+            disk.free()
             produce_when_there_is_room(client, "t", b"again", sent)
     assert "offline" not in broker.text(), broker.text()[-3000:]
     broker.stop()
