@@ -414,10 +414,15 @@ static void start_row(const struct row *row)
 
 static void start_every_code(const struct row *row)
 {
+    bool reads_partition = row->api_key == API_FETCH || row->api_key == API_LIST_OFFSETS;
+
     for (int code = 1; code < FUTURE; code++) {
         bool may_stop =
             pst_err_is_fatal(code) || (row->work == transacting && code == KAFKA_INVALID_PRODUCER_EPOCH);
 
+        if (may_stop &&
+            reads_partition) /* only coordinators give these; the consumer reports them and retries */
+            continue;
         /* DUPLICATE_SEQUENCE_NUMBER would claim that the mock has written the batch */
         if (strcmp(pst_err_name(code), "UNKNOWN") != 0 && code != KAFKA_DUPLICATE_SEQUENCE_NUMBER)
             start_case(row, code, may_stop ? ENDED : SURVIVED);
