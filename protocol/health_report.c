@@ -86,9 +86,10 @@ static const struct {
         {"partition_lost", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
          "lost the folders of partitions, which began again empty: stop the broker, and mount the missing "
          "disk or run `penstock recover --from BACKUP DIR...`; a restart ends this warning"},
-    [CHECK_STRAY_FOLDERS] = {"stray_folders", HEALTH_LEVEL_AT_RISK, "broker keeps", "brokers keep",
-                             "records of deleted or unknown topics in folders DIR/*-stray: penstock cluster "
-                             "status names the commands that read and delete them"},
+    [CHECK_STRAY_FOLDERS] =
+        {"stray_folders", HEALTH_LEVEL_AT_RISK, "broker keeps", "brokers keep",
+         "records of deleted, unknown or replaced partitions in folders DIR/*-stray: penstock cluster "
+         "status names the commands that read and delete them"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
     [CHECK_DISK_FILLING] = {"disk_filling", HEALTH_LEVEL_AT_RISK, NULL, NULL,

@@ -6,6 +6,10 @@
 
 #include "broker/log/log.h"
 
+/* The last field of each log.damaged event. */
+#define LOG_DAMAGE_HELP                                                                                      \
+    " help=\"if the damage stays, stop the broker and run penstock recover on its data directories\""
+
 struct log_damage_report {
     int64_t offset;
     /* true: a read failed between `offset` and the segment's end; false: only that batch is suspect */

@@ -1,6 +1,7 @@
 /* Finds what a consumer must not see: the aborted transactions under read_committed, and expired records. */
 #include "broker/log/log_fetch.h"
 
+#include "broker/log/damage.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/log_tier.h"
 #include "common/minmax.h"
@@ -53,8 +54,8 @@ static enum pst_status find_in(struct log *log, const struct segment *segment, i
                                  : txn_index_find(segment->txns, offset, end_offset, found);
 
     if (status == PST_NOT_FOUND || status == PST_CORRUPT) {
-        LOG_ERROR("log.damaged", "file=%s reason=\"its index of aborted transactions is %s\"", segment->path,
-                  status == PST_CORRUPT ? "damaged" : "missing");
+        LOG_ERROR("log.damaged", "file=%s reason=\"its index of aborted transactions is %s\"" LOG_DAMAGE_HELP,
+                  segment->path, status == PST_CORRUPT ? "damaged" : "missing");
         return PST_CORRUPT;
     }
     if (status == PST_IO || status == PST_DENIED) {

@@ -1,5 +1,7 @@
 #include "broker/log/log_manifest.h"
 
+#include "broker/log/damage.h"
+#include "broker/log/files/checkpoint.h"
 #include "broker/log/files/listing.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/files/segment_gap.h"
@@ -13,6 +15,8 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -213,9 +217,7 @@ static void note_incomplete(struct log *log, struct segment *segment, int64_t si
     if (end_offset < 0)
         return;
     LOG_ERROR("log.damaged",
-              "file=%s reason=\"%s\" first_offset=%" PRId64 " end_offset=%" PRId64
-              " help=\"if health goes on reporting damage, stop the broker and run penstock recover on its "
-              "data directories\"",
+              "file=%s reason=\"%s\" first_offset=%" PRId64 " end_offset=%" PRId64 LOG_DAMAGE_HELP,
               segment->path, size_bytes < 0 ? "the file is missing" : "the file has lost its end",
               segment->base_offset, end_offset);
     log_mark_damage(log, segment, segment->base_offset,
@@ -335,7 +337,7 @@ static bool cover_offsets(const struct log *log, unsigned index, unsigned after,
 /* The segments [index, after) lie within the offsets of `entry`. Returns the index of the first stale one, or
  * `after`. A file that is merely damaged or cut short is not stale, because the rest of it is good. */
 static unsigned first_stale(const struct log *log, unsigned index, unsigned after,
-                            const struct manifest_entry *entry, bool is_clean)
+                            const struct manifest_entry *entry, const struct log_opening *opening)
 {
     struct segment *segment = log->segments[index];
     int64_t position = 0;
@@ -349,10 +351,14 @@ static unsigned first_stale(const struct log *log, unsigned index, unsigned afte
         return after;
     if (segment->size_bytes == entry->size_bytes && end.offset == entry->end_offset)
         return index;
-    if (end.offset > entry->end_offset || (segment->size_bytes < entry->size_bytes && index + 1 == after))
+    if (end.offset > entry->end_offset)
         return after;
+    /* An accident seldom cuts a file exactly between two batches, but each older file ends there. */
+    if (segment->size_bytes < entry->size_bytes && index + 1 == after)
+        return end.offset < entry->end_offset && entry->base_offset < opening->cleaner_checkpoint ? index
+                                                                                                  : after;
     /* A copy of a running broker can have all files from before a compaction, and the manifest from after. */
-    return !is_clean && cover_offsets(log, index, after, entry->end_offset) ? after : index;
+    return !opening->clean && cover_offsets(log, index, after, entry->end_offset) ? after : index;
 }
 
 /* Takes the stale files out of the log and renames them, so that their segments count as missing. */
@@ -374,7 +380,7 @@ static enum pst_status remove_stale_segments(struct log *log, const struct manif
         /* Without compaction a segment only grows, so the start need not read thousands of files. */
         if (!is_compacted && index + 1 == after && log->segments[index]->size_bytes == entry->size_bytes)
             continue;
-        first = first_stale(log, index, after, entry, opening->clean);
+        first = first_stale(log, index, after, entry, opening);
         while (after > first && status == PST_OK)
             status = remove_stale_segment(log, --after);
     }
@@ -647,6 +653,21 @@ static int64_t end_without_segments(const struct log *log, const struct log_open
     return epoch_start + 1; /* an epoch is saved with its first record */
 }
 
+/* A copy of a running broker can have a segment from before its first record, and a later checkpoint. A file
+ * that was emptied after a crash is newer than the checkpoint. */
+static bool is_older_than_checkpoint(const struct segment *segment)
+{
+    char folder[PATH_MAX], path[PATH_MAX + 64];
+    struct stat file, checkpoint;
+
+    if (realpath(segment->path, folder) == NULL ||
+        stat(folder, &file) != 0) /* penstock recover opens links */
+        return false;
+    *strrchr(folder, '/') = '\0';
+    snprintf(path, sizeof path, "%s/../" CHECKPOINT_RECOVERY_POINT_FILE, folder);
+    return stat(path, &checkpoint) == 0 && file.st_mtime < checkpoint.st_mtime;
+}
+
 /* Likewise for an empty last segment. A power loss cannot take records below the recovery point. The epochs,
  * which are saved before that point moves, or a snapshot show that the checkpoint describes this log. */
 static int64_t end_of_emptied(struct log *log, const struct log_opening *opening, int64_t snapshot_offset)
@@ -654,9 +675,12 @@ static int64_t end_of_emptied(struct log *log, const struct log_opening *opening
     const struct segment *last = log_active(log);
     bool has_snapshot = snapshot_offset > last->base_offset && snapshot_offset <= opening->recovery_point;
 
-    return last->size_bytes == 0 && (has_snapshot || epoch_cache_count(log->epochs) > 0)
-               ? opening->recovery_point
-               : 0;
+    if (last->size_bytes > 0 || opening->recovery_point <= last->base_offset)
+        return 0;
+    if (!has_snapshot &&
+        (epoch_cache_count(log->epochs) == 0 || (!opening->clean && is_older_than_checkpoint(last))))
+        return 0;
+    return opening->recovery_point;
 }
 
 enum pst_status log_find_lost_active(struct log *log, struct log_opening *opening, int64_t snapshot_offset,

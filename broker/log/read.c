@@ -165,7 +165,8 @@ static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, 
             status = PST_CORRUPT;
         if (status == PST_CORRUPT || status == PST_IO) { /* the rest of the log stays readable */
             LOG_ERROR("log.damaged",
-                      "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64 " reason=\"%s\"",
+                      "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64
+                      " reason=\"%s\"" LOG_DAMAGE_HELP,
                       origin->segment->path, position, offset,
                       status == PST_IO ? pst_status_text(status)
                                        : unreadable_reason(origin->segment, position, batch.magic, wait));

@@ -1,5 +1,6 @@
 /* Opens a log's files. They are trusted after a clean shutdown; otherwise everything above the recovery
  * point is verified. */
+#include "broker/log/damage.h"
 #include "broker/log/files/listing.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/old_format.h"
@@ -274,7 +275,8 @@ static enum pst_status load_producers(struct scan *scan, unsigned end)
     for (unsigned i = log_segment_index(log, scan->replay_from); i < end && status == PST_OK; i++) {
         status = replay_segment(scan, log->segments[i]);
         if (status == PST_CORRUPT && !scan->old_magic) {
-            LOG_ERROR("log.damaged", "file=%s position_bytes=%" PRId64, scan->segment->path, scan->position);
+            LOG_ERROR("log.damaged", "file=%s position_bytes=%" PRId64 LOG_DAMAGE_HELP, scan->segment->path,
+                      scan->position);
             status = PST_OK;
         }
         if (status == PST_OK && txn_index_flush(log->segments[i]->txns) != PST_OK)

@@ -1,5 +1,6 @@
 #include "broker/log/verify.h"
 
+#include "broker/log/damage.h"
 #include "broker/log/log_internal.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
@@ -136,7 +137,8 @@ static bool report_verified_damage(struct log *log, struct segment *segment, con
         offset = verifier->end_offset - 1;
     if (!log_mark_damage(log, segment, offset, offset))
         return false;
-    LOG_ERROR("log.damaged", "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64 " reason=\"%s\"",
+    LOG_ERROR("log.damaged",
+              "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64 " reason=\"%s\"" LOG_DAMAGE_HELP,
               segment->path, verifier->position, offset,
               verifier->read_error != 0 ? pst_status_text(PST_IO)
                                         : log_unreadable_reason(segment, verifier->position));

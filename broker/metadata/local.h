@@ -57,6 +57,8 @@ MUST_CHECK enum pst_status local_restore_files(struct local_metadata *local);
 /* Does the same for the folder and the second copy, and logs a failure. */
 void local_check_files(struct local_metadata *local);
 size_t local_credential_count(const struct metadata_image *image);
+/* Whether a start goes on with `image`, although the scan has found a loss. */
+bool local_start_accepts_loss(const struct local_scan *scan, const struct metadata_image *image);
 
 /* The local implementations of struct metadata_provider (metadata_internal.h). */
 enum pst_status local_snapshot(struct metadata *md);

@@ -174,6 +174,12 @@ size_t local_credential_count(const struct metadata_image *image)
 
 /* ---- a start ---- */
 
+/* The backup of a running broker can look like this. But no pause keeps a deleted user from logging in. */
+bool local_start_accepts_loss(const struct local_scan *scan, const struct metadata_image *image)
+{
+    return scan->is_shortened && local_credential_count(image) == 0;
+}
+
 static enum pst_status load_for_start(struct local_metadata *local, struct local_loading *loading,
                                       bool may_write)
 {
@@ -196,9 +202,7 @@ static enum pst_status load_for_start(struct local_metadata *local, struct local
         snprintf(loading->reason, METADATA_REASON_MAX, "%.200s", scan->fault);
     if (status != PST_OK || scan->condition != METADATA_LOST)
         return status;
-    /* The backup of a running broker can look like this. But no pause keeps a deleted user from logging in.
-     */
-    if (may_write && scan->is_shortened && local_credential_count(local->md.image) == 0)
+    if (may_write && local_start_accepts_loss(scan, local->md.image))
         return PST_OK;
     snprintf(loading->reason, METADATA_REASON_MAX,
              "%.200s. Changes of topics, settings, users or ACLs may be lost, and the second copy cannot "

@@ -72,6 +72,14 @@ static void describe_metadata_scan(const struct local_scan *scan, struct buf *te
                    scan->condition == METADATA_IN_BACKUP ? "backup" : "second copy");
 }
 
+static void describe_torn_append(const struct local_source *log, struct metadata_findings *findings)
+{
+    findings->torn_bytes = log->torn_bytes;
+    if (log->torn_bytes > 0)
+        buf_printf(&findings->text, "cut " LOCAL_SEGMENT_FORMAT " from %lld to %lld bytes\n",
+                   (long long)log->tail.base, (long long)log->file_bytes, (long long)log->tail.bytes);
+}
+
 static void describe_salvaged_image(const struct metadata_image *image, struct buf *text)
 {
     buf_printf(
@@ -129,7 +137,8 @@ static enum pst_status repair_scanned(const struct metadata_repair *repair, stru
 
     if (is_blank) /* unless no partition has a folder */
         scan->condition = METADATA_LOST;
-    if (scan->condition == METADATA_LOST || repair->adopts_folders) {
+    if ((scan->condition == METADATA_LOST && !(repair->predicts_start && scan->is_shortened)) ||
+        repair->adopts_folders) {
         loading.log_dirs = repair->log_dirs;
         loading.log_dir_count = repair->log_dir_count;
     }
@@ -143,6 +152,10 @@ static enum pst_status repair_scanned(const struct metadata_repair *repair, stru
     }
     findings->condition = scan->condition;
     findings->image = metadata_acquire(&local->md);
+    findings->stops_start =
+        scan->condition == METADATA_LOST && !local_start_accepts_loss(scan, findings->image);
+    if (repair->predicts_start && scan->condition == METADATA_INTACT)
+        describe_torn_append(&scan->sources[LOCAL_FOLDER], findings);
     if (scan->condition == METADATA_LOST)
         describe_salvaged_image(findings->image, &findings->text);
     if (!repair->execute || (scan->condition == METADATA_LOST && !repair->accepts_loss) ||

@@ -19,11 +19,14 @@ struct metadata_repair {
     bool execute;        /* false: nothing is written */
     bool accepts_loss;   /* false: METADATA_LOST is only described */
     bool adopts_folders; /* adds the unknown topics and partitions of log_dirs even if nothing is lost */
+    bool predicts_start; /* the findings describe a start, which rebuilds no topics from folders */
 };
 
 struct metadata_findings {
     enum metadata_condition condition; /* before the repair */
     bool is_repaired;
+    bool stops_start;
+    int64_t torn_bytes; /* of an unfinished append, which a start cuts; only with predicts_start */
     const struct metadata_image *image; /* as it is, or would be, after the repair; NULL if absent */
     struct buf text; /* lines for the operator: what is wrong, and what a repair keeps and loses */
 };

@@ -179,8 +179,8 @@ static void report_lost_partition(const struct replica_manager *replicas, struct
                  STR_FORMAT(topic), index);
     LOG_ERROR("partition.lost",
               "topic=%.*s partition=%d reason=\"%s\" effect=\"there is no other replica, so the "
-              "partition continues with what is left\" help=\"if a disk is not mounted, stop the "
-              "broker and mount it\"",
+              "partition continues with what is left\" help=\"stop the broker, and mount the missing disk or "
+              "run penstock recover --from BACKUP on its data directories\"",
               STR_FORMAT(topic), index, loss_reasons[loss]);
 }
 

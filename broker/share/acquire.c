@@ -1,5 +1,6 @@
 #include "broker/share/acquire.h"
 
+#include "broker/log/damage.h"
 #include "broker/partition/chunk_wait.h"
 #include "broker/partition/partition_verify.h"
 #include "broker/share/batch_cache.h"
@@ -556,7 +557,8 @@ static bool pause_share_search(const struct acquiring *acquiring)
 
 static int16_t report_share_damage(struct acquiring *acquiring)
 {
-    LOG_SHARE(LOGGER_ERROR, "log.damaged", acquiring->share, "reading_offset=%" PRId64, acquiring->offset);
+    LOG_SHARE(LOGGER_ERROR, "log.damaged", acquiring->share, "reading_offset=%" PRId64 LOG_DAMAGE_HELP,
+              acquiring->offset);
     partition_report_damage(acquiring->source, acquiring->offset, true);
     return partition_awaits_repair(acquiring->source, acquiring->offset) ? KAFKA_KAFKA_STORAGE_ERROR
                                                                          : KAFKA_CORRUPT_MESSAGE;

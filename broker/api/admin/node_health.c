@@ -43,7 +43,8 @@ static void find_dir_problems(struct log_dir *dir, struct node_health *health)
         node_problem_add(health, CHECK_STRAY_FOLDERS,
                          "stray folders: %u, with %" PRId64
                          " bytes. Read the largest with `penstock dump --export "
-                         "%s/%s`, and delete it with `penstock recover --discard %s/%s`",
+                         "%s/%s`. It may be the only copy, which penstock recover --adopt serves again. If "
+                         "you do not need it, run `penstock recover --discard %s/%s`",
                          strays.count, strays.bytes, path, strays.largest, path, strays.largest);
     /* A file system without a limit reports no inodes at all. */
     if (!log_dir_is_offline(dir) && !log_dir_is_stalled(dir) && !log_dir_is_full(dir) &&

@@ -128,3 +128,17 @@ int64_t listing_bytes_from(const struct segment_listing *listing, int64_t offset
     }
     return bytes;
 }
+
+bool listing_is_blank(const char *dir_path)
+{
+    struct segment_listing listing;
+    bool is_blank;
+
+    if (listing_read(dir_path, &listing) != PST_OK)
+        return false;
+    is_blank = !listing.has_snapshots && !listing.has_remote_checkpoint &&
+               (listing.count == 0 || (listing.count == 1 && listing.segments[0].base_offset == 0 &&
+                                       listing.segments[0].size_bytes == 0));
+    free(listing.segments);
+    return is_blank;
+}

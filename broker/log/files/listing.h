@@ -27,6 +27,9 @@ struct segment_listing {
 /* Blocks. After PST_NOT_FOUND, PST_IO or PST_NOMEM there is nothing to free. */
 MUST_CHECK enum pst_status listing_read(const char *dir_path, struct segment_listing *ret);
 
+/* Whether the directory can be read, and shows no sign that its log ever had a record. Blocks. */
+bool listing_is_blank(const char *dir_path);
+
 /* Returns the suffix that marks a file as left over from an interrupted deletion, compaction or write
  * (".deleted", ".cleaned", ".swap" or ".tmp"), or "". */
 const char *listing_unfinished_ending(const char *name);

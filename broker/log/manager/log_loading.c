@@ -5,6 +5,7 @@
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/files/set_aside.h"
 #include "broker/log/log_manifest.h"
+#include "broker/log/manager/former_dirs.h"
 #include "broker/log/manager/log_manager_internal.h"
 #include "broker/log/repair/lost_start.h"
 #include "common/minmax.h"
@@ -189,8 +190,21 @@ static struct uuid manager_dir_id(const struct log_manager *manager, unsigned di
     return log_dir_id(manager->dirs[dir].dir);
 }
 
+/* Whether the job's topic has ever written to its folder in `dir`. */
+static bool has_used_folder(const struct log_manager *manager, unsigned dir, const struct load_job *job)
+{
+    char path[PATH_MAX];
+    const char *reason;
+    struct uuid id;
+
+    snprintf(path, sizeof path, "%s/%s", log_dir_path(manager->dirs[dir].dir), job->name);
+    return !listing_is_blank(path) &&
+           (partition_metadata_load(path, &id, &reason) != PST_OK || uuid_equal(&id, &job->known.topic_id));
+}
+
 /* A crash at the end of a move leaves identical copies of a partition in two directories. Returns true if
- * the copy in `dir` is the stray: the metadata decides, or else the order of the directories. */
+ * the copy in `dir` is the stray: the metadata decides, or else the order of the directories. On a standalone
+ * broker, a disk that returns wins over the blank folder that has replaced it. */
 static bool is_second(const struct log_manager *manager, unsigned dir, const struct load_job *job)
 {
     struct uuid here = manager_dir_id(manager, dir);
@@ -201,9 +215,14 @@ static bool is_second(const struct log_manager *manager, unsigned dir, const str
         if (i == dir || log_dir_is_offline(manager->dirs[i].dir) ||
             !has_partition(manager, i, job->identity.topic, job->identity.partition))
             continue;
-        if (uuid_equal(&job->known.directory, &there) ||
-            (i < dir && !uuid_equal(&job->known.directory, &here)))
+        if (!manager->env.replicated &&
+            has_used_folder(manager, i, job) != has_used_folder(manager, dir, job)) {
+            if (has_used_folder(manager, i, job))
+                return true;
+        } else if (uuid_equal(&job->known.directory, &there) ||
+                   (i < dir && !uuid_equal(&job->known.directory, &here))) {
             return true;
+        }
     }
     return false;
 }
@@ -448,6 +467,8 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     if (status == PST_OK) {
         log_manager_begin(manager);
         note_empty_dirs(&load);
+        if (!manager->env.replicated)
+            former_dirs_save(manager);
         keep_ours(&load, resolver);
         for (unsigned i = 0; i < manager->dir_count; i++) {
             if (manager->dirs[i].clean || log_dir_is_offline(manager->dirs[i].dir))
@@ -557,16 +578,34 @@ static const struct log_dir *find_unmounted(const struct log_manager *manager)
     return NULL;
 }
 
-static char *explain_unmounted(const struct log_manager *manager)
+static bool is_left_out(const struct log_manager *manager, const struct uuid *directory,
+                        char ret_path[PATH_MAX])
 {
+    return !manager->env.replicated && former_dirs_find(manager, directory, ret_path);
+}
+
+/* Returns NULL unless the broker waits for the operator. */
+static char *explain_absent_dir(const struct log_manager *manager, const struct uuid *directory)
+{
+    const struct log_dir *empty = find_unmounted(manager);
+    char path[PATH_MAX];
     struct buf text;
     char *copy;
 
     buf_init(&text, 1 << 16);
-    buf_printf(&text,
-               "its disk is absent, and %s is empty. Stop the broker. Mount the disk, or if it is lost, run "
-               "`penstock recover",
-               log_dir_path(find_unmounted(manager)));
+    if (is_left_out(manager, directory, path))
+        buf_printf(&text,
+                   "it is in %s, which log.dirs no longer names. Stop the broker. Add that path again, or to "
+                   "do without it, run ",
+                   path);
+    else if (empty != NULL)
+        buf_printf(
+            &text,
+            "its disk is absent, and %s is empty. Stop the broker. Mount the disk, or if it is lost, run ",
+            log_dir_path(empty));
+    else
+        return NULL;
+    buf_append_text(&text, "`penstock recover");
     for (unsigned i = 0; i < manager->dir_count; i++)
         buf_printf(&text, " %s", log_dir_path(manager->dirs[i].dir));
     buf_append_text(&text, "`");
@@ -577,11 +616,14 @@ static char *explain_unmounted(const struct log_manager *manager)
 
 /* Whether a log that no directory has may be created in any of them. A log whose directory this broker does
  * not have was on a disk that has been replaced or removed, unless an offline or empty directory may be that
- * disk. */
+ * disk, or it is still at its former path. */
 static bool may_go_anywhere(const struct log_manager *manager, const struct uuid *directory)
 {
-    return uuid_is_zero(directory) || (is_absent_dir(manager, directory) &&
-                                       log_manager_is_complete(manager) && find_unmounted(manager) == NULL);
+    char path[PATH_MAX];
+
+    return uuid_is_zero(directory) ||
+           (is_absent_dir(manager, directory) && log_manager_is_complete(manager) &&
+            find_unmounted(manager) == NULL && !is_left_out(manager, directory, path));
 }
 
 /* Returns the directory's index, or dir_count if none is usable. */
@@ -622,10 +664,9 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
 
     wanted->text = NULL;
     wanted->status = PST_OFFLINE;
-    if (dir == manager->dir_count && is_absent_dir(manager, &wanted->directory) &&
-        find_unmounted(manager) != NULL) {
-        manager->awaits_disk = true;
-        wanted->text = explain_unmounted(manager);
+    if (dir == manager->dir_count && is_absent_dir(manager, &wanted->directory)) {
+        manager->awaits_disk = find_unmounted(manager) != NULL;
+        wanted->text = explain_absent_dir(manager, &wanted->directory);
     }
     if (dir == manager->dir_count || log_dir_is_offline(manager->dirs[dir].dir))
         return NULL;

@@ -1,4 +1,5 @@
 /* Turns a sealed segment into an object (log_tier.h). */
+#include "broker/log/damage.h"
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/log_tier.h"
@@ -246,6 +247,7 @@ void log_upload_report_damage(struct log *log, const struct log_upload *upload)
     int64_t offset = upload->damaged_offset;
 
     if (offset >= 0 && log_mark_damage(log, upload->segment, offset, offset))
-        LOG_ERROR("log.damaged", "file=%s reading_offset=%" PRId64 " reason=\"no intact batch to upload\"",
+        LOG_ERROR("log.damaged",
+                  "file=%s reading_offset=%" PRId64 " reason=\"no intact batch to upload\"" LOG_DAMAGE_HELP,
                   upload->segment->path, offset);
 }

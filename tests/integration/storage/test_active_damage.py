@@ -72,8 +72,8 @@ def the_active_segment_is_empty():
 
 def the_offsets_of_a_segment_that_is_emptied_after_a_kill_are_not_used_again():
     broker, segment = written("emptied-synced", "kill")
-    os.truncate(segment, 0)
     Path(broker.dir, "recovery-point-offset-checkpoint").write_text("0\n1\nt 0 3\n")
+    os.truncate(segment, 0)
     expect_damage(broker, segment, 0, 2, 3)
     broker, segment = written("emptied-unsynced", "kill")  # a power cut can do the same, so this is no damage
     os.truncate(segment, 0)
@@ -83,6 +83,15 @@ def the_offsets_of_a_segment_that_is_emptied_after_a_kill_are_not_used_again():
         assert "damaged" not in health(broker.start()) and "the log ends at offset 0, but had reached 3" in broker.text()
         assert broker.client().produce("t", batch([b"new"])) == (0, 3 + turn)
         broker.kill()
+
+
+def a_segment_that_was_copied_while_it_was_empty_is_no_damage():
+    broker, segment = written("copied-empty", "kill")
+    os.truncate(segment, 0)
+    os.utime(segment, (0, os.path.getmtime(segment) - 2))
+    Path(broker.dir, "recovery-point-offset-checkpoint").write_text("0\n1\nt 0 3\n")
+    assert "damaged" not in health(broker.start()) and broker.client().produce("t", batch([b"new"])) == (0, 3)
+    broker.kill()
 
 
 def a_segment_that_may_be_an_early_copy_is_only_reported():
@@ -126,4 +135,5 @@ def a_batch_that_was_copied_during_its_write_is_no_damage():
 
 run(the_only_segment_is_missing, the_active_segment_is_empty, a_segment_that_may_be_an_early_copy_is_only_reported,
     a_changed_batch_below_the_recovery_point_is_damage, the_batches_after_a_cut_are_set_aside,
-    a_batch_that_was_copied_during_its_write_is_no_damage, the_offsets_of_a_segment_that_is_emptied_after_a_kill_are_not_used_again)
+    a_batch_that_was_copied_during_its_write_is_no_damage, the_offsets_of_a_segment_that_is_emptied_after_a_kill_are_not_used_again,
+    a_segment_that_was_copied_while_it_was_empty_is_no_damage)

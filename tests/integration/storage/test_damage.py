@@ -79,6 +79,7 @@ def a_damaged_header_is_reported_with_file_and_position():
         assert error == (CORRUPT_MESSAGE if i == 30 else 0), (i, error)
         assert i == 30 or parse_batches(data)[0][2] == VALUES[i], i
     assert "log.damaged file=%s position_bytes=%d" % (path, at) in broker.text(), broker.text()
+    assert all("penstock recover" in line for line in broker.text().splitlines() if " log.damaged " in line), broker.text()
     broker.stop()
 
 

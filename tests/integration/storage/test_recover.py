@@ -1,5 +1,5 @@
 """penstock recover examines a single node's directories, repairs them from a backup, and destroys nothing."""
-import itertools, json, os, re, shlex, shutil, subprocess
+import itertools, json, os, re, shlex, shutil, subprocess, tempfile
 from pathlib import Path
 
 from tests.harness.batches import batch, parse_batches, raw_batches
@@ -161,6 +161,55 @@ def a_backup_does_not_roll_back_a_compacted_topic():
     assert list(served(broker)) == [10]
 
 
+def a_smaller_file_from_before_a_compaction_is_not_served():
+    broker = started("smaller", "log.cleaner.backoff.ms=50")
+    for day, key in (1, b"a"), (2, b"a"), (2, b"b"), (3, b"c"):
+        assert broker.client().produce("t", batch([b"day%d" % day], 2 * day * DAY_MS, keys=[key]))[0] == 0
+    backup = back_up(broker)
+    broker.start().cli("configs", "set", "-t", "t", "cleanup.policy=compact")
+    wait_for(lambda: not segment(broker.dir, 1).exists(), "the compaction")
+    broker.stop()
+    assert segment(backup, 0).stat().st_size < segment(broker.dir, 0).stat().st_size
+    shutil.copy(segment(backup, 0), segment(broker.dir, 0))
+    assert broker.start().client().fetch("t", 0)[0] == 2 and broker.has_logged("log.segment.stale")  # CORRUPT_MESSAGE
+    broker.stop()
+    assert "gave up offsets 0 to 2" in recover("--accept-loss", broker.dir) and list(served(broker)) == [3]
+
+
+def a_dry_run_agrees_with_the_start():
+    broker = started("forecast")
+    log, = Path(broker.dir, "__cluster_metadata-0").glob("*.log")
+    size = log.stat().st_size
+    assert broker.client().create_topic("late")[0] == 0
+    broker.kill()
+    log.write_bytes(log.read_bytes() + b"torn")
+    assert "; 4 bytes to truncate" in recover("-n", broker.dir, status=1)
+    os.truncate(log, size)
+    Path(broker.dir, "metadata.copy").unlink()
+    shutil.rmtree(Path(broker.dir, "t-0"))
+    outcomes = {line["partition"]: line["outcome"] for line in map(json.loads, re.findall("{.*}", recover("-nJ", broker.dir, status=1)))}
+    assert outcomes == {"__cluster_metadata-0": "changed", "t-0": "changed", "late-0": "refused"}, outcomes
+    assert broker.start().has_logged("partition.lost") and list(Path(broker.dir).glob("late-0.*-stray"))
+    broker.stop()
+
+
+def root_leaves_no_files_of_its_own_in_a_volume():
+    if os.geteuid() != 0:
+        print("skipped: needs root")
+        return
+    broker, _ = filled("volume", 25, 25)
+    segment(broker.dir, 10).unlink()
+    with tempfile.TemporaryDirectory(dir="/tmp") as volume:
+        shutil.copytree(broker.dir, volume, dirs_exist_ok=True)
+        if subprocess.run(["chown", "-R", "65534:65534", volume]).returncode != 0:
+            print("skipped: there is no other user")
+            return
+        os.chown(volume, 0, 65534)
+        os.chmod(volume, 0o770)
+        assert "gave up" in recover("--accept-loss", volume)
+        assert {path.stat().st_uid for path in Path(volume).rglob("*")} == {65534}
+
+
 def a_partial_backup_shows_no_undecided_transaction():
     broker = started("transactions")
     first, second = Producer(broker.client(), "first"), Producer(broker.client(), "second")
@@ -195,6 +244,9 @@ def a_repair_keeps_the_bytes_that_recovery_cuts():
     spoil(segment(broker.dir, 0), 4, at=8)
     damaged = segment(broker.dir, 0).read_bytes()
     assert "restored offsets 4 to 4 " in recover("--from", backup, broker.dir) and damaged in contents(broker.dir).values()
+    segment(broker.dir, 0).write_bytes(segment(broker.dir, 0).read_bytes() + b"torn")
+    recover("--accept-loss", Path(broker.dir, "t-0"))
+    recover("--dry-run", broker.dir)
     expect(broker, range(5))
 
 
@@ -286,6 +338,30 @@ def a_disk_that_leaves_log_dirs_is_given_up_and_can_return():
     assert parse_batches(segment(broker.dir, 0, replaced.name).read_bytes())[0][2] == b"new"
 
 
+def a_directory_that_is_left_out_by_mistake_is_awaited():
+    broker, second = with_two_disks("forgotten")
+    os.rename(second + ".disk", second)
+    for is_meant in False, True:
+        both = broker.settings.pop()
+        assert broker.start().client().produce("t", batch([b"x"]))[0] != 0
+        broker.stop()
+        line = next(line for line in broker.text().splitlines() if "partition.offline" in line and second in line)
+        if is_meant:
+            recover(*remedies(recover(*remedies(line)[0], status=1))[-1])
+            expect(broker, [])
+        broker.settings.append(both)
+        expect(broker, range(3))
+
+
+def a_disk_that_returns_wins_over_a_blank_folder():
+    broker, second = with_two_disks("returned")
+    both = broker.settings.pop()
+    expect(broker, [])
+    os.rename(second + ".disk", second)
+    broker.settings.append(both)
+    expect(broker, range(3))
+
+
 def folders_are_set_aside_moved_and_discarded():
     broker, _ = filled("folders", 15, 15)
     folder, target = Path(broker.dir, "t-0"), Path(TMP, "metadata-disk")
@@ -316,4 +392,6 @@ def folders_are_set_aside_moved_and_discarded():
 run(the_printed_remedies_lose_only_what_no_copy_has, a_repair_can_be_killed_or_fail_at_any_sync, a_backup_does_not_roll_back_a_compacted_topic,
     a_partial_backup_shows_no_undecided_transaction, the_end_of_a_lost_segment_comes_from_the_backup, a_wrong_backup_is_not_used,
     small_files_and_metadata_are_repaired, dump_notices_missing_segments, an_empty_disk_waits_for_the_operator,
-    a_disk_that_leaves_log_dirs_is_given_up_and_can_return, folders_are_set_aside_moved_and_discarded, a_repair_keeps_the_bytes_that_recovery_cuts)
+    a_disk_that_leaves_log_dirs_is_given_up_and_can_return, folders_are_set_aside_moved_and_discarded, a_repair_keeps_the_bytes_that_recovery_cuts,
+    a_smaller_file_from_before_a_compaction_is_not_served, a_dry_run_agrees_with_the_start, root_leaves_no_files_of_its_own_in_a_volume,
+    a_directory_that_is_left_out_by_mistake_is_awaited, a_disk_that_returns_wins_over_a_blank_folder)

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static const char usage[] =
     "usage: penstock recover [--from BACKUP]... [--accept-loss] [OPTION]... DIRECTORY...\n"
@@ -155,6 +156,7 @@ static bool examine_or_repair(struct recover *recover)
     if (is_whole && recover_metadata(recover))
         recover_partitions(recover);
     recover_close_dirs(&recover->dirs);
+    recover->cuts_tails = recover->accepts_loss;
     if (!each_argument(recover, recover_named_partition))
         recover->has_failed = true;
     if (is_whole || recover_problem_count(recover) > 0)
@@ -190,6 +192,24 @@ static bool run_recover_action(struct recover *recover)
     return examine_or_repair(recover);
 }
 
+/* All files of a broker have the same owner. The top of a volume may belong to root, with access for a group.
+ */
+static bool act_as_broker_user(struct recover *recover)
+{
+    for (int i = 0; i < recover->cli.argc && !recover->ownership.switched; i++) {
+        const char *path = recover->cli.argv[i];
+        char file[PATH_MAX];
+
+        if (!ownership_begin(&recover->cli, path, &recover->ownership))
+            return false;
+        if (recover->execute && !recover->ownership.switched &&
+            access(tree_path(path, META_PROPERTIES_FILE, file), F_OK) == 0 &&
+            !ownership_begin(&recover->cli, file, &recover->ownership))
+            return false;
+    }
+    return true;
+}
+
 static int run_recover(struct recover *recover)
 {
     bool repairs = recover->backup_path_count > 0 || (recover->accepts_loss && !recover->adopts);
@@ -206,10 +226,8 @@ static int run_recover(struct recover *recover)
     if (recover->cli.argc == 0)
         return cli_usage(&recover->cli, "expected a data directory");
     recover->execute = !recover->dry_run && (repairs || action_count > 0);
-    /* All directories of a broker have the same owner. */
-    for (int i = 0; i < recover->cli.argc && !recover->ownership.switched; i++)
-        if (!ownership_begin(&recover->cli, recover->cli.argv[i], &recover->ownership))
-            return CLI_FAILED;
+    if (!act_as_broker_user(recover))
+        return CLI_FAILED;
     recover->workers = mirror_start_workers(&recover->cli);
     cli_progress_start(&recover->progress, &recover->cli);
     recover->progress.unit = "partitions";

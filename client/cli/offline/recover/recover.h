@@ -40,6 +40,7 @@ struct recover {
     unsigned backup_path_count;
 
     bool execute;
+    bool cuts_tails; /* false: a bad end alone is left to the next start */
     struct ownership ownership;
     struct workers *workers;
     struct recover_dirs dirs;
@@ -59,8 +60,9 @@ struct recover {
 /* Adds a directory, unless `dirs` has it already. Returns NULL after printing an error. */
 struct data_dir *recover_add_dir(struct recover *recover, struct recover_dirs *dirs, const char *path);
 void recover_close_dirs(struct recover_dirs *dirs);
-/* Returns the first directory that has the entry, or the metadata; or NULL. */
+/* Returns the first directory that has the entry, the id or the metadata; or NULL. */
 struct data_dir *recover_dir_with(const struct recover_dirs *dirs, const char *name);
+struct data_dir *recover_dir_of_id(const struct recover_dirs *dirs, const struct uuid *id);
 struct data_dir *recover_metadata_dir(const struct recover_dirs *dirs);
 /* Checks that all directories and backups belong to one broker. Returns false after printing an error. */
 bool recover_check_dirs(struct recover *recover);

@@ -243,6 +243,7 @@ static void check_records(struct partition_check *check)
         recover->read_bytes += (uint64_t)log_size_bytes(mirror.log);
         status = log_salvage(mirror.log, &salvage);
         mirror_close(&mirror);
+        check->needs_repair |= recover->cuts_tails && mirror.truncated_bytes > 0;
         if (status == PST_OK && check->needs_repair && mirror.truncated_bytes > 0)
             status = keep_cut_segments(check);
         if (status == PST_OK && check->needs_repair)
@@ -258,19 +259,11 @@ static void check_records(struct partition_check *check)
 /* Whether the folder is missing, or as a start creates it for a lost partition. */
 static bool is_blank_partition(const struct partition_check *check)
 {
-    struct log_opening opening = data_dir_opening(check->dir, check->name);
-    struct segment_listing listing;
     char path[PATH_MAX];
-    enum pst_status status = listing_read(tree_path(check->dir->path, check->name, path), &listing);
-    bool is_blank;
 
-    if (status != PST_OK)
-        return !data_dir_has(check->dir, check->name);
-    is_blank = opening.recovery_point == 0 && !listing.has_snapshots && !listing.has_remote_checkpoint &&
-               (listing.count == 0 || (listing.count == 1 && listing.segments[0].base_offset == 0 &&
-                                       listing.segments[0].size_bytes == 0));
-    free(listing.segments);
-    return is_blank;
+    return !data_dir_has(check->dir, check->name) ||
+           (data_dir_opening(check->dir, check->name).recovery_point == 0 &&
+            listing_is_blank(tree_path(check->dir->path, check->name, path)));
 }
 
 /* Returns whether the folder is there now. */
@@ -376,13 +369,13 @@ struct folder_search {
 static struct data_dir *dir_for_lost_folder(struct folder_search *search, const struct uuid *id)
 {
     const struct recover_dirs *dirs = &search->recover->dirs;
-    struct data_dir *best = NULL;
+    struct data_dir *best = recover_dir_of_id(dirs, id);
 
+    if (best != NULL)
+        return best;
     for (unsigned i = 0; i < dirs->count; i++) {
         struct data_dir *dir = &dirs->at[i];
 
-        if (dir->meta_status == PST_OK && uuid_equal(&dir->meta.directory_id, id))
-            return dir;
         if ((dir != search->home || dir->partition_count > 1) &&
             (best == NULL || dir->partition_count < best->partition_count))
             best = dir;

@@ -45,6 +45,14 @@ struct data_dir *recover_dir_with(const struct recover_dirs *dirs, const char *n
     return NULL;
 }
 
+struct data_dir *recover_dir_of_id(const struct recover_dirs *dirs, const struct uuid *id)
+{
+    for (unsigned i = 0; i < dirs->count && !uuid_is_zero(id); i++)
+        if (dirs->at[i].meta_status == PST_OK && uuid_equal(&dirs->at[i].meta.directory_id, id))
+            return &dirs->at[i];
+    return NULL;
+}
+
 struct data_dir *recover_metadata_dir(const struct recover_dirs *dirs)
 {
     for (unsigned i = 0; i < dirs->count; i++)

@@ -9,6 +9,7 @@
 
 struct start_forecast {
     struct recover *recover;
+    const struct data_dir *home; /* of the metadata */
     unsigned total;
     unsigned partitions;
     unsigned changed;
@@ -67,17 +68,19 @@ static void print_forecast(struct start_forecast *forecast, const char *name, st
 static void forecast_metadata(struct start_forecast *forecast, const struct data_dir *dir)
 {
     struct recover *recover = forecast->recover;
-    enum pst_status status = recover_load_metadata(recover, dir, (struct metadata_repair){0});
+    enum pst_status status =
+        recover_load_metadata(recover, dir, (struct metadata_repair){.predicts_start = true});
     struct str notes = buf_view(&recover->metadata.text);
     struct str reason = str_null();
 
     recover->is_member = dir->is_member;
     str_take_prefix(&notes, METADATA_DIR_NAME ": ");
-    if (status != PST_OK || recover->metadata.condition == METADATA_LOST) {
+    forecast->has_damage |= recover->metadata.condition == METADATA_LOST;
+    if (status != PST_OK || recover->metadata.stops_start) {
         str_next_part(&notes, '\n', &reason);
         notes = str_null();
     }
-    print_forecast(forecast, METADATA_DIR_NAME, notes, reason, 0);
+    print_forecast(forecast, METADATA_DIR_NAME, notes, reason, recover->metadata.torn_bytes);
 }
 
 static void forecast_partition(struct start_forecast *forecast, const struct data_dir *dir, const char *name)
@@ -107,6 +110,26 @@ static void forecast_partition(struct start_forecast *forecast, const struct dat
                       forecast->total);
 }
 
+/* The command line need not name all directories, so only a named one can prove that a folder is lost. */
+static bool forecast_lost_folders(void *arg, const struct metadata_topic *topic)
+{
+    struct start_forecast *forecast = arg;
+    const struct recover_dirs *dirs = &forecast->recover->dirs;
+
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        struct uuid id = metadata_replica_directory(topic->partitions[i], forecast->home->meta.node_id);
+        char name[2 * NAME_MAX];
+
+        snprintf(name, sizeof name, "%s-%d", topic->name, i);
+        if (recover_dir_of_id(dirs, &id) != NULL && recover_dir_with(dirs, name) == NULL) {
+            print_forecast(forecast, name, STR_LITERAL("start empty, because its folder is missing\n"),
+                           str_null(), 0);
+            forecast->has_damage = true;
+        }
+    }
+    return true;
+}
+
 static void forecast_directory(struct start_forecast *forecast, const struct data_dir *dir)
 {
     const struct cli *cli = &forecast->recover->cli;
@@ -116,6 +139,7 @@ static void forecast_directory(struct start_forecast *forecast, const struct dat
                   dir->bad_checkpoint);
     if (metadata_is_kept_in(dir->path)) {
         forecast_metadata(forecast, dir);
+        forecast->home = dir;
     } else if (dir->partition_count == 0) {
         cli_error(cli, "%s has no partitions; expected a data directory (log.dirs)", dir->path);
         forecast->recover->has_failed = true;
@@ -128,6 +152,8 @@ static void forecast_directory(struct start_forecast *forecast, const struct dat
         if (data_is_partition(name))
             forecast_partition(forecast, dir, name);
     }
+    if (dir == forecast->home && forecast->recover->metadata.image != NULL)
+        metadata_topic_each(forecast->recover->metadata.image, forecast_lost_folders, forecast);
 }
 
 int recover_predict_start(struct recover *recover)
