@@ -3,6 +3,7 @@
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/print.h"
+#include "protocol/error_codes.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -227,6 +228,16 @@ bool consume_is_spare(struct consume *consume)
     return is_spare;
 }
 
+static bool was_topic_deleted(const struct consume *consume, const char *topic)
+{
+    const struct pst_topics *found = NULL;
+    bool deleted = pst_describe_topics(consume->cli.client, &topic, 1, CLI_CONNECT_MS, &found, NULL) == 0 &&
+                   found->count == 1 && found->topics[0].code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+
+    pst_result_free(found);
+    return deleted;
+}
+
 /* The commit before a partition was taken away may have failed, or may have left out unread records. */
 static bool check_former_partitions(struct consume *consume)
 {
@@ -242,6 +253,7 @@ static bool check_former_partitions(struct consume *consume)
         committed = pst_consumer_committed(consume->consumer, &name, 1, CLI_CONNECT_MS, &found, NULL) == 0 &&
                     found->count == 1 && found->offsets[0].offset >= part->next;
         pst_result_free(found);
+        committed = committed || was_topic_deleted(consume, part->topic); /* with its offsets */
         if (!committed)
             cli_error(&consume->cli, "%s %d was taken away, and its last printed records are not committed",
                       part->topic, part->partition);

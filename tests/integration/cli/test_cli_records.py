@@ -341,6 +341,29 @@ def a_commit_fails_during_a_rebalance():
             assert content(name, "-G " + name) == b""
 
 
+def records_read_after_their_partition_has_moved_are_not_committed():
+    fill("moves", 1)
+    line = "consume -G moves moves -o beginning %s -X client.id=" % QUICK  # the first member by name gets the partition
+    with running(line + "b") as process:
+        wait_for(lambda: unread(process.stdout) > 0, "the record", SECONDS)
+        with running(line + "a -X enable.auto.commit=false") as other:
+            assert next_line(other.stdout) == next_line(process.stdout) == b"0\n"
+            process.terminate()
+            assert process.wait(SECONDS) == 1 and b"taken away" in process.stderr.read()
+
+
+def a_deleted_topic_needs_no_commit():
+    fill("brief", 1)
+    with running("consume -G brief '^brief.*' -o beginning " + QUICK) as process:
+        next_line(process.stdout)
+        wait_for(lambda: committed("brief") == [1], "the commit", SECONDS)
+        penstock("topics delete brief")
+        fill("brief.next", 1)
+        next_line(process.stdout)
+        process.terminate()
+        assert process.wait(SECONDS) == 0, process.stderr.read()
+
+
 def a_refused_acknowledgement_is_a_failure():
     fill("unacknowledged", 1)
     penstock("configs set -G unacknowledged share.auto.offset.reset=earliest")
@@ -358,7 +381,8 @@ try:
         records_in_the_pipe_are_not_committed, a_rebalance_does_not_repeat_the_records_in_the_pipe, a_member_without_partitions_exits,
         a_forbidden_topic_is_reported_and_read_once_it_is_allowed, a_refused_commit_is_a_failure,
         a_signal_ends_the_wait_for_a_named_pipe, closed_input_and_output_are_errors, formats_read_files_as_editors_save_them,
-        a_parent_may_wait_before_it_reads, a_commit_fails_during_a_rebalance, a_refused_acknowledgement_is_a_failure)
+        a_parent_may_wait_before_it_reads, a_commit_fails_during_a_rebalance, a_refused_acknowledgement_is_a_failure,
+        records_read_after_their_partition_has_moved_are_not_committed, a_deleted_topic_needs_no_commit)
     broker.stop()
 finally:
     broker.kill()
