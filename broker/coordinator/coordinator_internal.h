@@ -32,6 +32,7 @@ struct slot {
     int32_t partition;
     int32_t leader_epoch; /* the latest known epoch, or -1 */
     bool is_led;          /* this broker leads in leader_epoch, so a shard is or will be loaded */
+    bool has_followed;    /* as in struct shard */
     struct shard *shard;  /* NULL if not loaded */
     bool touched;         /* used in this turn, so its outbox may need a flush */
     bool loading;

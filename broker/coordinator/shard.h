@@ -155,6 +155,7 @@ struct shard {
     uint64_t serial; /* unique in this process; a reloaded partition gets a new one */
     int32_t partition;
     int32_t leader_epoch;               /* the leader epoch in which the shard was loaded */
+    bool has_followed;                  /* since its start, this broker was in sync with another leader */
     int64_t end_offset;                 /* of the log, without the records in the outbox */
     void *state;                        /* owned by the shard kind */
     struct heap timers;                 /* struct shard_timer */

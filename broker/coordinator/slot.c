@@ -71,6 +71,7 @@ static void loading_done(struct mail *mail)
     if (slot->load_status == PST_OK) {
         slot->shard = slot->fresh;
         slot->shard->leader_epoch = slot->leader_epoch;
+        slot->shard->has_followed = slot->has_followed;
         slot->touched = true;
         shard_set_image(slot->shard, slot->thread->image);
         LOG_DEBUG("coordinator.loaded", "topic=%s partition=%d epoch=%d",
@@ -125,8 +126,11 @@ void slot_resign(struct slot *slot, const struct metadata_partition *assigned)
 void slot_assign(struct slot *slot, const struct metadata_partition *assigned)
 {
     const struct coordinator_settings *settings = &slot->coordinator->settings;
-    bool is_led = !settings->is_clustered || assigned->leader == (int32_t)settings->options->node_id;
+    int32_t node_id = (int32_t)settings->options->node_id;
+    bool is_led = !settings->is_clustered || assigned->leader == node_id;
 
+    slot->has_followed |= !is_led && assigned->leader != METADATA_NO_LEADER &&
+                          metadata_ids_have(assigned->isr, assigned->isr_count, node_id);
     if (assigned->leader_epoch <= slot->leader_epoch)
         return;
     slot->leader_epoch = assigned->leader_epoch;

@@ -52,6 +52,16 @@ static void describe_boot(struct log_manager *logs, struct buf *out)
     buf_printf(out, "loss ");
 }
 
+/* A directory that has been added since has no sign of a clean stop, and has lost nothing. */
+static bool was_stopped_cleanly(const struct log_manager *logs, const char *last_boot)
+{
+    unsigned listed = 0;
+
+    for (const char *at = last_boot; (at = strstr(at, "directory ")) != NULL; at++)
+        listed++;
+    return log_manager_was_closed(logs) || (listed > 0 && log_manager_closed_count(logs) >= listed);
+}
+
 int64_t power_loss_last_ms(const struct log_env *env, struct log_manager *logs, const char *dir)
 {
     enum pst_status status = PST_OK;
@@ -67,7 +77,7 @@ int64_t power_loss_last_ms(const struct log_env *env, struct log_manager *logs, 
         is_same_boot = ours.status == PST_OK && length > ours.length &&
                        memcmp(text, ours.at, ours.length) == 0 &&
                        str_parse_i64(str_of_bytes(text + ours.length, length - ours.length - 1), &loss_ms);
-        if (!is_same_boot && !log_manager_was_closed(logs))
+        if (!is_same_boot && !was_stopped_cleanly(logs, text))
             loss_ms = clock_wall_ms(env->clock);
         free(text);
     }

@@ -39,6 +39,7 @@ struct txn_pass {
     size_t partition_count, partition_capacity;
     struct watched_txn *txns;
     size_t count, capacity;
+    int64_t uptime_ms; /* of the watch */
     bool is_full;
     bool has_doubts;
     bool verifies; /* transaction.partition.verification.enable */
@@ -111,6 +112,13 @@ static int compare_watched_producers(const void *a, const void *b)
            (left->open.producer_id < right->open.producer_id);
 }
 
+/* Without verification, a client can open a transaction under any producer id, and put it in doubt with a
+ * higher epoch. A real producer with that higher epoch needs no fence. */
+static bool may_fence_producer(const struct txn_pass *pass, const struct watched_txn *txn)
+{
+    return pass->verifies || txn->open.age_ms >= pass->uptime_ms;
+}
+
 /* Also fences the producers of the forgotten transactions. Returns NULL if out of memory. */
 static const struct list_transactions_response_verdict *ask_about_txns(const struct txn_pass *pass)
 {
@@ -129,9 +137,11 @@ static const struct list_transactions_response_verdict *ask_about_txns(const str
             .producer_id = txn->open.producer_id,
             .producer_epoch = txn->open.producer_epoch,
             .topic = partition_topic(txn->partition),
+            .topic_id = txn->partition->topic_id,
             .partition = txn->partition->index,
+            .leader_epoch = txn->leader_epoch,
             .needs_verification = txn->open.is_in_doubt && pass->verifies,
-            .fence = txn->is_forgotten};
+            .fence = txn->is_forgotten && may_fence_producer(pass, txn)};
     }
     return txn_inquire(pass->api, &request, pass->arena);
 }
@@ -302,6 +312,7 @@ static int64_t run_txn_pass(void *arg)
     struct txn_watch *watch = arg;
     int64_t now_ms = clock_monotonic_us(&real_clock) / 1000;
     struct txn_pass pass = {.api = watch->api,
+                            .uptime_ms = now_ms - watch->started_ms,
                             .is_full = now_ms >= watch->full_pass_ms,
                             .verifies =
                                 OPTION_NOW(watch->api->options, transaction_partition_verification_enable)};
@@ -319,8 +330,8 @@ static int64_t run_txn_pass(void *arg)
         partition_unref(pass.partitions[i]);
     free(pass.partitions);
     free(pass.txns);
-    if (watch->settle_by_ms != 0 && (!pass.has_doubts || now_ms >= watch->settle_by_ms)) {
-        watch->settle_by_ms = 0;
+    if (!watch->has_settled && (!pass.has_doubts || pass.uptime_ms >= SETTLE_WAIT_MS)) {
+        watch->has_settled = true;
         completion_signal(&watch->settled);
     }
     watch->pause_ms = pass.has_doubts ? min_i64(2 * watch->pause_ms + 1, DOUBT_PAUSE_MS) : IDLE_PAUSE_MS;
@@ -330,7 +341,7 @@ static int64_t run_txn_pass(void *arg)
 enum pst_status txn_watch_start(struct txn_watch *watch, const struct api_env *api)
 {
     *watch = (struct txn_watch){.api = api, .ticker = {.tick = run_txn_pass, .arg = watch}};
-    watch->settle_by_ms = clock_monotonic_us(&real_clock) / 1000 + SETTLE_WAIT_MS;
+    watch->started_ms = clock_monotonic_us(&real_clock) / 1000;
     completion_init(&watch->settled);
     return ticker_start(&watch->ticker, "txn-watch") ? PST_OK : PST_NOMEM;
 }

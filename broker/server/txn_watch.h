@@ -15,8 +15,9 @@ struct txn_watch {
     const struct api_env *api;
     struct ticker ticker;
     struct completion settled;
-    int64_t settle_by_ms; /* monotonic; 0 once `settled` is signaled */
-    int64_t pause_ms;     /* after the last pass */
+    bool has_settled;
+    int64_t started_ms; /* monotonic */
+    int64_t pause_ms;   /* after the last pass */
     int64_t
         full_pass_ms; /* the monotonic time of the next pass that includes transactions that are merely old */
 };

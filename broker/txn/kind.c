@@ -128,12 +128,14 @@ static void txn_shard_loaded(struct shard *shard)
     shard_timer_start(shard, &table->expiry, shard->env->options->transaction_remove_expired_interval_ms);
 }
 
-/* A power loss may have taken records of the transaction, or its abort, and left no trace of that. */
+/* A power loss may have taken records of the transaction, or its abort, and left no trace of that. If
+ * another broker has been the coordinator since, it either kept its power or has applied this rule. */
 static bool may_be_incomplete(const struct shard *shard, const struct txn *txn)
 {
     int64_t restored_ms = txn_context(shard)->power_restored_ms;
 
-    return txn->update_ms < restored_ms && txn_synced_partitions(shard, txn) < txn->partitions.count;
+    return !shard->has_followed && txn->update_ms < restored_ms &&
+           txn_synced_partitions(shard, txn) < txn->partitions.count;
 }
 
 /* Does the part of the load that needs the topics' settings, before the first request. */

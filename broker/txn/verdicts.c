@@ -29,13 +29,29 @@ static bool commits_epoch(const struct shard *shard, const struct txn *txn, int1
             metadata_feature_level(shard->image, STR_LITERAL("transaction.version")) < 1);
 }
 
+/* A leader that has been replaced, or whose topic has been deleted, gets no marker and may not know why. */
+static bool is_from_current_leader(const struct shard *shard, const asked_txn *asked)
+{
+    const struct metadata_topic *topic = metadata_topic_find_by_id(shard->image, &asked->topic_id);
+
+    return topic != NULL && asked->partition >= 0 && asked->partition < topic->partition_count &&
+           topic->partitions[asked->partition]->leader_epoch <= asked->leader_epoch;
+}
+
 static enum txn_verdict verdict_on_txn(struct shard *shard, struct txn *txn, const asked_txn *asked,
                                        int64_t *ret_floor_offset)
 {
     const struct named_partition *partition =
         partition_names_find(&txn->partitions, asked->topic, asked->partition);
+    bool is_unverified = partition != NULL && asked->needs_verification && partition->is_unverified;
 
     *ret_floor_offset = -1;
+    if (!is_from_current_leader(shard, asked))
+        return TXN_VERDICT_LATER;
+    /* The leader may have had verification switched off, or have asked a deposed coordinator. So a missing
+     * verification is a reason to abort a whole transaction, but not a part of a committed one. */
+    if (is_unverified && txn->state == TXN_PREPARE_COMMIT && commits_epoch(shard, txn, asked->producer_epoch))
+        return TXN_VERDICT_KNOWN;
     if (asked->fence) {
         if (!shard_is_writable(shard))
             return TXN_VERDICT_LATER;
@@ -43,7 +59,7 @@ static enum txn_verdict verdict_on_txn(struct shard *shard, struct txn *txn, con
         shard_end_operation(shard);
         return TXN_VERDICT_FORGOTTEN;
     }
-    if (partition == NULL || (asked->needs_verification && partition->is_unverified))
+    if (partition == NULL || is_unverified)
         return TXN_VERDICT_FORGOTTEN;
     if (txn->state == TXN_PREPARE_ABORT || (txn->state == TXN_ONGOING && txn->forgotten_epoch >= 0))
         return TXN_VERDICT_LATER; /* the marker ends the transaction, unless the partition has a higher epoch

@@ -7,7 +7,9 @@ message ListTransactionsRequest request 66 0-2 flexible 0+ {
         ProducerId int64 0+
         ProducerEpoch int16 0+
         Topic string 0+
+        TopicId uuid 0+
         Partition int32 0+
+        LeaderEpoch int32 0+ # in which the sender leads the partition
         NeedsVerification bool 0+ # the coordinator knows the transaction only if it has verified the partition
         Fence bool 0+ # the sender is about to abort the transaction
     }

@@ -5,7 +5,7 @@ from tests.cluster.nodes import Cluster, eventually
 from tests.harness.batches import batch
 from tests.harness.client import Client, Closed, new_topic
 from tests.harness.messages import ask
-from tests.harness.transactions import TRANSACTIONAL
+from tests.harness.transactions import TRANSACTIONAL, read_committed
 
 GROUP, TXN = 0, 1
 RESPONSE_SECONDS = 8  # a paused broker causes no connection error
@@ -127,9 +127,9 @@ class RoamingRoutes(Routes):
 class Producer:
     """A transactional producer. With epochs=True it uses transaction.version 2."""
 
-    def __init__(self, routes: Routes, txn_id: str, epochs: bool = True) -> None:
+    def __init__(self, routes: Routes, txn_id: str, epochs: bool = True, timeout_ms: int = 60000) -> None:
         self.routes, self.txn_id, self.epochs = routes, txn_id, epochs
-        response = self.ask("InitProducerId", 5, {"transactionalId": txn_id, "transactionTimeoutMs": 60000})
+        response = self.ask("InitProducerId", 5, {"transactionalId": txn_id, "transactionTimeoutMs": timeout_ms})
         self.id, self.epoch, self.sequences, self.added = response["producerId"], response["producerEpoch"], {}, set()
 
     def ask(self, name: str, version: int, body: dict, error_of: "callable" = None) -> dict:
@@ -186,3 +186,12 @@ def committed_offset(routes: Routes, group: str, topic: str) -> int:
         assert part["errorCode"] == 0, part
         return part
     return eventually(fetched)["committedOffset"]
+
+
+def await_committed(routes: Routes, topic: str, partition: int, wanted: list[bytes]) -> None:
+    def is_read() -> bool:
+        routes.forget()
+        found = read_committed(routes.to(routes.leader(topic, partition)), topic, partition)
+        assert found == wanted, (topic, partition, found)
+        return True
+    eventually(is_read, 90)

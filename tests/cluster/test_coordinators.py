@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from tests.cluster import disks
 from tests.cluster.nodes import Broker, Cluster, eventually
-from tests.cluster.routes import TXN, Producer, Routes, committed_offset
+from tests.cluster.routes import TXN, Producer, Routes, await_committed, committed_offset
 from tests.harness.penstock import run
 from tests.harness.transactions import read_committed
 
@@ -43,15 +43,6 @@ def ids_of_broker_1(prefix: str) -> Iterator[str]:
     return filter(lambda name: routes.coordinator(name, TXN) == 1, (prefix + str(number) for number in itertools.count()))
 
 
-def await_committed(topic: str, partition: int, wanted: list[bytes]) -> None:
-    def is_read() -> bool:
-        routes.forget()
-        found = read_committed(routes.to(routes.leader(topic, partition)), topic, partition)
-        assert found == wanted, (topic, partition, found)
-        return True
-    eventually(is_read, 90)
-
-
 def a_synced_commit_waits_for_the_other_broker() -> None:
     """Apache Kafka ignores the request to sync, and must not take it for a marker."""
     routes.create("synced", [[1]], {"flush.messages": "1"})
@@ -69,7 +60,7 @@ def a_synced_commit_waits_for_the_other_broker() -> None:
             assert state["transactionState"] == ("PrepareCommit" if passing else "Ongoing"), state
             cluster.brokers[2].work()
         producer.end()
-        await_committed("plain", 0, [b"entry"] * (passing + 1))
+        await_committed(routes, "plain", 0, [b"entry"] * (passing + 1))
 
 
 def a_commit_covers_only_its_own_records_after_an_outage() -> None:
@@ -90,11 +81,11 @@ def a_commit_covers_only_its_own_records_after_an_outage() -> None:
     cluster.brokers[1].restart()
     cluster.brokers[2].start()
     for topic, producer in producers.items():
-        await_committed(topic, 0, [b"committed"])
+        await_committed(routes, topic, 0, [b"committed"])
         again = Producer(routes, producer.txn_id, producer.epochs)
         again.send(topic, 1, [b"again"])
         again.end()
-        await_committed(topic, 1, [b"again"])
+        await_committed(routes, topic, 1, [b"again"])
 
 
 with Cluster() as cluster:

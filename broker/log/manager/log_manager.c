@@ -121,12 +121,18 @@ bool log_manager_is_complete(const struct log_manager *manager)
     return true;
 }
 
+unsigned log_manager_closed_count(const struct log_manager *manager)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        count += manager->dirs[i].clean;
+    return count;
+}
+
 bool log_manager_was_closed(const struct log_manager *manager)
 {
-    for (unsigned i = 0; i < manager->dir_count; i++)
-        if (!manager->dirs[i].clean)
-            return false;
-    return true;
+    return log_manager_closed_count(manager) == manager->dir_count;
 }
 
 int64_t log_manager_last_broker_epoch(const struct log_manager *manager)

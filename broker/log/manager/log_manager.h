@@ -69,6 +69,7 @@ bool log_manager_is_complete(const struct log_manager *manager); /* no directory
 /* Whether the last shutdown was clean in every directory, so that no record that a client has seen can be
  * missing. */
 bool log_manager_was_closed(const struct log_manager *manager);
+unsigned log_manager_closed_count(const struct log_manager *manager); /* of directories in which it was */
 /* Returns the broker epoch of the last shutdown if that was clean and all directories agree, and -1
  * otherwise. */
 int64_t log_manager_last_broker_epoch(const struct log_manager *manager);

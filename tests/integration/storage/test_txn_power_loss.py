@@ -142,6 +142,19 @@ def only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics():
     broker.stop()
 
 
+def an_added_disk_is_no_power_loss():
+    broker = start("added")
+    producer = Producer(broker.client(), "app")
+    create(producer.client, "t")
+    send(producer, "t", b"debit")
+    broker.stop()
+    reboot(broker)
+    broker.settings.append("log.dirs=%s,%s-new" % (broker.dir, broker.dir))
+    producer.client = broker.start().client()
+    assert end(producer) == 0 and settled(producer.client, "t") == [b"debit"]
+    broker.stop()
+
+
 def a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log():
     broker = start("synced", "penstock.log.dirs.stall.ms=600000")
     reader = broker.client()
@@ -210,6 +223,19 @@ def a_new_epoch_does_not_continue_a_transaction_without_a_marker():
     broker.stop()
 
 
+def an_unverified_batch_with_another_producers_id_does_not_fence_it():
+    broker = start("other", "transaction.partition.verification.enable=false")
+    owner, other = (Producer(broker.client(), name, False) for name in ("owner", "other"))
+    create(owner.client, "t", partitions=2)
+    send(owner, "t", b"debit", 0)
+    other.id, other.added = owner.id, {("t", 1)}
+    for epoch in (owner.epoch, owner.epoch + 1):
+        other.epoch, other.sequences = epoch, {}
+        send(other, "t", b"stray", 1)
+    assert end(owner) == 0 and settled(owner.client, "t") == [b"debit"]
+    broker.stop()
+
+
 def only_a_broker_may_have_a_producer_fenced():
     broker = start("acls", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true",
                    http=False)
@@ -220,7 +246,8 @@ def only_a_broker_may_have_a_producer_fenced():
     rule = {"resourceType": 4, "resourceName": "kafka-cluster", "resourcePatternType": 3, "principal": "User:broker", "host": "*", "operation": 2,
             "permissionType": 3}
     assert ask(client, "CreateAcls", 2, {"creations": [rule]})["results"][0]["errorCode"] == 0
-    asked = {"producerId": producer.id, "producerEpoch": producer.epoch, "topic": "t", "partition": 0, "fence": True}
+    asked = {"producerId": producer.id, "producerEpoch": producer.epoch, "topic": "t", "partition": 0, "fence": True,
+             "topicId": ask(client, "Metadata", 12, {"topics": [{"name": "t"}]})["topics"][0]["topicId"], "leaderEpoch": 1000}
     assert ask(client, "ListTransactions", 0, {"openTxns": [asked]})["errorCode"] == CLUSTER_AUTHORIZATION_FAILED
     assert end(producer) == 0
     broker.stop()
@@ -228,6 +255,6 @@ def only_a_broker_may_have_a_producer_fenced():
 
 run(no_pair_of_lost_tails_commits_an_unfinished_transaction, forgotten_offsets_are_not_committed_by_the_next_transaction,
     a_producer_cannot_commit_the_rest_of_a_forgotten_transaction, only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics,
-    a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log, a_transaction_on_unsynced_topics_syncs_nothing,
+    an_added_disk_is_no_power_loss, a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log, a_transaction_on_unsynced_topics_syncs_nothing,
     health_reports_a_transaction_that_the_broker_may_not_abort, a_new_epoch_does_not_continue_a_transaction_without_a_marker,
-    only_a_broker_may_have_a_producer_fenced)
+    an_unverified_batch_with_another_producers_id_does_not_fence_it, only_a_broker_may_have_a_producer_fenced)
