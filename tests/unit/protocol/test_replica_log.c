@@ -18,24 +18,24 @@ static int32_t better_of(struct replica_log one, struct replica_log two)
 }
 
 static const struct replica_log empty = {0};
-static const struct replica_log old_tail = {100, 50, false, 1, {{1, 0}}};
-static const struct replica_log new_epoch = {70, 50, false, 2, {{2, 60}, {1, 0}}};
+static const struct replica_log old_tail = {0, 100, 50, false, 1, {{1, 0}}};
+static const struct replica_log new_epoch = {0, 70, 50, false, 2, {{2, 60}, {1, 0}}};
 
 static void a_later_epoch_beats_a_longer_log_and_any_log_beats_none(void **state)
 {
     (void)state;
     assert_int_equal(better_of(old_tail, new_epoch), 2);
     assert_int_equal(better_of(old_tail, empty), 1);
-    assert_int_equal(better_of(old_tail, (struct replica_log){101, 0, true, 1, {{1, 0}}}), 2);
-    assert_int_equal(better_of(old_tail, (struct replica_log){100, 100, true, 1, {{1, 0}}}), 1);
+    assert_int_equal(better_of(old_tail, (struct replica_log){0, 101, 0, true, 1, {{1, 0}}}), 2);
+    assert_int_equal(better_of(old_tail, (struct replica_log){0, 100, 100, true, 1, {{1, 0}}}), 1);
 }
 
 /* The leader of epoch 3 committed its records of epoch 1, and appended none of its own. */
 static void a_committed_record_beats_a_later_epoch(void **state)
 {
     (void)state;
-    assert_int_equal(better_of((struct replica_log){100, 61, false, 1, {{1, 0}}}, new_epoch), 1);
-    assert_int_equal(better_of((struct replica_log){100, 60, false, 1, {{1, 0}}}, new_epoch), 2);
+    assert_int_equal(better_of((struct replica_log){0, 100, 61, false, 1, {{1, 0}}}, new_epoch), 1);
+    assert_int_equal(better_of((struct replica_log){0, 100, 60, false, 1, {{1, 0}}}, new_epoch), 2);
 }
 
 static void a_log_that_retention_has_emptied_beats_an_old_one(void **state)
