@@ -7,6 +7,7 @@
 #include "broker/log/files/segment_gap.h"
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/files/text_file.h"
+#include "broker/log/files/text_line.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/remote_start.h"
 #include "common/minmax.h"
@@ -387,6 +388,43 @@ static enum pst_status remove_stale_segments(struct log *log, const struct manif
     return status;
 }
 
+#define SKIPPED_START_FILE ".skipped-start"
+
+void log_note_skipped_start(struct log *log, int64_t offset)
+{
+    struct buf text;
+
+    buf_init(&text, 64);
+    buf_printf(&text, "%" PRId64 "\n", offset);
+    pthread_mutex_lock(&log->files_lock);
+    if (log->deleted)
+        buf_free(&text);
+    else if (text_file_save(log->env.files, log->path, SKIPPED_START_FILE, &text) == PST_IO)
+        log_fail(log, "saving " SKIPPED_START_FILE, PST_IO);
+    pthread_mutex_unlock(&log->files_lock);
+}
+
+static enum pst_status remove_returned_segments(struct log *log, int64_t start_offset)
+{
+    enum pst_status status = PST_OK;
+    int64_t skipped_to;
+    struct str rest;
+    size_t length;
+    char *text;
+
+    if (log->segments[0]->base_offset >= start_offset ||
+        text_file_load(log->path, SKIPPED_START_FILE, 64, &text, &length, NULL) != PST_OK)
+        return PST_OK;
+    rest = str_of_bytes(text, length);
+    if (!text_line_number(&rest, 0, INT64_MAX, &skipped_to))
+        skipped_to = 0;
+    free(text);
+    while (status == PST_OK && log->segment_count > 1 && log->segments[0]->base_offset < skipped_to &&
+           log->segments[1]->base_offset <= start_offset)
+        status = remove_stale_segment(log, 0);
+    return status;
+}
+
 /* ---- opening ---- */
 
 /* Whether the segment's batches reach `end_offset`. A copy of a running broker's directory can have a
@@ -563,7 +601,9 @@ static enum pst_status apply_loaded(struct log *log, const struct manifest *mani
         status = settle_lost_end(log, opening, last_offset);
     if (status != PST_OK || log->segment_count == 0)
         return status;
-    status = remove_stale_segments(log, manifest, opening);
+    status = remove_returned_segments(log, opening->log_start_checkpoint);
+    if (status == PST_OK)
+        status = remove_stale_segments(log, manifest, opening);
     if (status == PST_OK)
         status = expect_segments(log, manifest, opening->log_start_checkpoint, ret_sealed_end);
     if (*ret_sealed_end > opening->recovery_point)

@@ -27,6 +27,10 @@ MUST_CHECK enum pst_status log_remove_manifest(struct log *log);
 /* Saves the manifest if it lacks something. Cheap otherwise. The caller holds no lock. */
 void log_refresh_manifest(struct log *log);
 
+/* Notes that the log start has risen to `offset` only because files are missing. If they come back, they may
+ * be the only copy, so log_apply_manifest sets them aside before retention deletes them. */
+void log_note_skipped_start(struct log *log, int64_t offset);
+
 /* Recovery calls this once the listed segments, if any, are in the log. Segments that are missing or too
  * short get their expected size and are marked as damaged. Raises the log start and the recovery point in
  * *opening to those of the manifest. *ret_sealed_end is the offset below which recovery must truncate

@@ -3,10 +3,12 @@
 
 #include "broker/metadata/files/local_salvage.h"
 #include "broker/metadata/image/replay.h"
+#include "broker/metadata/image/unused_producer_id.h"
 #include "broker/metadata/incarnation.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
+#include "msg/producer_ids_record.h"
 #include "msg/voters_record.h"
 
 #include <limits.h>
@@ -93,6 +95,23 @@ static enum pst_status replace_lost_features(struct image_change *change)
     return status;
 }
 
+/* Apache Kafka would give out the lost ids again, and take new records for retries of old ones. */
+static enum pst_status skip_lost_producer_ids(struct image_change *change, int64_t now_ms)
+{
+    struct producer_ids_record record;
+    enum pst_status status;
+    struct buf frame;
+
+    message_init(&producer_ids_record_schema, &record);
+    record.next_producer_id = unused_producer_id(metadata_next_producer_id(change->next), now_ms);
+    buf_init(&frame, SIZE_MAX);
+    status = record_frame(RECORD_PRODUCER_IDS, 0, &producer_ids_record_schema, &record, &frame);
+    if (status == PST_OK)
+        status = salvage_record(change, buf_view(&frame));
+    buf_free(&frame);
+    return status;
+}
+
 enum pst_status local_load(struct local_metadata *local, struct local_loading *loading)
 {
     struct replay replay = {.timestamp_ms = NO_TIMESTAMP,
@@ -120,6 +139,8 @@ enum pst_status local_load(struct local_metadata *local, struct local_loading *l
             status = salvage_finish(&replay.change, node_id);
         if (status == PST_OK)
             status = replace_lost_features(&replay.change);
+        if (status == PST_OK)
+            status = skip_lost_producer_ids(&replay.change, loading->now_ms);
     }
     if (status == PST_OK)
         status = image_change_finish(&replay.change);

@@ -41,6 +41,7 @@ bool log_skip_lost_start(struct log *log, int64_t limit)
 
     if (start <= before.start || log_raise_start(log, start, &start) != PST_OK)
         return false;
+    log_note_skipped_start(log, start);
     LOG_WARN("log.start.missing",
              "path=%s first_offset=%" PRId64 " end_offset=%" PRId64
              " reason=\"another program has removed the oldest segments\" effect=\"the log now starts after "

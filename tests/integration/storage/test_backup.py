@@ -220,7 +220,7 @@ def the_partitions_are_much_newer_than_the_metadata():
         client = broker.client()
         assert client.create_topic("orders")[0] == 0 and client.create_topic("ledger")[0] == 0
         transactional = Producer(client, "t")
-        command("cp", "-a", directory, backup)
+        wait_for(lambda: with_cp(directory, backup), "a copy during which no file vanishes")
         ids = [client.init_producer_id()[0] for _ in range(1100)]  # into the next block of ids
         Idempotent(client).send("orders", b"old")
         for _ in range(3):

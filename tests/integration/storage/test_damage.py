@@ -108,7 +108,7 @@ def a_lost_segment_stops_consumers_until_the_operator_gives_it_up():
 def the_log_starts_after_oldest_segments_that_were_removed():
     broker, folder = filled("oldest")
     first, second, _ = sorted(glob.glob(folder + "/*.log"))
-    os.unlink(first)
+    os.rename(first, broker.dir + ".moved")
     broker.start()
     assert broker.has_logged("log.start.missing") and not is_damaged(broker), broker.text()
     os.unlink(second)  # while it runs
@@ -116,6 +116,10 @@ def the_log_starts_after_oldest_segments_that_were_removed():
     broker.kill()
     assert not is_damaged(broker.start()) and not broker.has_logged("log.damaged")
     broker.stop()
+    os.rename(broker.dir + ".moved", first)  # retention would delete this only copy
+    assert not is_damaged(broker.start())
+    broker.stop()
+    assert len(command("dump", "--export", first + ".damaged").stdout.splitlines()) == 26
 
 
 def a_compacted_topic_does_not_skip_its_oldest_segments():

@@ -239,6 +239,7 @@ static void expect_start(size_t topics, bool is_guarded)
     assert_int_equal(metadata_topic_count(md->image), topics);
     assert_int_equal(!str_is_null(setting(METADATA_RESOURCE_BROKER, "", CLEANUP_PAUSED_KEY)), is_guarded);
     assert_int_equal(!str_is_null(setting(METADATA_RESOURCE_BROKER, "", ACLS_SUSPENDED_KEY)), is_guarded);
+    assert_true(!is_guarded || metadata_next_producer_id(md->image) > 0);
 }
 
 static const struct metadata_repair accepting = {.execute = true, .accepts_loss = true};
