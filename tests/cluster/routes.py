@@ -138,13 +138,16 @@ class Producer:
     def who(self) -> dict:
         return {"transactionalId": self.txn_id, "producerId": self.id, "producerEpoch": self.epoch}
 
-    def send(self, topic: str, partition: int, values: list[bytes]) -> None:
+    def add(self, topic: str, partition: int) -> None:
         if not self.epochs and (topic, partition) not in self.added:
             self.ask("AddPartitionsToTxn", 3, {
                 "v3AndBelowTransactionalId": self.txn_id, "v3AndBelowProducerId": self.id,
                 "v3AndBelowProducerEpoch": self.epoch, "v3AndBelowTopics": [{"name": topic, "partitions": [partition]}]},
                 lambda a: a["resultsByTopicV3AndBelow"][0]["resultsByPartition"][0]["partitionErrorCode"])
             self.added.add((topic, partition))
+
+    def send(self, topic: str, partition: int, values: list[bytes]) -> None:
+        self.add(topic, partition)
         sequence = self.sequences.setdefault((topic, partition), 0)
 
         def produce() -> bool:

@@ -88,6 +88,30 @@ def a_commit_covers_only_its_own_records_after_an_outage() -> None:
         await_committed(routes, topic, 1, [b"again"])
 
 
+def a_transaction_in_doubt_waits_for_its_coordinator() -> None:
+    routes.create("waiting", [[2]])
+    producer = Producer(routes, eventually(lambda: next(ids_of_broker_1("waiting"))), timeout_ms=900000)
+    producer.send("waiting", 0, [b"entry"])
+    cluster.brokers[1].kill()
+    cluster.brokers[2].restart().wait_for_event(" txn.hanging ")
+    cluster.brokers[1].start()
+    routes.forget()
+    producer.end()
+    await_committed(routes, "waiting", 0, [b"entry"])
+
+
+def the_next_transaction_of_an_epoch_does_not_adopt_aborted_records() -> None:
+    routes.create("adopted", [[2]])
+    producer = Producer(routes, eventually(lambda: next(ids_of_broker_1("adopted"))), epochs=False, timeout_ms=900000)
+    producer.send("adopted", 0, [b"aborted"])
+    producer.end(commit=False)
+    producer.add("adopted", 0)
+    cluster.brokers[2].kill()
+    (segment,) = disks.segments(os.path.join(cluster.brokers[2].dir, "adopted-0"))
+    os.truncate(segment, disks.batch_positions(segment)[1])
+    cluster.brokers[2].start().wait_for_event(" txn.forgotten topic=adopted ")
+
+
 with Cluster() as cluster:
     cluster.add(1, ONE_REPLICA).start()
     if "apache" in sys.argv:
@@ -98,4 +122,5 @@ with Cluster() as cluster:
     routes = Routes(cluster)
     run(transactions_span_brokers, a_synced_commit_waits_for_the_other_broker)
     if not cluster.apache:
-        run(a_commit_covers_only_its_own_records_after_an_outage)
+        run(a_commit_covers_only_its_own_records_after_an_outage, a_transaction_in_doubt_waits_for_its_coordinator,
+            the_next_transaction_of_an_epoch_does_not_adopt_aborted_records)

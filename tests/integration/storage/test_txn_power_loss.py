@@ -109,8 +109,8 @@ def forgotten_offsets_are_not_committed_by_the_next_transaction():
 
 
 def a_producer_cannot_commit_the_rest_of_a_forgotten_transaction():
-    for epochs in (False, True):
-        broker = start("rest-%s" % epochs)
+    for epochs, verifies in itertools.product((False, True), ("false", "true")):
+        broker = start("rest-%s-%s" % (epochs, verifies), "transaction.partition.verification.enable=" + verifies)
         producer = Producer(broker.client(), "app", epochs)
         create(producer.client, "t", partitions=2)
         send(producer, "t", b"debit", 0)
@@ -211,6 +211,18 @@ def health_reports_a_transaction_that_the_broker_may_not_abort():
     broker.stop()
 
 
+def a_running_broker_aborts_a_hanging_transaction_once_it_verifies():
+    broker = start("running", "transaction.partition.verification.enable=false")
+    producer = Producer(broker.client(), "app", False)
+    create(producer.client, "t")
+    producer.added.add(("t", 0))
+    send(producer, "t", b"lost")
+    broker.cli("cluster", "defaults", "transaction.partition.verification.enable=true", "--execute")
+    broker.wait_for_event(" txn.forgotten ")
+    assert settled(producer.client, "t") == []
+    broker.stop()
+
+
 def a_new_epoch_does_not_continue_a_transaction_without_a_marker():
     broker = start("epoch", "transaction.partition.verification.enable=false")
     producer = Producer(broker.client(), "app", False)
@@ -257,4 +269,5 @@ run(no_pair_of_lost_tails_commits_an_unfinished_transaction, forgotten_offsets_a
     a_producer_cannot_commit_the_rest_of_a_forgotten_transaction, only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics,
     an_added_disk_is_no_power_loss, a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log, a_transaction_on_unsynced_topics_syncs_nothing,
     health_reports_a_transaction_that_the_broker_may_not_abort, a_new_epoch_does_not_continue_a_transaction_without_a_marker,
+    a_running_broker_aborts_a_hanging_transaction_once_it_verifies,
     an_unverified_batch_with_another_producers_id_does_not_fence_it, only_a_broker_may_have_a_producer_fenced)
