@@ -259,7 +259,8 @@ enum pst_status truncation_copy_bytes(const struct file_ops *files, const struct
     enum pst_status status = buffer == NULL ? PST_NOMEM : PST_OK;
     int64_t at = begin;
 
-    segment_note_read(from, begin, end - begin);
+    if (from != NULL) /* a log that restarts copies nothing */
+        segment_note_read(from, begin, end - begin);
     while (status == PST_OK && at < end) {
         size_t length = end - at < (int64_t)COPIED_AT_ONCE ? (size_t)(end - at) : COPIED_AT_ONCE;
         ssize_t got = pread(from->fd, buffer, length, at);
