@@ -150,6 +150,14 @@ static int64_t retention_limit_of(const struct apply_item *item)
     return INT64_MAX;
 }
 
+static bool is_switched_on(const struct apply_item *item)
+{
+    struct str rest = item->value, trimmed;
+
+    return str_next_item(&rest, &trimmed) && trimmed.length == strlen("true") &&
+           strncasecmp(trimmed.at, "true", trimmed.length) == 0;
+}
+
 static bool keeps_fewer_records(const struct apply_item *item, const struct apply_item *old)
 {
     static const char limits[] =
@@ -158,6 +166,8 @@ static bool keeps_fewer_records(const struct apply_item *item, const struct appl
 
     if (str_list_has(str_of(limits), item->key))
         return retention_limit_of(item) < retention_limit_of(old);
+    if (str_equal_text(item->key, "remote.storage.enable"))
+        return is_switched_on(old) && !is_switched_on(item);
     if (!str_equal_text(item->key, "cleanup.policy"))
         return false;
     while (str_next_item(&policies, &policy))

@@ -4,6 +4,7 @@ import os, subprocess
 from pathlib import Path
 
 from tests.harness.penstock import BUILD, TMP, Broker, run
+from tests.harness.tiering import TieredBroker
 
 AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 SECURED = [AUTHORIZER, "super.users=User:admin;User:ANONYMOUS"]
@@ -95,6 +96,16 @@ def a_restart_restores_the_file_and_deletes_nothing():
     broker.stop()
 
 
+def a_start_does_not_turn_tiering_off() -> None:
+    for deletes in "true", "false":
+        text = "topics: [{name: a, config: {remote.storage.enable: false, remote.log.delete.on.disable: %s}}]" % deletes
+        broker = TieredBroker("tiered-" + deletes, [file_option(text)]).start()
+        broker.cli("configs", "set", "-t", "a", "remote.storage.enable=TRUE")
+        expected = broker.cli("export")
+        assert broker.restart().cli("export") == expected and broker.has_logged("apply.conflict")
+        broker.stop()
+
+
 def a_restart_does_not_take_back_a_longer_retention():
     text = "topics: [{name: a, config: {retention.ms: 1h, retention.bytes: 1GB, cleanup.policy: delete, segment.ms: 1h}}]"
     broker = Broker("retained", [file_option(text)]).start()
@@ -141,4 +152,5 @@ def kafka_create_topics_creates_missing_topics():
 
 run(a_file_is_planned_applied_and_exported, only_the_named_kinds_are_deleted, mistakes_are_named, a_restart_restores_the_file_and_deletes_nothing,
     a_node_that_cannot_apply_its_file_does_not_serve, the_next_start_completes_what_a_disk_has_interrupted,
-    a_restart_does_not_take_back_a_longer_retention, kafka_create_topics_creates_missing_topics)
+    a_start_does_not_turn_tiering_off,
+        a_restart_does_not_take_back_a_longer_retention, kafka_create_topics_creates_missing_topics)
