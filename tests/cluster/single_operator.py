@@ -20,6 +20,11 @@ class Operator:
         self.bed, self.daemon, self.backups, self.restore_settings = bed, bed.daemons[NODE], backups, restore_settings
         self.commands: list[list[str]] = []
 
+    def was_told_of_loss(self, partition: str) -> bool:
+        with open(os.path.join(penstock.TMP, "operator.log"), "a+") as log:
+            log.seek(0)
+            return any(line.startswith(partition + ": restored") and "any later records are lost" in line for line in log)
+
     def has_accepted_loss(self) -> bool:
         return any("--accept-loss" in words for words in self.commands)
 

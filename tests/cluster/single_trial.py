@@ -311,7 +311,9 @@ class SingleTrial:
         judge.excuse_commits(self.commits, survey)
 
     def excuse(self, accident: Accident, operator: Operator, before: Survey, after: Survey) -> None:
-        """A destroyed record may be missing only if the operator has accepted that, or has removed it. A backup must have been used."""
+        """A destroyed record may be missing only if the operator has accepted that, has removed it, or was told so by the repair.
+
+        A backup must have been used."""
         if accident.loses_power():
             self.excuse_unsynced(before)
         if "disk_replaced" in accident:
@@ -320,7 +322,9 @@ class SingleTrial:
             if "disk_replaced" in accident or accident.loses_power() and not ledger.topic.startswith(SYNCED):
                 ledger.excuse()
         is_by_hand = accident & {"oldest_removed", "active_emptied", "folder_lost"}
-        for writer in self.writers if is_by_hand or operator.has_accepted_loss() else []:
+        for writer in self.writers:
+            if not (is_by_hand or operator.has_accepted_loss() or operator.was_told_of_loss(writer.name)):
+                continue
             destroyed = before.held(writer.name) - after.held(writer.name)
             if not is_by_hand and not isinstance(writer, TableWriter):
                 destroyed -= self.backup.held(writer.name)
