@@ -44,7 +44,7 @@ lines=$(wc -l <"$file")
 bytes=$(wc -c <"$file")
 
 began=$(now_ms)
-"$build/penstock" produce -t demo <"$file"
+"$build/penstock" produce -t demo -X batch.size=16384 <"$file" # the broker maps its files for batches of up to 100 KB
 say "produced $lines lines, $bytes bytes, acknowledged, in $(($(now_ms) - began)) ms"
 
 began=$(now_ms)
