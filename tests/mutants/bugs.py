@@ -116,7 +116,7 @@ CLUSTER_BUGS = {
         "lifecycle->incarnation = (struct uuid){{1, (uint8_t)lifecycle->settings.node_id}};", LOSS,
         ("body->want_shut_down = lifecycle->is_leaving;", "body->want_fence |= lifecycle->is_leaving;")),  # otherwise it could never rejoin
     "a new disk stays empty": of_fault(
-        "empty_disk", "broker/log/manager/log_loading.c", "return manager->env.replicated && log_manager_is_complete(manager);", "return false;",
+        "empty_disk", "broker/log/manager/log_loading.c", "(is_absent_dir(manager, directory) && log_manager_is_complete(manager) &&", "(false &&",
         "to be in sync"),
     "a clean shutdown counts although the logs are shorter": of_fault(
         "outage_damaged_after_stop", "broker/server/replica_manager.c", FIND_LOSS, "LOG_LOSS_NONE;", LOSS),
