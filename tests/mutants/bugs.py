@@ -132,7 +132,7 @@ CLUSTER_BUGS = {
     "accidents: any replica leads": of_accident(
         "stale_replica", ELIGIBILITY, "best->broker_id == broker_id", "broker_id == 3", "lost: "),
     "accidents: an election does not wait for an absent replica": of_accident(
-        "power=123 late=3", ELIGIBILITY, "!is_forced && has_replica_in_state(partition, reports, REPLICA_ABSENT)", "false", "lost: "),
+        "power=123 late=3", ELIGIBILITY, "!is_forced && replica_awaited(partition, reports) != NULL", "false", "lost: "),
     "accidents: a forced election destroys records": of_accident(
         "forced_stale_replica", "broker/log/truncation.c", "status = truncation_save_write(ret);",
         "ret->kind = SET_ASIDE_NOTHING; status = truncation_save_write(ret);", "lost: "),
