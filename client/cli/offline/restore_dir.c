@@ -4,6 +4,7 @@
 #include "broker/log/files/text_file.h"
 #include "broker/log/files/trash.h"
 #include "broker/log/manager/log_manager.h"
+#include "broker/metadata/files/names.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -95,7 +96,8 @@ static bool remove_unfinished_restore(const struct restore_dir *dir)
         int32_t partition;
 
         if (!log_dir_name_parse(str_of(entry->d_name), &topic, &partition) &&
-            strcmp(entry->d_name, NEEDS_AUTHORIZER_FILE) != 0)
+            strcmp(entry->d_name, NEEDS_AUTHORIZER_FILE) != 0 &&
+            strcmp(entry->d_name, METADATA_COPY_FILE) != 0)
             continue;
         snprintf(path, sizeof path, "%s/%s", dir->path, entry->d_name);
         trash_remove_now(&posix_files, path);
