@@ -323,8 +323,9 @@ class SingleTrial:
                 ledger.excuse()
         is_by_hand = accident & {"oldest_removed", "active_emptied", "folder_lost"}
         for writer in self.writers:
-            if not (is_by_hand or operator.has_accepted_loss() or operator.was_told_of_loss(writer.name)):
-                continue
+            if operator.was_told_of_loss(writer.name):
+                self.counts["records destroyed"] += judge.excuse_records(writer, self.backup)
+        for writer in self.writers if is_by_hand or operator.has_accepted_loss() else []:
             destroyed = before.held(writer.name) - after.held(writer.name)
             if not is_by_hand and not isinstance(writer, TableWriter):
                 destroyed -= self.backup.held(writer.name)
