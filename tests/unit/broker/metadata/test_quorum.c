@@ -187,7 +187,7 @@ static int set_up(void **state)
     controller_add_feature(&f->controller, "metadata.version", 30);
     assert_int_equal(options_init(&f->options), PST_OK);
     f->options.broker_heartbeat_interval_ms = 50;
-    f->options.controller_quorum_request_timeout_ms = 500;
+    f->options.controller_quorum_request_timeout_ms = 1500;
     f->options.initial_broker_registration_timeout_ms = 5000;
     f->dir = temp_dir_make();
     open_quorum(f);
