@@ -84,7 +84,8 @@ static enum pst_status read_intact(struct salvaging *run, struct log *log, int64
 }
 
 /* Whether the logs have different batches at `offset`. A log that has lost records may have used their
- * offsets again, even in the same leader epoch. Compaction changes a batch's record count or attributes. */
+ * offsets again, even in the same leader epoch. Compaction changes a batch's record count or sets its delete
+ * horizon, but keeps its producer and its leader epoch. */
 static bool differ_at(struct salvaging *run, int64_t offset)
 {
     const struct record_batch_info *theirs = &run->first;
@@ -95,10 +96,11 @@ static bool differ_at(struct salvaging *run, int64_t offset)
     ours = run->first;
     if (read_intact(run, run->backup, offset, INT64_MAX, 1) != PST_OK || theirs->base_offset > offset)
         return false;
-    if (ours.last_offset_delta != theirs->last_offset_delta)
+    if (ours.last_offset_delta != theirs->last_offset_delta || ours.leader_epoch != theirs->leader_epoch ||
+        ours.producer_id != theirs->producer_id)
         return true;
     return ours.crc != theirs->crc && ours.record_count == theirs->record_count &&
-           ours.attributes == theirs->attributes;
+           ((ours.attributes ^ theirs->attributes) & RECORD_BATCH_DELETE_HORIZON) == 0;
 }
 
 /* Finds the offset up to which the backup can fill a part of a gap. Records of a transaction would pass for

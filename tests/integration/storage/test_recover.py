@@ -264,6 +264,17 @@ def a_wrong_backup_is_not_used():
     assert "another cluster" in recover("--accept-loss", "--from", backup, broker.dir, status=1)
 
 
+def a_backup_with_another_kind_of_batch_at_an_offset_is_not_used():
+    broker, backup = filled("reused", 8, 8)
+    broker.start().kill()
+    os.truncate(segment(broker.dir, 0), 3 * len(batch([value(0)])))
+    broker.start().cli("produce", "-t", "t", "-z", "gzip", stdin=value(3).decode())
+    broker.stop()
+    text = recover("--from", backup, broker.dir, status=None)
+    assert "restored" not in text and "input/output error" not in text, text
+    expect(broker, range(4))
+
+
 def small_files_and_metadata_are_repaired():
     broker, backup = filled("small", 15, 15)
     Path(broker.dir, "t-0", "partition.metadata").write_text("?")
@@ -391,6 +402,7 @@ def folders_are_set_aside_moved_and_discarded():
 
 run(the_printed_remedies_lose_only_what_no_copy_has, a_repair_can_be_killed_or_fail_at_any_sync, a_backup_does_not_roll_back_a_compacted_topic,
     a_partial_backup_shows_no_undecided_transaction, the_end_of_a_lost_segment_comes_from_the_backup, a_wrong_backup_is_not_used,
+    a_backup_with_another_kind_of_batch_at_an_offset_is_not_used,
     small_files_and_metadata_are_repaired, dump_notices_missing_segments, an_empty_disk_waits_for_the_operator,
     a_disk_that_leaves_log_dirs_is_given_up_and_can_return, folders_are_set_aside_moved_and_discarded, a_repair_keeps_the_bytes_that_recovery_cuts,
     a_smaller_file_from_before_a_compaction_is_not_served, a_dry_run_agrees_with_the_start, root_leaves_no_files_of_its_own_in_a_volume,
