@@ -1,8 +1,8 @@
 """GET /metrics and /health, as Prometheus and load balancers use them."""
-import gzip, http.client, json, os, re, socket, ssl, subprocess
+import gzip, http.client, json, os, re, socket, ssl, subprocess, time
 
 from tests.harness.batches import batch
-from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
+from tests.harness.penstock import BUILD, TMP, Broker, is_sanitized, run, wait_for
 
 
 def start(name, *settings):
@@ -151,9 +151,13 @@ def unread_responses_are_limited_in_total():
         one.sendall(b"GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n" % path.encode())
         return one, one.recv(12, socket.MSG_WAITALL)[-3:]
 
+    began = time.monotonic()
     answers = [ask() for _ in range(16)]  # 17 MB each, and the rest is never read
-    assert [status for _, status in answers] == [b"200"] * 15 + [b"503"]
-    assert "waiting for slow clients" in get(port, path)[1] and get(port, "/health")[0] == 200
+    refusal = get(port, path)[1]
+    if not is_sanitized() or time.monotonic() < began + 10:  # after which the broker has dropped the first silent client
+        assert [status for _, status in answers] == [b"200"] * 15 + [b"503"]
+        assert "waiting for slow clients" in refusal
+    assert get(port, "/health")[0] == 200
     for one, _ in answers:
         one.close()
     wait_for(lambda: get(port, path)[0] == 200, "room for others")
