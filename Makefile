@@ -358,7 +358,7 @@ mutants: ## plant random bugs in a copy of the broker, and list those that no te
 	+$(Q)python3 -m tests.mutants $(MUTANTS)
 
 BENCH_ARGS ?=
-bench: all ## benchmark Penstock, its previous release and Apache Kafka, and update tests/bench/README.md (20 minutes; needs an idle machine)
+bench: all ## benchmark Penstock, its previous release and Apache Kafka, and update tests/bench/README.md (35 minutes; needs an idle machine)
 	tests/bench/run --build $(BUILD) --previous --record $(BENCH_ARGS)
 
 check-clients: all unit-bins ## test with other projects' Kafka clients; skips clients that cannot be installed
