@@ -73,9 +73,9 @@ GEN_HEADERS  := $(patsubst protocol/schema/%.msg,$(GEN)/msg/%.h,$(SCHEMAS))
 GEN_SOURCES  := $(patsubst protocol/schema/%.msg,$(GEN)/msg/%.c,$(SCHEMAS))
 COMMON_SRC   := $(call sources,common)
 PROTOCOL_SRC := $(filter-out protocol/msgc.c,$(call sources,protocol))
-BROKER_SRC   := $(filter-out broker/main.c,$(call sources,broker))
+BROKER_SRC   := $(filter-out broker/main.c broker/tools/%,$(call sources,broker))
 CLIENT_SRC   := $(filter-out client/cli/% client/examples/%,$(call sources,client))
-CLI_SRC      := $(call sources,client/cli)
+CLI_SRC      := $(call sources,client/cli broker/tools)
 SUPPORT_SRC  := $(wildcard tests/support/*.c)
 # C test programs: the unit tests, and the integration tests that run the library against a daemon.
 UNIT_SRC     := $(call sources,tests/unit tests/integration,test_*)
@@ -136,14 +136,14 @@ $(GEN)/schemas.c: $(SCHEMAS) $(MSGC)
 	$(Q)$(MSGC) --list $@ $(SCHEMAS)
 
 # The web console and the OpenAPI description are compressed and embedded in the daemon.
-CONSOLE := $(wildcard $(addprefix broker/admin/console/*.,html css js svg)) broker/admin/rest/openapi.json
-$(GEN)/console_files.c: $(CONSOLE) broker/admin/console/embed.sh
+CONSOLE := $(wildcard $(addprefix broker/services/admin/console/*.,html css js svg)) broker/services/admin/rest/openapi.json
+$(GEN)/console_files.c: $(CONSOLE) broker/services/admin/console/embed.sh
 	@mkdir -p $(@D)
 	$(call say,PACK)
-	$(Q)broker/admin/console/embed.sh $@ $(CONSOLE)
+	$(Q)broker/services/admin/console/embed.sh $@ $(CONSOLE)
 
 # The loggers whose level can be set separately: the first component of every log event name.
-$(GEN)/loggers.h: broker/main.c $(BROKER_SRC)
+$(GEN)/loggers.h: broker/main.c $(BROKER_SRC) $(call sources,common/store protocol/decode protocol/ops/apply)
 	@mkdir -p $(@D)
 	@cat $^ | tr '\n' ' ' | grep -oE 'LOG_(ERROR|WARN|INFO|DEBUG)\( *"[a-z]+\.' | sed -E 's/.*"([a-z]+)\./"\1",/' | sort -u >$@.new
 	@cmp -s $@.new $@ || cp $@.new $@
@@ -290,7 +290,7 @@ $(BUILD)/penstockd-faults: $(BUILD)/broker/main.o $(FAULTS_OBJ) $(BROKER_LIB) $(
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
 # Python tests call the object stores through this program.
-$(BUILD)/store-driver: $(call objects,tests/faults/store_driver.c $(call sources,broker/tier/store)) $(BASE_LIB)
+$(BUILD)/store-driver: $(call objects,tests/faults/store_driver.c) $(BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(BASE_LIBS)
 

@@ -4,7 +4,7 @@
 #ifndef PENSTOCK_BROKER_BROKER_H
 #define PENSTOCK_BROKER_BROKER_H
 
-#include "broker/options/options.h"
+#include "broker/core/options/options.h"
 #include "common/buf.h"
 #include "common/status.h"
 

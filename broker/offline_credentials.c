@@ -1,6 +1,6 @@
 #include "broker/offline_credentials.h"
 
-#include "broker/log/files/log_dir.h"
+#include "broker/core/log/files/log_dir.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_BROKER_OFFLINE_CREDENTIALS_H
 #define PENSTOCK_BROKER_OFFLINE_CREDENTIALS_H
 
-#include "broker/metadata/credentials.h"
+#include "broker/core/metadata/credentials.h"
 #include "common/buf.h"
 
 /* Works like metadata_alter_credentials; each credential gets its own error. Blocks.

@@ -1,5 +1,5 @@
 /* The status codes that internal functions return. They are not Kafka's error codes;
- * broker/request/error_map.c maps them to those. */
+ * broker/core/request/error_map.c maps them to those. */
 #ifndef PENSTOCK_COMMON_STATUS_H
 #define PENSTOCK_COMMON_STATUS_H
 

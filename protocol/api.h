@@ -1,4 +1,4 @@
-/* Kafka's APIs: keys, names, schemas and header versions. broker/api/dispatch.c lists the APIs that the
+/* Kafka's APIs: keys, names, schemas and header versions. broker/core/api/dispatch.c lists the APIs that the
  * broker serves. */
 #ifndef PENSTOCK_PROTOCOL_API_H
 #define PENSTOCK_PROTOCOL_API_H

@@ -1,6 +1,6 @@
 #include "protocol/message.h"
 
-#include "common/text/json_escape.h"
+#include "common/json/json_escape.h"
 #include "protocol/message_schema.h"
 
 #include <math.h>

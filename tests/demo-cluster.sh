@@ -66,7 +66,7 @@ PENSTOCK_BROKER=127.0.0.1:$(broker_port 1),127.0.0.1:$(broker_port 2),127.0.0.1:
 
 "$build/penstock" topics create demo -p 1
 cat common/*.c protocol/*.c >"$dir/before"
-cat broker/*/*.c >"$dir/after"
+cat broker/core/*/*.c >"$dir/after"
 "$build/penstock" produce -t demo <"$dir/before"
 echo "produced $(wc -l <"$dir/before") lines, acknowledged by all replicas"
 

@@ -39,7 +39,7 @@ export PENSTOCK_BROKER
 
 "$build/penstock" topics create demo
 file=$dir/text
-cat common/*.c protocol/*.c broker/*/*.c >"$file"
+cat common/*.c protocol/*.c broker/core/*/*.c >"$file"
 lines=$(wc -l <"$file")
 bytes=$(wc -c <"$file")
 

@@ -3,7 +3,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/groups.h"
 #include "client/core/leaders.h"
-#include "common/text/json_writer.h"
+#include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -1,5 +1,5 @@
 /* penstock redrive sends the dead letters of share groups back to the topic that they came from. */
-#include "protocol/redrive/redrive.h"
+#include "protocol/ops/redrive/redrive.h"
 
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"

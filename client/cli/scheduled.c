@@ -8,8 +8,8 @@
 #include "common/os/output.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/scheduled/headers.h"
-#include "protocol/scheduled/walk.h"
+#include "protocol/ops/scheduled/headers.h"
+#include "protocol/ops/scheduled/walk.h"
 
 #include <time.h>
 

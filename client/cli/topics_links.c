@@ -1,7 +1,7 @@
 #include "client/cli/topics_links.h"
 
 #include "client/cli/core/print.h"
-#include "common/text/json_writer.h"
+#include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/link_entry.h"
 

@@ -3,7 +3,7 @@
 #include "common/base64.h"
 #include "common/list.h"
 #include "common/os/clock.h"
-#include "common/text/json_reader.h"
+#include "common/json/json_reader.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>

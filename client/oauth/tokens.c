@@ -4,7 +4,7 @@
 #include "common/list.h"
 #include "common/os/clock.h"
 #include "common/os/file_ops.h"
-#include "common/text/json_escape.h"
+#include "common/json/json_escape.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>

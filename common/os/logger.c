@@ -2,7 +2,7 @@
 
 #include "common/bug.h"
 #include "common/os/journal.h"
-#include "common/text/json_escape.h"
+#include "common/json/json_escape.h"
 
 #include <stdarg.h>
 #include <stdio.h>

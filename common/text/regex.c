@@ -1,7 +1,7 @@
 #include "common/text/regex.h"
 
 #include "common/buf.h"
-#include "common/text/json_escape.h"
+#include "common/json/json_escape.h"
 
 #include <stdio.h>
 #include <stdlib.h>

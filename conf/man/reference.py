@@ -112,7 +112,7 @@ def broker_options(build: str) -> Iterator[tuple[str, str]]:
 
 def settings(storage: str, *resources: str) -> Iterator[str]:
     """Yields the entries of the rows with this place of storage."""
-    table = (ROOT / "broker/metadata/configs/config_rows.def").read_text()
+    table = (ROOT / "broker/core/metadata/configs/config_rows.def").read_text()
     for row in re.findall(rf"^CONFIG\(\w+, (?:{'|'.join(resources)}), {storage}, .*", table, re.M):
         resource, key, kind, low, high, option, default, description = re.match(
             r'CONFIG\(\w+, (\w+), \w+, "(.+?)", (\w+), (.+?), (.+?), (?:NULL|"(.+?)"), "(.*?)", "(.*?)"[,)]', row).groups()

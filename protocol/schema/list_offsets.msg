@@ -17,7 +17,7 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
     FindValue bytes 6+ tag 1001 ignorable
     FindLimit int32 6+ tag 1002 ignorable
     WantsDelivery bool 6+ tag 1003 ignorable # asks for the state of partitions with penstock.deliver.to
-    # Asks one waiting partition for scheduled records (protocol/scheduled/messages.h). FindValue is a record's id.
+    # Asks one waiting partition for scheduled records (protocol/ops/scheduled/messages.h). FindValue is a record's id.
     ScheduledMode int8 6+ tag 1004 ignorable
     ScheduledOffset int64 6+ tag 1005 ignorable
     ScheduledCursor []int64 6+ tag 1006 ignorable

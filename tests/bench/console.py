@@ -14,7 +14,7 @@ from tests.bench.brokers import HERE, Clock, Conditions, Penstock, Unavailable, 
 from tests.bench.tables import number, record, table
 from tests.clients import kafka
 
-POLL_S = 5  # the same interval as in broker/admin/console/api.js
+POLL_S = 5  # the same interval as in broker/services/admin/console/api.js
 CHARTS = "series?names=written_bytes,read_bytes,produce_p99,flush_p99,errors,broker_errors,busy&minutes=60"
 SCREENS = {"nobody looks": [], "overview open": ["overview", CHARTS], "topics open, by size": ["overview", "topics?sort=-bytes&limit=100"]}
 TOPICS, PARTITIONS = 4000, 10

@@ -2,7 +2,7 @@
 """Compares the values of penstock.log.append.mode, in many short pairs of measurements.
 
   tests/bench/modes.py auto --record     auto against write in the workloads of `run`; the table is in tests/bench/DETAILS.md
-  tests/bench/modes.py mmap --record     mmap against write by batch size and rate; the table is in broker/log/README.md
+  tests/bench/modes.py mmap --record     mmap against write by batch size and rate; the table is in broker/core/log/README.md
   tests/bench/modes.py auto --only '16 KB' --against /tmp/penstockd       this build against another one, both in the same mode
 
 Each measurement has a new broker with an empty directory, and no other broker runs meanwhile.  The two contenders alternate in going
@@ -45,7 +45,7 @@ def mmap_table(series, workloads, ours, other):
 
 Comparison = collections.namedtuple("Comparison", "workloads table page")
 COMPARISONS = {"auto": Comparison(WORKLOADS, auto_table, "tests/bench/DETAILS.md"),
-               "mmap": Comparison(MMAP_WORKLOADS, mmap_table, "broker/log/README.md")}
+               "mmap": Comparison(MMAP_WORKLOADS, mmap_table, "broker/core/log/README.md")}
 
 
 def on_new_broker(driver, broker, w):

@@ -434,7 +434,7 @@ test('a tab that stays open does not grow', () =>
   }));
 
 test('the console is small, and its frame is there before any script', async () => {
-  const files = readdirSync('broker/admin/console').filter((name) => /\.(html|css|js|svg)$/.test(name));
+  const files = readdirSync('broker/services/admin/console').filter((name) => /\.(html|css|js|svg)$/.test(name));
   const sizes = await Promise.all(files.map(async (name) => Number((await fetch(`${daemon.console}console/${name}`)).headers.get('content-length'))));
   const size = sizes.reduce((a, b) => a + b);
   assert(size > 10_000 && size < 200_000, `${size} bytes`);

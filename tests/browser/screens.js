@@ -7,7 +7,7 @@ const FOLDER = process.env.PENSTOCK_SCREENSHOTS;
 const SIZES = [{ width: 390, height: 844 }, { width: 1366, height: 768 }];
 const HEIGHT_MAX = 1400;
 
-const routes = /const SCREENS = \[(.*?)\n\];/s.exec(readFileSync('broker/admin/console/app.js', 'utf8'))[1];
+const routes = /const SCREENS = \[(.*?)\n\];/s.exec(readFileSync('broker/services/admin/console/app.js', 'utf8'))[1];
 /** The URL patterns of the console's screens that `look` has not seen yet. */
 export const unseen = new Set([...routes.matchAll(/\['(.*?)',/g)].map(([, pattern]) => pattern));
 

@@ -31,7 +31,7 @@ def avro_judge() -> list[str]:
 
 def schema_pairs(suite: Any) -> None:
     """$SEED chooses other pairs, and $PAIRS their number. Of Avro's 135,000 pairs, more than 100,000 have two valid schemas."""
-    seed, compare = os.environ.get("SEED", "1"), os.path.join(penstock.BUILD, "tests", "unit", "broker", "decode", "test_schema_pairs")
+    seed, compare = os.environ.get("SEED", "1"), os.path.join(penstock.BUILD, "tests", "unit", "protocol", "decode", "test_schema_pairs")
 
     def avro() -> None:
         suite.run([sys.executable, os.path.join(HERE, "python", "avro_pairs.py"), "pairs.jsonl", os.environ.get("PAIRS", "135000"), seed])

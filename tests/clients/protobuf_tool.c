@@ -4,7 +4,7 @@
  *
  *     parse NAME TEXT [NAME TEXT]...    canonical    normal    serialized    decode MESSAGE BYTES    encode
  * MESSAGE JSON */
-#include "broker/decode/protobuf/proto.h"
+#include "protocol/decode/protobuf/proto.h"
 #include "common/bug.h"
 
 #include <stdio.h>

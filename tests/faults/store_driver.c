@@ -3,7 +3,7 @@
  *
  * Each line of the input is a call, with tabs between its fields. The program prints the call's results, and
  * then "=" with the outcome. SIGUSR1 cancels the store. */
-#include "broker/tier/store/store.h"
+#include "common/store/store.h"
 
 #include <fcntl.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* The input is a file for `penstock apply`, or a list of topics.  A file survives being written and parsed
  * again. */
-#include "broker/apply/file.h"
-#include "broker/apply/plan.h"
+#include "protocol/ops/apply/file.h"
+#include "protocol/ops/apply/plan.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,9 +1,9 @@
 /* Avro schemas and values: the result is JSON or a reason, and a search may skip only what cannot match.
  *
  * Input: a part with the value, a part with a text to search for, and the schema. */
-#include "broker/decode/base/emit.h"
-#include "broker/decode/base/json_scan.h"
-#include "broker/decode/decoder.h"
+#include "common/json/emit.h"
+#include "common/json/json_scan.h"
+#include "protocol/decode/decoder.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

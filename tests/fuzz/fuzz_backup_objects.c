@@ -1,6 +1,6 @@
 /* The input is the key or name of a backup's object, and also the content of one without its CRC. What
  * decodes is encoded to as many bytes again, and a list to the same bytes. */
-#include "broker/tier/backup/backup_format.h"
+#include "broker/services/backup/backup_format.h"
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "tests/fuzz/fuzz.h"

@@ -2,13 +2,13 @@
  * accepted value must be accepted again in its printed form.
  *
  * Input: one byte that selects the kind, then a properties file. */
-#include "broker/metadata/configs/config_check.h"
-#include "broker/metadata/configs/extra_user.h"
-#include "broker/options/config_providers.h"
-#include "broker/options/listener_options.h"
-#include "broker/options/listeners.h"
-#include "broker/partition/topic_config.h"
-#include "broker/reconfig/option_rules.h"
+#include "broker/core/metadata/configs/config_check.h"
+#include "broker/core/metadata/configs/extra_user.h"
+#include "broker/core/options/config_providers.h"
+#include "broker/core/options/listener_options.h"
+#include "broker/core/options/listeners.h"
+#include "broker/core/partition/topic_config.h"
+#include "broker/core/reconfig/option_rules.h"
 #include "client/core/config.h"
 #include "common/bug.h"
 #include "common/text/properties.h"

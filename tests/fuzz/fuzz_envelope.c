@@ -3,9 +3,9 @@
  *
  * Input: two parts: the client's frame without its length, and the response inside the envelope (header and
  * body).  A byte after them is the envelope's error code. */
-#include "broker/api/dispatch.h"
-#include "broker/metadata/metadata.h"
-#include "broker/peers/peers.h"
+#include "broker/core/api/dispatch.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/peers/peers.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"

@@ -3,9 +3,9 @@
  *
  * Input: NAME=VALUE lines, an empty line, and the content of every mounted file that the variables may name.
  */
-#include "broker/options/environment.h"
-#include "broker/options/jaas_file.h"
-#include "broker/reconfig/option_rules.h"
+#include "broker/core/options/environment.h"
+#include "broker/core/options/jaas_file.h"
+#include "broker/core/reconfig/option_rules.h"
 #include "common/auth/jaas.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"

@@ -1,6 +1,6 @@
 /* Loads arbitrary __consumer_offsets records into a shard. The accepted state must serve members, and must
  * be unchanged after the shard's own records are loaded again. */
-#include "broker/group/share/share.h"
+#include "broker/core/group/share/share.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "tests/fuzz/shard_records.h"

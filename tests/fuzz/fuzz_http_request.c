@@ -2,8 +2,8 @@
  * escaped and decoded again.
  *
  * Input: a path and a query, such as "/api/v1/topics/a%2Fb/settings?find=x+y&limit=3". */
-#include "broker/http/http_path.h"
-#include "broker/http/http_sessions.h"
+#include "broker/services/http/http_path.h"
+#include "broker/services/http/http_sessions.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -11,7 +11,7 @@
  *
  * With a, u, n and o, the target adds Content-Length and "Connection: close" after the request line. */
 #include "broker/broker_internal.h"
-#include "broker/http/http.h"
+#include "broker/services/http/http.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "tests/fuzz/fuzz.h"

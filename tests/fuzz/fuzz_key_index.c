@@ -2,7 +2,7 @@
  * unless the append has cut off a damaged run instead.
  *
  * Input: the file. The CRC of its first header is corrected. */
-#include "broker/log/files/key_index.h"
+#include "broker/core/log/files/key_index.h"
 #include "common/bug.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"

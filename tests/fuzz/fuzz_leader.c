@@ -4,12 +4,12 @@
  * Input: parts, each one byte of enum event and the body of a response to the request in flight (Fetch 18
  * or ListOffsets 11). The partition is "t"-0 with topic id 01 00 ..., in leader epoch 0. The target
  * corrects the CRCs of batches. This file replaces the peers module. */
-#include "broker/metadata/image/image.h"
-#include "broker/metadata/metadata.h"
-#include "broker/partition/registry.h"
-#include "broker/peers/peers.h"
-#include "broker/replication/fetcher.h"
-#include "broker/replication/limits.h"
+#include "broker/core/metadata/image/image.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/peers.h"
+#include "broker/core/replication/fetcher.h"
+#include "broker/core/replication/limits.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"

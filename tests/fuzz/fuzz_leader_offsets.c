@@ -3,12 +3,12 @@
  *
  * Input: parts, each the body of a ListOffsets response. Topics "a" and "b" have three partitions, led by
  * brokers 2, 3 and 2. This file replaces the peers module and the metadata. */
-#include "broker/metadata/image/image.h"
-#include "broker/metadata/metadata.h"
-#include "broker/peers/peers.h"
-#include "broker/request/call_access.h"
-#include "broker/request/env.h"
-#include "broker/request/leader_offsets.h"
+#include "broker/core/metadata/image/image.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/peers/peers.h"
+#include "broker/core/request/call_access.h"
+#include "broker/core/request/env.h"
+#include "broker/core/request/leader_offsets.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -3,8 +3,8 @@
  * after a restart, also after compaction.
  *
  * Input: flags, the recovery point, then files: kind and base offset (one byte each), int16 length, bytes. */
-#include "broker/log/compaction/compaction.h"
-#include "broker/log/log_internal.h"
+#include "broker/core/log/compaction/compaction.h"
+#include "broker/core/log/log_internal.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/log_fixture.h"

@@ -5,10 +5,10 @@
  * batch. If it is set, the parts are whole files: the segment and, optionally, a snapshot and the second
  * copy. The target corrects the CRCs of their batches. Bit 1 then changes the byte of the segment that the
  * other bits choose. */
-#include "broker/log/files/meta_properties.h"
-#include "broker/metadata/files/local_copy.h"
-#include "broker/metadata/repair.h"
-#include "broker/reconfig/config_rules.h"
+#include "broker/core/log/files/meta_properties.h"
+#include "broker/core/metadata/files/local_copy.h"
+#include "broker/core/metadata/repair.h"
+#include "broker/core/reconfig/config_rules.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"

@@ -1,7 +1,7 @@
 /* The response to a founding query: an accepted state must survive encoding and decoding.
  *
  * Input: the response. */
-#include "broker/controller/node_query.h"
+#include "broker/services/controller/node_query.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

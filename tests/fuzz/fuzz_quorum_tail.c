@@ -3,7 +3,7 @@
  *
  * Input: parts, each the body of a version 18 Fetch response. The target corrects the CRCs of their
  * batches. */
-#include "broker/metadata/quorum_tail.h"
+#include "broker/core/metadata/quorum_tail.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

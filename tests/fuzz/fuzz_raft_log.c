@@ -2,7 +2,7 @@
  * reading it, unless the reading finds damage.
  *
  * Input: one byte that selects the file, then its content. */
-#include "broker/controller/new_quorum.h"
+#include "broker/services/controller/new_quorum.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"

@@ -1,6 +1,6 @@
 /* The input is the text of a receipt, and also the fields of one. A receipt has exactly one text, and no text
  * with one changed character is a receipt. */
-#include "broker/admin/queue/receipt.h"
+#include "broker/services/queue/receipt.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,7 +1,7 @@
 /* The filters of a record search: any accepted query must handle any record, and leave it unchanged.
  *
  * Input: the query of a URL, a newline, the bytes of key and value. */
-#include "broker/admin/search/record_filter.h"
+#include "broker/services/admin/search/record_filter.h"
 #include "common/arena.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"

@@ -3,8 +3,8 @@
  * Input: the metadata of a commit of offset 5, which is also read as the value of each header of a dead
  * letter. */
 #include "common/bug.h"
-#include "protocol/redrive/dead_letter.h"
-#include "protocol/redrive/progress.h"
+#include "protocol/ops/redrive/dead_letter.h"
+#include "protocol/ops/redrive/progress.h"
 #include "tests/fuzz/fuzz.h"
 
 static void read_as_headers(struct str value)

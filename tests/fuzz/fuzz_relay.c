@@ -1,12 +1,12 @@
 /* What the relay reads: batches from a log or from another broker, with their scheduling headers and progress
  * records, the values of extra settings, and places in a list of scheduled records. The input is a value as
  * one part, and then batches. The target corrects the CRCs. */
-#include "broker/metadata/configs/extra_configs.h"
-#include "broker/relay/outgoing.h"
-#include "broker/relay/progress.h"
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/services/relay/outgoing.h"
+#include "broker/services/relay/progress.h"
 #include "common/bug.h"
-#include "protocol/scheduled/headers.h"
-#include "protocol/scheduled/walk.h"
+#include "protocol/ops/scheduled/headers.h"
+#include "protocol/ops/scheduled/walk.h"
 #include "tests/fuzz/fuzz.h"
 
 #include "msg/fetch.h"

@@ -1,5 +1,5 @@
 /* The responses of S3 and of the services that give out its keys. */
-#include "broker/tier/store/s3_response.h"
+#include "common/store/s3_response.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

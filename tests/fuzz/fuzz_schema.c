@@ -1,8 +1,8 @@
 /* Avro and JSON Schema: a printed schema parses again, every failure has a reason, and encoded Avro decodes.
  *
  * Input: a byte of flags, a part with a document, a part with the first schema, and the second schema. */
-#include "broker/decode/avro.h"
-#include "broker/decode/base/emit.h"
+#include "protocol/decode/avro.h"
+#include "common/json/emit.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

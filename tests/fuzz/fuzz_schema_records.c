@@ -1,8 +1,8 @@
 /* The input is the topic _schemas: a line for each record, with a tab before the value. An earlier state must
  * not change, the indexes must agree, and a version that is written again must be read as the same. */
-#include "broker/registry/schema_records.h"
-#include "broker/registry/schema_replay.h"
-#include "broker/registry/schema_resolve.h"
+#include "broker/services/schemas/schema_records.h"
+#include "broker/services/schemas/schema_replay.h"
+#include "broker/services/schemas/schema_resolve.h"
 #include "common/bug.h"
 #include "protocol/record_stream.h"
 #include "tests/fuzz/fuzz.h"

@@ -1,8 +1,8 @@
 /* Loads arbitrary __share_group_state records into a shard. Each accepted state must load into a share
  * partition, and must be unchanged after a round of snapshots and a restart. */
-#include "broker/share/spans/in_flight.h"
-#include "broker/share/state_kind.h"
-#include "broker/share/state_table.h"
+#include "broker/core/share/spans/in_flight.h"
+#include "broker/core/share/state_kind.h"
+#include "broker/core/share/state_table.h"
 #include "common/bug.h"
 #include "tests/fuzz/shard_records.h"
 

@@ -4,7 +4,7 @@
  * A member takes and accepts what it may until nothing is left. It must get each record at most once, only
  * records that pass the filter, all of those that do not expire, and no record while an earlier one with its
  * key is unfinished. */
-#include "broker/share/record_notes.h"
+#include "broker/core/share/record_notes.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"

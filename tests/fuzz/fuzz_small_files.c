@@ -2,13 +2,13 @@
  * it is written and read again.
  *
  * Input: one byte that selects the file, then its content. */
-#include "broker/log/files/checkpoint.h"
-#include "broker/log/files/epoch_cache.h"
-#include "broker/log/files/manifest.h"
-#include "broker/log/files/meta_properties.h"
-#include "broker/log/files/partition_metadata.h"
-#include "broker/log/files/producer_state.h"
-#include "broker/log/files/set_aside.h"
+#include "broker/core/log/files/checkpoint.h"
+#include "broker/core/log/files/epoch_cache.h"
+#include "broker/core/log/files/manifest.h"
+#include "broker/core/log/files/meta_properties.h"
+#include "broker/core/log/files/partition_metadata.h"
+#include "broker/core/log/files/producer_state.h"
+#include "broker/core/log/files/set_aside.h"
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "tests/fuzz/fuzz.h"

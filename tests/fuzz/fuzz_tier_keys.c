@@ -2,7 +2,7 @@
  * name must come back unchanged.
  *
  * Input: a key. */
-#include "broker/tier/remote/keys.h"
+#include "broker/services/tier/remote/keys.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

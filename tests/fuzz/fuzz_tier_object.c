@@ -1,6 +1,6 @@
 /* Each input is tried as an object's name, as its tail, and as a remote checkpoint. The CRCs are added. */
-#include "broker/log/files/tier_object.h"
-#include "broker/log/remote_checkpoint.h"
+#include "broker/core/log/files/tier_object.h"
+#include "broker/core/log/remote_checkpoint.h"
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "tests/fuzz/fuzz.h"

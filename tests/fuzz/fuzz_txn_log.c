@@ -1,8 +1,8 @@
 /* Loads arbitrary __transaction_state records into a shard. The accepted state must serve producers,
  * complete unfinished transactions, and be unchanged after the shard's own records are loaded again. */
-#include "broker/txn/kind.h"
-#include "broker/txn/markers.h"
-#include "broker/txn/requests.h"
+#include "broker/core/txn/kind.h"
+#include "broker/core/txn/markers.h"
+#include "broker/core/txn/requests.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "tests/fuzz/shard_records.h"

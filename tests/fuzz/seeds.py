@@ -162,7 +162,7 @@ listener.name.out.scram-sha-512.connections.max.reauth.ms=5
 super.users=User:CN=a,O=b;User:${env:PENSTOCK_FUZZ}
 max.connections.per.ip.overrides=host:1,::1:2
 """)
-    table = (ROOT / "broker/metadata/configs/config_rows.def").read_text()
+    table = (ROOT / "broker/core/metadata/configs/config_rows.def").read_text()
     topics = re.findall(r'^CONFIG\(\w+, TOPIC, KAFKA, "([\w.]+)", \w+, .*?, (?:NULL|"[^"]*"), "([^"]*)", "', table, re.M)
     put("config", "topic", b"\1" + "".join("%s=%s\n" % t for t in topics).encode())
     keys = re.findall(r'"([a-z.]+\.[a-z.]+)"', (ROOT / "client/core/options.def").read_text())

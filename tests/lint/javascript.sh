@@ -23,7 +23,7 @@ files=$(git ls-files --cached --others --exclude-standard '*.js' '*.mjs' '*.cjs'
 checked=$(echo "$files" | grep -vxFf tests/lint/exempt.txt)
 echo "$files" | xargs cp --parents -t "$copy"
 echo "$files" | grep -xFf tests/lint/exempt.txt | (cd "$copy" && xargs sed -i '1i // @ts-nocheck')
-openapi-typescript broker/admin/rest/openapi.json >"$copy/openapi.d.ts"
+openapi-typescript broker/services/admin/rest/openapi.json >"$copy/openapi.d.ts"
 cd "$copy"
 echo "type Api = import('./openapi').components['schemas'];" >api.d.ts
 

@@ -14,22 +14,22 @@ from pathlib import Path
 FOLDERS = ("common", "protocol", "broker", "client")
 
 # Index headers declare the functions of many modules. Each function belongs to the module that defines it.
-INDEXES = {"broker/decode/base/schema.h", "broker/request/handlers.h", "client/cli/core/cli.h",
+INDEXES = {"protocol/decode/base/schema.h", "broker/core/request/handlers.h", "client/cli/core/cli.h",
            *(f"client/include/penstock/{name}.h" for name in ("penstock", "admin", "client", "consumer", "errors", "producer", "share"))}
 
 # Modules that span several headers, as part: whole. The part works on the whole's struct, and the whole calls the part.
 PARTS = {
     "protocol/record_fields.h": "protocol/record_batch.h",
-    "broker/api/api_versions.c": "broker/api/dispatch.h",  # the ApiVersions response is built from the dispatch table
-    "broker/api/data/produce_outcome.h": "broker/api/data/produce.h",
-    "broker/api/data/produce_round.h": "broker/api/data/produce.h",
-    "broker/api/data/produce_txn.h": "broker/api/data/produce.h",
-    "broker/request/session.h": "broker/request/call.h",
-    "broker/log/files/listing.h": "broker/log/files/segment.h",
-    "broker/metadata/image/image_entries.h": "broker/metadata/image/image.h",
-    "broker/metadata/local.h": "broker/metadata/metadata.h",
-    "broker/metadata/quorum.h": "broker/metadata/metadata.h",
-    "broker/partition/partition_restart.h": "broker/partition/partition.h",
+    "broker/core/api/api_versions.c": "broker/core/api/dispatch.h",  # the ApiVersions response is built from the dispatch table
+    "broker/core/api/data/produce_outcome.h": "broker/core/api/data/produce.h",
+    "broker/core/api/data/produce_round.h": "broker/core/api/data/produce.h",
+    "broker/core/api/data/produce_txn.h": "broker/core/api/data/produce.h",
+    "broker/core/request/session.h": "broker/core/request/call.h",
+    "broker/core/log/files/listing.h": "broker/core/log/files/segment.h",
+    "broker/core/metadata/image/image_entries.h": "broker/core/metadata/image/image.h",
+    "broker/core/metadata/local.h": "broker/core/metadata/metadata.h",
+    "broker/core/metadata/quorum.h": "broker/core/metadata/metadata.h",
+    "broker/core/partition/partition_restart.h": "broker/core/partition/partition.h",
     "client/cli/core/cli_read.c": "client/cli/core/cli.c",
     "client/cli/core/cli_settings.c": "client/cli/core/cli.c",
     "client/cli/core/connect.c": "client/cli/core/cli.c",

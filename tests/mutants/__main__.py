@@ -2,7 +2,7 @@
 
   make mutants                                                   10 random mutants of each area
   make mutants MUTANTS="--seed 2 --count 50 relay share"         another, larger sample of two areas
-  make mutants MUTANTS="--count 999 broker/partition/isr.c"      every mutant of a file
+  make mutants MUTANTS="--count 999 broker/core/partition/isr.c"      every mutant of a file
   make mutants MUTANTS="--match time_to_save relay"              mutants of one function
   make mutants MUTANTS="--listed sim:"                           the listed bugs that the simulations must catch"""
 import argparse

@@ -5,9 +5,9 @@ from tests.mutants.operators import find_mutants
 from tests.mutants.tree import ROOT
 
 AREAS = {name: ["broker/" + name] for name in ("log", "partition", "replication", "txn", "relay", "share")}
-AREAS["acl"] = ["broker/security/acl", "broker/security/authorizer.c", "broker/request/call_access.c", "broker/request/peer_access.c"]
+AREAS["acl"] = ["broker/core/security/acl", "broker/core/security/authorizer.c", "broker/core/request/call_access.c", "broker/core/request/peer_access.c"]
 # The area "acl" also has the mutants in request handlers that change one of these calls.
-HANDLERS = "broker/api"
+HANDLERS = "broker/core/api"
 ACL_CALL = re.compile(r"\b(call_may|call_authorize\w*|call_sort_topics|may_see_group_members|acls_lock_out|acls_may_be_stale)\(")
 # The code that decides what the store and the disk keep. The S3 client stays out, because a mutant could send a request to another host.
 AREAS["tier"] = ["broker/%s.c" % name for name in """tier/bucket tier/deleted_topics tier/expiry tier/listing tier/old_copy tier/round tier/tail_request
@@ -17,9 +17,9 @@ AREAS["tier"] = ["broker/%s.c" % name for name in """tier/bucket tier/deleted_to
 REMOTE_PART = re.compile(r"remote|local_retention|locally_expired|local_excess|uploaded_segments")
 
 # Patterns below tests/.
-TESTS = """unit/broker/log/**/test_* unit/broker/partition/test_* unit/broker/txn/test_*
-    unit/broker/relay/**/test_* unit/broker/share/**/test_* unit/broker/security/acl/test_* unit/broker/request/test_* unit/broker/api/**/test_*
-    unit/broker/coordinator/test_* unit/broker/server/test_* unit/broker/peers/test_peer_access.c unit/sim/**/test_*
+TESTS = """unit/broker/core/log/**/test_* unit/broker/core/partition/test_* unit/broker/core/txn/test_*
+    unit/broker/services/relay/**/test_* unit/broker/core/share/**/test_* unit/broker/core/security/acl/test_* unit/broker/core/request/test_* unit/broker/core/api/**/test_*
+    unit/broker/core/coordinator/test_* unit/broker/core/server/test_* unit/broker/core/peers/test_peer_access.c unit/sim/**/test_*
     fuzz/fuzz_relay.c fuzz/fuzz_share_* fuzz/fuzz_txn_log.c fuzz/fuzz_log_recovery.c fuzz/fuzz_small_files.c fuzz/fuzz_key_index.c
     integration/relay/test_* integration/storage/test_* integration/groups/test_share_* integration/groups/test_transaction*
     integration/protocol/test_responses.py integration/protocol/test_fetch.py integration/protocol/test_min_in_sync.py
@@ -27,7 +27,7 @@ TESTS = """unit/broker/log/**/test_* unit/broker/partition/test_* unit/broker/tx
     integration/security/test_permissions.py integration/security/test_repair_access.py integration/security/test_copied_records.py
     integration/http/test_share_lag.py integration/http/test_record_search.py integration/http/test_api_access.py
     integration/cli/test_offline.py integration/cli/test_cli_share.py integration/http/test_api_security.py integration/http/test_metrics.py
-    unit/broker/tier/**/test_* fuzz/fuzz_tier_* integration/tier/test_*""".split()
+    unit/broker/services/tier/**/test_* fuzz/fuzz_tier_* integration/tier/test_*""".split()
 # These need root or a network namespace, or measure time or memory under load.
 LEFT_OUT = """test_charged_work test_crash_metadata test_full_disk test_kill test_many_headers test_many_links test_mapped_bounds test_mapped_file_systems
     test_memory_limit test_open_files test_settings_room test_stall test_stalled_disk test_turns test_power_loss test_s3 test_s3_credentials""".split()

@@ -60,8 +60,8 @@ ISR_BUGS = {
     "lagging followers never leave the ISR": ("if (lag)", "if (false)"),
 }
 # description: (source file, original code, mutated code)
-ELIGIBILITY, COMPARISON = "broker/partition/leader_eligibility.c", "protocol/replica_log.c"
-ABSENCE = "broker/partition/absence.c"
+ELIGIBILITY, COMPARISON = "broker/core/partition/leader_eligibility.c", "protocol/replica_log.c"
+ABSENCE = "broker/core/partition/absence.c"
 ELECTION_BUGS = {
     "the last leader is elected without a comparison": (ELIGIBILITY, "return condition->verdict == VERDICT_WAIT;", "return false;"),
     "an election does not wait for an absent replica": (ELIGIBILITY, "!is_forced && replica_awaited", "false && replica_awaited"),
@@ -77,67 +77,67 @@ ELECTION_BUGS = {
 }
 # description: (simulation, source file, original code, mutated code)
 SIMULATION_BUGS = {
-    **{name: ("test_replication", "broker/partition/isr.c", *change) for name, change in ISR_BUGS.items()},
+    **{name: ("test_replication", "broker/core/partition/isr.c", *change) for name, change in ISR_BUGS.items()},
     **{name: ("test_replication", *change) for name, change in ELECTION_BUGS.items()},
     "a flush skips a leader's mapped segment": (
-        "test_crash_log", "broker/log/flusher.c", "fd >= 0 && log->env.files->fdatasync", "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
+        "test_crash_log", "broker/core/log/flusher.c", "fd >= 0 && log->env.files->fdatasync", "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
     "a flush skips a follower's mapped segment": (
-        "test_crash_follower", "broker/log/flusher.c", "fd >= 0 && log->env.files->fdatasync",
+        "test_crash_follower", "broker/core/log/flusher.c", "fd >= 0 && log->env.files->fdatasync",
         "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
     "a mapped window outlives the truncation of its log": (
-        "test_crash_follower", "broker/log/window.c", "window->segment != log_active(log) || position + size_bytes", "position + size_bytes"),
+        "test_crash_follower", "broker/core/log/window.c", "window->segment != log_active(log) || position + size_bytes", "position + size_bytes"),
     "preallocation for writes zeroes the last page of a segment": (
-        "test_crash_log", "broker/log/window.c", "if (window->kind == WINDOW_ALLOCATED) {",
+        "test_crash_log", "broker/core/log/window.c", "if (window->kind == WINDOW_ALLOCATED) {",
         "if (window->kind == WINDOW_ALLOCATED) { fallocate(window->segment->fd, 3, tail - tail % 4096, 4096);"),
     "a quiet segment is trimmed at a page boundary": (
-        "test_crash_log", "broker/log/window.c", "segment_trim_unsynced(segment, size_bytes)", "segment_trim_unsynced(segment, size_bytes & ~4095)"),
+        "test_crash_log", "broker/core/log/window.c", "segment_trim_unsynced(segment, size_bytes)", "segment_trim_unsynced(segment, size_bytes & ~4095)"),
 }
 
 HAS_FOLLOWERS = "atomic_load(&partition->has_followers)"
 FIND_LOSS = "log_manager_loss(replicas->env->logs, topic, partition->index);"
-NOTES, FILTER = "broker/share/record_notes.c", "bool passes ="
+NOTES, FILTER = "broker/core/share/record_notes.c", "bool passes ="
 LOSS = r"error 45|were acknowledged|was acknowledged|are lost|was committed|log differs"
 CLUSTER_BUGS = {
     "Produce reads the role after the append": of_fault(
-        "move_leaders_delayed", "broker/api/data/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
+        "move_leaders_delayed", "broker/core/api/data/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
         "wanted.replicated &= produce->acks == ACKS_ALL && %s;" % HAS_FOLLOWERS, LOSS),
     "a coordinator reads the role after the append": of_fault(
-        "move_leaders_delayed", "broker/coordinator/slot_log.c", "ack = pending_ack_of(append);",
+        "move_leaders_delayed", "broker/core/coordinator/slot_log.c", "ack = pending_ack_of(append);",
         "ack = pending_ack_of(append); ack.replicated &= %s;" % HAS_FOLLOWERS, LOSS + "|was torn|transaction is open"),
     "a marker reads the role after the append": of_fault(
-        "move_leaders_in_markers", "broker/coordinator/marker.c", "*ret_ack = pending_ack_of(&append);",
+        "move_leaders_in_markers", "broker/core/coordinator/marker.c", "*ret_ack = pending_ack_of(&append);",
         "*ret_ack = pending_ack_of(&append); ret_ack->replicated &= %s;" % HAS_FOLLOWERS,
         LOSS + "|was aborted|transaction is open|read_committed returns"),
     "coordinators get a new image late": of_fault(
         "new_topics", "broker/startup.c", "_early(broker->api.metadata, coordinator_image_coming",
         "(broker->api.metadata, coordinator_image_coming", "read_committed returns"),
     "a restart keeps its incarnation": of_fault(
-        "outage_old_disk", "broker/metadata/quorum_lifecycle.c", "lifecycle->incarnation = uuid_random();",
+        "outage_old_disk", "broker/core/metadata/quorum_lifecycle.c", "lifecycle->incarnation = uuid_random();",
         "lifecycle->incarnation = (struct uuid){{1, (uint8_t)lifecycle->settings.node_id}};", LOSS,
         ("body->want_shut_down = lifecycle->is_leaving;", "body->want_fence |= lifecycle->is_leaving;")),  # otherwise it could never rejoin
     "a new disk stays empty": of_fault(
-        "empty_disk", "broker/log/manager/log_loading.c", "(is_absent_dir(manager, directory) && log_manager_is_complete(manager) &&", "(false &&",
+        "empty_disk", "broker/core/log/manager/log_loading.c", "(is_absent_dir(manager, directory) && log_manager_is_complete(manager) &&", "(false &&",
         "to be in sync"),
     "a clean shutdown counts although the logs are shorter": of_fault(
-        "outage_damaged_after_stop", "broker/server/replica_manager.c", FIND_LOSS, "LOG_LOSS_NONE;", LOSS),
+        "outage_damaged_after_stop", "broker/core/server/replica_manager.c", FIND_LOSS, "LOG_LOSS_NONE;", LOSS),
     "a clean shutdown counts although partitions are missing": of_fault(
-        "outage_removed_partitions", "broker/server/replica_manager.c", FIND_LOSS,
+        "outage_removed_partitions", "broker/core/server/replica_manager.c", FIND_LOSS,
         FIND_LOSS + " if (loss == LOG_LOSS_FOLDER) loss = LOG_LOSS_NONE;", LOSS),
     "a replica leads although it cannot be opened": of_fault(
         "outage_unreadable_partitions", ELIGIBILITY, "if (condition->is_unopened ||", "if (", "cannot open"),
     "a leader with a full disk stays": of_fault(
         "full_disk", ELIGIBILITY, "if (condition->is_full && must_leave_when_full(", "if (false && must_leave_when_full(", "are full"),
     "a damaged batch is not repaired": of_fault(
-        "damaged_batch", "broker/partition/partition_verify.c", "log_verify_slice(log, fetch);", "PST_OK;", "the repair of"),
+        "damaged_batch", "broker/core/partition/partition_verify.c", "log_verify_slice(log, fetch);", "PST_OK;", "the repair of"),
     "accidents: any replica leads": of_accident(
         "stale_replica", ELIGIBILITY, "best->broker_id == broker_id", "broker_id == 3", "lost: "),
     "accidents: an election does not wait for an absent replica": of_accident(
         "power=123 late=3", ELIGIBILITY, "!is_forced && replica_awaited(partition, reports) != NULL", "false", "lost: "),
     "accidents: a forced election destroys records": of_accident(
-        "forced_stale_replica", "broker/log/truncation.c", "status = truncation_save_write(ret);",
+        "forced_stale_replica", "broker/core/log/truncation.c", "status = truncation_save_write(ret);",
         "ret->kind = SET_ASIDE_NOTHING; status = truncation_save_write(ret);", "lost: "),
     "accidents: nothing is scrubbed": of_accident(
-        "damaged_batch", "broker/log/manager/scrub.c", "return min_i64(interval_ms, SCRUB_START_MS);", "return 3600000;",
+        "damaged_batch", "broker/core/log/manager/scrub.c", "return min_i64(interval_ms, SCRUB_START_MS);", "return 3600000;",
         "is damaged|not repaired"),
     "share: the filter passes everything": of_share_rules(NOTES, FILTER, FILTER + " true ||", "fails the filter"),
     "share: the filter drops matching records": of_share_rules(NOTES, FILTER, FILTER + " record->offset % 10 != 9 &&", "is no dead letter"),
@@ -145,27 +145,27 @@ CLUSTER_BUGS = {
     "share: records expire early": of_share_rules(NOTES, "note->expires_ms <= wall_ms", "note->expires_ms < INT64_MAX", "without a cause"),
     "share: keys are not ordered": of_share_rules(
         NOTES, "notes->at[notes->count - 1].previous != NO_NOTE", "false", "of its key was finished"),
-    "share: a release has no back-off": of_share_rules("broker/share/spans/in_flight.c", "return step == 0 ||", "return true ||", "in its back-off"),
+    "share: a release has no back-off": of_share_rules("broker/core/share/spans/in_flight.c", "return step == 0 ||", "return true ||", "in its back-off"),
     "share: dead letters are dropped": of_share_rules(
-        "broker/share/dead_letters.c", "internal_produce(&producer, &batch->produce);", "end_dead_letters(mail);", "is no dead letter"),
+        "broker/core/share/dead_letters.c", "internal_produce(&producer, &batch->produce);", "end_dead_letters(mail);", "is no dead letter"),
     "share: a new leader starts again": of_share_rules(
-        "broker/share/persister.c", "item->start_offset, sorted.at, sorted.count, share->log_end);", "0, NULL, 0, share->log_end);", "delivered again"),
+        "broker/core/share/persister.c", "item->start_offset, sorted.at, sorted.count, share->log_end);", "0, NULL, 0, share->log_end);", "delivered again"),
     "share: a lookup misses records": of_share_rules(
-        "broker/log/lookup/lookup.c", "if (record.offset >= lookup->offset &&", "if (record.offset % 5 && record.offset >= lookup->offset &&",
+        "broker/core/log/lookup/lookup.c", "if (record.offset >= lookup->offset &&", "if (record.offset % 5 && record.offset >= lookup->offset &&",
         "the lookup of"),
 }
 
 ENDLESS_ABORT = "protocol/aborted_filter.c", "entry->has_ended = true;", "entry->has_ended = false;"
 NODE_BUGS = {
     "a fetch under another leader epoch counts": Bug(
-        "tests/unit/sim/node/test_leader.c", "broker/partition/isr.c",
+        "tests/unit/sim/node/test_leader.c", "broker/core/partition/isr.c",
         "if (error != KAFKA_NONE) return error; if (follower == NULL)", "if (follower == NULL)"),
     "an abort never ends for a derived topic": Bug("tests/integration/relay/test_derived_topics.py", *ENDLESS_ABORT),
     "an abort never ends for a search": Bug("tests/integration/http/test_record_search.py", *ENDLESS_ABORT),
     "a record is delivered before its cancellation is read": Bug(
-        "tests/unit/sim/node/test_scheduling.c", "broker/relay/delivery.c", "min_i64(now_ms, delivery->cleared_ms)", "now_ms"),
+        "tests/unit/sim/node/test_scheduling.c", "broker/services/relay/delivery.c", "min_i64(now_ms, delivery->cleared_ms)", "now_ms"),
     "an ordered acquisition does not wait for its write": Bug(
-        "tests/unit/sim/node/test_queue.c", "broker/share/share_request.c",
+        "tests/unit/sim/node/test_queue.c", "broker/core/share/share_request.c",
         "is_clustered || part->share->group->records.is_ordered", "is_clustered"),
 }
 

@@ -6,8 +6,8 @@
 #ifndef PENSTOCK_TESTS_SIM_MODEL_CONTROLLER_H
 #define PENSTOCK_TESTS_SIM_MODEL_CONTROLLER_H
 
-#include "broker/partition/isr.h"
-#include "broker/partition/leader_eligibility.h"
+#include "broker/core/partition/isr.h"
+#include "broker/core/partition/leader_eligibility.h"
 
 #define MODEL_BROKERS_MAX  5
 #define MODEL_VERSIONS_MAX 4096

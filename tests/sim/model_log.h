@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_TESTS_SIM_MODEL_LOG_H
 #define PENSTOCK_TESTS_SIM_MODEL_LOG_H
 
-#include "broker/log/files/epoch_cache.h"
-#include "broker/partition/isr.h"
+#include "broker/core/log/files/epoch_cache.h"
+#include "broker/core/partition/isr.h"
 #include "tests/sim/dice.h"
 
 #define MODEL_RECORDS_MAX 4096

@@ -6,7 +6,7 @@
 #ifndef PENSTOCK_TESTS_SIM_MODEL_WORLD_H
 #define PENSTOCK_TESTS_SIM_MODEL_WORLD_H
 
-#include "broker/partition/absence.h"
+#include "broker/core/partition/absence.h"
 #include "tests/sim/dice.h"
 #include "tests/sim/model_controller.h"
 #include "tests/sim/model_log.h"
@@ -35,7 +35,7 @@ struct model_connection {
     int64_t wait_until_ms;
 };
 
-/* A follower's entry in the leader's fetch session (broker/partition/change_set.h). */
+/* A follower's entry in the leader's fetch session (broker/core/partition/change_set.h). */
 struct model_watched {
     bool quiet; /* nothing has changed since this fetch, so the leader skips it */
     struct follower_fetch last_fetch;

@@ -1,6 +1,6 @@
 #include "tests/sim/sim_window.h"
 
-#include "broker/log/log_internal.h"
+#include "broker/core/log/log_internal.h"
 #include "tests/sim/inline_workers.h"
 #include "tests/support/manual_clock.h"
 

@@ -4,10 +4,10 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_API_STAGE_H
 #define PENSTOCK_TESTS_SUPPORT_API_STAGE_H
 
-#include "broker/net/listener.h"
-#include "broker/options/options.h"
-#include "broker/partition/partition_reader.h"
-#include "broker/request/session.h"
+#include "broker/core/net/listener.h"
+#include "broker/core/options/options.h"
+#include "broker/core/partition/partition_reader.h"
+#include "broker/core/request/session.h"
 #include "common/bytes.h"
 #include "protocol/api.h"
 #include "protocol/frame.h"

@@ -4,7 +4,7 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_CONTROLLER_H
 #define PENSTOCK_TESTS_SUPPORT_CONTROLLER_H
 
-#include "broker/metadata/image/record.h"
+#include "broker/core/metadata/image/record.h"
 
 #include <pthread.h>
 

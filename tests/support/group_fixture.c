@@ -1,7 +1,7 @@
 #include "tests/support/group_fixture.h"
 
-#include "broker/coordinator/marker.h"
-#include "broker/group/kind.h"
+#include "broker/core/coordinator/marker.h"
+#include "broker/core/group/kind.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "tests/support/manual_clock.h"

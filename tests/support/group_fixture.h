@@ -4,9 +4,9 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_GROUP_FIXTURE_H
 #define PENSTOCK_TESTS_SUPPORT_GROUP_FIXTURE_H
 
-#include "broker/group/core/group.h"
-#include "broker/group/core/table.h"
-#include "broker/options/options.h"
+#include "broker/core/group/core/group.h"
+#include "broker/core/group/core/table.h"
+#include "broker/core/options/options.h"
 #include "common/os/clock.h"
 #include "tests/support/manual_clock.h"
 

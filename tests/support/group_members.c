@@ -1,6 +1,6 @@
 #include "tests/support/group_members.h"
 
-#include "broker/group/group_requests.h"
+#include "broker/core/group/group_requests.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 

@@ -1,7 +1,7 @@
 #include "tests/support/group_readers.h"
 
-#include "broker/group/consumer/consumer.h"
-#include "broker/metadata/image/image_change.h"
+#include "broker/core/group/consumer/consumer.h"
+#include "broker/core/metadata/image/image_change.h"
 #include "common/bug.h"
 #include "common/bytes.h"
 #include "protocol/error_codes.h"

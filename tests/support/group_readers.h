@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_GROUP_READERS_H
 #define PENSTOCK_TESTS_SUPPORT_GROUP_READERS_H
 
-#include "broker/group/core/partition_set.h"
+#include "broker/core/group/core/partition_set.h"
 #include "tests/support/group_fixture.h"
 
 /* ---- topics ---- */

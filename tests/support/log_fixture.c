@@ -1,6 +1,6 @@
 #include "tests/support/log_fixture.h"
 
-#include "broker/log/files/manifest.h"
+#include "broker/core/log/files/manifest.h"
 #include "protocol/record_batch_builder.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/temp_dir.h"

@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_LOG_FIXTURE_H
 #define PENSTOCK_TESTS_SUPPORT_LOG_FIXTURE_H
 
-#include "broker/log/log.h"
+#include "broker/core/log/log.h"
 #include "common/os/clock.h"
 #include "protocol/record_batch.h"
 #include "tests/support/manual_clock.h"

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_METADATA_OPERATIONS_H
 #define PENSTOCK_TESTS_SUPPORT_METADATA_OPERATIONS_H
 
-#include "broker/metadata/metadata.h"
+#include "broker/core/metadata/metadata.h"
 
 /* Returns a fresh operation for one call. Fails the test unless the previous one completed exactly once. */
 struct metadata_op *metadata_op_new(void);

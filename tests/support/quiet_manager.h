@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_QUIET_MANAGER_H
 #define PENSTOCK_TESTS_SUPPORT_QUIET_MANAGER_H
 
-#include "broker/log/manager/log_manager.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "tests/support/log_fixture.h"
 
 #include <setjmp.h>

@@ -10,7 +10,7 @@
 #include "client/cli/core/node_files.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/password.h"
-#include "client/cli/offline/offline_user.h"
+#include "broker/tools/offline_user.h"
 #include "common/auth/scram.h"
 #include "common/str.h"
 #include "common/uuid.h"

@@ -6,7 +6,7 @@
 #include "common/os/file_ops.h"
 
 #include "client/cli/core/password.h"
-#include "client/cli/offline/offline_user.h"
+#include "broker/tools/offline_user.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
 

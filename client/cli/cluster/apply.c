@@ -1,6 +1,6 @@
 /* penstock apply and penstock export: topics, ACLs and quotas as a file. */
-#include "broker/apply/file.h"
-#include "broker/apply/target.h"
+#include "protocol/ops/apply/file.h"
+#include "protocol/ops/apply/target.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"

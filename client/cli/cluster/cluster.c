@@ -6,8 +6,8 @@
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "client/cli/offline/promote.h"
-#include "client/cli/offline/recover_quorum.h"
+#include "broker/tools/promote.h"
+#include "broker/tools/recover_quorum.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 #include "client/cli/cluster/layout.h"
 
-#include "common/text/json_writer.h"
+#include "common/json/json_writer.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "client/cli/cluster/node_label.h"
 
-#include "broker/decode/base/json_scan.h"
+#include "common/json/json_scan.h"
 #include "client/cli/core/cli.h"
 #include "common/http/http_client.h"
 #include "common/os/file_ops.h"

@@ -5,7 +5,7 @@
 #include "client/core/config.h"
 #include "common/auth/jaas.h"
 
-#include "broker/options/option_value.h"
+#include "broker/core/options/option_value.h"
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
 

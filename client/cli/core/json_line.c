@@ -1,7 +1,7 @@
 #include "client/cli/core/json_line.h"
 
 #include "common/base64.h"
-#include "common/text/json_escape.h"
+#include "common/json/json_escape.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_CORE_JSON_LINE_H
 #define PENSTOCK_CLIENT_CLI_CORE_JSON_LINE_H
 
-#include "common/text/json_writer.h"
+#include "common/json/json_writer.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_CORE_REGISTRY_SETTINGS_H
 #define PENSTOCK_CLIENT_CLI_CORE_REGISTRY_SETTINGS_H
 
-#include "broker/decode/schema_fetch.h"
+#include "protocol/decode/schema_fetch.h"
 
 /* Keeps a copy of the value. Returns false if the key is not one of the registry's, or if out of memory. */
 bool cli_registry_set(const char *key, struct str value);

@@ -12,7 +12,7 @@
 #include "client/cli/records/serializers.h"
 #include "common/buf.h"
 #include "protocol/error_codes.h"
-#include "protocol/scheduled/headers.h"
+#include "protocol/ops/scheduled/headers.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 #include "client/cli/records/deserializers.h"
 
-#include "broker/decode/base/emit.h"
-#include "broker/decode/base/json_scan.h"
+#include "common/json/emit.h"
+#include "common/json/json_scan.h"
 #include "client/cli/core/registry_settings.h"
 
 #include <ctype.h>

@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_RECORDS_DESERIALIZERS_H
 #define PENSTOCK_CLIENT_CLI_RECORDS_DESERIALIZERS_H
 
-#include "broker/decode/decoder.h"
+#include "protocol/decode/decoder.h"
 #include "client/cli/core/cli.h"
 
 struct deserializers {

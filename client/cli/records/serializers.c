@@ -1,6 +1,6 @@
 #include "client/cli/records/serializers.h"
 
-#include "broker/decode/base/emit.h"
+#include "common/json/emit.h"
 #include "client/cli/records/deserializers.h"
 
 static const char *const part_words[] = {[RECORD_KEY] = "key", [RECORD_VALUE] = "value"};

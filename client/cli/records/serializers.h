@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_RECORDS_SERIALIZERS_H
 #define PENSTOCK_CLIENT_CLI_RECORDS_SERIALIZERS_H
 
-#include "broker/decode/encoder.h"
+#include "protocol/decode/encoder.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/records/json_record.h"
 

@@ -1,6 +1,6 @@
 #include "client/cli/schemas/next_id.h"
 
-#include "broker/decode/decoder.h"
+#include "protocol/decode/decoder.h"
 
 #include <inttypes.h>
 

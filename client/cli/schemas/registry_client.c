@@ -2,7 +2,7 @@
 
 #include "client/cli/core/print.h"
 #include "client/cli/core/registry_settings.h"
-#include "common/text/json_writer.h"
+#include "common/json/json_writer.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

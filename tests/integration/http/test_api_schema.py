@@ -37,7 +37,7 @@ def every_response_matches_the_description():
     broker = Broker("schema", http=True).start()
     client = broker.client()
     description = Description(broker.get("/openapi.json"))
-    with open(os.path.join(ROOT, "broker/admin/rest/openapi.json")) as file:
+    with open(os.path.join(ROOT, "broker/services/admin/rest/openapi.json")) as file:
         assert description.document == json.load(file)
     seed = int(os.environ.get("SEED", "1"))
     rounds = int(os.environ.get("ROUNDS", "60"))
@@ -71,7 +71,7 @@ def every_response_matches_the_description():
 
 
 def the_console_fixtures_match_the_description():
-    with open(os.path.join(ROOT, "broker/admin/rest/openapi.json")) as file:
+    with open(os.path.join(ROOT, "broker/services/admin/rest/openapi.json")) as file:
         description = Description(json.load(file))
     with open(os.path.join(ROOT, "tests/browser/cluster.json")) as file:
         shown = json.load(file)

@@ -72,7 +72,7 @@ def unknown_words(program, words):
 
 
 def is_extra_config(name: str) -> bool:
-    with open(os.path.join(ROOT, "broker/metadata/configs/config_rows.def")) as table:
+    with open(os.path.join(ROOT, "broker/core/metadata/configs/config_rows.def")) as table:
         return '"%s"' % name in table.read()
 
 

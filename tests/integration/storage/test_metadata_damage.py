@@ -1,6 +1,6 @@
 """A single node repairs its metadata from the second copy or from memory, and takes no loss of it lightly.
 
-tests/unit/broker/metadata/test_repair.c tries every byte and length."""
+tests/unit/broker/core/metadata/test_repair.c tries every byte and length."""
 import contextlib, os, shutil, subprocess
 from pathlib import Path
 

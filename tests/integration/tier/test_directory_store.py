@@ -1,4 +1,4 @@
-"""A directory as an object store. tests/unit/broker/tier/store has its I/O errors."""
+"""A directory as an object store. tests/unit/common/store has its I/O errors."""
 import os
 import tempfile
 from pathlib import Path

@@ -1,7 +1,7 @@
 #include "tests/sim/node/faults.h"
 
-#include "broker/log/files/segment.h"
-#include "broker/metadata/image/image_entries.h"
+#include "broker/core/log/files/segment.h"
+#include "broker/core/metadata/image/image_entries.h"
 #include "tests/sim/node/lockstep.h"
 
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-/* Takes the place of broker/peers: the node's requests wait until the test responds to them. */
+/* Takes the place of broker/core/peers: the node's requests wait until the test responds to them. */
 #ifndef PENSTOCK_TESTS_SIM_NODE_NETWORK_H
 #define PENSTOCK_TESTS_SIM_NODE_NETWORK_H
 

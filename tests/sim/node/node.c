@@ -1,6 +1,6 @@
 #include "tests/sim/node/node.h"
 
-#include "broker/log/files/log_dir.h"
+#include "broker/core/log/files/log_dir.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/memory_budget.h"

@@ -6,11 +6,11 @@
 #ifndef PENSTOCK_TESTS_SIM_NODE_NODE_H
 #define PENSTOCK_TESTS_SIM_NODE_NODE_H
 
-#include "broker/metadata/metadata.h"
-#include "broker/partition/registry.h"
-#include "broker/peers/peers.h"
-#include "broker/replication/fetcher.h"
-#include "broker/replication/internal_producer.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/peers.h"
+#include "broker/core/replication/fetcher.h"
+#include "broker/core/replication/internal_producer.h"
 #include "protocol/acl.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

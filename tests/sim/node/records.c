@@ -1,6 +1,6 @@
 #include "tests/sim/node/records.h"
 
-#include "broker/partition/partition_log.h"
+#include "broker/core/partition/partition_log.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_TESTS_SIM_NODE_RELAYING_H
 #define PENSTOCK_TESTS_SIM_NODE_RELAYING_H
 
-#include "broker/relay/relay.h"
+#include "broker/services/relay/relay.h"
 #include "tests/sim/node/network.h"
 #include "tests/sim/node/records.h"
 

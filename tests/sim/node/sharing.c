@@ -1,6 +1,6 @@
 #include "tests/sim/node/sharing.h"
 
-#include "broker/share/share_connection.h"
+#include "broker/core/share/share_connection.h"
 #include "tests/sim/node/faults.h"
 
 #include <inttypes.h>

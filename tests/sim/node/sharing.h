@@ -2,10 +2,10 @@
 #ifndef PENSTOCK_TESTS_SIM_NODE_SHARING_H
 #define PENSTOCK_TESTS_SIM_NODE_SHARING_H
 
-#include "broker/share/share_request.h"
-#include "broker/share/share_stats.h"
-#include "broker/share/shares.h"
-#include "broker/share/state_call.h"
+#include "broker/core/share/share_request.h"
+#include "broker/core/share/share_stats.h"
+#include "broker/core/share/shares.h"
+#include "broker/core/share/state_call.h"
 #include "tests/sim/node/network.h"
 #include "tests/sim/node/records.h"
 

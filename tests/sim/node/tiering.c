@@ -1,7 +1,7 @@
 #include "tests/sim/node/tiering.h"
 
-#include "broker/tier/remote/chunk_cache.h"
-#include "broker/tier/store/store_internal.h"
+#include "broker/services/tier/remote/chunk_cache.h"
+#include "common/store/store_internal.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/lockstep.h"
 #include "tests/support/temp_dir.h"

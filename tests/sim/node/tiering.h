@@ -3,9 +3,9 @@
 #ifndef PENSTOCK_TESTS_SIM_NODE_TIERING_H
 #define PENSTOCK_TESTS_SIM_NODE_TIERING_H
 
-#include "broker/log/log_tier.h"
-#include "broker/tier/remote/catalog.h"
-#include "broker/tier/tier.h"
+#include "broker/core/log/log_tier.h"
+#include "broker/services/tier/remote/catalog.h"
+#include "broker/services/tier/tier.h"
 #include "tests/sim/node/records.h"
 
 #define TICK_MS     1000

@@ -5,10 +5,10 @@
  * after. At any time, and after every crash, the log must be a path in this tree. Its producers,
  * transactions and epochs must equal those of a fresh log with the same batches. Bytes that a consumer
  * holds must never change. A batch that a truncation sets aside must be in the log or in its folder. */
-#include "broker/log/compaction/compaction.h"
-#include "broker/log/damage.h"
-#include "broker/log/log_internal.h"
-#include "broker/log/truncation.h"
+#include "broker/core/log/compaction/compaction.h"
+#include "broker/core/log/damage.h"
+#include "broker/core/log/log_internal.h"
+#include "broker/core/log/truncation.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
 #include "tests/sim/sim_window.h"

@@ -3,9 +3,9 @@
  *
  * One thread runs everything, including the workers' jobs, and a seed drives all decisions. The printed
  * seed repeats a run. */
-#include "broker/log/compaction/compaction.h"
-#include "broker/log/damage.h"
-#include "broker/log/log_internal.h"
+#include "broker/core/log/compaction/compaction.h"
+#include "broker/core/log/damage.h"
+#include "broker/core/log/log_internal.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
 #include "tests/sim/sim_window.h"

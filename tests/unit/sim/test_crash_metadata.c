@@ -1,7 +1,7 @@
 /* The metadata log on a disk that loses power: a completed operation survives, and one in progress
  * survives entirely or not at all. */
-#include "broker/metadata/image/image.h"
-#include "broker/metadata/metadata.h"
+#include "broker/core/metadata/image/image.h"
+#include "broker/core/metadata/metadata.h"
 #include "common/arena.h"
 #include "common/os/clock.h"
 #include "protocol/error_codes.h"

@@ -1,7 +1,7 @@
 /* A clean shutdown of many partitions, interrupted by a power loss. Records flushed earlier must survive,
  * and all records must if the clean-shutdown marker exists. */
-#include "broker/log/files/open_files.h"
-#include "broker/log/manager/log_manager.h"
+#include "broker/core/log/files/open_files.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
 #include "tests/support/log_fixture.h"

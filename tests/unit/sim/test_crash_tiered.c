@@ -1,10 +1,10 @@
 /* A log with a remote part keeps its start, its epochs and its producers through crashes and lost files. */
-#include "broker/log/log_tier.h"
+#include "broker/core/log/log_tier.h"
 
-#include "broker/log/compaction/compaction.h"
-#include "broker/log/files/manifest.h"
-#include "broker/log/log_fetch.h"
-#include "broker/log/remote_checkpoint.h"
+#include "broker/core/log/compaction/compaction.h"
+#include "broker/core/log/files/manifest.h"
+#include "broker/core/log/log_fetch.h"
+#include "broker/core/log/remote_checkpoint.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
 #include "tests/sim/crash_disk.h"

@@ -1,6 +1,6 @@
 /* Several brokers replicate one partition under random faults, and no acknowledged record may be lost.
  *
- * The rules are the broker's (isr.h and leader_eligibility.h in broker/partition); clock, network, disks and
+ * The rules are the broker's (isr.h and leader_eligibility.h in broker/core/partition); clock, network, disks and
  * the controller are models. A seed drives all decisions, and the printed seed repeats a run. */
 #include "common/minmax.h"
 #include "tests/sim/model_world.h"
@@ -38,7 +38,7 @@ static void reassign(void)
     int32_t count = world.controller.now.partition.replicas.count;
 
     /* An election that a broker has just requested could take the new replica: see
-     * broker/partition/README.md. */
+     * broker/core/partition/README.md. */
     if (world.controller.now.partition.leader == METADATA_NO_LEADER)
         return;
     if (count > world.brokers)

@@ -1,7 +1,7 @@
 /* What a broker notes about a fenced broker, and what that proves after a restart. */
-#include "broker/partition/partition_log.h"
-#include "broker/server/absence_file.h"
-#include "broker/server/absences.h"
+#include "broker/core/partition/partition_log.h"
+#include "broker/core/server/absence_file.h"
+#include "broker/core/server/absences.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/records.h"
 #include "tests/support/temp_dir.h"

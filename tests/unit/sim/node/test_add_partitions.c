@@ -1,6 +1,6 @@
 /* A leader asks the coordinators on other brokers to add its partitions to transactions. */
-#include "broker/txn/add_partitions.h"
-#include "broker/txn/table.h"
+#include "broker/core/txn/add_partitions.h"
+#include "broker/core/txn/table.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/network.h"
 

@@ -1,6 +1,6 @@
-/* The derived topic d and its source s, on this broker or on another (broker/relay/README.md). */
-#include "broker/log/files/log_dir.h"
-#include "broker/relay/room.h"
+/* The derived topic d and its source s, on this broker or on another (broker/services/relay/README.md). */
+#include "broker/core/log/files/log_dir.h"
+#include "broker/services/relay/room.h"
 #include "common/os/memory_budget.h"
 #include "protocol/offset_times.h"
 #include "tests/sim/node/faults.h"

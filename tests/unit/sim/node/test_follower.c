@@ -1,7 +1,7 @@
 /* Which leader a broker fetches from as the metadata changes, and what the responses do to its logs. */
-#include "broker/log/files/log_dir.h"
-#include "broker/replication/fetchers.h"
-#include "broker/replication/limits.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/replication/fetchers.h"
+#include "broker/core/replication/limits.h"
 #include "protocol/offset_times.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/network.h"

@@ -1,6 +1,6 @@
 /* A leader's AlterPartition requests, and what it makes of each response. */
-#include "broker/partition/isr_counts.h"
-#include "broker/replication/isr_changes.h"
+#include "broker/core/partition/isr_counts.h"
+#include "broker/core/replication/isr_changes.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/network.h"
 #include "tests/sim/node/records.h"

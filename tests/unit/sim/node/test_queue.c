@@ -1,8 +1,8 @@
 /* Which records the members of a share group get, and when, on a broker that is its own coordinator. */
-#include "broker/log/files/log_dir.h"
-#include "broker/log/verify.h"
-#include "broker/share/share_session.h"
-#include "broker/share/share_thread.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/verify.h"
+#include "broker/core/share/share_session.h"
+#include "broker/core/share/share_thread.h"
 #include "common/os/memory_budget.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/sharing.h"

@@ -1,9 +1,9 @@
 /* The relay's queue, progress records and readers, when memory is short or data is cold or cut off. */
-#include "broker/partition/batch_reader.h"
-#include "broker/quota/work_accounts.h"
-#include "broker/relay/due_queue.h"
-#include "broker/relay/progress.h"
-#include "broker/relay/task.h"
+#include "broker/core/partition/batch_reader.h"
+#include "broker/core/quota/work_accounts.h"
+#include "broker/services/relay/due_queue.h"
+#include "broker/services/relay/progress.h"
+#include "broker/services/relay/task.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/records.h"
 

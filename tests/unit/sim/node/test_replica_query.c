@@ -1,5 +1,5 @@
 /* Asks the replicas of partitions without a leader about their logs. */
-#include "broker/replication/replica_query.h"
+#include "broker/core/replication/replica_query.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/network.h"
 

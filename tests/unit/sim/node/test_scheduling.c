@@ -1,6 +1,6 @@
-/* Delayed delivery from the topic w to the topic t, step by step (broker/relay/README.md). */
-#include "broker/log/files/log_dir.h"
-#include "broker/relay/progress.h"
+/* Delayed delivery from the topic w to the topic t, step by step (broker/services/relay/README.md). */
+#include "broker/core/log/files/log_dir.h"
+#include "broker/services/relay/progress.h"
 #include "common/os/memory_budget.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/lockstep.h"

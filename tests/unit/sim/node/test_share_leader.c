@@ -1,5 +1,5 @@
-/* The leader of a share partition whose coordinator is on broker 2 (broker/share/README.md, "Invariants"). */
-#include "broker/share/state_messages.h"
+/* The leader of a share partition whose coordinator is on broker 2 (broker/core/share/README.md, "Invariants"). */
+#include "broker/core/share/state_messages.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/sharing.h"
 

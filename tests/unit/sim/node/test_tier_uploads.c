@@ -1,6 +1,6 @@
 /* What a replica uploads, when it lists the store, and when a segment may leave its disk. */
-#include "broker/log/files/log_dir.h"
-#include "broker/tier/tier_internal.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/services/tier/tier_internal.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/tiering.h"
 

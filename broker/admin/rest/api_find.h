@@ -1,9 +1,0 @@
-/* /api/v1/topics/{}/find: the records with a given key or header, through the topic's index. */
-#ifndef PENSTOCK_BROKER_ADMIN_REST_API_FIND_H
-#define PENSTOCK_BROKER_ADMIN_REST_API_FIND_H
-
-struct http_call;
-
-void handle_get_find(struct http_call *call);
-
-#endif

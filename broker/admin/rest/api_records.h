@@ -1,9 +1,0 @@
-/* GET /api/v1/topics/{}/records: searches for records, or reads the newest. */
-#ifndef PENSTOCK_BROKER_ADMIN_REST_API_RECORDS_H
-#define PENSTOCK_BROKER_ADMIN_REST_API_RECORDS_H
-
-#include "broker/http/http_call.h"
-
-void handle_get_records(struct http_call *call);
-
-#endif

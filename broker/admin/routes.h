@@ -1,9 +1,0 @@
-/* The routing table of the HTTP server. */
-#ifndef PENSTOCK_BROKER_ADMIN_ROUTES_H
-#define PENSTOCK_BROKER_ADMIN_ROUTES_H
-
-#include "broker/http/http_call.h"
-
-const struct http_route *admin_routes(unsigned *ret_count);
-
-#endif

@@ -1,0 +1,113 @@
+#include "broker/core/api/admin/derived_growth.h"
+
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/request/forward.h"
+#include "broker/core/request/lookup.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/create_partitions.h"
+
+typedef struct create_partitions_response_topic_result growth_result;
+
+struct partial_growth {
+    struct forwarding forwarding;
+    struct create_partitions_request rest;
+    /* It begins with the refusals, and has room for a result for each topic of the request. */
+    struct create_partitions_response response;
+};
+
+const char *derived_growth_fault(const struct metadata_image *image, struct str name, int32_t count)
+{
+    const struct metadata_topic *topic = metadata_topic_find(image, name);
+    const struct metadata_topic *source;
+
+    if (topic == NULL || count <= topic->partition_count)
+        return NULL;
+    source = metadata_topic_find(image, extra_config_text(image, EXTRA_TOPIC_COPY_OF, name));
+    if (source == NULL || source->partition_count <= topic->partition_count)
+        return NULL;
+    return "The topic has fewer partitions than its source (penstock.copy.of), so records would be copied "
+           "into the new partitions a second time. Create a new derived topic with more partitions instead.";
+}
+
+bool derived_growth_is_refused(struct call *call)
+{
+    const struct create_partitions_request *request = call->request;
+    const struct metadata_image *image;
+
+    if (call->row->key != API_CREATE_PARTITIONS)
+        return false;
+    image = call_image(call);
+    for (int32_t i = 0; i < request->topics_count; i++) {
+        if (image == NULL ||
+            derived_growth_fault(image, request->topics[i].name, request->topics[i].count) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static void partial_growth_forwarded(struct forwarding *forwarding, int16_t error, const void *body)
+{
+    struct partial_growth *growth = CONTAINER_OF(forwarding, struct partial_growth, forwarding);
+    const struct create_partitions_response *theirs = body;
+    struct create_partitions_response *response = &growth->response;
+
+    if (error == KAFKA_UNSUPPORTED_VERSION) {
+        forward_close(forwarding->call);
+        return;
+    }
+    for (int32_t i = 0; i < growth->rest.topics_count; i++) {
+        if (error != KAFKA_NONE)
+            response->results[response->results_count++] =
+                (growth_result){growth->rest.topics[i].name, error, str_of(kafka_error_text(error))};
+        else if (i < theirs->results_count)
+            response->results[response->results_count++] = theirs->results[i];
+    }
+    if (error == KAFKA_NONE)
+        response->throttle_time_ms = theirs->throttle_time_ms;
+    call_respond(forwarding->call, response);
+}
+
+void derived_growth_forward(struct call *call)
+{
+    const struct create_partitions_request *request = call->request;
+    const struct metadata_image *image = call_image(call);
+    struct partial_growth *growth = arena_alloc_zero(call->arena, sizeof *growth);
+    size_t count = (size_t)request->topics_count;
+    struct create_partitions_request_topic *others = arena_array(call->arena, count, sizeof *others);
+    growth_result *results = arena_array(call->arena, count, sizeof *results);
+
+    if (image == NULL || growth == NULL || others == NULL || results == NULL) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    message_init(&create_partitions_response_schema, &growth->response);
+    growth->response.results = results;
+    growth->rest = *request;
+    growth->rest.topics = others;
+    growth->rest.topics_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct str name = request->topics[i].name;
+        const char *fault = derived_growth_fault(image, name, request->topics[i].count);
+
+        if (fault == NULL)
+            others[growth->rest.topics_count++] = request->topics[i];
+        else if (call_authorize(call, ACL_ALTER, ACL_TOPIC, name) != KAFKA_NONE)
+            results[growth->response.results_count++] =
+                (growth_result){name, KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null()};
+        else
+            results[growth->response.results_count++] =
+                (growth_result){name, KAFKA_INVALID_PARTITIONS, str_of(fault)};
+    }
+    growth->forwarding = (struct forwarding){.call = call,
+                                             .api_key = API_CREATE_PARTITIONS,
+                                             .version = call->version,
+                                             .body = &growth->rest,
+                                             .timeout_ms = FORWARD_TIMEOUT_MS,
+                                             .on_response = partial_growth_forwarded};
+    if (growth->rest.topics_count == 0)
+        call_respond(call, &growth->response);
+    else
+        forward_request(&growth->forwarding);
+}

@@ -1,0 +1,25 @@
+/* CreateTopics with extra settings. Their keys contain the topic id, so they are stored after the topic was
+ * created and before the response. Thread: control, except for extra_creation_is_needed. */
+#ifndef PENSTOCK_BROKER_CORE_API_ADMIN_EXTRA_CREATION_H
+#define PENSTOCK_BROKER_CORE_API_ADMIN_EXTRA_CREATION_H
+
+#include "broker/core/request/call.h"
+
+struct create_topics_response;
+struct extra_creation;
+
+/* Returns true for a CreateTopics request that has an extra setting. */
+bool extra_creation_is_needed(const struct call *call);
+/* Takes the extra settings out of call->request and checks them. That may take several steps. Then it calls
+ * `taken`, unless memory has run out and the call has failed. */
+void extra_creation_begin(struct call *call,
+                          void (*taken)(struct call *call, struct extra_creation *creation));
+/* Returns KAFKA_NONE, or why the request's topic with this index must not be created. */
+int16_t extra_creation_fault(const struct extra_creation *creation, uint32_t index, const char **ret_text);
+/* Stores the settings of the topics that `response` reports as created, and responds. `response` lives in the
+ * call's arena. */
+void extra_creation_end(struct extra_creation *creation, struct create_topics_response *response);
+/* In a cluster: lets the controller create the topics, and continues with extra_creation_end. */
+void extra_creation_forward(struct call *call, struct extra_creation *creation);
+
+#endif

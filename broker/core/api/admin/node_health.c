@@ -1,0 +1,78 @@
+#include "broker/core/api/admin/node_health.h"
+
+#include "broker/services/controller/supervisor.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/request/call.h"
+#include "broker/core/request/health.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/statvfs.h>
+
+#define NODE_DETAIL_BYTES 2048
+#define FREE_INODES_MIN   8 /* what a new partition needs */
+
+PRINTF_LIKE(3, 4)
+static void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
+{
+    char text[NODE_DETAIL_BYTES];
+    const char *kept;
+    va_list arguments;
+
+    if (health->details[check] != NULL)
+        return;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    kept = arena_str_dup(health->arena, str_of(text));
+    health->details[check] = kept != NULL ? kept : health_check_name(check);
+}
+
+static void find_dir_problems(struct log_dir *dir, struct node_health *health)
+{
+    struct stray_folders strays = set_aside_strays(dir);
+    const char *path = log_dir_path(dir);
+    struct statvfs info;
+
+    health->stray_bytes += strays.bytes;
+    if (strays.count > 0)
+        node_problem_add(health, CHECK_STRAY_FOLDERS,
+                         "stray folders: %u, with %" PRId64
+                         " bytes. Read the largest with `penstock dump --export "
+                         "%s/%s`. It may be the only copy, which penstock recover --adopt serves again. If "
+                         "you do not need it, run `penstock recover --discard %s/%s`",
+                         strays.count, strays.bytes, path, strays.largest, path, strays.largest);
+    /* A file system without a limit reports no inodes at all. */
+    if (!log_dir_is_offline(dir) && !log_dir_is_stalled(dir) && !log_dir_is_full(dir) &&
+        statvfs(path, &info) == 0 && info.f_files > 0 && info.f_ffree < FREE_INODES_MIN)
+        node_problem_add(health, CHECK_NO_INODES, "the file system of %s has run out of inodes", path);
+}
+
+void node_health_read(const struct api_env *api, struct node_health *health)
+{
+    for (unsigned i = 0; i < log_manager_dir_count(api->logs); i++)
+        find_dir_problems(log_manager_dir(api->logs, i), health);
+    if (api->health != NULL && api->health->lost_partitions > 0)
+        node_problem_add(health, CHECK_PARTITION_LOST,
+                         "partitions without a folder at the start: %u, such as %s",
+                         api->health->lost_partitions, api->health->first_lost_partition);
+    if (supervisor_log_is_removed())
+        node_problem_add(health, CHECK_CONTROLLER_LOG_REMOVED,
+                         "another program has removed the log of the running controller");
+    if (!metadata_is_standalone(api->metadata))
+        return;
+    if (metadata_is_offline(api->metadata))
+        node_problem_add(
+            health, CHECK_METADATA_UNPROTECTED,
+            "the metadata is offline after an I/O error: repair the disk and restart the broker");
+    if (metadata_is_unprotected(api->metadata))
+        node_problem_add(
+            health, CHECK_METADATA_UNPROTECTED,
+            "a copy of the metadata is missing: keep the broker running until it can write it again");
+    if (api->authorizer != NULL && OPTION_NOW(api->options, acls_suspended))
+        node_problem_add(health, CHECK_ACLS_SUSPENDED, "only super.users have access");
+}

@@ -1,0 +1,21 @@
+/* The problems of this node as a whole, each with a detail that names the path or the command.
+ *
+ * Thread: any that may block briefly. */
+#ifndef PENSTOCK_BROKER_CORE_API_ADMIN_NODE_HEALTH_H
+#define PENSTOCK_BROKER_CORE_API_ADMIN_NODE_HEALTH_H
+
+#include "common/arena.h"
+#include "protocol/health_report.h"
+
+struct api_env;
+
+/* Set `arena` and leave the rest zero. */
+struct node_health {
+    struct arena *arena;
+    const char *details[CHECK_COUNT]; /* of the first case of each check; NULL: it has passed */
+    int64_t stray_bytes;
+};
+
+void node_health_read(const struct api_env *api, struct node_health *health);
+
+#endif

@@ -1,0 +1,79 @@
+/* ApiVersions: reports the dispatch table to clients. */
+#include "broker/core/api/dispatch.h"
+#include "broker/core/api/sasl.h"
+#include "broker/core/request/call.h"
+#include "broker/core/request/forward.h"
+#include "broker/core/request/handlers.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/api_versions.h"
+
+static bool is_alphanumeric(char c)
+{
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+}
+
+/* [a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])? */
+static bool is_software_name(struct str name)
+{
+    if (name.length == 0 || !is_alphanumeric(name.at[0]) || !is_alphanumeric(name.at[name.length - 1]))
+        return false;
+    for (size_t i = 0; i < name.length; i++) {
+        if (!is_alphanumeric(name.at[i]) && name.at[i] != '-' && name.at[i] != '.')
+            return false;
+    }
+    return true;
+}
+
+/* Returns false if no version of the API can be served in this cluster. */
+static bool fill_version_range(const struct call *call, const struct api_row *row,
+                               struct api_versions_response_api_version *ret)
+{
+    *ret = (struct api_versions_response_api_version){row->key, row->version_min, row->version_max};
+    if (call->env->peers != NULL && (row->flags & (API_FORWARDED | API_CHECKED)) != 0)
+        forward_limit_versions(call->env->peers, row->key, &ret->min_version, &ret->max_version);
+    return dispatch_is_served(row, call->env) && ret->min_version <= ret->max_version;
+}
+
+static void respond_versions(struct call *call, int16_t error, const struct api_row *rows, unsigned count)
+{
+    CALL_RESPONSE(api_versions_response, response);
+
+    response.error_code = error;
+    response.api_keys = arena_array(call->arena, count, sizeof *response.api_keys);
+    if (response.api_keys == NULL) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        if (fill_version_range(call, &rows[i], &response.api_keys[response.api_keys_count]))
+            response.api_keys_count++;
+    }
+    api_fill_features(call, &response);
+    call_respond(call, &response);
+}
+
+void api_handle_api_versions(struct call *call)
+{
+    const struct api_versions_request *request = call->request;
+    const struct api_row *rows;
+    unsigned count;
+
+    if (call->version >= 3 && (!is_software_name(request->client_software_name) ||
+                               !is_software_name(request->client_software_version))) {
+        respond_versions(call, KAFKA_INVALID_REQUEST, NULL, 0);
+        return;
+    }
+    rows = dispatch_rows(&count);
+    sasl_session_note_versions(call->session);
+    session_note_text(&call->session->software, request->client_software_name);
+    session_note_text(&call->session->software_version, request->client_software_version);
+    respond_versions(call, KAFKA_NONE, rows, count);
+}
+
+void api_respond_unsupported_api_versions(struct call *call)
+{
+    call->version = 0; /* the only version that every client can parse (KIP-511) */
+    respond_versions(call, KAFKA_UNSUPPORTED_VERSION, dispatch_find(API_API_VERSIONS), 1);
+}

@@ -1,0 +1,10 @@
+/* Lookup by key or header: a ListOffsets request with Penstock's tagged field FindField. */
+#ifndef PENSTOCK_BROKER_CORE_API_DATA_FIND_OFFSETS_H
+#define PENSTOCK_BROKER_CORE_API_DATA_FIND_OFFSETS_H
+
+struct call;
+
+/* Responds to the call. Thread: a worker. */
+void find_offsets_respond(struct call *call);
+
+#endif

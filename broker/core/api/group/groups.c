@@ -1,0 +1,74 @@
+/* JoinGroup, SyncGroup, Heartbeat, LeaveGroup. The handlers pass the request to the coordinator, and build
+ * the response themselves only for errors. */
+#include "broker/core/group/group_requests.h"
+#include "broker/core/request/coordinator_call.h"
+#include "broker/core/request/handlers.h"
+#include "protocol/error_codes.h"
+
+#include "msg/heartbeat.h"
+#include "msg/join_group.h"
+#include "msg/leave_group.h"
+#include "msg/sync_group.h"
+
+static void refuse_join(struct call *call, int16_t error)
+{
+    const struct join_group_request *request = call->request;
+
+    CALL_RESPONSE(join_group_response, response);
+    response.error_code = error;
+    if (error != KAFKA_GROUP_AUTHORIZATION_FAILED)
+        response.member_id = request->member_id;
+    if (call->version >= JOIN_VERSION_NULL_PROTOCOL)
+        response.protocol_name = str_null();
+    call_respond(call, &response);
+}
+
+void api_handle_join_group(struct call *call)
+{
+    const struct join_group_request *request = call->request;
+
+    group_call(call, request->group_id, group_join, refuse_join);
+}
+
+static void refuse_sync(struct call *call, int16_t error)
+{
+    CALL_RESPONSE(sync_group_response, response);
+    response.error_code = error;
+    call_respond(call, &response);
+}
+
+void api_handle_sync_group(struct call *call)
+{
+    const struct sync_group_request *request = call->request;
+
+    group_call(call, request->group_id, group_sync, refuse_sync);
+}
+
+/* While the group is being loaded the member may well exist, so its heartbeat succeeds. */
+static void refuse_classic_heartbeat(struct call *call, int16_t error)
+{
+    CALL_RESPONSE(heartbeat_response, response);
+    response.error_code = error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ? KAFKA_NONE : error;
+    call_respond(call, &response);
+}
+
+void api_handle_heartbeat(struct call *call)
+{
+    const struct heartbeat_request *request = call->request;
+
+    group_call(call, request->group_id, group_heartbeat, refuse_classic_heartbeat);
+}
+
+static void refuse_leave(struct call *call, int16_t error)
+{
+    CALL_RESPONSE(leave_group_response, response);
+    response.error_code = error;
+    call_respond(call, &response);
+}
+
+void api_handle_leave_group(struct call *call)
+{
+    const struct leave_group_request *request = call->request;
+
+    group_call(call, request->group_id, group_leave, refuse_leave);
+}

@@ -1,0 +1,341 @@
+#include "broker/core/api/sasl.h"
+
+#include "broker/core/request/handlers.h"
+#include "broker/core/security/audit.h"
+#include "broker/core/security/certificates.h"
+#include "broker/core/security/sasl/logins.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/sasl_authenticate.h"
+#include "msg/sasl_handshake.h"
+
+#include <stdlib.h>
+
+#define REPLY_BYTES_MAX    (2u << 20)         /* an error message may quote what the client sent */
+#define FOREVER_MS         (INT64_MAX / 2000) /* the same bound as in the options */
+#define NAME_BYTES_MAX     (64u << 10)
+#define REAUTH_INTERVAL_US 1000000 /* a client may re-authenticate once a second */
+
+enum sasl_session_state {
+    AUTH_AT_START,     /* expects ApiVersions or SaslHandshake */
+    AUTH_AT_HANDSHAKE, /* expects SaslHandshake */
+    AUTH_AT_TOKENS,    /* expects SaslAuthenticate */
+    AUTH_AT_RAW_TOKENS,
+    AUTH_MECHANISM_CHANGED, /* re-authentication with another mechanism: the next frame ends the session */
+    AUTH_COMPLETE,
+};
+
+struct sasl_session {
+    enum sasl_session_state state;
+    const struct listener_logins *rules;
+    const struct login_mechanism *mechanism; /* the most recently chosen */
+    struct sasl_exchange *exchange;          /* NULL if none is in progress */
+    int64_t ends_us;                         /* when the client must re-authenticate; 0: never */
+    int64_t reauth_us;                       /* when the last re-authentication began; 0: none yet */
+};
+
+static bool is_reauthentication(const struct sasl_session *auth)
+{
+    return auth->reauth_us != 0;
+}
+
+static int64_t now_us(const struct session *session)
+{
+    return clock_monotonic_us(session->env->clock);
+}
+
+/* ---- the session's principal ---- */
+
+static bool set_principal(struct session *session, struct str name)
+{
+    struct principal *principal = principal_new(STR_LITERAL("User"), name, str_of(conn_host(session->conn)));
+
+    if (principal == NULL)
+        return false;
+    principal_unref(session->principal);
+    session->principal = principal;
+    return true;
+}
+
+/* Without SASL, the principal comes from the subject of the client's certificate, if there is one. */
+static bool set_certificate_principal(struct session *session, struct str subject)
+{
+    enum pst_status status;
+    struct buf name;
+    bool fine;
+
+    buf_init(&name, NAME_BYTES_MAX);
+    status = certificates_user(session->env->certificates, session->listener, subject, &name);
+    fine = status == PST_OK && is_valid_user_name(buf_view(&name)) && set_principal(session, buf_view(&name));
+    if (!fine)
+        audit_login_refused(conn_peer(session->conn), "certificate", subject,
+                            STR_LITERAL("no rule of ssl.principal.mapping.rules matches the subject"));
+    buf_free(&name);
+    return fine;
+}
+
+bool sasl_session_begin(struct session *session)
+{
+    const struct listener_logins *rules = logins_of_listener(session->env->logins, session->listener);
+    const char *subject = conn_certificate(session->conn);
+
+    session->principal = &principal_anonymous;
+    session->open = !rules->needed;
+    if (!rules->needed && subject != NULL)
+        return set_certificate_principal(session, str_of(subject));
+    if (!rules->needed) /* a principal of its own, because ACLs and the audit log need the host */
+        return set_principal(session, principal_anonymous.name);
+    session->auth = calloc(1, sizeof *session->auth);
+    if (session->auth == NULL)
+        return false;
+    session->auth->rules = rules;
+    return true;
+}
+
+static void end_exchange(struct sasl_session *auth)
+{
+    if (auth->exchange != NULL)
+        auth->exchange->end(auth->exchange);
+    auth->exchange = NULL;
+}
+
+void sasl_session_free(struct sasl_session *auth)
+{
+    if (auth != NULL)
+        end_exchange(auth);
+    free(auth);
+}
+
+/* ---- which requests each state allows ---- */
+
+enum sasl_verdict sasl_session_check_request(struct session *session, int16_t api_key)
+{
+    const struct sasl_session *auth = session->auth;
+
+    if (auth == NULL)
+        return AUTH_SERVE;
+    switch (auth->state) {
+    case AUTH_AT_START:
+        return api_key == API_API_VERSIONS || api_key == API_SASL_HANDSHAKE ? AUTH_SERVE : AUTH_CLOSE;
+    case AUTH_AT_HANDSHAKE:
+        return api_key == API_SASL_HANDSHAKE ? AUTH_SERVE : AUTH_CLOSE;
+    case AUTH_AT_TOKENS:
+        return api_key == API_SASL_AUTHENTICATE ? AUTH_SERVE : AUTH_ILLEGAL_STATE;
+    case AUTH_COMPLETE:
+        return auth->ends_us == 0 || api_key == API_SASL_HANDSHAKE || now_us(session) <= auth->ends_us
+                   ? AUTH_SERVE
+                   : AUTH_CLOSE;
+    case AUTH_AT_RAW_TOKENS:
+    case AUTH_MECHANISM_CHANGED:
+        break;
+    }
+    return AUTH_CLOSE;
+}
+
+bool sasl_session_expects_token(const struct session *session)
+{
+    const struct sasl_session *auth = session->auth;
+
+    return auth != NULL && (auth->state == AUTH_AT_RAW_TOKENS || auth->state == AUTH_MECHANISM_CHANGED);
+}
+
+void sasl_session_note_versions(struct session *session)
+{
+    if (session->auth != NULL && session->auth->state == AUTH_AT_START)
+        session->auth->state = AUTH_AT_HANDSHAKE;
+}
+
+static void log_refusal(const struct session *session, struct str user, struct str why)
+{
+    const struct sasl_session *auth = session->auth;
+
+    audit_login_refused(conn_peer(session->conn),
+                        auth->mechanism == NULL ? "none" : auth->mechanism->sasl->name, user, why);
+}
+
+static void end_refused(struct session *session)
+{
+    conn_end(session->conn, session->auth->rules->failure_delay_ms, NULL);
+}
+
+void sasl_session_refuse(struct session *session, struct str why)
+{
+    log_refusal(session, str_null(), why);
+    end_refused(session);
+}
+
+/* ---- tokens ---- */
+
+/* Checks a user name that the mechanism has verified. If the name is rejected, returns false and writes
+ * the reason to the buffer. */
+static bool check_authenticated_user(const struct session *session, struct str user, struct buf *reply)
+{
+    struct str known = session->principal->name;
+
+    if (is_valid_user_name(user) && (!is_reauthentication(session->auth) || str_equal(user, known)))
+        return true;
+    buf_reset(reply); /* the mechanism's final message is only for an accepted user */
+    if (!is_valid_user_name(user))
+        buf_append_text(reply, "Authentication failed: a user cannot be called *");
+    else
+        buf_printf(reply, "Cannot change principals during re-authentication from User.%.*s: User.%.*s",
+                   STR_FORMAT(known), STR_FORMAT(user));
+    return false;
+}
+
+/* Starts the session's lifetime, which ends at the configured maximum or when the credentials expire,
+ * whichever is first. Returns the lifetime in milliseconds, or 0 if it is unlimited. */
+static int64_t begin_lifetime(struct session *session, const struct sasl_step *step)
+{
+    struct sasl_session *auth = session->auth;
+    int64_t lifetime_ms = auth->mechanism->session_ms_max > 0 ? auth->mechanism->session_ms_max : FOREVER_MS;
+
+    if (step->valid_to_ms != 0 && step->valid_to_ms - step->now_ms < lifetime_ms)
+        lifetime_ms = step->valid_to_ms - step->now_ms;
+    auth->ends_us = lifetime_ms >= FOREVER_MS ? 0 : now_us(session) + lifetime_ms * 1000;
+    return lifetime_ms >= FOREVER_MS ? 0 : lifetime_ms;
+}
+
+/* Processes one token from the client. With SASL_REFUSED, the buffer holds the error message and the
+ * failure is logged. */
+static enum sasl_outcome process_sasl_token(struct session *session, struct str token, struct buf *reply,
+                                            int64_t *ret_lifetime_ms)
+{
+    struct sasl_session *auth = session->auth;
+    struct sasl_step step = {.response = reply, .now_ms = clock_wall_ms(session->env->clock)};
+    enum sasl_outcome outcome = auth->exchange->step(auth->exchange, token, &step);
+
+    *ret_lifetime_ms = 0;
+    if (outcome == SASL_CONTINUE)
+        return outcome;
+    if (outcome == SASL_DONE && !check_authenticated_user(session, step.user, reply))
+        outcome = SASL_REFUSED;
+    if (outcome == SASL_DONE && !set_principal(session, step.user))
+        outcome = SASL_NOMEM;
+    if (outcome == SASL_DONE) {
+        *ret_lifetime_ms = begin_lifetime(session, &step);
+        auth->state = AUTH_COMPLETE;
+        session->open = true;
+        conn_set_frame_max(session->conn, 0);
+    }
+    if (outcome == SASL_REFUSED && reply->length == 0) /* Kafka's text, which reveals nothing */
+        buf_printf(reply, "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
+                   is_reauthentication(auth) ? "re-authentication" : "authentication",
+                   auth->mechanism->sasl->name);
+    if (outcome == SASL_REFUSED)
+        log_refusal(session, step.user, step.reason != NULL ? str_of(step.reason) : buf_view(reply));
+    end_exchange(auth);
+    return outcome;
+}
+
+enum frame_verdict sasl_session_handle_token(struct session *session, struct str token)
+{
+    struct response_slot *slot;
+    enum sasl_outcome outcome;
+    int64_t lifetime_ms;
+    struct buf reply;
+
+    if (session->auth->state == AUTH_MECHANISM_CHANGED) {
+        sasl_session_refuse(session,
+                            STR_LITERAL("the SASL mechanism cannot change during re-authentication"));
+        return FRAME_TAKEN;
+    }
+    buf_init(&reply, REPLY_BYTES_MAX);
+    outcome = process_sasl_token(session, token, &reply, &lifetime_ms);
+    if (outcome == SASL_REFUSED)
+        end_refused(session);
+    slot = outcome == SASL_CONTINUE || outcome == SASL_DONE ? conn_slot_open(session->conn) : NULL;
+    if (slot != NULL)
+        conn_slot_send(slot, &reply, NULL, 0);
+    buf_free(&reply);
+    return slot != NULL || outcome == SASL_REFUSED ? FRAME_TAKEN : FRAME_CLOSE;
+}
+
+/* ---- requests ---- */
+
+/* Returns true if an authenticated client may re-authenticate now. Only sessions that expire can do so. */
+static bool may_reauthenticate(const struct session *session)
+{
+    const struct sasl_session *auth = session->auth;
+
+    return auth->ends_us != 0 &&
+           (!is_reauthentication(auth) || now_us(session) - auth->reauth_us >= REAUTH_INTERVAL_US);
+}
+
+static bool begin_exchange(struct session *session, const struct login_mechanism *mechanism, int16_t version)
+{
+    struct sasl_session *auth = session->auth;
+
+    if (auth->state == AUTH_COMPLETE) {
+        auth->reauth_us = now_us(session);
+        session->open = false;
+        if (mechanism != auth->mechanism) {
+            auth->state = AUTH_MECHANISM_CHANGED;
+            return true;
+        }
+    }
+    auth->mechanism = mechanism;
+    auth->exchange = mechanism->sasl->begin(mechanism->sasl);
+    auth->state = version == 0 ? AUTH_AT_RAW_TOKENS : AUTH_AT_TOKENS;
+    return auth->exchange != NULL;
+}
+
+void api_handle_sasl_handshake(struct call *call)
+{
+    const struct sasl_handshake_request *request = call->request;
+    struct session *session = call->session;
+    const struct listener_logins *rules;
+    const struct login_mechanism *mechanism;
+
+    CALL_RESPONSE(sasl_handshake_response, response);
+    if (session->auth == NULL || (session->auth->state == AUTH_COMPLETE && !may_reauthenticate(session))) {
+        call_refuse(call, KAFKA_ILLEGAL_SASL_STATE);
+        return;
+    }
+    rules = session->auth->rules;
+    mechanism = logins_find(rules, request->mechanism);
+    response.mechanisms = arena_array(call->arena, rules->mechanism_count, sizeof *response.mechanisms);
+    if (response.mechanisms == NULL ||
+        (mechanism != NULL && !begin_exchange(session, mechanism, call->version))) {
+        call_discard(call);
+        conn_close(session->conn, "out of memory");
+        return;
+    }
+    for (unsigned i = 0; i < rules->mechanism_count; i++)
+        response.mechanisms[response.mechanisms_count++] = str_of(rules->mechanisms[i].sasl->name);
+    response.error_code = mechanism == NULL ? KAFKA_UNSUPPORTED_SASL_MECHANISM : KAFKA_NONE;
+    call_respond(call, &response);
+    if (mechanism == NULL)
+        sasl_session_refuse(session,
+                            STR_LITERAL("the client's SASL mechanism is not in sasl.enabled.mechanisms"));
+}
+
+void api_handle_sasl_authenticate(struct call *call)
+{
+    const struct sasl_authenticate_request *request = call->request;
+    struct session *session = call->session;
+    enum sasl_outcome outcome;
+    struct buf reply;
+
+    CALL_RESPONSE(sasl_authenticate_response, response);
+    if (session->auth == NULL || session->auth->state != AUTH_AT_TOKENS) {
+        call_refuse(call, KAFKA_ILLEGAL_SASL_STATE);
+        return;
+    }
+    buf_init(&reply, REPLY_BYTES_MAX);
+    outcome = process_sasl_token(session, request->auth_bytes, &reply, &response.session_lifetime_ms);
+    if (outcome == SASL_NOMEM || reply.status != PST_OK) {
+        call_discard(call);
+        conn_close(session->conn, "out of memory");
+    } else if (outcome == SASL_REFUSED) {
+        response.error_code = KAFKA_SASL_AUTHENTICATION_FAILED;
+        response.error_message = buf_view(&reply);
+        call_respond(call, &response);
+        end_refused(session);
+    } else {
+        response.auth_bytes = buf_view(&reply);
+        call_respond(call, &response);
+    }
+    buf_free(&reply);
+}

@@ -1,0 +1,12 @@
+/* The functions of outbox.c that shard.c needs. All other files include shard.h. */
+#ifndef PENSTOCK_BROKER_CORE_COORDINATOR_SHARD_INTERNAL_H
+#define PENSTOCK_BROKER_CORE_COORDINATOR_SHARD_INTERNAL_H
+
+#include "broker/core/coordinator/shard.h"
+
+void outbox_init(struct shard *shard);
+/* Sends the responses of the turns up to `turn`. If `error` is set, it replaces every response that is not
+ * already an error. */
+void outbox_send(struct shard *shard, uint64_t turn, int16_t error);
+
+#endif

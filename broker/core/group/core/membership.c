@@ -1,0 +1,97 @@
+#include "broker/core/group/core/membership.h"
+
+#include "broker/core/metadata/image/image.h"
+#include "protocol/error_codes.h"
+
+#include "msg/consumer_group_member_metadata_log.h"
+#include "msg/consumer_group_metadata_log.h"
+
+/* ---- epochs ---- */
+
+bool group_metadata_is_new(const struct shard *shard, const struct group_epochs *epochs)
+{
+    return shard->image != NULL && epochs->hashed_offset != metadata_image_offset(shard->image);
+}
+
+bool group_bump_epoch(const struct shard *shard, struct group *group, struct group_epochs *epochs,
+                      uint64_t hash, bool changed)
+{
+    if (shard->image != NULL)
+        epochs->hashed_offset = metadata_image_offset(shard->image);
+    if (!changed && hash == epochs->metadata_hash)
+        return false;
+    epochs->metadata_hash = hash;
+    if (epochs->group < INT32_MAX) /* a negative epoch would tell the members that they have left */
+        epochs->group++;
+    group->rebalances++;
+    return true;
+}
+
+int64_t group_assignment_delay_ms(const struct shard *shard, const struct group *group,
+                                  const struct group_epochs *epochs, enum config_id interval)
+{
+    int64_t interval_ms = group_config_get(interval, group_id(group), shard->image, shard->env->options);
+    int64_t now_ms = shard_now_ms(shard);
+
+    /* A time in the future means that the clock was set back. */
+    if (epochs->assignment_ms <= 0 || epochs->assignment_ms > now_ms ||
+        now_ms - epochs->assignment_ms >= interval_ms)
+        return 0;
+    return epochs->assignment_ms + interval_ms - now_ms;
+}
+
+/* ---- the fields of members and groups ---- */
+
+bool store_member_text(struct shard *shard, struct str *text, struct str value)
+{
+    if (str_equal(*text, value))
+        return false;
+    if (group_set_text(text, value) != PST_OK)
+        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
+    return true;
+}
+
+void store_partition_set(struct shard *shard, struct partition_set *set, const struct partition_set *value)
+{
+    if (partition_set_assign(set, value) != PST_OK)
+        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
+}
+
+/* ---- records; the keys of two record types stand for all ---- */
+
+void group_write_record(struct shard *shard, const struct group *group, enum group_record type,
+                        const struct message_schema *schema, const void *value)
+{
+    struct consumer_group_metadata_key key = {group_id(group)};
+
+    shard_write(shard, (int16_t)type, &consumer_group_metadata_key_schema, &key, schema, 0, value);
+}
+
+void member_write_record(struct shard *shard, const struct group *group, struct str member_id,
+                         enum group_record type, const struct message_schema *schema, const void *value)
+{
+    struct consumer_group_member_metadata_key key = {group_id(group), member_id};
+
+    shard_write(shard, (int16_t)type, &consumer_group_member_metadata_key_schema, &key, schema, 0, value);
+}
+
+enum pst_status membership_read_key(struct shard *shard, struct wire_reader *reader, bool is_of_group,
+                                    struct membership_key *ret)
+{
+    const struct message_schema *schema =
+        is_of_group ? &consumer_group_metadata_key_schema : &consumer_group_member_metadata_key_schema;
+    struct consumer_group_member_metadata_key key = {.member_id = str_null()};
+    enum pst_status status = message_decode(schema, 0, reader, shard->scratch, &key);
+
+    *ret = (struct membership_key){key.group_id, key.member_id};
+    return status;
+}
+
+enum pst_status membership_read_value(struct shard *shard, const struct message_schema *schema,
+                                      struct str bytes, void *ret)
+{
+    struct wire_reader reader = wire_reader_of(bytes.at, bytes.length);
+    int16_t version = (int16_t)wire_read_u16(&reader);
+
+    return message_decode(schema, version, &reader, shard->scratch, ret);
+}

@@ -1,0 +1,544 @@
+#include "broker/core/log/compaction/compaction.h"
+
+#include "broker/core/log/compaction/batch_filter.h"
+#include "broker/core/log/damage.h"
+#include "broker/core/log/files/segment_reader.h"
+#include "broker/core/log/log_internal.h"
+#include "broker/core/log/retention.h"
+#include "broker/core/log/swap.h"
+#include "common/os/logger.h"
+#include "protocol/record_stream.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+/* ---- measuring the dirty part ---- */
+
+/* References the segments from the one that holds `from` up to the last with a base offset below `end`. */
+static enum pst_status hold_segments(struct log *log, int64_t from, int64_t end, struct segment ***ret,
+                                     unsigned *ret_count)
+{
+    unsigned first;
+
+    pthread_mutex_lock(&log->state_lock);
+    *ret = malloc((log->segment_count + 1) * sizeof(struct segment *));
+    *ret_count = 0;
+    first = log_segment_index(log, from);
+    for (unsigned i = first; *ret != NULL && i < log->segment_count; i++) {
+        if (log->segments[i]->base_offset >= end)
+            break;
+        segment_ref(log->segments[i]);
+        (*ret)[(*ret_count)++] = log->segments[i];
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return *ret == NULL ? PST_NOMEM : PST_OK;
+}
+
+static void unref_segments(struct segment **segments, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        segment_unref(segments[i]);
+        segments[i] = NULL;
+    }
+}
+
+/* Call this as soon as segments are done, because a referenced segment's files stay open. */
+static void finish_with_segments(struct log *log, struct segment **segments, unsigned count)
+{
+    unref_segments(segments, count);
+    log_make_room(log);
+}
+
+static void release_segments(struct segment **segments, unsigned count)
+{
+    if (segments != NULL)
+        unref_segments(segments, count);
+    free(segments);
+}
+
+static int64_t first_timestamp(const struct segment *segment)
+{
+    struct record_batch_info batch;
+
+    if (segment_read_header(segment, 0, segment->size_bytes, true, &batch) != PST_OK)
+        return NO_TIMESTAMP;
+    return batch.max_timestamp_ms;
+}
+
+/* Applies min.compaction.lag.ms and max.compaction.lag.ms to the timestamps of the dirty segments. */
+static void apply_lags(struct log *log, const struct log_config *config, struct log_dirty_range *range)
+{
+    int64_t now_ms = clock_wall_ms(log->env.clock);
+    struct segment **segments;
+    unsigned count;
+
+    if ((config->min_compaction_lag_ms <= 0 && config->max_compaction_lag_ms == INT64_MAX) ||
+        hold_segments(log, range->first_dirty, range->end, &segments, &count) != PST_OK)
+        return;
+    for (unsigned i = 0; i < count && config->min_compaction_lag_ms > 0; i++) {
+        int64_t newest_ms = log_largest_timestamp(log, segments[i]);
+
+        if (newest_ms <= now_ms - config->min_compaction_lag_ms)
+            continue;
+        range->future = segment_claims_future(segments[i], newest_ms, now_ms, config->min_compaction_lag_ms);
+        range->end = segments[i]->base_offset;
+        break;
+    }
+    for (unsigned i = 0; i < count && config->max_compaction_lag_ms < INT64_MAX && !range->overdue; i++) {
+        int64_t first_ms = first_timestamp(segments[i]);
+
+        range->overdue = first_ms > 0 && now_ms - first_ms > config->max_compaction_lag_ms;
+        finish_with_segments(log, &segments[i], 1);
+    }
+    release_segments(segments, count);
+}
+
+void log_measure_dirty_range(struct log *log, struct log_dirty_range *ret)
+{
+    struct log_offsets offsets = log_offsets(log);
+    struct log_config config;
+    struct log_dirty_range range = {.first_dirty = log->cleaned_offset};
+    unsigned last;
+
+    pthread_mutex_lock(&log->append_lock);
+    config = log->config;
+    pthread_mutex_unlock(&log->append_lock);
+    if (range.first_dirty < offsets.start || range.first_dirty > offsets.end)
+        range.first_dirty = offsets.start; /* never compacted, or the checkpoint is stale */
+    pthread_mutex_lock(&log->state_lock);
+    /* Never the active segment, and never past an open transaction. */
+    last = log_segment_index(log, offsets.last_stable);
+    range.end = log->segments[last]->base_offset;
+    pthread_mutex_unlock(&log->state_lock);
+    apply_lags(log, &config, &range);
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = 0; i < log->segment_count; i++) {
+        int64_t base = log->segments[i]->base_offset;
+        int64_t end = i + 1 < log->segment_count ? log->segments[i + 1]->base_offset : offsets.end;
+
+        if (base < range.first_dirty)
+            range.clean_bytes += log->segments[i]->size_bytes;
+        if (end > range.first_dirty && base < range.end)
+            range.dirty_bytes += log->segments[i]->size_bytes;
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    *ret = range;
+}
+
+double log_dirty_ratio(const struct log_dirty_range *range)
+{
+    return range->dirty_bytes == 0
+               ? 0
+               : (double)range->dirty_bytes / (double)(range->clean_bytes + range->dirty_bytes);
+}
+
+bool log_is_compacted(struct log *log)
+{
+    bool compact;
+
+    pthread_mutex_lock(&log->append_lock);
+    compact = log->config.compact && !log_has_remote_part(log); /* a tombstone must outlive old values */
+    pthread_mutex_unlock(&log->append_lock);
+    return compact;
+}
+
+bool log_wants_compaction(struct log *log, const struct log_dirty_range *range)
+{
+    double ratio_min;
+    bool is_paused;
+
+    pthread_mutex_lock(&log->append_lock);
+    ratio_min = log->config.min_cleanable_ratio;
+    is_paused = log->config.cleanup_paused;
+    pthread_mutex_unlock(&log->append_lock);
+    return !is_paused && log_is_compacted(log) && range->dirty_bytes > 0 &&
+           (range->overdue || log_dirty_ratio(range) > ratio_min);
+}
+
+void log_set_all_in_sync(struct log *log, bool all_in_sync)
+{
+    atomic_store(&log->all_in_sync, all_in_sync);
+}
+
+int64_t log_cleaned_offset(const struct log *log)
+{
+    return log->cleaned_offset;
+}
+
+void log_stop_compaction(struct log *log)
+{
+    atomic_store(&log->stopping, true);
+}
+
+bool log_compaction_stopped(const struct log *log)
+{
+    return log->stopping || log->deleted || log_is_offline(log);
+}
+
+/* ---- a round ---- */
+
+struct round {
+    struct log *log;
+    const struct compaction_settings *settings;
+    const struct log_dirty_range *range;
+    struct compaction_result *result;
+    struct log_config config;
+    struct segment_reader reader;
+    struct key_map *keys;
+    struct cleaned_txns *txns;
+    struct log_producer *producers;
+    struct batch_filter *filter;
+    struct buf out;
+    int64_t end;            /* the key map covers everything below */
+    int64_t expected_until; /* `txns` knows the aborted transactions that begin below */
+};
+
+static void compaction_used_disk(const struct round *round, uint64_t bytes)
+{
+    if (round->settings->used_disk != NULL)
+        round->settings->used_disk(round->settings->arg, bytes);
+}
+
+/* Records which batch stopped the round and why. An I/O error takes the log offline. */
+static enum pst_status explain_compaction(struct round *round, enum pst_status status)
+{
+    if (status == PST_CORRUPT || status == PST_FULL)
+        snprintf(round->result->text, sizeof round->result->text, "%s at position %" PRId64 ": %s",
+                 round->reader.segment->path, round->reader.position, pst_status_text(status));
+    if (status != PST_IO && status != PST_DENIED)
+        return status;
+    log_fail(round->log, "reading for compaction", status);
+    return PST_OFFLINE;
+}
+
+/* Aborted transactions are looked up for this many offsets at a time. */
+#define EXPECTED_OFFSETS 50000
+
+/* Loads the aborted transactions that overlap the batch and the offsets after it. One search returns a
+ * limited number, ordered by their markers, so the next continues after the last. */
+static enum pst_status expect_txns(struct round *round, const struct record_batch_info *batch)
+{
+    int64_t from = batch->base_offset;
+    enum pst_status status = PST_FULL;
+
+    round->expected_until = batch->last_offset + 1 + EXPECTED_OFFSETS;
+    cleaned_txns_forget_expected(round->txns);
+    while (status == PST_FULL) {
+        struct txn_index_found found = {0};
+
+        status = log_find_aborted(round->log, from, round->expected_until, &found);
+        if (found.count > 0)
+            from = found.txns[found.count - 1].last_offset + 1;
+        if ((status == PST_OK || status == PST_FULL) && cleaned_txns_expect(round->txns, &found) != PST_OK)
+            status = PST_NOMEM;
+        free(found.txns);
+    }
+    return status;
+}
+
+static enum pst_status next_batch(struct round *round, struct record_batch_info *info, const uint8_t **bytes)
+{
+    enum pst_status status;
+
+    if (log_compaction_stopped(round->log))
+        return PST_AGAIN;
+    status = segment_reader_next(&round->reader, info, bytes);
+    if (status == PST_CORRUPT)
+        log_report_damage(round->log, round->reader.segment->base_offset, true);
+    if (status != PST_OK)
+        return status == PST_EOF ? status : explain_compaction(round, status);
+    round->result->bytes_read += info->size_bytes;
+    compaction_used_disk(round, info->size_bytes);
+    return info->last_offset < round->expected_until ? PST_OK : expect_txns(round, info);
+}
+
+/* Returns PST_FULL if the key map is full. */
+static enum pst_status map_records(struct round *round, const uint8_t *bytes,
+                                   const struct record_batch_info *info)
+{
+    struct record_stream records;
+    struct record record;
+    enum pst_status status;
+
+    record_stream_open_keys(&records, bytes, info->size_bytes);
+    records.own_claim.granted_bytes = memory_claim_limit(); /* the cleaner does not give way to readers */
+    while ((status = record_stream_next(&records, &record)) == PST_OK) {
+        if (!str_is_null(record.key) && record.offset >= round->range->first_dirty &&
+            !key_map_put(round->keys, record.key, record.offset))
+            break;
+    }
+    record_stream_close(&records);
+    if (status == PST_OK)
+        return PST_FULL;
+    if (status == PST_EOF)
+        return PST_OK;
+    status = explain_compaction(round, status);
+    return status == PST_FULL ? PST_NOMEM : status;
+}
+
+static enum pst_status map_batch(struct round *round, const uint8_t *bytes,
+                                 const struct record_batch_info *info)
+{
+    enum pst_status status;
+    bool skip = false;
+
+    if ((info->attributes & RECORD_BATCH_CONTROL) != 0)
+        return cleaned_txns_marker(round->txns, bytes, info, NULL, &skip);
+    status = cleaned_txns_data(round->txns, info, &skip);
+    if (status == PST_OK && !skip)
+        status = map_records(round, bytes, info);
+    return status;
+}
+
+/* Returns PST_FULL if the key map is full; round->end says how far it got. */
+static enum pst_status map_segment_keys(struct round *round, const struct segment *segment, int64_t next_base)
+{
+    struct record_batch_info info;
+    const uint8_t *bytes;
+    enum pst_status status;
+
+    segment_reader_start(&round->reader, segment, 0, segment->size_bytes);
+    while ((status = next_batch(round, &info, &bytes)) == PST_OK) {
+        bool is_dirty = info.last_offset >= round->range->first_dirty;
+
+        /* An earlier marker counts too, or its producer's next transaction would pass for aborted. */
+        if (is_dirty || (info.attributes & RECORD_BATCH_CONTROL) != 0)
+            status = map_batch(round, bytes, &info);
+        if (status != PST_OK)
+            return status;
+        if (is_dirty)
+            round->end = info.last_offset + 1;
+    }
+    if (status == PST_EOF)
+        round->end = next_base; /* offsets that an earlier round removed count as covered */
+    return status == PST_EOF ? PST_OK : status;
+}
+
+/* Reads as many keys of the dirty part as fit into memory. */
+static enum pst_status map_keys(struct round *round)
+{
+    uint64_t records = (uint64_t)(round->range->end - round->range->first_dirty);
+    uint64_t room = (uint64_t)((double)(round->settings->key_map_bytes / KEY_MAP_SLOT_BYTES) *
+                               round->settings->key_map_load);
+    struct segment **segments = NULL;
+    unsigned count = 0;
+    enum pst_status status;
+
+    if (room > records)
+        room = records;
+    status = key_map_new(room > 0 ? room : 1, round->settings->key_map_load, &round->keys);
+    if (status == PST_OK)
+        status = hold_segments(round->log, round->range->first_dirty, round->range->end, &segments, &count);
+    for (unsigned i = 0; i < count && status == PST_OK; i++) {
+        status = map_segment_keys(round, segments[i],
+                                  i + 1 < count ? segments[i + 1]->base_offset : round->range->end);
+        finish_with_segments(round->log, &segments[i], 1);
+    }
+    release_segments(segments, count);
+    if (status == PST_FULL && round->end > round->range->first_dirty)
+        return PST_OK;
+    if (status == PST_FULL)
+        snprintf(round->result->text, sizeof round->result->text,
+                 "the keys of one batch at offset %" PRId64
+                 " need more memory than log.cleaner.dedupe.buffer.size",
+                 round->end);
+    return status;
+}
+
+/* ---- writing the kept records ---- */
+
+static enum pst_status write_cleaned(struct round *round, struct segment *cleaned)
+{
+    enum pst_status status = file_write_all(round->log->env.files, cleaned->fd, round->out.at,
+                                            round->out.length, cleaned->size_bytes);
+
+    if (status != PST_OK)
+        return status;
+    atomic_fetch_add(&cleaned->size_bytes, (int64_t)round->out.length);
+    round->result->bytes_written += round->out.length;
+    compaction_used_disk(round, round->out.length);
+    buf_reset(&round->out);
+    return PST_OK;
+}
+
+static enum pst_status clean_segment(struct round *round, const struct segment *source, bool last_of_group,
+                                     struct segment *cleaned)
+{
+    struct record_batch_info info;
+    const uint8_t *bytes;
+    enum pst_status status = PST_OK;
+
+    segment_reader_start(&round->reader, source, 0, source->size_bytes);
+    while (status == PST_OK && (status = next_batch(round, &info, &bytes)) == PST_OK) {
+        /* Keep the group's last batch, so that recovery knows which segments an interrupted swap replaces. */
+        bool keep_empty = last_of_group && round->reader.position >= round->reader.end;
+        size_t before = round->out.length;
+
+        status = batch_filter_apply(round->filter, bytes, &info, keep_empty, cleaned->txns, &round->out);
+        if (status != PST_OK)
+            return explain_compaction(round, status);
+        if (round->out.length > before) {
+            status = record_batch_read_header(round->out.at + before, round->out.length - before, &info);
+            segment_note_append(cleaned, info.last_offset, cleaned->size_bytes + (int64_t)before,
+                                info.size_bytes, info.max_timestamp_ms, round->config.index_interval_bytes);
+        }
+        if (status == PST_OK && round->out.length >= round->settings->io_buffer_bytes)
+            status = write_cleaned(round, cleaned);
+    }
+    return status == PST_EOF ? PST_OK : status;
+}
+
+/* Syncs the segment and gives it the file time of its newest source, which retention uses for records
+ * without timestamps. */
+static enum pst_status finish_segment(struct round *round, struct segment *cleaned,
+                                      const struct segment *newest_source)
+{
+    struct stat info;
+    enum pst_status status = write_cleaned(round, cleaned);
+
+    if (status == PST_OK && round->log->env.files->fdatasync(cleaned->fd) != 0)
+        status = pst_status_of_errno(errno);
+    if (status == PST_OK)
+        status = txn_index_flush(cleaned->txns);
+    if (status == PST_OK)
+        status = segment_write_indexes(cleaned);
+    if (status == PST_OK && fstat(newest_source->fd, &info) == 0) {
+        struct timespec times[2] = {info.st_atim, info.st_mtim};
+
+        futimens(cleaned->fd, times); /* a failure only makes the segment look newer */
+    }
+    cleaned->indexes_saved = status == PST_OK;
+    cleaned->sealed = true;
+    return status;
+}
+
+static enum pst_status clean_group(struct round *round, struct segment **sources, unsigned count)
+{
+    struct log *log = round->log;
+    struct segment *cleaned = NULL;
+    enum pst_status status = segment_open_suffixed(log->env.files, log->path, sources[0]->base_offset,
+                                                   CLEANED_FILE_SUFFIX, true, &cleaned);
+
+    buf_reset(&round->out);
+    for (unsigned i = 0; i < count && status == PST_OK; i++)
+        status = clean_segment(round, sources[i], i + 1 == count, cleaned);
+    if (status == PST_OK)
+        status = finish_segment(round, cleaned, sources[count - 1]);
+    if (status == PST_OK)
+        return log_swap_in(log, sources, count, cleaned); /* takes ownership of `cleaned` */
+    if (cleaned != NULL)
+        segment_remove(cleaned);
+    segment_unref(cleaned);
+    if (status == PST_IO) {
+        log_fail(log, "writing a compacted segment", status);
+        status = PST_OFFLINE;
+    }
+    return status;
+}
+
+/* Returns how many segments from sources[0] on are merged: as many as fit into segment.bytes and a 31-bit
+ * offset range. They are open together, so they may take only a part of the descriptors. */
+static unsigned group_size(const struct round *round, struct segment **sources, unsigned count, int64_t end)
+{
+    int64_t size = sources[0]->size_bytes;
+    unsigned n = 1;
+
+    while (n < count && n <= open_files_max() / 8) {
+        int64_t next_base = n + 1 < count ? sources[n + 1]->base_offset : end;
+
+        size += sources[n]->size_bytes;
+        if (size > round->config.segment_bytes || next_base - 1 - sources[0]->base_offset > INT32_MAX)
+            break;
+        n++;
+    }
+    return n;
+}
+
+static enum pst_status clean_segments(struct round *round)
+{
+    struct segment **segments = NULL;
+    unsigned count = 0;
+    enum pst_status status = hold_segments(round->log, 0, round->end, &segments, &count);
+
+    for (unsigned at = 0; at < count && status == PST_OK;) {
+        unsigned n = group_size(round, segments + at, count - at, round->range->end);
+
+        status = clean_group(round, segments + at, n);
+        finish_with_segments(round->log, segments + at, n);
+        round->result->segments_before += n;
+        round->result->segments_after++;
+        at += n;
+    }
+    release_segments(segments, count);
+    return status;
+}
+
+static enum pst_status make_filter(struct round *round)
+{
+    const struct log *log = round->log;
+    bool waits = log->env.replicated && !log->all_in_sync;
+    struct batch_filter_settings settings = {
+        .keys = round->keys,
+        .keys_end = round->end,
+        .round_end = round->range->end,
+        .now_ms = clock_wall_ms(round->log->env.clock),
+        .delete_retention_ms = round->config.delete_retention_ms,
+        .extra_retention_ms = waits ? COMPACTION_WAITS_FOR_REPLICAS_MS : 0,
+        .renews_horizons = log->env.replicated,
+        .first_dirty = round->range->first_dirty,
+    };
+    enum pst_status status = log_producers(round->log, &round->producers, &settings.producer_count);
+
+    cleaned_txns_free(round->txns); /* the second pass starts from the beginning */
+    round->txns = cleaned_txns_new();
+    round->expected_until = 0;
+    if (status != PST_OK || round->txns == NULL)
+        return PST_NOMEM;
+    settings.txns = round->txns;
+    settings.producers = round->producers;
+    round->filter = batch_filter_new(&settings);
+    return round->filter == NULL ? PST_NOMEM : PST_OK;
+}
+
+enum pst_status log_compact(struct log *log, const struct log_dirty_range *range,
+                            const struct compaction_settings *settings, struct compaction_result *ret)
+{
+    unsigned truncations = log->truncations;
+    struct round round = {
+        .log = log, .settings = settings, .range = range, .result = ret, .end = range->first_dirty};
+    enum pst_status status;
+
+    *ret = (struct compaction_result){0};
+    if (log_is_offline(log))
+        return PST_OFFLINE;
+    log_job_started(log);
+    pthread_mutex_lock(&log->append_lock);
+    round.config = log->config;
+    pthread_mutex_unlock(&log->append_lock);
+    segment_reader_init(&round.reader, settings->io_buffer_bytes);
+    buf_init(&round.out, (size_t)INT32_MAX + settings->io_buffer_bytes);
+    round.txns = cleaned_txns_new();
+    status = round.txns == NULL ? PST_NOMEM : map_keys(&round);
+    if (status == PST_OK)
+        status = make_filter(&round);
+    if (status == PST_OK)
+        status = clean_segments(&round);
+    pthread_mutex_lock(&log->append_lock);
+    if (log->truncations != truncations &&
+        status != PST_OFFLINE) /* the round may have read truncated records */
+        status = PST_AGAIN;
+    if (status == PST_OK)
+        atomic_store(&log->cleaned_offset, round.end);
+    pthread_mutex_unlock(&log->append_lock);
+    batch_filter_free(round.filter);
+    cleaned_txns_free(round.txns);
+    key_map_free(round.keys);
+    free(round.producers);
+    buf_free(&round.out);
+    segment_reader_free(&round.reader);
+    log_job_ended(log);
+    return status;
+}

@@ -1,0 +1,73 @@
+/* The small text files of a log directory: offset checkpoints and the clean-shutdown marker.
+ *
+ * An offset checkpoint has a line with the version (0), a line with the count, and a line "<topic>
+ * <partition> <offset>" per partition. It is written to X.tmp, synced and renamed, so a crash leaves the
+ * old or the new file.
+ *
+ * Threads: one thread owns a checkpoint at a time. Loading and saving block. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_FILES_CHECKPOINT_H
+#define PENSTOCK_BROKER_CORE_LOG_FILES_CHECKPOINT_H
+
+#include "common/os/file_ops.h"
+#include "common/status.h"
+#include "common/str.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define CHECKPOINT_RECOVERY_POINT_FILE "recovery-point-offset-checkpoint"
+#define CHECKPOINT_LOG_START_FILE      "log-start-offset-checkpoint"
+#define CHECKPOINT_HIGH_WATERMARK_FILE "replication-offset-checkpoint"
+#define CHECKPOINT_CLEANER_FILE        "cleaner-offset-checkpoint"
+#define CLEAN_SHUTDOWN_FILE            ".kafka_cleanshutdown"
+
+/* The most partitions in one file; far more than one broker serves. */
+#define CHECKPOINT_COUNT_MAX           1000000u
+
+struct offset_checkpoint;
+
+struct offset_checkpoint_entry {
+    struct str topic; /* valid as long as the checkpoint */
+    int32_t partition;
+    int64_t offset;
+};
+
+struct offset_checkpoint *offset_checkpoint_new(void); /* returns NULL if out of memory */
+void offset_checkpoint_free(struct offset_checkpoint *checkpoint);
+
+/* Returns PST_CORRUPT, with a static string in *ret_reason, if the text is malformed. *ret is then
+ * unchanged. */
+MUST_CHECK enum pst_status offset_checkpoint_parse(struct str text, struct offset_checkpoint **ret,
+                                                   const char **ret_reason);
+/* Loads dir_path/file_name. Returns PST_NOT_FOUND if the file is missing or empty. *ret_reason is set for
+ * PST_CORRUPT. */
+MUST_CHECK enum pst_status offset_checkpoint_load(const char *dir_path, const char *file_name,
+                                                  struct offset_checkpoint **ret, const char **ret_reason);
+MUST_CHECK enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoint,
+                                                  const struct file_ops *files, const char *dir_path,
+                                                  const char *file_name);
+
+/* The caller adds each partition only once. Fails with PST_NOMEM or PST_FULL. */
+MUST_CHECK enum pst_status offset_checkpoint_add(struct offset_checkpoint *checkpoint, struct str topic,
+                                                 int32_t partition, int64_t offset);
+/* Returns the partition's offset, or -1 if it is not listed. Any number of threads may call this once
+ * offset_checkpoint_sort() has followed the last add. */
+int64_t offset_checkpoint_find(const struct offset_checkpoint *checkpoint, struct str topic,
+                               int32_t partition);
+void offset_checkpoint_sort(struct offset_checkpoint *checkpoint);
+unsigned offset_checkpoint_count(const struct offset_checkpoint *checkpoint);
+/* Entries are in the order in which they were added or read. `index` must be below the count. */
+struct offset_checkpoint_entry offset_checkpoint_entry(const struct offset_checkpoint *checkpoint,
+                                                       unsigned index);
+
+/* ---- the clean-shutdown marker: the shutdown was clean if the file exists ---- */
+
+bool clean_shutdown_exists(const char *dir_path);
+/* Returns the broker epoch of that shutdown, or -1 if there is no marker or it has no epoch. */
+int64_t clean_shutdown_epoch(const char *dir_path);
+/* Removes the marker durably. A missing marker is not an error. */
+MUST_CHECK enum pst_status clean_shutdown_remove(const struct file_ops *files, const char *dir_path);
+MUST_CHECK enum pst_status clean_shutdown_write(const struct file_ops *files, const char *dir_path,
+                                                int64_t broker_epoch);
+
+#endif

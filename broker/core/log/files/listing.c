@@ -1,0 +1,144 @@
+#include "broker/core/log/files/listing.h"
+
+#include "broker/core/log/files/manifest.h"
+#include "broker/core/log/files/segment.h"
+#include "broker/core/log/files/trash.h"
+#include "common/array.h"
+#include "common/minmax.h"
+#include "common/str.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+/* Parses "<20 digits>.log", or the same with another suffix. */
+static bool parse_segment_name(const char *name, int64_t *ret_base_offset, const char **ret_suffix)
+{
+    if (strnlen(name, SEGMENT_NAME_LENGTH + 1) <= SEGMENT_NAME_LENGTH || name[0] < '0' || name[0] > '9')
+        return false;
+    *ret_suffix = name + SEGMENT_NAME_LENGTH;
+    return str_parse_i64(str_of_bytes(name, SEGMENT_NAME_LENGTH), ret_base_offset);
+}
+
+/* Sorts by base offset, and a segment before the entry for its transaction index. */
+static int by_offset(const void *a, const void *b)
+{
+    const struct listed_segment *left = a;
+    const struct listed_segment *right = b;
+
+    if (left->base_offset != right->base_offset)
+        return left->base_offset < right->base_offset ? -1 : 1;
+    return left->has_txns - right->has_txns;
+}
+
+const char *listing_unfinished_ending(const char *name)
+{
+    static const char *const endings[] = {DELETED_FILE_SUFFIX, CLEANED_FILE_SUFFIX, SWAP_FILE_SUFFIX, ".tmp"};
+    size_t length = strlen(name);
+
+    if (strcmp(name, MANIFEST_FILE) == 0)
+        return "";
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
+        size_t ending_length = strlen(endings[i]);
+
+        if (length > ending_length && strcmp(name + length - ending_length, endings[i]) == 0)
+            return endings[i];
+    }
+    return "";
+}
+
+static enum pst_status note_name(struct segment_listing *listing, size_t *capacity, int dir_fd,
+                                 const char *name)
+{
+    struct listed_segment entry = {0};
+    const char *suffix;
+    struct stat info;
+
+    listing->left_over |= listing_unfinished_ending(name)[0] != '\0';
+    listing->has_remote_checkpoint |= strcmp(name, REMOTE_CHECKPOINT_FILE) == 0;
+    if (!parse_segment_name(name, &entry.base_offset, &suffix))
+        return PST_OK;
+    if (strcmp(suffix, ".snapshot") == 0) {
+        listing->has_snapshots = true;
+        listing->last_snapshot_offset = max_i64(listing->last_snapshot_offset, entry.base_offset);
+    }
+    entry.has_txns = strcmp(suffix, ".txnindex") == 0;
+    if (!entry.has_txns && strcmp(suffix, ".log") != 0)
+        return PST_OK;
+    if (!entry.has_txns) {
+        if (fstatat(dir_fd, name, &info, 0) != 0)
+            return pst_status_of_errno(errno);
+        entry.size_bytes = info.st_size;
+    }
+    if (!ARRAY_RESERVE(listing->segments, *capacity, listing->count + 1))
+        return PST_NOMEM;
+    listing->segments[listing->count++] = entry;
+    return PST_OK;
+}
+
+/* Merges each transaction index entry into the segment before it. */
+static void join_txns(struct segment_listing *listing)
+{
+    unsigned kept = 0;
+
+    if (listing->count > 0)
+        qsort(listing->segments, listing->count, sizeof *listing->segments, by_offset);
+    for (unsigned i = 0; i < listing->count; i++) {
+        const struct listed_segment *entry = &listing->segments[i];
+
+        if (!entry->has_txns)
+            listing->segments[kept++] = *entry;
+        else if (kept > 0 && listing->segments[kept - 1].base_offset == entry->base_offset)
+            listing->segments[kept - 1].has_txns = true;
+    }
+    listing->count = kept;
+}
+
+enum pst_status listing_read(const char *dir_path, struct segment_listing *ret)
+{
+    DIR *dir = opendir(dir_path);
+    enum pst_status status = PST_OK;
+    const struct dirent *entry;
+    size_t capacity = 0;
+
+    *ret = (struct segment_listing){0};
+    if (dir == NULL)
+        return pst_status_of_errno(errno);
+    while (status == PST_OK && (entry = readdir(dir)) != NULL)
+        status = note_name(ret, &capacity, dirfd(dir), entry->d_name);
+    closedir(dir);
+    if (status != PST_OK) {
+        free(ret->segments);
+        ret->segments = NULL;
+        return status;
+    }
+    join_txns(ret);
+    return PST_OK;
+}
+
+int64_t listing_bytes_from(const struct segment_listing *listing, int64_t offset)
+{
+    int64_t bytes = 0;
+
+    for (unsigned i = listing->count; i > 0; i--) {
+        bytes += listing->segments[i - 1].size_bytes;
+        if (listing->segments[i - 1].base_offset <= offset)
+            break;
+    }
+    return bytes;
+}
+
+bool listing_is_blank(const char *dir_path)
+{
+    struct segment_listing listing;
+    bool is_blank;
+
+    if (listing_read(dir_path, &listing) != PST_OK)
+        return false;
+    is_blank = !listing.has_snapshots && !listing.has_remote_checkpoint &&
+               (listing.count == 0 || (listing.count == 1 && listing.segments[0].base_offset == 0 &&
+                                       listing.segments[0].size_bytes == 0));
+    free(listing.segments);
+    return is_blank;
+}

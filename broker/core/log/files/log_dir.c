@@ -1,0 +1,518 @@
+#include "broker/core/log/files/log_dir.h"
+
+#include "broker/core/log/files/log_types.h"
+#include "common/bug.h"
+#include "common/bytes.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+/* With more room than this, appends are not counted: they cannot fill it before the next check. */
+#define COUNTED_ROOM_BYTES (INT64_C(8) << 30)
+#define AMPLE_ROOM         INT64_MAX
+
+struct log_dir {
+    const struct file_ops *files;
+    char *path;
+    int lock_fd;
+    bool has_meta;
+    bool can_map;
+    struct meta_properties meta;
+    void (*failed)(struct log_dir *dir, const char *text, void *arg);
+    void *failed_arg;
+    _Atomic bool offline;
+    char *_Atomic reason; /* NULL: online, or the reason is unknown */
+    _Atomic bool full;    /* written by log_dir_watch_space */
+    _Atomic bool ran_out; /* a write has run out of space since log_dir_take_no_space */
+    _Atomic int64_t reserve_bytes;
+    _Atomic int64_t room_bytes; /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
+    _Atomic bool cordoned;
+    _Atomic bool stalled;
+    _Atomic bool caching;
+    _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
+    _Atomic uint64_t cold_bytes;
+    struct set_aside_totals set_aside;
+    pthread_mutex_t syncs_lock;
+    struct histogram syncs;     /* since log_dir_report_syncs; syncs_lock */
+    struct histogram all_syncs; /* syncs_lock */
+};
+
+static void explain_log_dir(char **ret_text, const char *path, const char *what, const char *why)
+{
+    if (asprintf(ret_text, "%s: %s%s%s", path, what, *why == '\0' ? "" : ": ", why) < 0)
+        *ret_text = NULL;
+}
+
+/* Returns 0 or an errno. */
+static int make_dirs(const struct file_ops *files, const char *path)
+{
+    char *partial = str_dup(str_of(path));
+    int error = 0;
+    struct stat info;
+
+    if (partial == NULL)
+        return ENOMEM;
+    for (char *at = partial + 1; error == 0; at++) {
+        char end = *at;
+
+        if (end != '/' && end != '\0')
+            continue;
+        *at = '\0';
+        if (files->mkdir(partial, 0755) != 0 && errno != EEXIST)
+            error = errno;
+        *at = end;
+        if (end == '\0')
+            break;
+    }
+    free(partial);
+    if (error == 0 && stat(path, &info) == 0 && !S_ISDIR(info.st_mode))
+        error = EEXIST;
+    return error;
+}
+
+/* Kafka takes the same record lock on the same file, so the two brokers exclude each other. Returns 0 or
+ * an errno; EBUSY if the file is locked. */
+static int take_lock(struct log_dir *dir)
+{
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    char *path;
+
+    if (asprintf(&path, "%s/.lock", dir->path) < 0)
+        return ENOMEM;
+    dir->lock_fd = dir->files->open(path, O_RDWR | O_CREAT, 0644);
+    free(path);
+    if (dir->lock_fd < 0)
+        return errno;
+    if (fcntl(dir->lock_fd, F_OFD_SETLK, &whole) == 0)
+        return 0;
+    return errno == EAGAIN || errno == EACCES ? EBUSY : errno;
+}
+
+static const char *describe_write_error(int error)
+{
+    if (error == EROFS && getenv("INVOCATION_ID") != NULL) /* systemd sets the variable */
+        return "Read-only file system. Add the directory to ReadWritePaths of the service, with systemctl "
+               "edit";
+    return strerror(error);
+}
+
+static void explain_owner(char **ret_text, const char *path, uid_t owner)
+{
+    char what[80];
+
+    snprintf(what, sizeof what, "belongs to uid %u, but the broker runs as uid %u", owner, geteuid());
+    explain_log_dir(ret_text, path, what,
+                    "run the broker as that user, or give it the whole directory with chown -R");
+}
+
+static void explain_lock(char **ret_text, const char *path, int error)
+{
+    char lock[PATH_MAX];
+    const char *culprit;
+    struct stat info;
+
+    snprintf(lock, sizeof lock, "%s/.lock", path);
+    culprit = access(path, W_OK) == 0 && access(lock, F_OK) == 0 ? lock : path;
+    if (error == EBUSY)
+        explain_log_dir(ret_text, path, "in use by another broker, which holds .lock",
+                        "stop that broker, or give this one another directory");
+    else if (error == EACCES && stat(culprit, &info) == 0 && info.st_uid != geteuid())
+        explain_owner(ret_text, culprit, info.st_uid);
+    else
+        explain_log_dir(ret_text, culprit, "cannot write there", describe_write_error(error));
+}
+
+static void detect_file_system(struct log_dir *dir)
+{
+    /* These overwrite an allocated block in place. A copy-on-write file system would allocate again. */
+    static const unsigned long mappable[] = {0xEF53 /* ext4 */, 0x58465342 /* XFS */, 0x01021994 /* tmpfs */};
+    struct statfs info;
+
+    if (statfs(dir->path, &info) != 0)
+        return;
+    for (size_t i = 0; i < sizeof mappable / sizeof mappable[0]; i++)
+        dir->can_map |= (unsigned long)info.f_type == mappable[i];
+}
+
+enum pst_status log_dir_open(const struct file_ops *files, const char *path, struct log_dir **ret,
+                             char **ret_text)
+{
+    struct log_dir *dir = calloc(1, sizeof *dir);
+    const char *reason = "";
+    enum pst_status status = PST_NOMEM;
+    int error;
+
+    *ret_text = NULL;
+    if (dir == NULL)
+        return PST_NOMEM;
+    dir->files = files;
+    dir->room_bytes = AMPLE_ROOM;
+    dir->lock_fd = -1;
+    pthread_mutex_init(&dir->syncs_lock, NULL);
+    dir->path = str_dup(str_of(path));
+    if (dir->path == NULL)
+        goto fail;
+    error = make_dirs(files, path);
+    if (error != 0) {
+        status = pst_status_of_errno(error);
+        explain_log_dir(ret_text, path,
+                        error == EEXIST ? "a file, not a directory" : "cannot create the directory",
+                        error == EEXIST ? "" : describe_write_error(error));
+        goto fail;
+    }
+    error = take_lock(dir);
+    if (error != 0) {
+        status = pst_status_of_errno(error);
+        explain_lock(ret_text, path, error);
+        goto fail;
+    }
+    status = meta_properties_load(path, &dir->meta, &reason);
+    if (status != PST_OK && status != PST_NOT_FOUND) {
+        explain_log_dir(ret_text, path, META_PROPERTIES_FILE,
+                        *reason != '\0' ? reason : pst_status_text(status));
+        goto fail;
+    }
+    dir->has_meta = status == PST_OK;
+    detect_file_system(dir);
+    *ret = dir;
+    return PST_OK;
+
+fail:
+    log_dir_close(dir);
+    return status;
+}
+
+struct log_dir *log_dir_new_failed(const char *path)
+{
+    struct log_dir *dir = calloc(1, sizeof *dir);
+
+    if (dir == NULL)
+        return NULL;
+    dir->lock_fd = -1;
+    pthread_mutex_init(&dir->syncs_lock, NULL);
+    dir->offline = true;
+    dir->path = str_dup(str_of(path));
+    if (dir->path == NULL) {
+        free(dir);
+        return NULL;
+    }
+    return dir;
+}
+
+void log_dir_close(struct log_dir *dir)
+{
+    if (dir == NULL)
+        return;
+    if (dir->lock_fd >= 0) {
+        log_dir_report_syncs(dir);
+        dir->files->close(dir->lock_fd);
+    }
+    pthread_mutex_destroy(&dir->syncs_lock);
+    free(dir->reason);
+    free(dir->path);
+    free(dir);
+}
+
+const struct meta_properties *log_dir_meta(const struct log_dir *dir)
+{
+    return dir->has_meta ? &dir->meta : NULL;
+}
+
+enum pst_status log_dir_adopt(struct log_dir *dir, const char *cluster_id, int32_t node_id, char **ret_text)
+{
+    struct meta_properties meta = dir->meta;
+    char text[600];
+    enum pst_status status;
+
+    *ret_text = NULL;
+    if (!dir->has_meta)
+        meta = (struct meta_properties){.node_id = NO_NODE_ID};
+    if (meta.cluster_id[0] != '\0' && strcmp(meta.cluster_id, cluster_id) != 0) {
+        snprintf(
+            text, sizeof text,
+            "cluster %s, but this broker belongs to %s; use a directory of that cluster, or an empty one",
+            meta.cluster_id, cluster_id);
+        explain_log_dir(ret_text, dir->path, "the directory belongs to", text);
+        return PST_INVALID;
+    }
+    if (meta.node_id != NO_NODE_ID && meta.node_id != node_id) {
+        snprintf(text, sizeof text,
+                 "node %d, but this broker is node %d; set node.id=%d, or use another directory",
+                 (int)meta.node_id, (int)node_id, (int)meta.node_id);
+        explain_log_dir(ret_text, dir->path, "the directory belongs to", text);
+        return PST_INVALID;
+    }
+    if (dir->has_meta && meta.version == 1 && meta.cluster_id[0] != '\0' && meta.node_id == node_id &&
+        !uuid_is_zero(&meta.directory_id))
+        return PST_OK;
+    meta.version = 1;
+    meta.node_id = node_id;
+    snprintf(meta.cluster_id, sizeof meta.cluster_id, "%s", cluster_id);
+    if (uuid_is_zero(&meta.directory_id))
+        meta.directory_id = uuid_random();
+    status = meta_properties_save(dir->files, dir->path, &meta);
+    if (status != PST_OK) {
+        explain_log_dir(ret_text, dir->path, "cannot write " META_PROPERTIES_FILE, pst_status_text(status));
+        return status;
+    }
+    dir->meta = meta;
+    dir->has_meta = true;
+    return PST_OK;
+}
+
+const char *log_dir_path(const struct log_dir *dir)
+{
+    return dir->path;
+}
+
+int log_dir_descriptor(const struct log_dir *dir)
+{
+    return dir->lock_fd;
+}
+
+struct uuid log_dir_id(const struct log_dir *dir)
+{
+    return dir->has_meta ? dir->meta.directory_id : (struct uuid){{0}};
+}
+
+void log_dir_on_failed(struct log_dir *dir, void (*failed)(struct log_dir *dir, const char *text, void *arg),
+                       void *arg)
+{
+    dir->failed = failed;
+    dir->failed_arg = arg;
+}
+
+void log_dir_fail(struct log_dir *dir, const char *text)
+{
+    if (atomic_exchange(&dir->offline, true))
+        return;
+    dir->reason = str_dup(str_of(text));
+    if (dir->failed != NULL)
+        dir->failed(dir, text, dir->failed_arg);
+}
+
+const char *log_dir_reason(const struct log_dir *dir)
+{
+    return dir->reason;
+}
+
+bool log_dir_is_offline(const struct log_dir *dir)
+{
+    return atomic_load_explicit(&dir->offline, memory_order_relaxed);
+}
+
+bool log_dir_can_map(const struct log_dir *dir)
+{
+    return dir->can_map;
+}
+
+enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_bytes, int64_t *ret_free_bytes)
+{
+    struct statvfs info;
+
+    if (statvfs(dir->path, &info) != 0)
+        return PST_IO;
+    *ret_total_bytes = (int64_t)info.f_blocks * (int64_t)info.f_frsize;
+    *ret_free_bytes = (int64_t)info.f_bavail * (int64_t)info.f_frsize;
+    return PST_OK;
+}
+
+static void set_room(struct log_dir *dir, int64_t free_bytes)
+{
+    int64_t reserve_bytes = dir->reserve_bytes;
+    int64_t room_bytes = free_bytes - reserve_bytes;
+
+    dir->room_bytes = reserve_bytes == 0 || room_bytes > COUNTED_ROOM_BYTES ? AMPLE_ROOM : room_bytes;
+}
+
+void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max)
+{
+    bool was_full = dir->full;
+    int64_t total_bytes;
+    int64_t free_bytes;
+
+    if (log_dir_space(dir, &total_bytes, &free_bytes) != PST_OK)
+        return;
+    if (reserve_bytes > total_bytes / 100 * percent_max)
+        reserve_bytes = total_bytes / 100 * percent_max;
+    dir->reserve_bytes = reserve_bytes;
+    set_room(dir, free_bytes);
+    if (!was_full && free_bytes < reserve_bytes) {
+        LOG_ERROR("log.dir.full", "dir=%s free_bytes=%" PRId64 " reserve_bytes=%" PRId64, dir->path,
+                  free_bytes, reserve_bytes);
+        dir->full = true;
+    } else if (was_full && free_bytes >= reserve_bytes + reserve_bytes / 10) {
+        LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, free_bytes);
+        dir->full = false;
+    }
+}
+
+bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim)
+{
+    static const int64_t quarters[] = {[LOG_CLAIM_FOLLOWER] = 1, [LOG_CLAIM_INTERNAL] = 3};
+    int64_t room_bytes;
+
+    if (dir == NULL)
+        return true;
+    room_bytes = atomic_load_explicit(&dir->room_bytes, memory_order_relaxed);
+    if (claim == LOG_CLAIM_CLIENT)
+        return room_bytes >= 0 && !log_dir_is_full(dir);
+    return room_bytes >= 0 || -room_bytes < dir->reserve_bytes / 4 * quarters[claim];
+}
+
+void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes)
+{
+    if (dir != NULL && atomic_load_explicit(&dir->room_bytes, memory_order_relaxed) <= COUNTED_ROOM_BYTES)
+        atomic_fetch_sub_explicit(&dir->room_bytes, size_bytes, memory_order_relaxed);
+}
+
+void log_dir_note_no_space(struct log_dir *dir)
+{
+    int64_t total_bytes, free_bytes;
+
+    if (dir == NULL)
+        return;
+    atomic_store(&dir->ran_out, true);
+    /* Another program may have filled the disk. Appends must not take what a controller releases now. */
+    if (log_dir_space(dir, &total_bytes, &free_bytes) == PST_OK)
+        set_room(dir, free_bytes);
+}
+
+bool log_dir_take_no_space(struct log_dir *dir)
+{
+    return atomic_exchange(&dir->ran_out, false);
+}
+
+int64_t log_dir_room_bytes(const struct log_dir *dir)
+{
+    return atomic_load_explicit(&dir->room_bytes, memory_order_relaxed);
+}
+
+bool log_dir_is_full(const struct log_dir *dir)
+{
+    return atomic_load_explicit(&dir->full, memory_order_relaxed);
+}
+
+void log_dir_set_cordoned(struct log_dir *dir, bool cordoned)
+{
+    atomic_store_explicit(&dir->cordoned, cordoned, memory_order_relaxed);
+}
+
+bool log_dir_is_cordoned(const struct log_dir *dir)
+{
+    return atomic_load_explicit(&dir->cordoned, memory_order_relaxed);
+}
+
+void log_dir_set_stalled(struct log_dir *dir, bool stalled)
+{
+    atomic_store(&dir->stalled, stalled);
+}
+
+bool log_dir_is_stalled(const struct log_dir *dir)
+{
+    return dir != NULL && atomic_load_explicit(&dir->stalled, memory_order_relaxed);
+}
+
+void log_dir_set_caching(struct log_dir *dir, bool caching)
+{
+    atomic_store(&dir->caching, caching);
+}
+
+bool log_dir_appends_hang(const struct log_dir *dir)
+{
+    return log_dir_is_stalled(dir) && !atomic_load(&dir->caching);
+}
+
+const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir)
+{
+    return dir == NULL ? NULL : &dir->stalled;
+}
+
+void log_dir_note_deleted(struct log_dir *dir, enum log_deletion reason, int64_t size_bytes)
+{
+    if (dir != NULL)
+        dir->deleted_bytes[reason] += (uint64_t)size_bytes;
+}
+
+uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reason)
+{
+    return dir->deleted_bytes[reason];
+}
+
+_Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir)
+{
+    return dir == NULL ? NULL : &dir->cold_bytes;
+}
+
+struct set_aside_totals *log_dir_set_aside(struct log_dir *dir)
+{
+    return &dir->set_aside;
+}
+
+void log_dir_note_sync(struct log_dir *dir, int64_t duration_us)
+{
+    pthread_mutex_lock(&dir->syncs_lock);
+    histogram_add(&dir->syncs, duration_us);
+    histogram_add(&dir->all_syncs, duration_us);
+    pthread_mutex_unlock(&dir->syncs_lock);
+}
+
+void log_dir_syncs(struct log_dir *dir, struct histogram *ret)
+{
+    pthread_mutex_lock(&dir->syncs_lock);
+    *ret = dir->all_syncs;
+    pthread_mutex_unlock(&dir->syncs_lock);
+}
+
+void log_dir_report_syncs(struct log_dir *dir)
+{
+    uint64_t half_us, most_us;
+
+    pthread_mutex_lock(&dir->syncs_lock);
+    half_us = histogram_percentile(&dir->syncs, 50);
+    most_us = histogram_percentile(&dir->syncs, 99);
+    if (dir->syncs.count > 0)
+        LOG_INFO("log.flushes",
+                 "dir=%s count=%" PRIu64 " p50_us=%" PRIu64 " p99_us=%" PRIu64 " max_us=%" PRIu64, dir->path,
+                 dir->syncs.count, half_us, most_us, dir->syncs.max_us);
+    dir->syncs = (struct histogram){.count = 0};
+    pthread_mutex_unlock(&dir->syncs_lock);
+}
+
+char *log_dir_extended_path(const char *path, const char *ending)
+{
+    const char *slash = strrchr(path, '/');
+    const char *name = slash == NULL ? path : slash + 1;
+    const char *dash = strrchr(name, '-');
+    size_t topic_length;
+    char *new_path;
+
+    BUG_ON(dash == NULL);
+    topic_length = min_size((size_t)(dash - name), NAME_MAX - strlen(dash) - strlen(ending));
+    if (asprintf(&new_path, "%.*s%s%s", (int)(name + topic_length - path), path, dash, ending) < 0)
+        return NULL;
+    return new_path;
+}
+
+char *log_dir_unique_path(const char *path, const char *ending)
+{
+    struct uuid uuid = uuid_random();
+    char unique[64];
+
+    snprintf(unique, sizeof unique, ".%016" PRIx64 "%016" PRIx64 "%s", load_be64(uuid.bytes),
+             load_be64(uuid.bytes + 8), ending);
+    return log_dir_extended_path(path, unique);
+}

@@ -1,0 +1,131 @@
+/* One entry of log.dirs. It is locked against a second broker, identified by its meta.properties, and
+ * either online or failed. A failed directory stays failed until the broker restarts (invariant 6).
+ *
+ * Threads: the control thread opens and closes it; any thread may query its state and space. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_FILES_LOG_DIR_H
+#define PENSTOCK_BROKER_CORE_LOG_FILES_LOG_DIR_H
+
+#include "broker/core/log/files/meta_properties.h"
+#include "common/meter/histogram.h"
+#include "common/os/file_ops.h"
+#include "common/status.h"
+#include "common/uuid.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct log_dir;
+struct set_aside_totals;
+
+/* Creates the directory and its parents if they are missing, locks ".lock" and reads meta.properties.
+ * Errors:
+ * - PST_BUSY: another process or handle holds the lock
+ * - PST_CORRUPT, PST_UNSUPPORTED: meta.properties cannot be used
+ * - PST_DENIED, PST_NOSPACE, PST_IO
+ * *ret_text is NULL or a malloc'ed message for the operator. */
+MUST_CHECK enum pst_status log_dir_open(const struct file_ops *files, const char *path, struct log_dir **ret,
+                                        char **ret_text);
+/* Creates an offline placeholder for a directory that could not be opened. Returns NULL if out of memory. */
+struct log_dir *log_dir_new_failed(const char *path);
+/* Releases the lock and frees `dir`, which may be NULL. */
+void log_dir_close(struct log_dir *dir);
+
+/* Returns the content of meta.properties, or NULL if there is no such file yet. */
+const struct meta_properties *log_dir_meta(const struct log_dir *dir);
+/* Checks that the directory belongs to this broker, and writes meta.properties if it is missing or
+ * incomplete (version 0, or no directory id). Returns PST_INVALID, with a malloc'ed *ret_text, if the
+ * directory belongs to another cluster or node. */
+MUST_CHECK enum pst_status log_dir_adopt(struct log_dir *dir, const char *cluster_id, int32_t node_id,
+                                         char **ret_text);
+
+const char *log_dir_path(const struct log_dir *dir);
+/* Returns a descriptor of a file in the directory, open since log_dir_open; -1 for a placeholder. */
+int log_dir_descriptor(const struct log_dir *dir);
+struct uuid log_dir_id(const struct log_dir *dir); /* zero before log_dir_adopt */
+
+/* Sets the function that is called once if the directory fails. Set it before the directory is shared. It
+ * runs on the thread that hit the error, which may hold any locks, so it may only post a message or set a
+ * flag. `text` is valid during the call. */
+void log_dir_on_failed(struct log_dir *dir, void (*failed)(struct log_dir *dir, const char *text, void *arg),
+                       void *arg);
+/* Takes the directory offline. Only the first call has an effect. Any thread. */
+void log_dir_fail(struct log_dir *dir, const char *text);
+bool log_dir_is_offline(const struct log_dir *dir);
+/* Returns why the directory failed; NULL if it is online or a placeholder. Valid as long as `dir`. */
+const char *log_dir_reason(const struct log_dir *dir);
+
+/* Returns false on a copy-on-write or unknown file system, where a store to a populated page may still
+ * fail. Appends there never use a mapping. Decided by log_dir_open. */
+bool log_dir_can_map(const struct log_dir *dir);
+
+/* Checks that the reserve is free: reserve_bytes, but at most percent_max of the file system. Below that,
+ * client appends are refused (log_dir_is_full) until the reserve and another tenth of it are free. Each
+ * change is logged. Runs on one worker at a time; blocks. */
+void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
+bool log_dir_is_full(const struct log_dir *dir);
+/* Returns the free space beyond the reserve at the last check, which may be negative. Any thread. */
+int64_t log_dir_room_bytes(const struct log_dir *dir);
+
+#define LOG_DIR_FULL_TEXT "the log directory is full: only its reserved space is left"
+
+/* How far an append may go into the reserve. */
+enum log_claim {
+    LOG_CLAIM_CLIENT,   /* not at all */
+    LOG_CLAIM_FOLLOWER, /* a quarter, so that replicas on equal disks can finish copying their leaders */
+    LOG_CLAIM_INTERNAL, /* a cluster's offsets and markers: three quarters, which spares a controller */
+};
+/* Returns whether there is room for such an append. Between two calls of log_dir_watch_space, the bytes of
+ * log_dir_note_appended count as used. For both functions `dir` may be NULL. Any thread; neither blocks. */
+bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim);
+void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes);
+/* Records that a write failed for lack of space, which a quota or a lack of inodes can cause while bytes
+ * are still free. `dir` may be NULL. Any thread. */
+void log_dir_note_no_space(struct log_dir *dir);
+bool log_dir_take_no_space(struct log_dir *dir); /* whether that happened since the last call */
+
+/* A cordoned directory (cordoned.log.dirs) should get no new partitions, but serves its existing ones. Any
+ * thread. */
+void log_dir_set_cordoned(struct log_dir *dir, bool cordoned);
+bool log_dir_is_cordoned(const struct log_dir *dir);
+
+/* A directory is stalled while its disk does not respond; server/disk_watch.h decides that. Nothing has
+ * failed, so work for the directory waits. `dir` may be NULL when reading. Any thread. */
+void log_dir_set_stalled(struct log_dir *dir, bool stalled);
+bool log_dir_is_stalled(const struct log_dir *dir);
+const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir); /* for worker_job.held_while */
+/* Appends go on in a stalled directory as long as the watch says that the page cache takes them. */
+void log_dir_set_caching(struct log_dir *dir, bool caching);
+bool log_dir_appends_hang(const struct log_dir *dir);
+
+/* Why records were deleted: retention.ms, retention.bytes, or a request to delete records or a topic. */
+enum log_deletion { LOG_DELETED_BY_TIME, LOG_DELETED_BY_SIZE, LOG_DELETED_ON_REQUEST, LOG_DELETION_COUNT };
+/* `dir` may be NULL. Any thread. */
+void log_dir_note_deleted(struct log_dir *dir, enum log_deletion reason, int64_t size_bytes);
+/* since the broker started */
+uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reason);
+
+/* Returns the counter of bytes that had to be read from disk for consumers. Valid as long as `dir`. */
+_Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir); /* returns NULL for NULL */
+
+/* Returns the sizes of the records that are set aside here (set_aside.h). Valid as long as `dir`. */
+struct set_aside_totals *log_dir_set_aside(struct log_dir *dir);
+
+/* Records how long a sync of records took. Any thread. */
+void log_dir_note_sync(struct log_dir *dir, int64_t duration_us);
+/* Copies the histogram of all syncs since the directory was opened. Any thread. */
+void log_dir_syncs(struct log_dir *dir, struct histogram *ret);
+/* Logs a summary of the syncs since the last call, if there were any. Any thread. */
+void log_dir_report_syncs(struct log_dir *dir);
+
+/* Gets the size and free space of the file system, without the blocks reserved for root. Fails with
+ * PST_IO. */
+MUST_CHECK enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_bytes,
+                                         int64_t *ret_free_bytes);
+
+/* Returns the malloc'ed path "…/topic-N<ending>" for a copy or a retired directory of the partition at
+ * "…/topic-N", or NULL. The topic is shortened if the name would be too long. */
+char *log_dir_extended_path(const char *path, const char *ending);
+/* The same for "…/topic-N.<32 hex><ending>", with random digits and an ending of at most 30 bytes. */
+char *log_dir_unique_path(const char *path, const char *ending);
+
+#endif

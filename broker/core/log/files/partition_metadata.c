@@ -1,0 +1,70 @@
+#include "broker/core/log/files/partition_metadata.h"
+
+#include "broker/core/log/files/text_file.h"
+#include "broker/core/log/files/text_line.h"
+
+#include <stdlib.h>
+
+#define FILE_BYTES_MAX 1024u
+
+/* Takes the value from the next line, "name: value". Returns false if the line has another form. */
+static bool next_metadata_value(struct str *rest, const char *name, struct str *ret)
+{
+    struct str line, word, more;
+
+    return text_line_next(rest, &line) && text_word_next(&line, &word) && str_equal_text(word, name) &&
+           text_word_next(&line, ret) && !text_word_next(&line, &more);
+}
+
+enum pst_status partition_metadata_parse(struct str text, struct uuid *ret_topic_id, const char **ret_reason)
+{
+    const char *reason = NULL;
+    struct uuid topic_id;
+    struct str value, more;
+    int64_t version;
+
+    if (!next_metadata_value(&text, "version:", &value) || !str_parse_i64(value, &version))
+        reason = "the first line is not \"version: <number>\"";
+    else if (version != 0)
+        reason = "the version is not 0";
+    else if (!next_metadata_value(&text, "topic_id:", &value) || !uuid_parse(value, &topic_id))
+        reason = "the second line is not \"topic_id: <22 characters>\"";
+    else if (uuid_is_zero(&topic_id))
+        reason = "the topic id is zero";
+    else if (text_line_next(&text, &more))
+        reason = "there are more than two lines";
+    if (reason != NULL) {
+        if (ret_reason != NULL)
+            *ret_reason = reason;
+        return PST_CORRUPT;
+    }
+    *ret_topic_id = topic_id;
+    return PST_OK;
+}
+
+enum pst_status partition_metadata_load(const char *dir_path, struct uuid *ret_topic_id,
+                                        const char **ret_reason)
+{
+    enum pst_status status;
+    char *content;
+    size_t length;
+
+    status = text_file_load(dir_path, PARTITION_METADATA_FILE, FILE_BYTES_MAX, &content, &length, ret_reason);
+    if (status != PST_OK)
+        return status;
+    status = partition_metadata_parse(str_of_bytes(content, length), ret_topic_id, ret_reason);
+    free(content);
+    return status;
+}
+
+enum pst_status partition_metadata_save(const struct file_ops *files, const char *dir_path,
+                                        const struct uuid *topic_id)
+{
+    char id[UUID_TEXT_LENGTH + 1];
+    struct buf text;
+
+    uuid_format(topic_id, id);
+    buf_init(&text, FILE_BYTES_MAX);
+    buf_printf(&text, "version: 0\ntopic_id: %s", id);
+    return text_file_save(files, dir_path, PARTITION_METADATA_FILE, &text);
+}

@@ -1,0 +1,649 @@
+#include "broker/core/log/files/segment.h"
+
+#include "broker/core/log/files/listing.h"
+#include "broker/core/log/files/log_types.h"
+#include "common/array.h"
+#include "common/bug.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+#include "protocol/record_batch.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+char *segment_file_path(const char *dir_path, int64_t base_offset, const char *suffix)
+{
+    char *path;
+
+    return asprintf(&path, "%s/%020" PRId64 "%s", dir_path, base_offset, suffix) < 0 ? NULL : path;
+}
+
+/* Returns the path of one of the segment's files. `ending` differs from the segment's own for a rename. */
+static char *path_beside(const struct segment *segment, const char *suffix, const char *ending)
+{
+    size_t stem = strlen(segment->path) - strlen(".log") - strlen(segment->ending);
+    char *path;
+
+    return asprintf(&path, "%.*s%s%s", (int)stem, segment->path, suffix, ending) < 0 ? NULL : path;
+}
+
+static void segment_free(struct segment *segment)
+{
+    open_files_close(segment->files, &segment->fd);
+    txn_index_close(segment->txns);
+    free(segment->offsets);
+    free(segment->times);
+    free(segment->path);
+    free(segment);
+}
+
+void segment_ref(struct segment *segment)
+{
+    atomic_fetch_add_explicit(&segment->references, 1, memory_order_relaxed);
+}
+
+void segment_unref(struct segment *segment)
+{
+    if (segment != NULL && atomic_fetch_sub_explicit(&segment->references, 1, memory_order_acq_rel) == 1)
+        segment_free(segment);
+}
+
+/* The ranges are no part of the segment's content, so readers may change them. */
+static struct intact_ranges *intact_ranges_of(const struct segment *segment)
+{
+    return (struct intact_ranges *)(uintptr_t)&segment->intact;
+}
+
+int64_t segment_note_read(const struct segment *segment, int64_t position, int64_t length)
+{
+    int64_t end = min_i64(position + length, segment->size_bytes);
+
+    return end <= position ? 0 : intact_ranges_check(intact_ranges_of(segment), segment->fd, position, end);
+}
+
+void segment_note_cold(const struct segment *segment, int64_t position)
+{
+    intact_ranges_forget(intact_ranges_of(segment), position);
+}
+
+/* The new segment is closed and empty, and has no transaction index. */
+static struct segment *segment_new(const struct file_ops *files, const char *dir_path, int64_t base_offset,
+                                   const char *ending, int64_t now_ms)
+{
+    struct segment *segment = calloc(1, sizeof *segment);
+
+    if (segment == NULL)
+        return NULL;
+    atomic_init(&segment->references, 1);
+    segment->files = files;
+    atomic_init(&segment->fd, FILE_CLOSED);
+    segment->base_offset = base_offset;
+    segment->created_ms = now_ms;
+    segment->max_timestamp_ms = NO_TIMESTAMP;
+    segment->max_timestamp_offset = base_offset;
+    segment->first_timestamp_ms = NO_TIMESTAMP;
+    segment->damage = (struct segment_damage){.last_offset = -1, .report_offset = -1, .failed_offset = -1};
+    segment->ending = ending;
+    intact_ranges_init(&segment->intact);
+    if (asprintf(&segment->path, "%s/%020" PRId64 ".log%s", dir_path, base_offset, ending) < 0) {
+        free(segment);
+        return NULL;
+    }
+    return segment;
+}
+
+/* A damaged index file stays in place until recovery has rebuilt it. */
+static enum pst_status open_txns(struct segment *segment, bool exists, bool is_new)
+{
+    char *path = path_beside(segment, ".txnindex", segment->ending);
+    enum pst_status status = PST_NOMEM;
+
+    if (path != NULL)
+        status = exists ? txn_index_open(segment->files, path, &segment->txns)
+                        : txn_index_new(segment->files, path, &segment->txns);
+    if (status == PST_CORRUPT) {
+        segment->txns_damaged = !is_new;
+        if (is_new) /* a stale file under the new segment's name */
+            segment->files->unlink(path);
+        status = txn_index_new(segment->files, path, &segment->txns);
+    }
+    free(path);
+    return status;
+}
+
+static enum pst_status open_named(const struct file_ops *files, const char *dir_path, int64_t base_offset,
+                                  const char *ending, int flags, int64_t now_ms, struct segment **ret)
+{
+    struct segment *segment = segment_new(files, dir_path, base_offset, ending, now_ms);
+    enum pst_status status;
+    struct stat info;
+
+    if (segment == NULL)
+        return PST_NOMEM;
+    if (open_files_get(files, segment->path, flags, &segment->fd) < 0 || fstat(segment->fd, &info) != 0) {
+        status = pst_status_of_errno(errno);
+        segment_free(segment);
+        return status;
+    }
+    segment->file_used = open_files_clock();
+    atomic_init(&segment->size_bytes, info.st_size);
+    segment->indexes_loaded = info.st_size == 0;
+    status = open_txns(segment, true, (flags & O_CREAT) != 0);
+    if (status != PST_OK) {
+        segment_free(segment);
+        return status;
+    }
+    *ret = segment;
+    return PST_OK;
+}
+
+enum pst_status segment_new_listed(const struct file_ops *files, const char *dir_path,
+                                   const struct listed_segment *listed, int64_t now_ms, struct segment **ret)
+{
+    struct segment *segment = segment_new(files, dir_path, listed->base_offset, "", now_ms);
+    enum pst_status status;
+
+    if (segment == NULL)
+        return PST_NOMEM;
+    atomic_init(&segment->size_bytes, listed->size_bytes);
+    segment->indexes_loaded = listed->size_bytes == 0;
+    status = open_txns(segment, listed->has_txns, false);
+    if (status != PST_OK) {
+        segment_free(segment);
+        return status;
+    }
+    segment_close_files(segment);
+    *ret = segment;
+    return PST_OK;
+}
+
+enum pst_status segment_ready(const struct segment *segment)
+{
+    /* opening does not change the segment's content */
+    struct segment *unlocked = (struct segment *)(uintptr_t)segment;
+
+    if (open_files_get(segment->files, segment->path, 0, &unlocked->fd) < 0)
+        return pst_status_of_errno(errno);
+    return PST_OK;
+}
+
+bool segment_is_open(const struct segment *segment)
+{
+    return segment->fd >= 0 || txn_index_is_open(segment->txns);
+}
+
+void segment_keep_files(struct segment *segment)
+{
+    if (atomic_load_explicit(&segment->references, memory_order_acquire) == 1)
+        return;
+    txn_index_keep_file(segment->txns);
+    if (segment_ready(segment) != PST_OK)
+        LOG_WARN("log.segment.lost", "file=%s reason=\"could not be opened for its readers\"", segment->path);
+}
+
+void segment_take_files(struct segment *segment, int to[SEGMENT_OPEN_FILES])
+{
+    to[0] = open_files_take(&segment->fd);
+    to[1] = txn_index_take_file(segment->txns);
+}
+
+void segment_close_files(struct segment *segment)
+{
+    int fds[SEGMENT_OPEN_FILES];
+
+    segment_take_files(segment, fds);
+    for (unsigned i = 0; i < SEGMENT_OPEN_FILES; i++)
+        open_files_finish(segment->files, fds[i]);
+}
+
+enum pst_status segment_open(const struct file_ops *files, const char *dir_path, int64_t base_offset,
+                             bool create, int64_t now_ms, struct segment **ret)
+{
+    return open_named(files, dir_path, base_offset, "", create ? O_CREAT : 0, now_ms, ret);
+}
+
+enum pst_status segment_open_suffixed(const struct file_ops *files, const char *dir_path, int64_t base_offset,
+                                      const char *ending, bool create, struct segment **ret)
+{
+    return open_named(files, dir_path, base_offset, ending, create ? O_CREAT | O_TRUNC : 0, 0, ret);
+}
+
+const char *const segment_suffixes[SEGMENT_FILE_COUNT] = {".index", ".timeindex", ".txnindex", ".log"};
+
+enum pst_status segment_rename(struct segment *segment, const char *ending)
+{
+    for (unsigned i = 0; i < SEGMENT_FILE_COUNT; i++) {
+        char *from = path_beside(segment, segment_suffixes[i], segment->ending);
+        char *to = path_beside(segment, segment_suffixes[i], ending);
+        enum pst_status status = from == NULL || to == NULL ? PST_NOMEM : PST_OK;
+        bool last = i + 1 == SEGMENT_FILE_COUNT;
+
+        if (status == PST_OK && segment->files->rename(from, to) != 0 && (errno != ENOENT || last))
+            status = pst_status_of_errno(errno);
+        free(from);
+        if (status == PST_OK && last) {
+            free(segment->path);
+            segment->path = to;
+            segment->ending = ending;
+            return PST_OK;
+        }
+        if (status == PST_OK && strcmp(segment_suffixes[i], ".txnindex") == 0)
+            status = txn_index_renamed(segment->txns, to);
+        free(to);
+        if (status != PST_OK)
+            return status;
+    }
+    return PST_OK;
+}
+
+void segment_remove(struct segment *segment)
+{
+    for (unsigned i = 0; i < SEGMENT_FILE_COUNT; i++) {
+        char *path = path_beside(segment, segment_suffixes[i], segment->ending);
+
+        if (path != NULL)
+            segment->files->unlink(path);
+        free(path);
+    }
+}
+
+static void add_offset_entry(struct segment *segment, int64_t offset, int64_t position)
+{
+    if (!ARRAY_RESERVE(segment->offsets, segment->offset_capacity, segment->offset_count + 1))
+        return;
+    store_be32(segment->offsets[segment->offset_count].relative_offset.bytes,
+               (uint32_t)(offset - segment->base_offset));
+    store_be32(segment->offsets[segment->offset_count].position.bytes, (uint32_t)position);
+    segment->offset_count++;
+}
+
+/* Timestamps and offsets both rise strictly. An entry that breaks this is left out, as in Kafka's
+ * maybeAppend. */
+static void add_time_entry(struct segment *segment)
+{
+    const struct time_index_entry *last =
+        segment->time_count > 0 ? &segment->times[segment->time_count - 1] : NULL;
+    uint32_t relative = (uint32_t)(segment->max_timestamp_offset - segment->base_offset);
+
+    if (segment->max_timestamp_ms < 0 ||
+        (last != NULL && (segment->max_timestamp_ms <= (int64_t)load_be64(last->timestamp.bytes) ||
+                          relative <= load_be32(last->relative_offset.bytes))))
+        return;
+    if (!ARRAY_RESERVE(segment->times, segment->time_capacity, segment->time_count + 1))
+        return;
+    store_be64(segment->times[segment->time_count].timestamp.bytes, (uint64_t)segment->max_timestamp_ms);
+    store_be32(segment->times[segment->time_count].relative_offset.bytes, relative);
+    segment->time_count++;
+}
+
+void segment_note_append(struct segment *segment, int64_t last_offset, int64_t position, uint32_t size_bytes,
+                         int64_t max_timestamp_ms, int64_t index_interval_bytes)
+{
+    if (segment->first_timestamp_ms == NO_TIMESTAMP)
+        segment->first_timestamp_ms = max_timestamp_ms;
+    if (max_timestamp_ms > segment->max_timestamp_ms) {
+        segment->max_timestamp_ms = max_timestamp_ms;
+        segment->max_timestamp_offset = last_offset;
+    }
+    segment->indexes_saved = false;
+    if (segment->bytes_since_index > index_interval_bytes) {
+        add_offset_entry(segment, last_offset, position);
+        add_time_entry(segment);
+        segment->bytes_since_index = 0;
+    }
+    segment->bytes_since_index += size_bytes;
+}
+
+bool segment_index_is_full(const struct segment *segment, int64_t index_bytes_max)
+{
+    return (int64_t)segment->offset_count >= index_bytes_max / (int64_t)sizeof *segment->offsets ||
+           (int64_t)segment->time_count >= index_bytes_max / (int64_t)sizeof *segment->times - 1;
+}
+
+int64_t segment_find(const struct segment *segment, int64_t offset)
+{
+    uint32_t low = 0;
+    uint32_t high = segment->offset_count;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (segment->base_offset + load_be32(segment->offsets[middle].relative_offset.bytes) <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low == 0 ? 0 : load_be32(segment->offsets[low - 1].position.bytes);
+}
+
+int64_t segment_find_boundary(const struct segment *segment, int64_t from, int64_t limit)
+{
+    uint32_t low = 0;
+    uint32_t high = segment->offset_count;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (load_be32(segment->offsets[middle].position.bytes) <= limit)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    if (low == 0 || load_be32(segment->offsets[low - 1].position.bytes) <= from)
+        return -1;
+    return load_be32(segment->offsets[low - 1].position.bytes);
+}
+
+int64_t segment_find_time(const struct segment *segment, int64_t timestamp_ms)
+{
+    int64_t offset = segment->base_offset;
+
+    for (uint32_t i = 0; i < segment->time_count; i++) {
+        if ((int64_t)load_be64(segment->times[i].timestamp.bytes) >= timestamp_ms)
+            break;
+        offset = segment->base_offset + load_be32(segment->times[i].relative_offset.bytes);
+    }
+    return offset;
+}
+
+enum pst_status segment_trim_unsynced(struct segment *segment, int64_t size_bytes)
+{
+    struct stat info;
+
+    if (fstat(segment->fd, &info) != 0)
+        return PST_IO;
+    if (info.st_size <= size_bytes)
+        return info.st_size < size_bytes ? PST_EOF : PST_OK;
+    atomic_store(&segment->trim_unsynced, true);
+    return segment->files->ftruncate(segment->fd, size_bytes) == 0 ? PST_OK : pst_status_of_errno(errno);
+}
+
+enum pst_status segment_trim(struct segment *segment)
+{
+    enum pst_status status = segment_ready(segment);
+
+    if (status != PST_OK)
+        return status;
+    status = segment_trim_unsynced(segment, segment->size_bytes);
+    if (status != PST_OK && status != PST_EOF)
+        return PST_IO;
+    if (atomic_exchange(&segment->trim_unsynced, false) && segment->files->fdatasync(segment->fd) != 0)
+        return PST_IO;
+    return PST_OK;
+}
+
+bool segment_ends_in_zeros(const struct segment *segment, int64_t position)
+{
+    uint8_t bytes[16384];
+
+    if (segment_ready(segment) != PST_OK)
+        return false;
+    while (position < segment->size_bytes) {
+        int64_t left = segment->size_bytes - position;
+        ssize_t got =
+            pread(segment->fd, bytes, left < (int64_t)sizeof bytes ? (size_t)left : sizeof bytes, position);
+
+        if (got < 0 && errno == EINTR)
+            continue;
+        if (got <= 0 || bytes[0] != 0 || memcmp(bytes, bytes + 1, (size_t)got - 1) != 0)
+            return false;
+        position += got;
+    }
+    return true;
+}
+
+#define INDEX_UNFINISHED_SUFFIX ".tmp"
+
+static enum pst_status make_empty(const struct segment *segment, const char *path)
+{
+    int fd = segment->files->open(path, O_WRONLY | O_CREAT | O_TRUNC, 0644);
+
+    if (fd < 0)
+        return pst_status_of_errno(errno);
+    segment->files->close(fd);
+    return PST_OK;
+}
+
+/* Writes a temporary file and renames it, because a partial index would pass for a complete one. */
+static enum pst_status write_index(const struct segment *segment, const char *suffix, const void *bytes,
+                                   size_t length)
+{
+    const struct file_ops *files = segment->files;
+    char *path = path_beside(segment, suffix, segment->ending);
+    char *temporary = NULL;
+    enum pst_status status = PST_NOMEM;
+    int fd;
+
+    if (path != NULL && length == 0) { /* an empty index needs neither a rename nor a sync */
+        status = make_empty(segment, path);
+        goto done;
+    }
+    if (path == NULL || asprintf(&temporary, "%s" INDEX_UNFINISHED_SUFFIX, path) < 0)
+        goto done;
+    fd = files->open(temporary, O_WRONLY | O_CREAT | O_TRUNC, 0644);
+    if (fd < 0) {
+        status = pst_status_of_errno(errno);
+        goto done;
+    }
+    status = file_write_all(files, fd, bytes, length, 0);
+    if (status == PST_OK && files->fdatasync(fd) != 0)
+        status = pst_status_of_errno(errno);
+    files->close(fd);
+    if (status == PST_OK && files->rename(temporary, path) != 0)
+        status = pst_status_of_errno(errno);
+    if (status != PST_OK)
+        files->unlink(temporary);
+
+done:
+    free(temporary);
+    free(path);
+    return status;
+}
+
+bool segment_has_index(const struct segment *segment)
+{
+    char *path = path_beside(segment, ".index", segment->ending);
+    bool has = path != NULL && access(path, F_OK) == 0;
+
+    free(path);
+    return has;
+}
+
+static void remove_indexes(const struct segment *segment)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        char *path = path_beside(segment, i == 0 ? ".index" : ".timeindex", segment->ending);
+
+        if (path != NULL)
+            segment->files->unlink(path);
+        free(path);
+    }
+}
+
+enum pst_status segment_write_indexes(struct segment *segment)
+{
+    enum pst_status status;
+
+    BUG_ON(!segment->indexes_loaded);
+    add_time_entry(segment);
+    status =
+        write_index(segment, ".index", segment->offsets, segment->offset_count * sizeof *segment->offsets);
+    if (status == PST_OK)
+        status =
+            write_index(segment, ".timeindex", segment->times, segment->time_count * sizeof *segment->times);
+    if (status != PST_OK)
+        remove_indexes(segment);
+    return status;
+}
+
+void segment_clear_indexes(struct segment *segment)
+{
+    segment->offset_count = 0;
+    segment->time_count = 0;
+    segment->bytes_since_index = 0;
+    segment->max_timestamp_ms = NO_TIMESTAMP;
+    segment->max_timestamp_offset = segment->base_offset;
+    segment->first_timestamp_ms = NO_TIMESTAMP;
+    segment->indexes_loaded = true;
+    segment->indexes_saved = false;
+}
+
+/* The largest index file; segment.index.bytes is an int32. */
+#define INDEX_BYTES_MAX ((size_t)INT32_MAX)
+
+static enum pst_status read_index(const struct segment *segment, const char *suffix, size_t entry_bytes,
+                                  void **ret, uint32_t *ret_count)
+{
+    char *path = path_beside(segment, suffix, segment->ending);
+    enum pst_status status;
+    char *bytes;
+    size_t length;
+
+    if (path == NULL)
+        return PST_NOMEM;
+    status = file_read_all(path, INDEX_BYTES_MAX, &bytes, &length);
+    free(path);
+    if (status != PST_OK)
+        return status == PST_NOMEM ? status : PST_CORRUPT; /* an index on a bad sector is rebuilt too */
+    if (length % entry_bytes != 0) {
+        free(bytes);
+        return PST_CORRUPT;
+    }
+    *ret = bytes;
+    *ret_count = (uint32_t)(length / entry_bytes);
+    return PST_OK;
+}
+
+static bool indexes_are_sane(const struct segment *segment)
+{
+    int64_t offset = -1;
+    int64_t position = -1;
+    int64_t timestamp = -1;
+
+    for (uint32_t i = 0; i < segment->offset_count; i++) {
+        int64_t next_offset = load_be32(segment->offsets[i].relative_offset.bytes);
+        int64_t next_position = load_be32(segment->offsets[i].position.bytes);
+
+        if (next_offset <= offset || next_position <= position || next_position >= segment->size_bytes)
+            return false;
+        offset = next_offset;
+        position = next_position;
+    }
+    offset = -1;
+    for (uint32_t i = 0; i < segment->time_count; i++) {
+        int64_t next_offset = load_be32(segment->times[i].relative_offset.bytes);
+        int64_t next_timestamp = (int64_t)load_be64(segment->times[i].timestamp.bytes);
+
+        if (next_offset < offset || next_timestamp < timestamp)
+            return false;
+        offset = next_offset;
+        timestamp = next_timestamp;
+    }
+    return true;
+}
+
+enum pst_status segment_load_indexes(struct segment *segment)
+{
+    void *offsets = NULL;
+    void *times = NULL;
+    enum pst_status status;
+
+    segment_clear_indexes(segment);
+    segment->indexes_loaded = false;
+    status = read_index(segment, ".index", sizeof *segment->offsets, &offsets, &segment->offset_count);
+    if (status == PST_OK)
+        status = read_index(segment, ".timeindex", sizeof *segment->times, &times, &segment->time_count);
+    free(segment->offsets);
+    free(segment->times);
+    segment->offsets = offsets;
+    segment->times = times;
+    segment->offset_capacity = segment->offset_count;
+    segment->time_capacity = segment->time_count;
+    if (status != PST_OK || !indexes_are_sane(segment)) {
+        segment_clear_indexes(segment);
+        segment->indexes_loaded = false;
+        return status != PST_OK ? status : PST_CORRUPT;
+    }
+    if (segment->time_count > 0) {
+        const struct time_index_entry *last = &segment->times[segment->time_count - 1];
+
+        segment->max_timestamp_ms = (int64_t)load_be64(last->timestamp.bytes);
+        segment->max_timestamp_offset = segment->base_offset + load_be32(last->relative_offset.bytes);
+    }
+    segment->indexes_loaded = true;
+    segment->indexes_saved = true;
+    return PST_OK;
+}
+
+void segment_unload_indexes(struct segment *segment)
+{
+    BUG_ON(!segment->indexes_saved);
+    free(segment->offsets);
+    free(segment->times);
+    segment->offsets = NULL;
+    segment->times = NULL;
+    segment->offset_count = segment->time_count = 0;
+    segment->offset_capacity = segment->time_capacity = 0;
+    segment->indexes_loaded = false;
+}
+
+int64_t segment_stored_timestamp(const struct segment *segment)
+{
+    struct time_index_entry last;
+    char *path = path_beside(segment, ".timeindex", segment->ending);
+    int64_t timestamp_ms = NO_TIMESTAMP;
+    struct stat info;
+    int fd;
+
+    if (path == NULL)
+        return NO_TIMESTAMP;
+    fd = segment->files->open(path, O_RDONLY, 0);
+    free(path);
+    if (fd < 0)
+        return NO_TIMESTAMP;
+    if (fstat(fd, &info) == 0 && info.st_size >= (off_t)sizeof last &&
+        info.st_size % (off_t)sizeof last == 0 &&
+        pread(fd, &last, sizeof last, info.st_size - (off_t)sizeof last) == (ssize_t)sizeof last)
+        timestamp_ms = (int64_t)load_be64(last.timestamp.bytes);
+    segment->files->close(fd);
+    return timestamp_ms > 0 ? timestamp_ms : NO_TIMESTAMP; /* 0 is the padding of a preallocated index */
+}
+
+enum pst_status segment_read_header(const struct segment *segment, int64_t position, int64_t end, bool wait,
+                                    struct record_batch_info *ret)
+{
+    uint8_t raw[RECORD_BATCH_HEADER_BYTES];
+    struct iovec part = {raw, sizeof raw};
+    enum pst_status status;
+    ssize_t got;
+
+    if (position >= end)
+        return PST_EOF;
+    status = wait ? segment_ready(segment) : PST_OK;
+    if (status != PST_OK)
+        return status == PST_NOT_FOUND ? PST_CORRUPT : status;
+    if (segment->fd < 0)
+        return PST_AGAIN;
+    if (wait)
+        segment_note_read(segment, position, sizeof raw);
+    do
+        got = preadv2(segment->fd, &part, 1, position, wait ? 0 : RWF_NOWAIT);
+    while (got < 0 && errno == EINTR);
+    if (got < 0 && errno == EOPNOTSUPP)
+        got = pread(segment->fd, raw, sizeof raw, position);
+    if (got < (ssize_t)sizeof raw) /* even a read that does not wait starts to load the page */
+        segment_note_cold(segment, position);
+    if (got < 0)
+        return pst_status_of_errno(errno);
+    if (!wait && got < (ssize_t)sizeof raw && position + (ssize_t)sizeof raw <= end)
+        return PST_AGAIN; /* the next page is not cached */
+    status = record_batch_read_header(raw, (size_t)got, ret);
+    if (status != PST_OK || (int64_t)ret->size_bytes > end - position)
+        return PST_CORRUPT;
+    return PST_OK;
+}

@@ -1,0 +1,185 @@
+/* One segment: "<20 digits>.log" with its offset index and time index.
+ *
+ * The log's list holds one reference, and each slice in flight another. The file may be closed while the
+ * list's is the only one (open_files.h). Any other holder opens it with segment_ready, and it then stays
+ * open. log_internal.h says which lock guards what. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_FILES_SEGMENT_H
+#define PENSTOCK_BROKER_CORE_LOG_FILES_SEGMENT_H
+
+#include "broker/core/log/files/open_files.h"
+#include "broker/core/log/files/txn_index.h"
+#include "common/bytes.h"
+#include "common/os/file_ops.h"
+#include "common/os/intact_ranges.h"
+#include "common/status.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+
+struct offset_index_entry {
+    be32_t relative_offset; /* last offset of an append - segment base offset */
+    be32_t position;        /* of that append's first batch */
+};
+static_assert(sizeof(struct offset_index_entry) == 8, "on-disk format");
+
+struct time_index_entry {
+    be64_t timestamp;       /* largest so far, ms */
+    be32_t relative_offset; /* last offset of the batch that has it */
+};
+static_assert(sizeof(struct time_index_entry) == 12, "on-disk format");
+
+/* What is known about damage in a segment (broker/core/log/damage.c); state_lock. */
+struct segment_damage {
+    int64_t last_offset;   /* the highest offset that is known to be unreadable; -1: none */
+    int64_t report_offset; /* where the repair has yet to check; -1: nowhere */
+    int64_t failed_offset; /* a worker could not find this offset, and a read has yet to learn that; or -1 */
+    bool report_is_certain;
+    bool has_no_copy; /* all other replicas have answered that they cannot supply the batches */
+    bool was_damaged; /* when the log was last open */
+};
+
+/* Identifies the last batch of a sealed segment. */
+struct segment_end {
+    int64_t offset; /* after its last record; 0: unknown */
+    uint32_t crc;
+    bool is_read; /* from the file or the manifest, even if without success */
+};
+
+struct segment {
+    _Atomic unsigned references;
+    const struct file_ops *files;
+    int64_t base_offset;
+    _Atomic int fd;             /* of the .log file, or FILE_CLOSED */
+    uint64_t file_used;         /* open_files_clock at the last use; state_lock */
+    char *path;                 /* of the .log file */
+    const char *ending;         /* static suffix of all its file names: "", ".cleaned" or ".swap" */
+    _Atomic int64_t size_bytes; /* the published size */
+    _Atomic bool trim_unsynced; /* a power loss may bring back zeros beyond the end */
+    int64_t max_timestamp_ms;
+    int64_t max_timestamp_offset; /* last offset of the batch with max_timestamp_ms */
+    int64_t first_timestamp_ms;   /* of the first batch; -1 if the segment is empty */
+    int64_t created_ms;
+    int64_t bytes_since_index;
+    bool sealed;
+    bool missing;           /* another process has removed the file; state_lock */
+    bool incomplete;        /* the file is missing, or shorter than size_bytes; state_lock */
+    bool replaced;          /* replaced or deleted, so its file names are no longer its own; files_lock */
+    struct segment_end end; /* for the manifest; files_lock */
+
+    bool indexes_loaded; /* a sealed segment loads its indexes on first use */
+    bool indexes_saved;  /* the index files are current, so the memory may be freed */
+    uint64_t used;       /* the log's index_uses when these indexes were last used */
+    struct offset_index_entry *offsets;
+    uint32_t offset_count;
+    size_t offset_capacity;
+    struct time_index_entry *times;
+    uint32_t time_count;
+    size_t time_capacity;
+    struct txn_index *txns;    /* opened with the segment */
+    bool txns_damaged;         /* `txns` is empty because its file is damaged; log_recover rebuilds it */
+    unsigned aborted_expected; /* of an incomplete segment: the entries that `txns` should have */
+    struct segment_damage damage;
+    struct intact_ranges intact;
+};
+
+/* Returns the number of aborted transactions whose markers the segment should hold. */
+static inline unsigned segment_aborted_count(const struct segment *segment)
+{
+    unsigned count = txn_index_count(segment->txns);
+
+    return count > segment->aborted_expected ? count : segment->aborted_expected;
+}
+
+#define SEGMENT_NAME_LENGTH 20
+
+/* The suffixes of a segment's files, with .log last. */
+#define SEGMENT_FILE_COUNT  4u
+extern const char *const segment_suffixes[SEGMENT_FILE_COUNT];
+
+/* Compaction writes ".cleaned" files, and renames them to ".swap" when they are complete. */
+#define CLEANED_FILE_SUFFIX ".cleaned"
+#define SWAP_FILE_SUFFIX    ".swap"
+
+/* Returns a malloc'ed path such as "…/00000000000000000042.log", with the given suffix. */
+char *segment_file_path(const char *dir_path, int64_t base_offset, const char *suffix);
+
+/* Opens the .log file, or with `create` creates it. The indexes count as loaded only if the file is empty. */
+MUST_CHECK enum pst_status segment_open(const struct file_ops *files, const char *dir_path,
+                                        int64_t base_offset, bool create, int64_t now_ms,
+                                        struct segment **ret);
+
+/* Creates the object for a listed segment, with its files closed. Never returns PST_CORRUPT: a damaged
+ * .txnindex counts as empty, and recovery rebuilds it. */
+struct listed_segment;
+MUST_CHECK enum pst_status segment_new_listed(const struct file_ops *files, const char *dir_path,
+                                              const struct listed_segment *listed, int64_t now_ms,
+                                              struct segment **ret);
+/* Opens the file if it is closed, which blocks. Returns PST_NOMEM if too many files are open, or
+ * PST_NOT_FOUND. */
+MUST_CHECK enum pst_status segment_ready(const struct segment *segment);
+/* Whether any of the segment's files is open. */
+bool segment_is_open(const struct segment *segment);
+/* Opens the files before they are renamed or unlinked, so that holders of references can still read them. */
+void segment_keep_files(struct segment *segment);
+/* Takes the descriptors, which the caller closes with open_files_finish. The files must be synced, and the
+ * log's list must hold the only reference. The caller holds state_lock. */
+#define SEGMENT_OPEN_FILES 2u
+void segment_take_files(struct segment *segment, int to[SEGMENT_OPEN_FILES]);
+/* Takes and closes the descriptors of a segment that no other thread uses. */
+void segment_close_files(struct segment *segment);
+
+/* Like segment_open, for file names that end in `ending`. `create` starts with an empty file. */
+MUST_CHECK enum pst_status segment_open_suffixed(const struct file_ops *files, const char *dir_path,
+                                                 int64_t base_offset, const char *ending, bool create,
+                                                 struct segment **ret);
+/* Changes the ending of all the segment's files, the .log last. A failure leaves a mix of both endings. */
+MUST_CHECK enum pst_status segment_rename(struct segment *segment, const char *ending);
+/* Unlinks the segment's files. Open descriptors stay readable. */
+void segment_remove(struct segment *segment);
+
+/* Updates the indexes for an append at `position`, by the rules of Kafka's LogSegment.append. If memory is
+ * short an entry is left out, which only makes a scan longer. */
+void segment_note_append(struct segment *segment, int64_t last_offset, int64_t position, uint32_t size_bytes,
+                         int64_t max_timestamp_ms, int64_t index_interval_bytes);
+bool segment_index_is_full(const struct segment *segment, int64_t index_bytes_max);
+
+/* Returns the position from which to scan for `offset`: that of the last index entry at or below it, or 0. */
+int64_t segment_find(const struct segment *segment, int64_t offset);
+/* Returns the largest indexed position in (from, limit], or -1. */
+int64_t segment_find_boundary(const struct segment *segment, int64_t from, int64_t limit);
+/* Returns the offset from which to scan for a timestamp: that of the last time index entry below it, or
+ * the base offset. */
+int64_t segment_find_time(const struct segment *segment, int64_t timestamp_ms);
+
+/* Durably truncates the bytes beyond the published end, left by a failed write or a preallocation. No
+ * append may run meanwhile. Blocks. */
+MUST_CHECK enum pst_status segment_trim(struct segment *segment);
+/* Truncates the open file to `size_bytes` without a sync; segment_trim syncs it later. No append may run
+ * meanwhile. Returns PST_EOF if the file is shorter. Blocks. */
+MUST_CHECK enum pst_status segment_trim_unsynced(struct segment *segment, int64_t size_bytes);
+/* Whether only preallocated zeros follow `position`. Blocks. */
+bool segment_ends_in_zeros(const struct segment *segment, int64_t position);
+/* Writes both indexes, with a final time entry and no padding. A failure removes both files, because an
+ * index from an earlier shutdown would pass for complete. Blocks. */
+MUST_CHECK enum pst_status segment_write_indexes(struct segment *segment);
+/* Whether the offset index file exists, as it does after a seal. */
+bool segment_has_index(const struct segment *segment);
+/* Loads both indexes. Returns PST_CORRUPT if they are missing, malformed or unsorted; the caller then
+ * rebuilds them. Blocks. */
+MUST_CHECK enum pst_status segment_load_indexes(struct segment *segment);
+/* Returns the timestamp of the last entry in the .timeindex file, or NO_TIMESTAMP. Blocks. */
+int64_t segment_stored_timestamp(const struct segment *segment);
+/* Frees the memory of saved indexes. The caller holds state_lock. */
+void segment_unload_indexes(struct segment *segment);
+void segment_clear_indexes(struct segment *segment);
+
+/* segment_read_header reads the header of the batch at `position`. Without `wait`, it returns PST_AGAIN if
+ * the page is not cached or the file is closed. Returns PST_EOF at `end`, and PST_CORRUPT if no whole
+ * batch is there or the file is missing. */
+struct record_batch_info;
+MUST_CHECK enum pst_status segment_read_header(const struct segment *segment, int64_t position, int64_t end,
+                                               bool wait, struct record_batch_info *ret);
+
+#endif

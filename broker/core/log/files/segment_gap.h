@@ -1,0 +1,53 @@
+/* Finds gaps in the offsets between segments, and signs that compaction made them. The functions read a few
+ * batch headers at the start and after the last index entry of a segment, never all of a large one.
+ * Also examines the gap that a bad batch makes inside a segment.
+ *
+ * Threads: for recovery, while no other thread uses the segments. The functions block. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_FILES_SEGMENT_GAP_H
+#define PENSTOCK_BROKER_CORE_LOG_FILES_SEGMENT_GAP_H
+
+#include "broker/core/log/files/segment.h"
+#include "protocol/record_batch.h"
+
+/* An accepted loss keeps the damaged file under this suffix. */
+#define DAMAGED_FILE_SUFFIX ".log.damaged"
+
+/* Returns a malloc'ed, unused path with that suffix for the segment's file, or NULL. */
+char *segment_kept_path(const char *dir_path, int64_t base_offset);
+
+/* Reads the header of a sealed segment's last batch, whose position goes to *ret_position unless that is
+ * NULL. It opens the file anew, so other threads may use the segment. */
+struct segment_end segment_read_end(const char *dir_path, const struct segment *segment,
+                                    int64_t *ret_position);
+
+/* What the headers that were read show. */
+struct segment_signs {
+    bool was_compacted;
+    bool has_txns;
+};
+
+/* Returns the first offset that is missing between the closed `segment` and `next`. Returns -1 if there is no
+ * gap, if the end of the segment is unreadable, or if a follower's roll or an accepted loss explains it. */
+int64_t segment_gap_start(const char *dir_path, struct segment *segment, struct segment *next);
+/* Returns whether the closed segment has no byte, although its time index shows that it had records. */
+bool segment_was_emptied(const char *dir_path, struct segment *segment);
+/* Adds the segment's signs to *to. For a segment beside a gap, it reads more headers. */
+void segment_add_signs(const char *dir_path, struct segment *segment, bool is_beside_gap,
+                       struct segment_signs *to);
+
+/* ---- bad batches inside a segment; its file is open, and these may read all the rest of it ---- */
+
+/* Whether the bytes [from, end) have a run of zeros, or cannot be read. */
+bool segment_may_be_unfinished(const struct segment *segment, int64_t from, int64_t end);
+
+/* Whether the batch at `position`, whose CRC does not match, has changed after its sync and has a header that
+ * recovery can go on with. */
+bool segment_can_keep_batch(const struct segment *segment, int64_t position,
+                            const struct record_batch_info *batch, int64_t recovery_point);
+
+/* Searches from byte `from` on for the header of a batch above `offset`. Returns its position, or -1. The
+ * match may lie inside a record, so it must not be served. */
+int64_t segment_find_later_batch(const struct segment *segment, int64_t from, int64_t offset,
+                                 struct record_batch_info *ret);
+
+#endif

@@ -1,0 +1,97 @@
+#include "broker/core/log/files/text_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum pst_status text_file_find(const char *dir_path, const char *name)
+{
+    enum pst_status status;
+    char *path;
+
+    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
+        return PST_NOMEM;
+    status = access(path, F_OK) == 0 ? PST_OK : PST_NOT_FOUND;
+    free(path);
+    return status;
+}
+
+enum pst_status text_file_load(const char *dir_path, const char *name, size_t length_max, char **ret_content,
+                               size_t *ret_length, const char **ret_reason)
+{
+    enum pst_status status;
+    char *path;
+
+    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
+        return PST_NOMEM;
+    status = file_read_all(path, length_max, ret_content, ret_length);
+    free(path);
+    if (status != PST_FULL)
+        return status;
+    if (ret_reason != NULL)
+        *ret_reason = "too long";
+    return PST_CORRUPT;
+}
+
+enum pst_status text_file_save(const struct file_ops *files, const char *dir_path, const char *name,
+                               struct buf *text)
+{
+    enum pst_status status = text->status;
+    char *path = NULL;
+
+    if (status == PST_OK && asprintf(&path, "%s/%s", dir_path, name) < 0) {
+        path = NULL;
+        status = PST_NOMEM;
+    }
+    if (status == PST_OK)
+        status = file_replace(files, path, buf_view(text));
+    free(path);
+    buf_free(text);
+    return status;
+}
+
+static enum pst_status overwrite_text_file(const struct file_ops *files, const char *path, struct str text)
+{
+    int fd = files->open(path, O_WRONLY, 0);
+    enum pst_status status;
+
+    if (fd < 0)
+        return errno == ENOENT ? PST_NOSPACE : pst_status_of_errno(errno);
+    status = file_write_all(files, fd, text.at, text.length, 0);
+    if (status == PST_OK && (files->ftruncate(fd, (off_t)text.length) != 0 || files->fsync(fd) != 0))
+        status = pst_status_of_errno(errno);
+    files->close(fd);
+    return status;
+}
+
+enum pst_status text_file_force(const struct file_ops *files, const char *dir_path, const char *name,
+                                struct str text)
+{
+    enum pst_status status;
+    char *path;
+
+    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
+        return PST_NOMEM;
+    status = file_replace(files, path, text);
+    if (status == PST_NOSPACE)
+        status = overwrite_text_file(files, path, text);
+    free(path);
+    return status;
+}
+
+enum pst_status text_file_remove(const struct file_ops *files, const char *dir_path, const char *name)
+{
+    enum pst_status status;
+    char *path;
+
+    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
+        return PST_NOMEM;
+    if (files->unlink(path) == 0)
+        status = file_sync_dir(files, dir_path);
+    else
+        status = errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
+    free(path);
+    return status;
+}

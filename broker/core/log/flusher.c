@@ -1,0 +1,289 @@
+/* Group commit: a log runs one fdatasync at a time, which completes every waiter whose offset it covers.
+ * The logs for which producers wait sync at the same time, so the kernel merges their journal commits and
+ * disk flushes. Each log still has its own fdatasync, and learns of its own errors. */
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/text_file.h"
+#include "broker/core/log/log_internal.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* Syncs the segments between the recovery point and `end`. A sync error is final (invariant 6). */
+static enum pst_status sync_segments(struct log *log, int64_t end, bool sync_dir)
+{
+    int64_t from = log->recovery_point;
+    struct segment **segments;
+    unsigned count = 0;
+    enum pst_status status = PST_OK;
+
+    pthread_mutex_lock(&log->state_lock);
+    segments = malloc(log->segment_count * sizeof(struct segment *));
+    for (unsigned i = segments == NULL ? log->segment_count : log_segment_index(log, from);
+         i < log->segment_count; i++) {
+        if (log->segments[i]->base_offset >= end)
+            break;
+        segments[count] = log->segments[i];
+        segment_ref(segments[count++]);
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    if (segments == NULL)
+        return PST_NOMEM;
+    for (unsigned i = 0; i < count; i++) {
+        int fd = segments[i]->fd; /* a closed segment was synced before it was closed */
+
+        if (status == PST_OK && fd >= 0 && log->env.files->fdatasync(fd) != 0)
+            status = PST_IO; /* whatever errno is: the kernel may have marked the pages clean */
+        if (status == PST_OK && txn_index_flush(segments[i]->txns) != PST_OK)
+            status = PST_IO;
+        segment_unref(segments[i]);
+    }
+    free(segments);
+    if (status == PST_OK && sync_dir) {
+        status = file_sync_dir(log->env.files, log->path);
+        if (status != PST_OK && status != PST_NOMEM)
+            status = PST_IO;
+    }
+    return status;
+}
+
+enum pst_status log_save_epochs(struct log *log)
+{
+    enum pst_status status;
+    struct buf text;
+    bool unsaved;
+
+    pthread_mutex_lock(&log->state_lock);
+    unsaved = log->epochs_unsaved;
+    log->epochs_unsaved = false;
+    if (unsaved)
+        epoch_cache_encode(log->epochs, &text);
+    pthread_mutex_unlock(&log->state_lock);
+    if (!unsaved)
+        return PST_OK;
+    status = text_file_save(log->env.files, log->path, EPOCH_CACHE_FILE, &text);
+    if (status != PST_OK) {
+        pthread_mutex_lock(&log->state_lock);
+        log->epochs_unsaved = true;
+        pthread_mutex_unlock(&log->state_lock);
+    }
+    return status;
+}
+
+/* The caller holds sync_lock. */
+static enum pst_status sync_locked(struct log *log, int64_t end)
+{
+    enum pst_status status;
+    int64_t began_us;
+    bool sync_dir;
+
+    if (log_is_offline(log))
+        return PST_OFFLINE;
+    pthread_mutex_lock(&log->flush_lock);
+    sync_dir = log->dir_dirty;
+    log->dir_dirty = false;
+    pthread_mutex_unlock(&log->flush_lock);
+    began_us = clock_monotonic_us(log->env.clock);
+    status = sync_segments(log, end, sync_dir);
+    if (log->dir != NULL)
+        log_dir_note_sync(log->dir, clock_monotonic_us(log->env.clock) - began_us);
+    if (status == PST_NOMEM) {
+        pthread_mutex_lock(&log->flush_lock);
+        log->dir_dirty |= sync_dir;
+        pthread_mutex_unlock(&log->flush_lock);
+        atomic_store(&log->unflushed_since_ms, 1); /* makes the flush due at the next tick */
+        return status;
+    }
+    if (status != PST_OK) {
+        log_fail(log, "fdatasync", status);
+        return PST_OFFLINE;
+    }
+    if (end <= log->recovery_point)
+        return PST_OK;
+    status = log_save_epochs(log);
+    if (status == PST_OK)
+        atomic_store(&log->recovery_point, end);
+    if (status != PST_IO)
+        return PST_OK; /* The epoch file could not be saved, so recovery begins further back. */
+    log_fail(log, "saving leader epochs", status);
+    return PST_OFFLINE;
+}
+
+static enum pst_status sync_to_end(struct log *log, int64_t *ret_end)
+{
+    enum pst_status status;
+
+    pthread_mutex_lock(&log->sync_lock);
+    *ret_end = atomic_load_explicit(&log->end_offset, memory_order_acquire);
+    atomic_store(&log->unflushed_since_ms, 0);
+    status = sync_locked(log, *ret_end);
+    pthread_mutex_unlock(&log->sync_lock);
+    return status;
+}
+
+void log_flush_sealed(struct log *log, int64_t end)
+{
+    pthread_mutex_lock(&log->sync_lock);
+    if (end > log->recovery_point &&
+        end <= log->end_offset) /* otherwise it is already flushed, or truncated */
+        (void)sync_locked(log, end);
+    pthread_mutex_unlock(&log->sync_lock);
+}
+
+/* Removes and returns the waiters whose offset is durable, or all waiters after an error. */
+static struct log_flush_waiter *take_served(struct log *log, enum pst_status status, int64_t end)
+{
+    struct log_flush_waiter **link = &log->flush_waiters;
+    struct log_flush_waiter *served = NULL;
+
+    while (*link != NULL) {
+        struct log_flush_waiter *waiter = *link;
+
+        if (status == PST_OK && waiter->end_offset > end) {
+            link = &waiter->next;
+            continue;
+        }
+        *link = waiter->next;
+        waiter->next = served;
+        served = waiter;
+    }
+    return served;
+}
+
+/* Removes and returns the waiters whose records were truncated. The caller holds flush_lock. */
+static struct log_flush_waiter *take_lost(struct log *log)
+{
+    int64_t end = atomic_load_explicit(&log->end_offset, memory_order_acquire);
+    struct log_flush_waiter **link = &log->flush_waiters;
+    struct log_flush_waiter *lost = NULL;
+
+    while (*link != NULL) {
+        struct log_flush_waiter *waiter = *link;
+
+        if (waiter->end_offset <= end) {
+            link = &waiter->next;
+            continue;
+        }
+        *link = waiter->next;
+        waiter->next = lost;
+        lost = waiter;
+    }
+    return lost;
+}
+
+static void complete_waiters(struct log_flush_waiter *waiters, enum pst_status status)
+{
+    while (waiters != NULL) {
+        struct log_flush_waiter *next = waiters->next;
+
+        waiters->done(waiters, status);
+        waiters = next;
+    }
+}
+
+/* Whether there is a waiter besides that of flush.ms. The caller holds flush_lock. */
+static bool is_flush_awaited(const struct log *log)
+{
+    const struct log_flush_waiter *first = log->flush_waiters;
+
+    return first != NULL && (first != &log->tick_waiter || first->next != NULL);
+}
+
+/* Runs on a syncer. */
+static void flush_job(struct worker_job *job)
+{
+    struct log *log = CONTAINER_OF(job, struct log, flush_job);
+    int64_t end = 0;
+    enum pst_status status = sync_to_end(log, &end);
+    struct log_flush_waiter *served, *lost;
+    bool again;
+
+    pthread_mutex_lock(&log->flush_lock);
+    served = take_served(log, status, end);
+    lost = take_lost(log);
+    pthread_mutex_unlock(&log->flush_lock);
+    complete_waiters(served, status);
+    complete_waiters(lost, PST_OUT_OF_RANGE);
+    pthread_mutex_lock(&log->flush_lock);
+    again = log->flush_waiters != NULL;
+    job->may_use_spare = is_flush_awaited(log);
+    if (!again) {
+        log->flush_busy = false;
+        pthread_cond_broadcast(&log->flush_idle);
+    }
+    pthread_mutex_unlock(&log->flush_lock);
+    if (again) /* no other thread touches the job while flush_busy is set */
+        workers_submit(log->env.syncers, &log->flush_job);
+}
+
+void log_flush_wait(struct log *log, struct log_flush_waiter *waiter)
+{
+    bool start;
+
+    pthread_mutex_lock(&log->flush_lock);
+    waiter->next = log->flush_waiters;
+    log->flush_waiters = waiter;
+    start = !log->flush_busy;
+    log->flush_busy = true;
+    pthread_mutex_unlock(&log->flush_lock);
+    if (!start)
+        return;
+    log->flush_job = (struct worker_job){.run = flush_job,
+                                         .held_while = log_dir_stalled_flag(log->dir),
+                                         .may_use_spare = waiter != &log->tick_waiter};
+    workers_submit(log->env.syncers, &log->flush_job);
+}
+
+static void tick_flushed(struct log_flush_waiter *waiter, enum pst_status status)
+{
+    struct log *log = CONTAINER_OF(waiter, struct log, tick_waiter);
+
+    (void)status; /* a failure has taken the log offline */
+    pthread_mutex_lock(&log->flush_lock);
+    log->tick_waiting = false;
+    pthread_mutex_unlock(&log->flush_lock);
+}
+
+/* Starts a background flush unless one is queued. The caller may hold any lock but flush_lock. */
+static void log_flush_soon(struct log *log)
+{
+    bool queued;
+
+    pthread_mutex_lock(&log->flush_lock);
+    queued = log->tick_waiting;
+    log->tick_waiting = true;
+    pthread_mutex_unlock(&log->flush_lock);
+    if (queued)
+        return;
+    log->tick_waiter = (struct log_flush_waiter){.end_offset = 0, .done = tick_flushed};
+    log_flush_wait(log, &log->tick_waiter);
+}
+
+static void flush_by_time(struct log *log, int64_t flush_ms)
+{
+    int64_t since_ms = log->unflushed_since_ms;
+    bool due = since_ms != 0 && clock_monotonic_us(log->env.clock) / 1000 - since_ms >= flush_ms;
+
+    if (due && !log_is_offline(log))
+        log_flush_soon(log);
+}
+
+void log_tick(struct log *log)
+{
+    int64_t flush_ms;
+
+    if (pthread_mutex_trylock(&log->append_lock) != 0)
+        return; /* An append is running, so the log is not quiet. The flush can wait for the next tick. */
+    flush_ms = log->config.flush_ms;
+    window_tick(log);
+    pthread_mutex_unlock(&log->append_lock);
+    flush_by_time(log, flush_ms);
+}
+
+enum pst_status log_flush(struct log *log)
+{
+    int64_t end;
+
+    if (log->recovery_point >= log->end_offset)
+        return log_is_offline(log) ? PST_OFFLINE : PST_OK;
+    return sync_to_end(log, &end);
+}

@@ -1,0 +1,855 @@
+#include "broker/core/log/log_internal.h"
+
+#include "broker/core/log/files/key_index.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/partition_metadata.h"
+#include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/files/trash.h"
+#include "broker/core/log/log_manifest.h"
+#include "broker/core/log/remote_start.h"
+#include "broker/core/log/sizing/window_budget.h"
+#include "common/array.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+#include "common/os/monotonic_cond.h"
+#include "protocol/record_batch.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+static _Atomic uint64_t ordering_keys;
+
+struct segment *log_active(const struct log *log)
+{
+    return log->segments[log->segment_count - 1];
+}
+
+void log_fail(struct log *log, const char *operation, enum pst_status status)
+{
+    char text[512];
+
+    if (atomic_exchange(&log->offline, true))
+        return;
+    snprintf(text, sizeof text, "%s of %s failed: %s", operation, log->path, pst_status_text(status));
+    LOG_ERROR("log.offline", "path=%s operation=\"%s\" reason=\"%s\"", log->path, operation,
+              pst_status_text(status));
+    if (log->dir != NULL)
+        log_dir_fail(log->dir, text);
+}
+
+enum pst_status log_add_segment(struct log *log, struct segment *segment)
+{
+    if (!ARRAY_RESERVE(log->segments, log->segment_capacity, log->segment_count + 1))
+        return PST_NOMEM;
+    log->segments[log->segment_count++] = segment;
+    return PST_OK;
+}
+
+void log_bound_indexes(struct log *log)
+{
+    for (;;) {
+        struct segment *oldest = NULL;
+        unsigned loaded = 0;
+
+        for (unsigned i = 0; i + 1 < log->segment_count; i++) {
+            struct segment *segment = log->segments[i];
+
+            if (!segment->indexes_loaded || !segment->indexes_saved)
+                continue;
+            loaded++;
+            if (oldest == NULL || segment->used < oldest->used)
+                oldest = segment;
+        }
+        if (loaded <= LOG_SEALED_INDEXES_MAX)
+            return;
+        segment_unload_indexes(oldest);
+    }
+}
+
+unsigned log_segment_index(const struct log *log, int64_t offset)
+{
+    unsigned low = 0;
+    unsigned high = log->segment_count;
+
+    while (low < high) {
+        unsigned middle = low + (high - low) / 2;
+
+        if (log->segments[middle]->base_offset <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low == 0 ? 0 : low - 1;
+}
+
+int64_t log_end_of_segment(const struct log *log, unsigned index)
+{
+    return index + 1 < log->segment_count ? log->segments[index + 1]->base_offset : log->end_offset;
+}
+
+static void log_free(struct log *log)
+{
+    if (log == NULL)
+        return;
+    window_close(log->window);
+    log_set_has_reports(log, false);
+    for (unsigned i = 0; i < log->segment_count; i++)
+        segment_unref(log->segments[i]);
+    free(log->segments);
+    producer_state_free(log->producers);
+    producer_checkpoints_truncate(&log->checkpoints, -1);
+    epoch_cache_free(log->epochs);
+    pthread_mutex_destroy(&log->seal_lock);
+    pthread_mutex_destroy(&log->files_lock);
+    pthread_mutex_destroy(&log->append_lock);
+    pthread_mutex_destroy(&log->trim_lock);
+    pthread_mutex_destroy(&log->state_lock);
+    pthread_mutex_destroy(&log->flush_lock);
+    pthread_mutex_destroy(&log->sync_lock);
+    pthread_cond_destroy(&log->flush_idle);
+    free(log->path);
+    free(log);
+}
+
+/* Keeps partitions that fill at the same rate from all rolling at the same time. */
+static int64_t roll_jitter_ms(const char *path, const struct log_config *config)
+{
+    int64_t segment_ms = log_segment_ms(config);
+    int64_t most_ms = min_i64(config->segment_jitter_ms, segment_ms);
+
+    return most_ms > 0 ? (int64_t)(str_hash(str_of(path)) % (uint64_t)most_ms) : 0;
+}
+
+static struct log *log_new(const struct log_env *env, struct log_dir *dir, const char *path,
+                           const struct log_config *config)
+{
+    struct log *log = calloc(1, sizeof *log);
+
+    if (log == NULL)
+        return NULL;
+    window_budget_init();
+    log->env = *env;
+    log->dir = dir;
+    log->config = *config;
+    atomic_init(&log->ttl_ms, config->ttl_ms);
+    log->ordering_key = atomic_fetch_add(&ordering_keys, 1) + 1;
+    pthread_mutex_init(&log->seal_lock, NULL);
+    pthread_mutex_init(&log->files_lock, NULL);
+    pthread_mutex_init(&log->append_lock, NULL);
+    pthread_mutex_init(&log->trim_lock, NULL);
+    pthread_mutex_init(&log->state_lock, NULL);
+    pthread_mutex_init(&log->flush_lock, NULL);
+    pthread_mutex_init(&log->sync_lock, NULL);
+    monotonic_cond_init(&log->flush_idle);
+    list_init(&log->seals);
+    atomic_init(&log->high_watermark, -1);
+    atomic_init(&log->first_unstable, -1);
+    atomic_init(&log->unsealed_from, INT64_MAX);
+    atomic_init(&log->cleaned_offset, -1);
+    atomic_init(&log->remote.start, -1);
+    atomic_init(&log->remote.tiered_end, -1);
+    atomic_init(&log->remote.deletable_end, -1);
+    log->closed_end = -1;
+    log->path = str_dup(str_of(path));
+    log->producers = producer_state_new(config->producer_id_expiration_ms);
+    log->epochs = epoch_cache_new();
+    log->roll_jitter_ms = roll_jitter_ms(path, config);
+    if (log->path == NULL || log->producers == NULL || log->epochs == NULL) {
+        log_free(log);
+        return NULL;
+    }
+    return log;
+}
+
+/* Creates the directory and its partition.metadata, or checks the topic id in the existing file. */
+static enum pst_status settle_directory(const struct log *log, const struct log_opening *opening,
+                                        char **ret_text)
+{
+    struct uuid topic_id;
+    const char *reason = NULL;
+    enum pst_status status = partition_metadata_load(log->path, &topic_id, &reason);
+
+    if (status == PST_NOT_FOUND) {
+        if (log->env.files->mkdir(log->path, 0755) != 0 && errno != EEXIST)
+            return pst_status_of_errno(errno);
+        if (uuid_is_zero(&opening->topic_id))
+            return PST_OK;
+        return partition_metadata_save(log->env.files, log->path, &opening->topic_id);
+    }
+    if (status == PST_OK && !uuid_is_zero(&opening->topic_id) && !uuid_equal(&topic_id, &opening->topic_id)) {
+        char ours[UUID_TEXT_LENGTH + 1];
+        char theirs[UUID_TEXT_LENGTH + 1];
+
+        uuid_format(&opening->topic_id, ours);
+        uuid_format(&topic_id, theirs);
+        if (asprintf(ret_text, "%s/partition.metadata has topic id %s, but the cluster metadata has %s",
+                     log->path, theirs, ours) < 0)
+            *ret_text = NULL;
+        return PST_EXISTS;
+    }
+    if (status == PST_CORRUPT && asprintf(ret_text, "%s/partition.metadata: %s", log->path, reason) < 0)
+        *ret_text = NULL;
+    return status;
+}
+
+enum pst_status log_open(const struct log_env *env, struct log_dir *dir, const struct log_opening *opening,
+                         const struct log_config *config, struct log **ret, char **ret_text)
+{
+    struct log *log = log_new(env, dir, opening->path, config);
+    enum pst_status status;
+
+    *ret_text = NULL;
+    if (log == NULL)
+        return PST_NOMEM;
+    status = settle_directory(log, opening, ret_text);
+    if (status == PST_OK)
+        status = log_recover(log, opening, ret_text);
+    if (status != PST_OK) {
+        log_free(log);
+        return status;
+    }
+    *ret = log;
+    return PST_OK;
+}
+
+void log_set_config(struct log *log, const struct log_config *config)
+{
+    pthread_mutex_lock(&log->append_lock);
+    log->config = *config;
+    if (atomic_exchange(&log->ttl_ms, config->ttl_ms) != config->ttl_ms)
+        atomic_store(&log->unexpired_until_us, 0);
+    producer_state_set_expiration(log->producers, config->producer_id_expiration_ms);
+    log->roll_jitter_ms = roll_jitter_ms(log->path, config);
+    pthread_mutex_unlock(&log->append_lock);
+}
+
+struct log_config log_config_of(struct log *log)
+{
+    struct log_config config;
+
+    pthread_mutex_lock(&log->append_lock);
+    config = log->config;
+    pthread_mutex_unlock(&log->append_lock);
+    return config;
+}
+
+bool log_append_blocks(const struct log *log)
+{
+    if (atomic_load_explicit(&log->active_closed, memory_order_relaxed) || open_files_full())
+        return true; /* a roll would open a file too */
+    return atomic_load_explicit(&log->trimming, memory_order_relaxed);
+}
+
+enum pst_status log_note_aborted(struct log *log, struct segment *segment, const struct aborted_txn *txn)
+{
+    bool is_new = txn_index_count(segment->txns) == 0;
+    enum pst_status status = txn_index_append(segment->txns, txn);
+
+    if (status != PST_OK || !is_new)
+        return status;
+    pthread_mutex_lock(&log->flush_lock);
+    log->dir_dirty = true;
+    pthread_mutex_unlock(&log->flush_lock);
+    return PST_OK;
+}
+
+/* ---- jobs ---- */
+
+void log_job_started(struct log *log)
+{
+    pthread_mutex_lock(&log->flush_lock);
+    log->jobs++;
+    pthread_mutex_unlock(&log->flush_lock);
+}
+
+void log_job_ended(struct log *log)
+{
+    pthread_mutex_lock(&log->flush_lock);
+    log->jobs--;
+    pthread_cond_broadcast(&log->flush_idle);
+    pthread_mutex_unlock(&log->flush_lock);
+}
+
+/* ---- open files ---- */
+
+void log_make_room(const struct log *log)
+{
+    if (log->env.make_room != NULL)
+        log->env.make_room(log->env.arg);
+}
+
+/* A log that rolls faster than its segments are sealed accumulates open files. An append then waits, but
+ * only while seals keep finishing, because they may need the worker that is waiting. */
+#define SEAL_WAIT_US 500000
+
+static void wait_for_seals(struct log *log)
+{
+    int64_t until_us;
+
+    if (!open_files_full())
+        return;
+    until_us = clock_monotonic_us(&real_clock) + SEAL_WAIT_US;
+    pthread_mutex_lock(&log->flush_lock);
+    while (log->jobs > 0 && open_files_full() && clock_monotonic_us(&real_clock) < until_us) {
+        unsigned before = log->jobs;
+
+        monotonic_cond_wait(&log->flush_idle, &log->flush_lock, until_us);
+        if (log->jobs < before)
+            until_us = clock_monotonic_us(&real_clock) + SEAL_WAIT_US;
+    }
+    pthread_mutex_unlock(&log->flush_lock);
+}
+
+void log_append_prepare(struct log *log)
+{
+    if (log->active_closed || open_files_full())
+        log_make_room(log);
+    wait_for_seals(log);
+    window_await_trim(log);
+}
+
+unsigned log_list_files(struct log *log, uint64_t *to, unsigned count_max)
+{
+    unsigned count = 0;
+
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = 0; i < log->segment_count && count < count_max; i++)
+        if (segment_is_open(log->segments[i]))
+            to[count++] = log->segments[i]->file_used;
+    pthread_mutex_unlock(&log->state_lock);
+    return count;
+}
+
+#define CLOSED_AT_ONCE 32u /* segments whose descriptors are taken under the lock and closed after it */
+
+struct file_closing {
+    uint64_t used_until;
+    unsigned count_max;
+    unsigned next;   /* index of the next segment to examine */
+    bool active_too; /* the active segment may be closed: append_lock is held */
+    bool unsynced;
+    int fds[CLOSED_AT_ONCE][SEGMENT_OPEN_FILES];
+};
+
+/* Takes the descriptors of idle, synced segments. The caller holds state_lock. */
+static unsigned take_unused(struct log *log, struct file_closing *closing)
+{
+    int64_t synced = log_offsets(log).recovery_point;
+    unsigned count = 0;
+
+    for (; closing->next < log->segment_count && count < CLOSED_AT_ONCE && count < closing->count_max;
+         closing->next++) {
+        struct segment *segment = log->segments[closing->next];
+        bool active = closing->next + 1 == log->segment_count;
+
+        if (!segment_is_open(segment) || segment->file_used > closing->used_until ||
+            segment->references > 1 || (active && !closing->active_too))
+            continue;
+        if (log_end_of_segment(log, closing->next) > synced) {
+            closing->unsynced = true;
+            continue;
+        }
+        if (active)
+            atomic_store_explicit(&log->active_closed, true, memory_order_relaxed);
+        segment_take_files(segment, closing->fds[count++]);
+    }
+    return count;
+}
+
+static unsigned close_unused(struct log *log, struct file_closing *closing)
+{
+    unsigned closed = 0;
+    unsigned taken;
+
+    closing->next = 0;
+    closing->unsynced = false;
+    /* If the lock is taken, the active segment is in use. */
+    closing->active_too = pthread_mutex_trylock(&log->append_lock) == 0;
+    do {
+        pthread_mutex_lock(&log->state_lock);
+        taken = take_unused(log, closing);
+        pthread_mutex_unlock(&log->state_lock);
+        for (unsigned i = 0; i < taken * SEGMENT_OPEN_FILES; i++)
+            open_files_finish(log->env.files, closing->fds[i / SEGMENT_OPEN_FILES][i % SEGMENT_OPEN_FILES]);
+        closing->count_max -= taken;
+        closed += taken;
+    } while (taken > 0);
+    if (closing->active_too)
+        pthread_mutex_unlock(&log->append_lock);
+    return closed;
+}
+
+unsigned log_close_files(struct log *log, uint64_t used_until, unsigned count_max)
+{
+    struct file_closing closing = {.used_until = used_until, .count_max = count_max};
+    unsigned closed = close_unused(log, &closing);
+
+    if (closing.unsynced && log_flush(log) == PST_OK)
+        closed += close_unused(log, &closing);
+    return closed;
+}
+
+/* ---- deleting segments ---- */
+
+/* A deletion must not need memory, because a file that stays brings its records back at the next start. */
+#define DISCARDED_PATH_BYTES (PATH_MAX + NAME_MAX)
+
+static void format_discarded_path(const struct log *log, int64_t base_offset, const char *suffix,
+                                  const char *ending, char ret[static DISCARDED_PATH_BYTES])
+{
+    snprintf(ret, DISCARDED_PATH_BYTES, "%s/%020" PRId64 "%s%s", log->path, base_offset, suffix, ending);
+}
+
+/* Few segments have a key index, and it can be rebuilt, so a failure here is no failure of the log. */
+static void discard_key_index(struct log *log, int64_t base_offset)
+{
+    char path[DISCARDED_PATH_BYTES];
+
+    format_discarded_path(log, base_offset, KEY_INDEX_SUFFIX, "", path);
+    if (access(path, F_OK) == 0)
+        (void)log->env.files->unlink(path);
+    log->keys.has_gaps = true;
+}
+
+void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
+{
+    char from[DISCARDED_PATH_BYTES];
+    char to[DISCARDED_PATH_BYTES];
+
+    format_discarded_path(log, base_offset, suffix, "", from);
+    format_discarded_path(log, base_offset, suffix, DELETED_FILE_SUFFIX, to);
+    if (strcmp(suffix, ".log") == 0)
+        discard_key_index(log, base_offset);
+    if (log->env.files->rename(from, to) == 0) {
+        if (log->env.trash == NULL ||
+            trash_add(log->env.trash, log->dir, to, log_config_of(log).file_delete_delay_ms) != PST_OK)
+            log->env.files->unlink(to);
+    } else if (errno == ENOSPC) {
+        if (log->env.files->unlink(from) != 0 && errno != ENOENT)
+            log_fail(log, "deleting a file", pst_status_of_errno(errno));
+    } else if (errno != ENOENT) {
+        log_fail(log, "renaming a file for deletion", pst_status_of_errno(errno));
+    }
+}
+
+struct segment **log_take_front(struct log *log, unsigned count)
+{
+    struct segment **taken = count == 0 ? NULL : malloc(count * sizeof(struct segment *));
+
+    if (taken == NULL)
+        return NULL;
+    memcpy(taken, log->segments, count * sizeof(struct segment *));
+    for (unsigned i = 0; i < count; i++)
+        atomic_fetch_sub(&log->size_bytes, taken[i]->size_bytes);
+    pthread_mutex_lock(&log->state_lock);
+    log->segment_count -= count;
+    memmove(log->segments, log->segments + count, log->segment_count * sizeof(struct segment *));
+    pthread_mutex_unlock(&log->state_lock);
+    return taken;
+}
+
+void log_discard_segments(struct log *log, struct segment **taken, unsigned count)
+{
+    static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot"};
+
+    for (unsigned i = 0; i < count && taken != NULL; i++) {
+        segment_keep_files(taken[i]);
+        for (size_t k = 0; k < sizeof suffixes / sizeof suffixes[0] && !log->offline; k++)
+            log_discard_file(log, taken[i]->base_offset, suffixes[k]);
+        taken[i]->replaced = true; /* a late seal must not write its indexes */
+        segment_unref(taken[i]);
+    }
+    free(taken);
+}
+
+void log_discard_front(struct log *log, struct segment **taken, unsigned count)
+{
+    if (taken != NULL && log_save_manifest(log) != PST_OK)
+        log_fail(log, "deleting segments", PST_OFFLINE); /* their files stay */
+    log_discard_segments(log, taken, count);
+}
+
+/* ---- offsets ---- */
+
+/* The order of the loads matters, because later loads may see newer values. A transaction is recorded
+ * before its records are published, and settled after the high watermark has passed its marker. */
+struct log_offsets log_offsets(const struct log *log)
+{
+    struct log_offsets offsets;
+    int64_t unstable, unsealed;
+
+    offsets.local_start = atomic_load_explicit(&log->start_offset, memory_order_acquire);
+    offsets.start = atomic_load_explicit(&log->remote.start, memory_order_acquire);
+    if (offsets.start < 0 || offsets.start > offsets.local_start)
+        offsets.start = offsets.local_start;
+    offsets.high_watermark = atomic_load_explicit(&log->high_watermark, memory_order_acquire);
+    offsets.end = atomic_load_explicit(&log->end_offset, memory_order_acquire);
+    unstable = atomic_load_explicit(&log->first_unstable, memory_order_acquire);
+    if (offsets.high_watermark < 0 || offsets.high_watermark > offsets.end)
+        offsets.high_watermark = offsets.end;
+    if (unstable >= 0 && unstable < offsets.start) /* the open transaction's first records were deleted */
+        unstable = offsets.start;
+    offsets.last_stable =
+        unstable >= 0 && unstable < offsets.high_watermark ? unstable : offsets.high_watermark;
+    offsets.recovery_point = atomic_load(&log->recovery_point);
+    unsealed = atomic_load(&log->unsealed_from);
+    if (offsets.recovery_point > unsealed)
+        offsets.recovery_point = unsealed;
+    return offsets;
+}
+
+bool log_has_remote_part(const struct log *log)
+{
+    struct log_offsets offsets = log_offsets(log);
+
+    return offsets.start < offsets.local_start;
+}
+
+int64_t log_size_bytes(const struct log *log)
+{
+    return atomic_load(&log->size_bytes);
+}
+
+const char *log_path(const struct log *log)
+{
+    return log->path;
+}
+
+struct log_dir *log_dir_of(const struct log *log)
+{
+    return log->dir;
+}
+
+bool log_is_offline(const struct log *log)
+{
+    return atomic_load_explicit(&log->offline, memory_order_relaxed) ||
+           (log->dir != NULL && log_dir_is_offline(log->dir));
+}
+
+bool log_is_paused(const struct log *log)
+{
+    return atomic_load(&log->paused);
+}
+
+/* ---- epochs and producers ---- */
+
+void log_epoch_end(struct log *log, int32_t epoch, int32_t current_epoch, int32_t *ret_epoch,
+                   int64_t *ret_end_offset)
+{
+    int64_t end = atomic_load(&log->end_offset);
+    int32_t latest;
+
+    if (epoch == current_epoch) {
+        *ret_epoch = epoch;
+        *ret_end_offset = end;
+        return;
+    }
+    pthread_mutex_lock(&log->state_lock);
+    epoch_cache_end(log->epochs, epoch, end, ret_epoch, ret_end_offset);
+    latest = epoch_cache_latest(log->epochs);
+    pthread_mutex_unlock(&log->state_lock);
+    if (*ret_end_offset >= 0 || epoch < 0 || epoch > current_epoch)
+        return;
+    /* The current epoch has no record yet, so every earlier epoch ends here. */
+    *ret_epoch = latest == NO_EPOCH ? epoch : latest;
+    *ret_end_offset = end;
+}
+
+unsigned log_last_epochs(struct log *log, struct epoch_entry *ret, unsigned count_max)
+{
+    unsigned count;
+
+    pthread_mutex_lock(&log->state_lock);
+    count = epoch_cache_last(log->epochs, log->end_offset, ret, count_max);
+    pthread_mutex_unlock(&log->state_lock);
+    return count;
+}
+
+int32_t log_start_epoch(struct log *log)
+{
+    int32_t epoch;
+
+    pthread_mutex_lock(&log->state_lock);
+    epoch = epoch_cache_at(log->epochs, log_offsets(log).start);
+    pthread_mutex_unlock(&log->state_lock);
+    return epoch;
+}
+
+int32_t log_latest_epoch(const struct log *log)
+{
+    struct log *unlocked = (struct log *)(uintptr_t)log;
+    int32_t epoch;
+
+    pthread_mutex_lock(&unlocked->state_lock);
+    epoch = epoch_cache_latest(log->epochs);
+    pthread_mutex_unlock(&unlocked->state_lock);
+    return epoch;
+}
+
+#define EXPIRE_STEP_MAX 256u /* producers examined per hold of the lock */
+
+void log_expire_producers(struct log *log)
+{
+    int64_t now_ms = clock_wall_ms(log->env.clock);
+    bool more = true;
+
+    while (more && !log->stopping) {
+        pthread_mutex_lock(&log->append_lock);
+        more = producer_state_expire(log->producers, now_ms, EXPIRE_STEP_MAX);
+        pthread_mutex_unlock(&log->append_lock);
+    }
+}
+
+void log_await(struct log *log, const struct log_append *append)
+{
+    struct record_batch_info batch;
+
+    if (record_batch_read_header(append->bytes, append->size_bytes, &batch) != PST_OK ||
+        batch.producer_id < 0)
+        return;
+    pthread_mutex_lock(&log->append_lock);
+    producer_state_await(log->producers, &batch);
+    pthread_mutex_unlock(&log->append_lock);
+}
+
+enum pst_status log_producers(struct log *log, struct log_producer **ret, unsigned *ret_count)
+{
+    enum pst_status status;
+
+    pthread_mutex_lock(&log->append_lock);
+    status = producer_state_list(log->producers, ret, ret_count);
+    pthread_mutex_unlock(&log->append_lock);
+    return status;
+}
+
+/* ---- start offset ---- */
+
+enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_start)
+{
+    struct log_offsets offsets = log_offsets(log);
+    enum pst_status status = PST_OK;
+    struct segment **below = NULL;
+    bool must_save = false;
+    unsigned count = 0;
+
+    if (offset == -1)
+        offset = offsets.high_watermark;
+    if (offset < 0 || offset > offsets.high_watermark)
+        return PST_OUT_OF_RANGE;
+    if (log_is_offline(log))
+        return PST_OFFLINE;
+    if (log_config_of(log).schedules) /* later records may be the moved copies of those that go */
+        status = log_flush(log);
+    if (status != PST_OK)
+        return status;
+    pthread_mutex_lock(&log->files_lock);
+    pthread_mutex_lock(&log->append_lock);
+    if (offset > log_offsets(log).start && offset <= log->end_offset) {
+        log_advance_start(log, offset);
+        log->closed_end = -1;
+        while (count + 1 < log->segment_count && log->segments[count + 1]->base_offset <= offset)
+            log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->segments[count++]->size_bytes);
+        below = log_take_front(log, count);
+        must_save = (log->config.schedules || log->remote.start >= 0) && below == NULL;
+    }
+    *ret_start = log_offsets(log).start;
+    pthread_mutex_unlock(&log->append_lock);
+    log_discard_front(log, below, count);
+    if (must_save) /* otherwise a crash before the next checkpoint would deliver the deleted records */
+        status = log_save_manifest(log);
+    pthread_mutex_unlock(&log->files_lock);
+    return status;
+}
+
+/* ---- closing and deleting ---- */
+
+/* Waits until no job of this log is running or queued. */
+static void wait_for_jobs(struct log *log)
+{
+    pthread_mutex_lock(&log->flush_lock);
+    while (log->flush_busy || log->jobs > 0 || log->flush_waiters != NULL)
+        pthread_cond_wait(&log->flush_idle, &log->flush_lock);
+    pthread_mutex_unlock(&log->flush_lock);
+}
+
+enum pst_status log_write_snapshot(struct log *log, int64_t offset)
+{
+    enum pst_status status;
+    struct buf snapshot;
+
+    buf_init(&snapshot, PRODUCER_SNAPSHOT_BYTES_MAX);
+    status = producer_snapshot_encode(log->producers, &snapshot);
+    if (status == PST_OK)
+        status = producer_snapshot_write(log->env.files, log->path, offset, buf_view(&snapshot));
+    buf_free(&snapshot);
+    return status;
+}
+
+/* Writes the files that the next start trusts after a clean shutdown. */
+static enum pst_status settle_files(struct log *log)
+{
+    enum pst_status status = log_flush(log);
+
+    if (status == PST_OK)
+        status = segment_trim(log_active(log));
+    if (status == PST_OK && log_active(log)->indexes_loaded)
+        status = segment_write_indexes(log_active(log));
+    if (status == PST_OK && log->end_offset > 0)
+        status = log_write_snapshot(log, log->end_offset);
+    if (status == PST_OK) /* remove the snapshots that earlier shutdowns left in the active segment */
+        status = producer_snapshot_remove(log->env.files, log->path, log_active(log)->base_offset + 1,
+                                          log->end_offset);
+    if (status == PST_OK)
+        status = epoch_cache_save(log->epochs, log->env.files, log->path);
+    return status;
+}
+
+enum pst_status log_pause(struct log *log)
+{
+    enum pst_status status = PST_OK;
+    struct window *window;
+
+    pthread_mutex_lock(&log->append_lock);
+    atomic_store(&log->paused, true);
+    window = window_take(log);
+    pthread_mutex_unlock(&log->append_lock);
+    wait_for_jobs(log);
+    window_close(window);
+    log_refresh_manifest(log);
+    /* Held until log_resume or log_retire, so that no segment is deleted or replaced. */
+    pthread_mutex_lock(&log->files_lock);
+    if (log_is_offline(log))
+        status = PST_OFFLINE;
+    else if (log->closed_end != log->end_offset)
+        status = settle_files(log);
+    if (status == PST_OK)
+        log->closed_end = log->end_offset;
+    else
+        log_resume(log);
+    return status;
+}
+
+void log_resume(struct log *log)
+{
+    pthread_mutex_unlock(&log->files_lock);
+    atomic_store(&log->stopping, false);
+    atomic_store(&log->paused, false);
+}
+
+void log_retire(struct log *log)
+{
+    pthread_mutex_unlock(&log->files_lock);
+}
+
+enum pst_status log_close(struct log *log)
+{
+    enum pst_status status = PST_OK;
+
+    wait_for_jobs(log);
+    window_close(window_take(log));
+    if (!log->paused)
+        log_refresh_manifest(log);
+    if (log_is_offline(log))
+        status = PST_OFFLINE;
+    /* An unchanged log writes nothing: thousands of idle logs may close at once. */
+    else if (!log->paused && log->closed_end != log->end_offset)
+        status = settle_files(log);
+    log_free(log);
+    return status;
+}
+
+enum pst_status log_delete(struct log *log)
+{
+    char *to = log_dir_unique_path(log->path, DELETED_DIR_SUFFIX);
+    enum pst_status status = to == NULL ? PST_NOMEM : PST_OK;
+
+    atomic_store(&log->deleted, true);
+    wait_for_jobs(log);
+    if (status == PST_OK && set_aside_rename(log->env.files, log->path, to) != 0)
+        status = pst_status_of_errno(errno);
+    if (status == PST_OK && log->env.trash != NULL)
+        status = trash_add(log->env.trash, log->dir, to, log->config.file_delete_delay_ms);
+    if (status == PST_OK)
+        log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->size_bytes);
+    free(to);
+    log_free(log);
+    return status;
+}
+
+/* ---- the role, leader or follower, and the high watermark ---- */
+
+int64_t log_become_leader(struct log *log, int32_t epoch)
+{
+    enum pst_status status = PST_EXISTS;
+    int64_t end;
+
+    pthread_mutex_lock(&log->append_lock);
+    end = log->end_offset;
+    log->role = LOG_LEADER;
+    log->leader_epoch = epoch;
+    log_forget_empty_epochs(log);
+    if (epoch >= epoch_cache_latest(log->epochs)) /* otherwise all appends are refused */
+        status = log_note_epoch(log, epoch, end);
+    pthread_mutex_unlock(&log->append_lock);
+    if (status != PST_OK) /* the first append in this epoch records it, or is refused */
+        LOG_WARN("log.epoch.unnoted", "path=%s epoch=%" PRId32 " reason=\"%s\"", log->path, epoch,
+                 status == PST_EXISTS ? "the log has records of a later epoch" : pst_status_text(status));
+    return end;
+}
+
+void log_become_follower(struct log *log)
+{
+    pthread_mutex_lock(&log->append_lock);
+    log->role = LOG_FOLLOWER;
+    log_keep_from(log, 0); /* the new leader may have other records */
+    pthread_mutex_unlock(&log->append_lock);
+}
+
+void log_settle_txns(struct log *log)
+{
+    producer_state_settle(log->producers, log_offsets(log).high_watermark);
+    atomic_store_explicit(&log->first_unstable, producer_state_first_unstable(log->producers),
+                          memory_order_release);
+}
+
+void log_set_high_watermark(struct log *log, int64_t offset)
+{
+    /* Keeps a truncation from coming between the read of the log end and the store. */
+    pthread_mutex_lock(&log->state_lock);
+    if (offset >= 0 && offset < log->start_offset)
+        offset = log->start_offset;
+    if (offset > log->end_offset)
+        offset = log->end_offset;
+    if (offset < 0 || offset > log->high_watermark)
+        atomic_store_explicit(&log->high_watermark, offset < 0 ? -1 : offset, memory_order_release);
+    pthread_mutex_unlock(&log->state_lock);
+    /* a transaction is recorded before its records are published */
+    if (atomic_load(&log->first_unstable) < 0)
+        return;
+    pthread_mutex_lock(&log->append_lock);
+    log_settle_txns(log);
+    pthread_mutex_unlock(&log->append_lock);
+}
+
+void log_inherit_role(struct log *log, struct log *before)
+{
+    pthread_mutex_lock(&before->append_lock);
+    producer_state_inherit_guards(log->producers, before->producers);
+    pthread_mutex_unlock(&before->append_lock);
+    log->role = before->role;
+    log->leader_epoch = before->leader_epoch;
+    log->last_high_watermark = before->last_high_watermark;
+    atomic_store(&log->remote.tiered_end, before->remote.tiered_end);
+    atomic_store(&log->remote.deletable_end, before->remote.deletable_end);
+    atomic_store(&log->all_in_sync, before->all_in_sync);
+    atomic_store(&log->high_watermark, before->high_watermark);
+}
+
+int64_t log_last_high_watermark(const struct log *log)
+{
+    return log->last_high_watermark;
+}

@@ -1,0 +1,179 @@
+#include "broker/core/log/log_tier.h"
+
+#include "broker/core/log/files/text_file.h"
+#include "broker/core/log/log_internal.h"
+#include "broker/core/log/remote_checkpoint.h"
+#include "broker/core/log/truncation.h"
+
+#include <stdlib.h>
+
+struct log_backlog log_backlog(struct log *log, int64_t offset)
+{
+    struct log_backlog backlog = {.closed_ms = -1};
+
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = log_segment_index(log, offset); i + 1 < log->segment_count; i++) {
+        backlog.closed_bytes += log->segments[i]->size_bytes;
+        if (backlog.closed_ms < 0)
+            backlog.closed_ms = log->segments[i + 1]->created_ms;
+    }
+    backlog.active_offset = log_active(log)->base_offset;
+    pthread_mutex_unlock(&log->state_lock);
+    return backlog;
+}
+
+enum pst_status log_roll_below(struct log *log, int64_t offset)
+{
+    enum pst_status status = PST_OK;
+
+    if (log_is_offline(log) || log->deleted)
+        return PST_OFFLINE;
+    log_append_prepare(log);
+    pthread_mutex_lock(&log->append_lock);
+    if (log->truncating || log->paused)
+        status = PST_AGAIN;
+    else if (log_active(log)->base_offset < offset && log_active(log)->size_bytes > 0)
+        status = log_roll(log);
+    pthread_mutex_unlock(&log->append_lock);
+    if (status == PST_IO)
+        log_fail(log, "rolling a segment", status);
+    return status;
+}
+
+/* ---- objects ---- */
+
+int32_t log_epoch_at(struct log *log, int64_t offset)
+{
+    int32_t epoch;
+
+    pthread_mutex_lock(&log->state_lock);
+    epoch = epoch_cache_at(log->epochs, offset);
+    pthread_mutex_unlock(&log->state_lock);
+    return epoch;
+}
+
+/* Such a batch has a new CRC. */
+static bool was_batch_compacted(const struct record_batch_info *batch)
+{
+    return batch->record_count <= batch->last_offset_delta ||
+           (batch->attributes & RECORD_BATCH_DELETE_HORIZON) != 0;
+}
+
+static bool has_other_last_batch(struct log *log, const struct tier_object *object, int64_t end_offset)
+{
+    int64_t offset = object->next_offset - 1;
+    struct record_batch_info batch;
+    struct log_slice slice;
+    enum pst_status status;
+
+    log_read_warm(log, offset, end_offset);
+    if (log_read(log, offset, end_offset, 0, true, &slice) != PST_OK || slice.length_bytes == 0)
+        return false;
+    status = segment_read_header(slice.segment, slice.position_bytes,
+                                 slice.position_bytes + slice.length_bytes, true, &batch);
+    segment_unref(slice.segment);
+    return status == PST_OK && batch.base_offset <= offset &&
+           (batch.last_offset != offset || (batch.crc != object->last_crc && !was_batch_compacted(&batch)));
+}
+
+bool log_object_fits(struct log *log, const struct tier_object *object, bool compares_batch)
+{
+    struct log_offsets offsets = log_offsets(log);
+
+    if (object->next_offset <= offsets.start || object->next_offset > offsets.high_watermark ||
+        log_epoch_at(log, object->next_offset - 1) != object->last_epoch)
+        return false;
+    return !compares_batch || object->next_offset <= offsets.local_start ||
+           !has_other_last_batch(log, object, offsets.high_watermark);
+}
+
+void log_set_tiered_end(struct log *log, int64_t offset)
+{
+    atomic_store(&log->remote.tiered_end, offset);
+}
+
+int64_t log_tiered_end(const struct log *log)
+{
+    return atomic_load(&log->remote.tiered_end);
+}
+
+void log_set_deletable_end(struct log *log, int64_t offset)
+{
+    pthread_mutex_lock(&log->state_lock); /* a truncation may have overtaken the caller */
+    atomic_store(&log->remote.deletable_end, offset <= log_offsets(log).high_watermark ? offset : -1);
+    pthread_mutex_unlock(&log->state_lock);
+}
+
+/* ---- beginning after an object ---- */
+
+static void free_log_prefix(struct log_prefix *prefix)
+{
+    producer_state_free(prefix->producers);
+    epoch_cache_free(prefix->epochs);
+}
+
+/* The caller frees the prefix whatever the result. */
+static enum pst_status decode_log_prefix(const struct tier_tail *tail, int64_t start_offset,
+                                         int64_t expiration_ms, int64_t now_ms, struct log_prefix *ret)
+{
+    enum pst_status status;
+
+    *ret = (struct log_prefix){.start_offset = start_offset,
+                               .end_offset = tail->next_offset,
+                               .snapshot = buf_view(&tail->snapshot),
+                               .producers = producer_state_new(expiration_ms),
+                               .epochs = epoch_cache_new()};
+    if (ret->producers == NULL || ret->epochs == NULL)
+        return PST_NOMEM;
+    if (start_offset < 0 || start_offset > tail->next_offset)
+        return PST_INVALID;
+    status = producer_snapshot_decode(ret->producers, ret->snapshot, now_ms);
+    if (status == PST_OK)
+        status = epoch_cache_parse(ret->epochs, buf_view(&tail->epochs), NULL);
+    epoch_cache_truncate_from_start(ret->epochs, start_offset);
+    epoch_cache_truncate_from_end(ret->epochs, tail->next_offset);
+    return status;
+}
+
+enum pst_status log_prefix_write(const struct log_prefix *prefix, const struct file_ops *files,
+                                 const char *dir_path)
+{
+    enum pst_status status = producer_snapshot_write(files, dir_path, prefix->end_offset, prefix->snapshot);
+    struct buf text;
+
+    if (status != PST_OK)
+        return status;
+    remote_checkpoint_encode(prefix->start_offset, prefix->end_offset, prefix->epochs, &text);
+    return text_file_save(files, dir_path, REMOTE_CHECKPOINT_FILE, &text);
+}
+
+enum pst_status log_restart_from_tail(struct log *log, int64_t start_offset, const struct tier_tail *tail)
+{
+    struct log_prefix prefix;
+    enum pst_status status =
+        decode_log_prefix(tail, start_offset, log_config_of(log).producer_id_expiration_ms,
+                          clock_wall_ms(log->env.clock), &prefix);
+
+    if (status == PST_OK)
+        status = log_restart_after(log, &prefix);
+    free_log_prefix(&prefix);
+    return status;
+}
+
+enum pst_status log_create_from_tail(const struct file_ops *files, const char *dir_path, int64_t start_offset,
+                                     const struct tier_tail *tail)
+{
+    char *path = segment_file_path(dir_path, tail->next_offset, ".log");
+    struct log_prefix prefix;
+    enum pst_status status = decode_log_prefix(tail, start_offset, INT64_MAX, 0, &prefix);
+
+    if (status == PST_OK)
+        status = log_prefix_write(&prefix, files, dir_path);
+    if (status == PST_OK)
+        status = epoch_cache_save(prefix.epochs, files, dir_path);
+    if (status == PST_OK)
+        status = path == NULL ? PST_NOMEM : file_replace(files, path, str_of(""));
+    free_log_prefix(&prefix);
+    free(path);
+    return status;
+}

@@ -1,0 +1,349 @@
+#include "broker/core/log/manager/cleaner.h"
+
+#include "broker/core/log/compaction/compaction.h"
+#include "broker/core/log/damage.h"
+#include "broker/core/log/manager/log_manager_internal.h"
+#include "common/meter/pace.h"
+#include "common/os/logger.h"
+#include "common/os/monotonic_cond.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define LOAD_MIN 0.01
+#define LOAD_MAX 0.99
+
+struct cleaner_thread {
+    struct worker_job job;
+    struct cleaner *cleaner;
+    bool busy; /* cleaner's mutex */
+};
+
+struct cleaner {
+    struct log_manager *manager;
+    struct workers *workers;
+    int64_t last_ms; /* time of the last check; used only by cleaner_tick */
+    _Atomic bool stopping;
+    _Atomic uint64_t read_bytes; /* since the broker started */
+    _Atomic uint64_t written_bytes;
+    _Atomic unsigned waiting; /* logs that needed compaction at the last check */
+    pthread_mutex_t mutex;
+    pthread_cond_t stopped;
+    struct cleaner_settings settings; /* mutex */
+    struct pace pace;                 /* mutex */
+    struct cleaner_thread threads[CLEANER_THREADS_MAX];
+};
+
+/* ---- throttling ---- */
+
+/* Short waits are skipped. Long waits are split into steps, so that a stop is noticed. */
+#define WAIT_US_MIN  20000
+#define WAIT_STEP_US 10000
+
+struct cleaning {
+    struct cleaner *cleaner;
+    struct log *log;
+};
+
+/* The caller holds the mutex. */
+static bool cleaner_is_ahead(struct cleaner *cleaner, uint64_t bytes)
+{
+    return pace_wait_us(&cleaner->pace, clock_monotonic_us(cleaner->manager->env.clock), bytes,
+                        cleaner->settings.io_bytes_per_second) > WAIT_US_MIN;
+}
+
+static void cleaner_used_disk(void *arg, uint64_t bytes)
+{
+    const struct cleaning *cleaning = arg;
+    struct cleaner *cleaner = cleaning->cleaner;
+
+    pthread_mutex_lock(&cleaner->mutex);
+    while (cleaner_is_ahead(cleaner, bytes) && !cleaner->stopping && !log_compaction_stopped(cleaning->log)) {
+        monotonic_cond_wait_for(&cleaner->stopped, &cleaner->mutex, WAIT_STEP_US);
+        bytes = 0;
+    }
+    pthread_mutex_unlock(&cleaner->mutex);
+}
+
+/* ---- choosing ---- */
+
+/* Warns only once per log and run, because all logs are checked every few seconds. */
+static void warn_future_timestamps(struct manager_log *entry, const struct log_dirty_range *range)
+{
+    if (range->future && !atomic_exchange(&entry->future_warned, true))
+        LOG_WARN("log.compaction.future",
+                 "path=%s offset=%" PRId64
+                 " reason=\"min.compaction.lag.ms counts from timestamps in the future\"",
+                 log_path(entry->log), range->end);
+}
+
+/* Measures the log's dirty part, and returns true if it needs compaction. */
+static bool needs_compaction(const struct cleaner *cleaner, struct manager_log *entry,
+                             struct log_dirty_range *range)
+{
+    bool needed = false;
+
+    if (log_is_compacted(entry->log) && !log_is_offline(entry->log)) {
+        log_roll_overdue(entry->log);
+        log_measure_dirty_range(entry->log, range);
+        warn_future_timestamps(entry, range);
+        needed = log_wants_compaction(entry->log, range);
+    }
+    if (!needed)
+        entry->dirty_since_ms = 0;
+    else if (entry->dirty_since_ms == 0)
+        entry->dirty_since_ms = clock_monotonic_us(cleaner->manager->env.clock) / 1000;
+    return needed;
+}
+
+/* Returns the dirtiest log that needs compaction, held and marked as cleaning; NULL if there is none. */
+static struct manager_log *choose(struct cleaner *cleaner, struct log_dirty_range *ret_range)
+{
+    struct log_manager *manager = cleaner->manager;
+    struct manager_log *best = NULL;
+    unsigned waiting = 0;
+    size_t count;
+    struct manager_log **entries = log_manager_hold_all(manager, &count);
+
+    for (size_t i = 0; entries != NULL && i < count && !cleaner->stopping; i++) {
+        struct manager_log *entry = entries[i];
+        struct log_dirty_range range;
+        bool free_now;
+
+        pthread_mutex_lock(&manager->mutex);
+        if (entry->uncleanable && log_take_repaired(entry->log))
+            entry->uncleanable = false;
+        free_now = !entry->cleaning && !entry->uncleanable;
+        pthread_mutex_unlock(&manager->mutex);
+        if (free_now && needs_compaction(cleaner, entry, &range)) {
+            waiting++;
+            if (best == NULL || log_dirty_ratio(&range) > log_dirty_ratio(ret_range)) {
+                best = entry;
+                *ret_range = range;
+            }
+        }
+    }
+    cleaner->waiting = waiting;
+    pthread_mutex_lock(&manager->mutex);
+    if (best != NULL && best->cleaning) /* another thread took it; the next check finds the others */
+        best = NULL;
+    if (best != NULL)
+        best->cleaning = true;
+    pthread_mutex_unlock(&manager->mutex);
+    for (size_t i = 0; entries != NULL && i < count; i++)
+        if (entries[i] != best)
+            log_manager_release(manager, entries[i]);
+    free(entries);
+    return best;
+}
+
+/* ---- compacting ---- */
+
+static void save_offsets(struct cleaner *cleaner)
+{
+    enum pst_status status = log_manager_write_checkpoints(cleaner->manager, CHECKPOINT_CLEANED_OFFSET);
+
+    if (status != PST_OK) /* the next start will compact some records again */
+        LOG_WARN("log.compaction.checkpoint", "reason=\"%s\"", pst_status_text(status));
+}
+
+static struct cleaner_settings settings_now(struct cleaner *cleaner)
+{
+    struct cleaner_settings settings;
+
+    pthread_mutex_lock(&cleaner->mutex);
+    settings = cleaner->settings;
+    pthread_mutex_unlock(&cleaner->mutex);
+    return settings;
+}
+
+/* With log.cleaner.threads=0 no work is started, but the pool keeps a thread, which may still be busy. */
+static unsigned cleaner_pool_size(const struct cleaner_settings *settings)
+{
+    return settings->threads > 0 ? settings->threads : 1;
+}
+
+/* Returns false after a failure that an immediate retry would repeat. */
+static bool compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirty_range *range)
+{
+    struct cleaning cleaning = {cleaner, entry->log};
+    struct cleaner_settings all = settings_now(cleaner);
+    struct compaction_settings settings = {
+        .key_map_bytes = all.key_map_bytes / cleaner_pool_size(&all),
+        .key_map_load = all.key_map_load,
+        .io_buffer_bytes = (uint32_t)(all.io_buffer_bytes / cleaner_pool_size(&all) / 2),
+        .used_disk = cleaner_used_disk,
+        .arg = &cleaning,
+    };
+    struct compaction_result result;
+    enum pst_status status = log_compact(entry->log, range, &settings, &result);
+
+    switch (status) {
+    case PST_OK:
+        LOG_INFO("log.compacted",
+                 "path=%s offset=%" PRId64 " read_bytes=%" PRIu64 " kept_bytes=%" PRIu64 " segments=%" PRId64
+                 " now=%" PRId64,
+                 log_path(entry->log), log_cleaned_offset(entry->log), result.bytes_read,
+                 result.bytes_written, result.segments_before, result.segments_after);
+        cleaner->read_bytes += result.bytes_read;
+        cleaner->written_bytes += result.bytes_written;
+        entry->dirty_since_ms = 0;
+        save_offsets(cleaner);
+        return true;
+    case PST_AGAIN:
+    case PST_OFFLINE: /* already logged */
+        return true;
+    case PST_CORRUPT:
+    case PST_FULL:
+        LOG_ERROR("log.uncleanable", "path=%s reason=\"%s\"", log_path(entry->log), result.text);
+        pthread_mutex_lock(&cleaner->manager->mutex);
+        entry->uncleanable = true;
+        pthread_mutex_unlock(&cleaner->manager->mutex);
+        return true;
+    default:
+        LOG_WARN("log.compaction.failed", "path=%s reason=\"%s\"", log_path(entry->log),
+                 pst_status_text(status));
+        return false;
+    }
+}
+
+static void run_cleaner(struct worker_job *job)
+{
+    struct cleaner_thread *thread = CONTAINER_OF(job, struct cleaner_thread, job);
+    struct cleaner *cleaner = thread->cleaner;
+    struct manager_log *entry;
+    struct log_dirty_range range;
+    bool go_on = true;
+
+    while (go_on && !cleaner->stopping && (entry = choose(cleaner, &range)) != NULL) {
+        go_on = compact(cleaner, entry, &range);
+        pthread_mutex_lock(&cleaner->manager->mutex);
+        entry->cleaning = false;
+        pthread_cond_broadcast(&cleaner->manager->idle);
+        pthread_mutex_unlock(&cleaner->manager->mutex);
+        log_manager_release(cleaner->manager, entry);
+    }
+    pthread_mutex_lock(&cleaner->mutex);
+    thread->busy = false;
+    pthread_mutex_unlock(&cleaner->mutex);
+}
+
+/* ---- statistics ---- */
+
+bool cleaner_count(struct log_manager *manager, struct cleaner_counts *ret)
+{
+    const struct cleaner *cleaner = manager->cleaner;
+    int64_t time_ms = clock_monotonic_us(manager->env.clock) / 1000;
+    size_t cursor = 0;
+    void *value;
+
+    if (cleaner == NULL)
+        return false;
+    *ret = (struct cleaner_counts){.read_bytes = cleaner->read_bytes,
+                                   .written_bytes = cleaner->written_bytes,
+                                   .waiting = cleaner->waiting};
+    pthread_mutex_lock(&manager->mutex);
+    while (hashmap_next(manager->logs, &cursor, NULL, &value)) {
+        const struct manager_log *entry = value;
+        int64_t since_ms = entry->dirty_since_ms;
+
+        ret->failed += entry->uncleanable;
+        if (since_ms != 0 && time_ms - since_ms > ret->oldest_ms)
+            ret->oldest_ms = time_ms - since_ms;
+    }
+    pthread_mutex_unlock(&manager->mutex);
+    return true;
+}
+
+/* ---- lifecycle ---- */
+
+enum pst_status cleaner_new(struct log_manager *manager, const struct cleaner_settings *settings,
+                            struct cleaner **ret)
+{
+    struct cleaner *cleaner = calloc(1, sizeof *cleaner);
+    enum pst_status status;
+
+    if (cleaner == NULL)
+        return PST_NOMEM;
+    cleaner->manager = manager;
+    status = workers_new("cleaner", cleaner_pool_size(settings), &cleaner->workers);
+    if (status != PST_OK) {
+        free(cleaner);
+        return status;
+    }
+    pthread_mutex_init(&cleaner->mutex, NULL);
+    monotonic_cond_init(&cleaner->stopped);
+    cleaner->last_ms = clock_monotonic_us(manager->env.clock) / 1000;
+    for (unsigned i = 0; i < CLEANER_THREADS_MAX; i++)
+        cleaner->threads[i].cleaner = cleaner;
+    cleaner_set(cleaner, settings);
+    *ret = cleaner;
+    return PST_OK;
+}
+
+void cleaner_set(struct cleaner *cleaner, const struct cleaner_settings *settings)
+{
+    struct cleaner_settings taken = *settings;
+
+    if (!(taken.key_map_load >= LOAD_MIN)) /* at 0 no key would fit, at 1 a search would not end */
+        taken.key_map_load = LOAD_MIN;
+    if (taken.key_map_load > LOAD_MAX)
+        taken.key_map_load = LOAD_MAX;
+    if (workers_resize(cleaner->workers, cleaner_pool_size(&taken)) !=
+        PST_OK) /* the old threads do the work */
+        LOG_ERROR("log.compaction.threads", "wanted=%u", taken.threads);
+    pthread_mutex_lock(&cleaner->mutex);
+    cleaner->settings = taken;
+    pthread_mutex_unlock(&cleaner->mutex);
+}
+
+static void stop_log(void *arg, struct str topic, int32_t partition, struct log *log)
+{
+    (void)arg;
+    (void)topic;
+    (void)partition;
+    log_stop_compaction(log);
+}
+
+void cleaner_free(struct cleaner *cleaner)
+{
+    if (cleaner == NULL)
+        return;
+    pthread_mutex_lock(&cleaner->mutex);
+    cleaner->stopping = true;
+    pthread_cond_broadcast(&cleaner->stopped);
+    pthread_mutex_unlock(&cleaner->mutex);
+    log_manager_each(cleaner->manager, stop_log, NULL);
+    workers_free(cleaner->workers);
+    pthread_cond_destroy(&cleaner->stopped);
+    pthread_mutex_destroy(&cleaner->mutex);
+    free(cleaner);
+}
+
+void cleaner_tick(struct cleaner *cleaner)
+{
+    int64_t now_ms = clock_monotonic_us(cleaner->manager->env.clock) / 1000;
+    struct cleaner_settings settings = settings_now(cleaner);
+
+    if (now_ms - cleaner->last_ms < settings.backoff_ms)
+        return;
+    cleaner->last_ms = now_ms;
+    for (unsigned i = 0; i < settings.threads; i++) {
+        struct cleaner_thread *thread = &cleaner->threads[i];
+        bool start;
+
+        pthread_mutex_lock(&cleaner->mutex);
+        start = !thread->busy;
+        thread->busy = true;
+        pthread_mutex_unlock(&cleaner->mutex);
+        if (!start)
+            continue;
+        thread->job = (struct worker_job){.run = run_cleaner};
+        workers_submit(cleaner->workers, &thread->job);
+    }
+}
+
+void cleaner_settle(struct cleaner *cleaner)
+{
+    workers_drain(cleaner->workers);
+}

@@ -1,0 +1,51 @@
+/* The log cleaner: compacts the logs that need it, dirtiest first, on its own threads (log.cleaner.*).
+ *
+ * A log that cannot be compacted, because a batch is corrupt or its keys do not fit, is reported once and
+ * skipped until it is repaired or the broker restarts. Appends and reads continue.
+ *
+ * Threads: one thread calls cleaner_new, cleaner_tick and cleaner_free; any thread may call cleaner_set. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_MANAGER_CLEANER_H
+#define PENSTOCK_BROKER_CORE_LOG_MANAGER_CLEANER_H
+
+#include "common/status.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cleaner;
+struct log_manager;
+
+#define CLEANER_THREADS_MAX 64u
+
+/* The memory and rate limits are totals over all threads. */
+struct cleaner_settings {
+    unsigned threads;
+    uint64_t key_map_bytes;
+    double key_map_load; /* 0 to 1 */
+    uint64_t io_buffer_bytes;
+    double io_bytes_per_second; /* read and written */
+    int64_t backoff_ms;         /* interval between two checks of all logs */
+};
+
+MUST_CHECK enum pst_status cleaner_new(struct log_manager *manager, const struct cleaner_settings *settings,
+                                       struct cleaner **ret);
+/* The rate applies at once, the other settings from each thread's next round. */
+void cleaner_set(struct cleaner *cleaner, const struct cleaner_settings *settings);
+/* Abandons the running rounds and waits for the threads. Accepts NULL. */
+void cleaner_free(struct cleaner *cleaner);
+/* Starts the threads when backoff_ms have passed; never blocks. */
+void cleaner_tick(struct cleaner *cleaner);
+/* Statistics since the broker started. */
+struct cleaner_counts {
+    uint64_t read_bytes;
+    uint64_t written_bytes;
+    unsigned waiting;  /* logs that needed compaction at the last check */
+    unsigned failed;   /* logs that are skipped as uncleanable */
+    int64_t oldest_ms; /* the longest time that a log has been waiting; 0 if none is */
+};
+/* Returns false if the cleaner is disabled. Any thread. */
+bool cleaner_count(struct log_manager *manager, struct cleaner_counts *ret);
+/* Waits until the cleaner threads are idle. Only tests call this. */
+void cleaner_settle(struct cleaner *cleaner);
+
+#endif

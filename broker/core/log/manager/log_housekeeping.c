@@ -1,0 +1,380 @@
+/* Periodic work on all logs: checkpoints, retention, flushes by time and the removal of files. */
+#include "broker/core/log/compaction/compaction.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/files/trash.h"
+#include "broker/core/log/log_manifest.h"
+#include "broker/core/log/manager/cleaner.h"
+#include "broker/core/log/manager/log_manager_internal.h"
+#include "broker/core/log/repair/lost_start.h"
+#include "common/minmax.h"
+
+#include <stdlib.h>
+
+#define UNLINKS_PER_STEP    64u /* then the pool's other jobs get a turn */
+#define TICK_MS_MAX         1000
+#define SET_ASIDE_MS        3000
+#define SYNC_TIMES_MS       60000
+#define MANIFESTS_MS        5000
+#define FILE_CHECK_MS       60000
+
+/* Caps the reserve on a small file system. */
+#define RESERVE_PERCENT_MAX 1u
+
+static int64_t now_ms(const struct log_manager *manager)
+{
+    return clock_monotonic_us(manager->env.clock) / 1000;
+}
+
+/* Returns whether a directory is full. */
+static bool watch_free_space(const struct log_manager *manager)
+{
+    bool has_full = false;
+
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
+        has_full |= log_dir_is_full(manager->dirs[i].dir);
+    }
+    return has_full;
+}
+
+/* A short scrub interval also shortens the time until a removed file is noticed. */
+static int64_t file_check_interval_ms(const struct log_manager *manager)
+{
+    int64_t scrub_ms = manager->settings.scrub_interval_ms;
+
+    return scrub_ms > 0 && scrub_ms < FILE_CHECK_MS ? scrub_ms : FILE_CHECK_MS;
+}
+
+void log_manager_plan_work(struct log_manager *manager)
+{
+    const int64_t intervals[PERIODIC_COUNT] = {
+        [PERIODIC_RECOVERY_POINT] = manager->settings.recovery_point_interval_ms,
+        [PERIODIC_START_OFFSET] = manager->settings.start_offset_interval_ms,
+        [PERIODIC_HIGH_WATERMARK] = manager->settings.high_watermark_interval_ms,
+        [PERIODIC_RETENTION] = manager->settings.retention_check_interval_ms,
+        [PERIODIC_SET_ASIDE] = SET_ASIDE_MS,
+        [PERIODIC_TICK] = TICK_MS_MAX,
+        [PERIODIC_SYNC_TIMES] = SYNC_TIMES_MS,
+        [PERIODIC_MANIFESTS] = MANIFESTS_MS,
+        [PERIODIC_FILE_CHECK] = file_check_interval_ms(manager),
+        [PERIODIC_SCRUB] = TICK_MS_MAX,
+    };
+
+    for (int i = 0; i < PERIODIC_COUNT; i++)
+        manager->work[i] = (struct periodic_work){.manager = manager,
+                                                  .kind = (enum periodic)i,
+                                                  .interval_ms = intervals[i],
+                                                  .next_ms = now_ms(manager) + intervals[i]};
+    manager->has_full_dir = watch_free_space(manager);
+    manager->work[PERIODIC_SCRUB].next_ms = now_ms(manager) + log_manager_scrub_delay_ms(manager);
+}
+
+struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count)
+{
+    struct manager_log **entries;
+    size_t cursor = 0;
+    size_t count = 0;
+    void *value;
+
+    pthread_mutex_lock(&manager->mutex);
+    entries = malloc((hashmap_count(manager->logs) + 1) * sizeof(struct manager_log *));
+    while (entries != NULL && hashmap_next(manager->logs, &cursor, NULL, &value)) {
+        struct manager_log *entry = value;
+
+        if (entry->hidden)
+            continue;
+        entry->users++;
+        entries[count++] = entry;
+    }
+    pthread_mutex_unlock(&manager->mutex);
+    *ret_count = count;
+    return entries;
+}
+
+void log_manager_release(struct log_manager *manager, struct manager_log *entry)
+{
+    pthread_mutex_lock(&manager->mutex);
+    if (--entry->users == 0)
+        pthread_cond_broadcast(&manager->idle);
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+static enum pst_status add_offset(struct offset_checkpoint *checkpoint, enum checkpoint_kind kind,
+                                  const struct manager_log *entry)
+{
+    struct log_offsets offsets = log_offsets(entry->log);
+    struct str topic = str_of_bytes(entry->topic, entry->topic_length);
+    int64_t offset = -1;
+
+    switch (kind) {
+    case CHECKPOINT_RECOVERY_POINT:
+        return offset_checkpoint_add(checkpoint, topic, entry->partition, offsets.recovery_point);
+    case CHECKPOINT_HIGH_WATERMARK:
+        return offset_checkpoint_add(checkpoint, topic, entry->partition, offsets.high_watermark);
+    case CHECKPOINT_START_OFFSET:
+        offset = offsets.local_start > 0 ? offsets.local_start : -1;
+        break;
+    case CHECKPOINT_CLEANED_OFFSET:
+        offset = log_cleaned_offset(entry->log);
+        break;
+    }
+    return offset < 0 ? PST_OK : offset_checkpoint_add(checkpoint, topic, entry->partition, offset);
+}
+
+static const char *const checkpoint_files[] = {
+    [CHECKPOINT_RECOVERY_POINT] = CHECKPOINT_RECOVERY_POINT_FILE,
+    [CHECKPOINT_START_OFFSET] = CHECKPOINT_LOG_START_FILE,
+    [CHECKPOINT_HIGH_WATERMARK] = CHECKPOINT_HIGH_WATERMARK_FILE,
+    [CHECKPOINT_CLEANED_OFFSET] = CHECKPOINT_CLEANER_FILE,
+};
+
+/* Records which log start the directory's checkpoint now has for each log that is moving there. */
+static void note_starts(struct log_manager *manager, struct manager_log *const *entries, size_t count,
+                        unsigned dir, const struct offset_checkpoint *saved)
+{
+    pthread_mutex_lock(&manager->mutex);
+    for (size_t i = 0; i < count; i++)
+        if (entries[i]->copied_to == (int)dir)
+            entries[i]->start_there = offset_checkpoint_find(
+                saved, str_of_bytes(entries[i]->topic, entries[i]->topic_length), entries[i]->partition);
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+enum pst_status log_manager_write_checkpoints(struct log_manager *manager, enum checkpoint_kind kind)
+{
+    enum pst_status result = PST_OK;
+    size_t count;
+    struct manager_log **entries;
+
+    pthread_mutex_lock(&manager->checkpoint_lock);
+    entries = log_manager_hold_all(manager, &count);
+    if (entries == NULL)
+        result = PST_NOMEM;
+    for (unsigned d = 0; d < manager->dir_count && entries != NULL; d++) {
+        struct offset_checkpoint *checkpoint = offset_checkpoint_new();
+        enum pst_status status = checkpoint == NULL ? PST_NOMEM : PST_OK;
+
+        for (size_t i = 0; i < count && status == PST_OK; i++) {
+            if (entries[i]->dir == d || entries[i]->copied_to == (int)d)
+                status = add_offset(checkpoint, kind, entries[i]);
+        }
+        if (status == PST_OK && !log_dir_is_offline(manager->dirs[d].dir)) {
+            offset_checkpoint_sort(checkpoint);
+            status = offset_checkpoint_save(checkpoint, manager->env.files,
+                                            log_dir_path(manager->dirs[d].dir), checkpoint_files[kind]);
+            if (status == PST_IO)
+                log_dir_fail(manager->dirs[d].dir, "writing a checkpoint failed");
+            if (status == PST_OK && kind == CHECKPOINT_START_OFFSET)
+                note_starts(manager, entries, count, d, checkpoint);
+        }
+        offset_checkpoint_free(checkpoint);
+        if (status != PST_OK)
+            result = status;
+    }
+    for (size_t i = 0; i < count; i++)
+        log_manager_release(manager, entries[i]);
+    free(entries);
+    pthread_mutex_unlock(&manager->checkpoint_lock);
+    return result;
+}
+
+enum pst_status log_manager_checkpoint(struct log_manager *manager)
+{
+    enum pst_status status = log_manager_write_checkpoints(manager, CHECKPOINT_RECOVERY_POINT);
+
+    if (status == PST_OK)
+        status = log_manager_write_checkpoints(manager, CHECKPOINT_START_OFFSET);
+    if (status == PST_OK)
+        status = log_manager_write_checkpoints(manager, CHECKPOINT_HIGH_WATERMARK);
+    if (status == PST_OK)
+        status = log_manager_write_checkpoints(manager, CHECKPOINT_CLEANED_OFFSET);
+    return status;
+}
+
+void log_manager_forget_deleted(struct log_manager *manager)
+{
+    if (log_manager_checkpoint(manager) != PST_OK)
+        log_manager_report(manager, NULL,
+                           "a checkpoint could not be written; it is retried at the next interval");
+}
+
+void log_manager_rewrite_checkpoints(void *manager)
+{
+    log_manager_forget_deleted(manager);
+}
+
+static void work_on_log(const struct log_manager *manager, enum periodic kind, struct log *log)
+{
+    if (kind == PERIODIC_TICK) {
+        log_tick(log);
+        log_age_tail(log);
+    }
+    if (manager->stopping || log_dir_is_stalled(log_dir_of(log)))
+        return;
+    if (kind == PERIODIC_RETENTION)
+        log_retain(log);
+    else if (kind == PERIODIC_MANIFESTS)
+        log_refresh_manifest(log);
+    else if (kind == PERIODIC_FILE_CHECK)
+        log_check_files(log);
+    if (kind == PERIODIC_MANIFESTS && !manager->env.replicated && log_lost_start_end(log) >= 0) {
+        log_check_files(log); /* a read has found only the first missing file */
+        log_skip_lost_start(log, INT64_MAX);
+    }
+}
+
+static void for_each_log(struct log_manager *manager, enum periodic kind)
+{
+    size_t count;
+    struct manager_log **entries = log_manager_hold_all(manager, &count);
+
+    for (size_t i = 0; entries != NULL && i < count; i++) {
+        work_on_log(manager, kind, entries[i]->log);
+        log_manager_release(manager, entries[i]);
+    }
+    free(entries);
+}
+
+void log_manager_sweep_set_aside(struct log_manager *manager, bool all)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (all || set_aside_any(manager->dirs[i].dir))
+            set_aside_sweep(manager->dirs[i].dir, manager->env.trash,
+                            manager->settings.set_aside_retention_ms, clock_wall_ms(manager->env.clock));
+}
+
+struct removal_job {
+    struct worker_job job;
+    struct log_manager *manager;
+};
+
+static void run_removal_job(struct worker_job *job)
+{
+    struct removal_job *removal = CONTAINER_OF(job, struct removal_job, job);
+    struct log_manager *manager = removal->manager;
+
+    if (trash_step(manager->env.trash, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
+        workers_submit(manager->env.syncers, job); /* let other jobs run first */
+        return;
+    }
+    free(removal);
+    pthread_mutex_lock(&manager->mutex);
+    manager->removal_jobs--;
+    pthread_cond_broadcast(&manager->idle);
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+/* An unlink can wait behind all writes of a saturated disk, and then one job removes fewer segments than
+ * producers fill. So each tick adds a job while the earlier ones are busy. One thread is left for syncs. */
+static void add_removal_job(struct log_manager *manager)
+{
+    unsigned thread_count = workers_thread_count(manager->env.syncers);
+    struct removal_job *removal = NULL;
+
+    pthread_mutex_lock(&manager->mutex);
+    if (manager->removal_jobs == 0 || manager->removal_jobs + 1 < thread_count)
+        removal = malloc(sizeof *removal);
+    if (removal != NULL)
+        manager->removal_jobs++;
+    pthread_mutex_unlock(&manager->mutex);
+    if (removal == NULL)
+        return;
+    *removal = (struct removal_job){.job = {.run = run_removal_job}, .manager = manager};
+    workers_submit(manager->env.syncers, &removal->job);
+}
+
+static void run_periodic(struct worker_job *job)
+{
+    struct periodic_work *work = CONTAINER_OF(job, struct periodic_work, job);
+    struct log_manager *manager = work->manager;
+
+    switch (work->kind) {
+    case PERIODIC_TICK:
+        add_removal_job(manager);
+        manager->has_full_dir = watch_free_space(manager);
+        for_each_log(manager, work->kind);
+        atomic_store(&manager->files.tolerated, 0); /* some files may be synced by now */
+        log_manager_bound_files(manager);
+        break;
+    case PERIODIC_RETENTION:
+    case PERIODIC_MANIFESTS:
+    case PERIODIC_FILE_CHECK:
+        for_each_log(manager, work->kind);
+        break;
+    case PERIODIC_SET_ASIDE:
+        log_manager_sweep_set_aside(manager, false);
+        break;
+    case PERIODIC_SCRUB:
+        log_manager_scrub(manager);
+        break;
+    case PERIODIC_SYNC_TIMES:
+        for (unsigned i = 0; i < manager->dir_count; i++)
+            log_dir_report_syncs(manager->dirs[i].dir);
+        break;
+    default:
+        if (log_manager_write_checkpoints(manager, (enum checkpoint_kind)work->kind) != PST_OK)
+            log_manager_report(manager, NULL,
+                               "a checkpoint could not be written; it is retried at the next interval");
+        break;
+    }
+    pthread_mutex_lock(&manager->mutex);
+    work->running = false;
+    pthread_cond_broadcast(&manager->idle);
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+/* The other kinds watch things that grow while a disk is slow, so they must not queue behind syncs. */
+static bool waits_for_disk(enum periodic kind)
+{
+    return kind != PERIODIC_TICK && kind != PERIODIC_SYNC_TIMES;
+}
+
+int64_t log_manager_tick(struct log_manager *manager)
+{
+    int64_t now = now_ms(manager);
+    int64_t wait_ms = TICK_MS_MAX;
+
+    if (manager->cleaner != NULL)
+        cleaner_tick(manager->cleaner);
+    for (int i = 0; i < PERIODIC_COUNT; i++) {
+        struct periodic_work *work = &manager->work[i];
+        bool start = false;
+
+        if (i == PERIODIC_RETENTION && manager->has_full_dir && work->next_ms > now + TICK_MS_MAX)
+            work->next_ms = now + TICK_MS_MAX; /* a lowered retention must make room soon */
+        if (work->next_ms <= now) {
+            pthread_mutex_lock(&manager->mutex);
+            start = !work->running && (work->kind != PERIODIC_SCRUB || log_manager_scrub_is_due(manager));
+            work->running |= start;
+            pthread_mutex_unlock(&manager->mutex);
+            work->next_ms = now + work->interval_ms;
+        }
+        if (start) {
+            work->job = (struct worker_job){.run = run_periodic};
+            workers_submit(waits_for_disk(work->kind) ? manager->env.syncers : manager->env.workers,
+                           &work->job);
+        }
+        if (work->next_ms - now < wait_ms)
+            wait_ms = work->next_ms - now;
+    }
+    return max_i64(wait_ms, 1);
+}
+
+void log_manager_set_cleaner(struct log_manager *manager, const struct cleaner_settings *settings)
+{
+    if (manager->cleaner != NULL)
+        cleaner_set(manager->cleaner, settings);
+}
+
+void log_manager_settle(struct log_manager *manager)
+{
+    pthread_mutex_lock(&manager->mutex);
+    for (int i = 0; i < PERIODIC_COUNT; i++) {
+        while (manager->work[i].running)
+            pthread_cond_wait(&manager->idle, &manager->mutex);
+    }
+    while (manager->removal_jobs > 0)
+        pthread_cond_wait(&manager->idle, &manager->mutex);
+    pthread_mutex_unlock(&manager->mutex);
+}

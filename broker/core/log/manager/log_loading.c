@@ -1,0 +1,816 @@
+/* Opens logs: all existing logs in parallel at startup, and single ones later. */
+#include "broker/core/log/files/listing.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/partition_dirs.h"
+#include "broker/core/log/files/partition_metadata.h"
+#include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/log_manifest.h"
+#include "broker/core/log/manager/former_dirs.h"
+#include "broker/core/log/manager/log_manager_internal.h"
+#include "broker/core/log/repair/lost_start.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+#include "common/os/monotonic_cond.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The most new partitions created at once; the workers have other jobs too. */
+#define OPENING_MAX 4u
+/* The most logs opened at once at startup, if there are that many workers. */
+#define LOADERS_MAX 64u
+#define PROGRESS_S  1
+
+/* One log to be opened. */
+struct load_job {
+    struct worker_job job;
+    struct log_manager *manager;
+    struct open_waiter *opening; /* NULL at startup */
+    struct log_wanted *wanted;   /* receives the outcome */
+    unsigned dir;
+    char *name;  /* directory name; NULL if the directory may not exist yet */
+    bool is_new; /* the directory was just created */
+    struct log_identity identity;
+    struct log_known known;
+    struct log *log;
+    bool had_folder;
+    enum log_loss loss;
+    enum pst_status status;
+    char *text;
+    struct load_job *next; /* in the list of planned or finished jobs */
+};
+
+/* Fills in the path and the checkpointed offsets. The caller frees *ret_path. */
+static enum pst_status describe_opening(struct load_job *job, struct log_opening *ret, char **ret_path)
+{
+    const struct manager_dir *home = &job->manager->dirs[job->dir];
+    struct str topic = job->identity.topic;
+    int32_t partition = job->identity.partition;
+    char name[LOG_NAME_BYTES_MAX];
+
+    if (asprintf(ret_path, "%s/%.*s", log_dir_path(home->dir), STR_FORMAT(log_name(topic, partition, name))) <
+        0)
+        return PST_NOMEM;
+    *ret = (struct log_opening){.path = *ret_path,
+                                .topic_id = job->known.topic_id,
+                                .clean = home->clean,
+                                .log_start_checkpoint = -1,
+                                .cleaner_checkpoint = -1,
+                                .leader_epoch = job->known.leader_epoch};
+    /* Checkpoint entries for a new log belong to a deleted log of the same name, and are ignored. */
+    job->had_folder = job->name != NULL || (!job->is_new && access(*ret_path, F_OK) == 0);
+    if (job->had_folder) {
+        ret->recovery_point = offset_checkpoint_find(home->recovery_points, topic, partition);
+        ret->log_start_checkpoint = offset_checkpoint_find(home->start_offsets, topic, partition);
+        ret->cleaner_checkpoint = offset_checkpoint_find(home->cleaned_offsets, topic, partition);
+        ret->high_watermark_checkpoint = offset_checkpoint_find(home->high_watermarks, topic, partition);
+    }
+    if (ret->recovery_point < 0)
+        ret->recovery_point = 0;
+    return PST_OK;
+}
+
+static enum log_loss find_loss(const struct load_job *job, const struct log_opening *opening,
+                               int64_t truncated_bytes)
+{
+    int64_t end = log_offsets(job->log).end;
+
+    if (!job->had_folder)
+        return LOG_LOSS_FOLDER;
+    if (opening->high_watermark_checkpoint > end || log_lost_last_segments(job->log) ||
+        (opening->clean && (truncated_bytes > 0 || opening->recovery_point > end)))
+        return LOG_LOSS_TAIL;
+    return opening->clean && opening->high_watermark_checkpoint < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
+}
+
+/* This is no damage, because a power loss and a copy of a running broker's directory look the same. */
+static void report_lost_end(const struct load_job *job, const struct log_opening *opening, int64_t reached)
+{
+    int64_t end = log_offsets(job->log).end;
+
+    if (reached > end && !log_lost_last_segments(job->log))
+        LOG_ERROR("log.end.missing",
+                  "path=%s reason=\"the log ends at offset %lld, but had reached %lld\" help=\"%s; see the "
+                  "guide recovery.md\"",
+                  opening->path, (long long)end, (long long)reached,
+                  end < opening->recovery_point ? "synced records are gone, as in a restored backup"
+                                                : "a power cut takes the records that were not synced");
+}
+
+/* A standalone broker has no replica to wait for. A log without any record goes on after the offsets that it
+ * had given out, unless a higher start would delete objects from the store. */
+static void settle_standalone(const struct load_job *job, const struct log_opening *opening)
+{
+    int64_t reached = max_i64(opening->recovery_point, opening->high_watermark_checkpoint);
+    struct log_offsets offsets = log_offsets(job->log);
+
+    report_lost_end(job, opening, reached);
+    if (reached > offsets.end && offsets.start == offsets.end && !job->known.config.uploads &&
+        log_restart(job->log, reached) != PST_OK)
+        LOG_WARN("log.end.missing", "path=%s reason=\"the log could not skip its lost offsets\"",
+                 opening->path);
+    log_skip_lost_start(job->log, INT64_MAX);
+}
+
+static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
+{
+    struct log_manager *manager = job->manager;
+    struct log_opening opening;
+    int64_t truncated_bytes = 0;
+    char *path;
+
+    job->status = describe_opening(job, &opening, &path);
+    if (job->status != PST_OK)
+        return;
+    opening.verified_bytes = verified_bytes;
+    opening.truncated_bytes = &truncated_bytes;
+    job->status = log_open(&manager->env, manager->dirs[job->dir].dir, &opening, &job->known.config,
+                           &job->log, &job->text);
+    if (job->status == PST_OK && job->name != NULL && !manager->env.replicated)
+        settle_standalone(job, &opening);
+    free(path);
+    if (job->status != PST_OK)
+        return;
+    if (opening.high_watermark_checkpoint > log_offsets(job->log).end)
+        atomic_store(&manager->high_watermarks_fell, true);
+    if (opening.recovery_point > log_offsets(job->log).end)
+        atomic_store(&manager->recovery_points_fell, true);
+    job->loss = find_loss(job, &opening, truncated_bytes);
+    log_close_files_if_crowded(job->log);
+}
+
+static void load_job_free(struct load_job *job)
+{
+    free(job->name);
+    free(job->text);
+    free(job);
+}
+
+/* ---- all logs, at startup ---- */
+
+/* Renames a directory that this broker no longer serves, to free its name for a new topic. */
+static void rename_to_stray(struct log_manager *manager, struct log_dir *dir, const char *path,
+                            const char *reason)
+{
+    char *to = log_dir_unique_path(path, "-stray");
+    char text[1024];
+
+    if (to != NULL && set_aside_rename(manager->env.files, path, to) == 0)
+        snprintf(text, sizeof text, "partition %s was renamed to %s: %s", strrchr(path, '/') + 1,
+                 strrchr(to, '/') + 1, reason);
+    else
+        snprintf(text, sizeof text, "partition %s could not be renamed and is not served: %s",
+                 strrchr(path, '/') + 1, reason);
+    log_manager_report(manager, dir, text);
+    free(to);
+}
+
+static bool has_partition(const struct log_manager *manager, unsigned dir, struct str topic,
+                          int32_t partition)
+{
+    char name[LOG_NAME_BYTES_MAX];
+    struct stat info;
+    bool found;
+    char *path;
+
+    if (asprintf(&path, "%s/%.*s", log_dir_path(manager->dirs[dir].dir),
+                 STR_FORMAT(log_name(topic, partition, name))) < 0)
+        return false;
+    found = stat(path, &info) == 0 && S_ISDIR(info.st_mode);
+    free(path);
+    return found;
+}
+
+static struct uuid manager_dir_id(const struct log_manager *manager, unsigned dir)
+{
+    return log_dir_id(manager->dirs[dir].dir);
+}
+
+/* Whether the job's topic has ever written to its folder in `dir`. */
+static bool has_used_folder(const struct log_manager *manager, unsigned dir, const struct load_job *job)
+{
+    char path[PATH_MAX];
+    const char *reason;
+    struct uuid id;
+
+    snprintf(path, sizeof path, "%s/%s", log_dir_path(manager->dirs[dir].dir), job->name);
+    return !listing_is_blank(path) &&
+           (partition_metadata_load(path, &id, &reason) != PST_OK || uuid_equal(&id, &job->known.topic_id));
+}
+
+/* A crash at the end of a move leaves identical copies of a partition in two directories. Returns true if
+ * the copy in `dir` is the stray: the metadata decides, or else the order of the directories. On a standalone
+ * broker, a disk that returns wins over the blank folder that has replaced it. */
+static bool is_second(const struct log_manager *manager, unsigned dir, const struct load_job *job)
+{
+    struct uuid here = manager_dir_id(manager, dir);
+
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        struct uuid there = manager_dir_id(manager, i);
+
+        if (i == dir || log_dir_is_offline(manager->dirs[i].dir) ||
+            !has_partition(manager, i, job->identity.topic, job->identity.partition))
+            continue;
+        if (!manager->env.replicated &&
+            has_used_folder(manager, i, job) != has_used_folder(manager, dir, job)) {
+            if (has_used_folder(manager, i, job))
+                return true;
+        } else if (uuid_equal(&job->known.directory, &there) ||
+                   (i < dir && !uuid_equal(&job->known.directory, &here))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the partition directory should be opened. Its topic id is read here only if there are several
+ * log directories; log_open checks it in any case. */
+static bool is_ours(struct log_manager *manager, const struct log_resolver *resolver, struct load_job *job)
+{
+    const char *text = "the metadata does not assign it to this broker";
+    struct log_dir *dir = manager->dirs[job->dir].dir;
+    enum log_resolution resolution;
+    const char *reason;
+    bool ours = false;
+    char *path;
+
+    if (!log_dir_name_parse(str_of(job->name), &job->identity.topic, &job->identity.partition) ||
+        log_manager_find(manager, job->identity.topic, job->identity.partition) != NULL ||
+        asprintf(&path, "%s/%s", log_dir_path(dir), job->name) < 0)
+        return false;
+    if (manager->dir_count > 1 && partition_metadata_load(path, &job->identity.topic_id, &reason) != PST_OK)
+        memset(&job->identity.topic_id, 0, sizeof job->identity.topic_id);
+    resolution = resolver->resolve(resolver->arg, &job->identity, &job->known);
+    if (resolution == LOG_RESOLVED && is_second(manager, job->dir, job)) {
+        resolution = LOG_STRAY;
+        text = "another log directory has it too";
+    }
+    if (resolution == LOG_RESOLVED)
+        ours = true;
+    else if (resolution != LOG_UNKNOWN)
+        rename_to_stray(manager, dir, path, text);
+    free(path);
+    return ours;
+}
+
+/* The logs that are opened at startup. The workers take them one after the other. */
+struct load {
+    struct log_manager *manager;
+    struct load_job **jobs;
+    unsigned count;
+    unsigned capacity;
+    void (*step)(struct load *load, struct load_job *job);
+    _Atomic unsigned next;
+    _Atomic unsigned done;
+    _Atomic int64_t verified_bytes;
+    _Atomic int64_t bytes; /* total to be verified */
+    pthread_mutex_t mutex;
+    pthread_cond_t idle;
+    unsigned runners; /* mutex */
+};
+
+struct load_runner {
+    struct worker_job job;
+    struct load *load;
+};
+
+static void run_steps(struct worker_job *job)
+{
+    struct load_runner *runner = CONTAINER_OF(job, struct load_runner, job);
+    struct load *load = runner->load;
+    unsigned at;
+
+    while ((at = atomic_fetch_add(&load->next, 1)) < load->count) {
+        load->step(load, load->jobs[at]);
+        atomic_fetch_add(&load->done, 1);
+    }
+    pthread_mutex_lock(&load->mutex);
+    if (--load->runners == 0)
+        pthread_cond_signal(&load->idle);
+    pthread_mutex_unlock(&load->mutex);
+}
+
+static void report_load_progress(const struct load *load, const struct log_resolver *resolver)
+{
+    struct log_progress progress = {.done = load->done,
+                                    .total = load->count,
+                                    .verified_bytes = load->verified_bytes,
+                                    .bytes = load->bytes};
+
+    if (resolver != NULL && resolver->progress != NULL)
+        resolver->progress(resolver->arg, &progress);
+}
+
+/* Runs `step` for each job on several workers, and reports the progress to the resolver, which may be
+ * NULL. */
+static void run_all(struct load *load, void (*step)(struct load *load, struct load_job *job),
+                    const struct log_resolver *resolver)
+{
+    struct load_runner runners[LOADERS_MAX];
+
+    load->step = step;
+    atomic_store(&load->next, 0);
+    atomic_store(&load->done, 0);
+    load->runners = load->count < LOADERS_MAX ? load->count : LOADERS_MAX;
+    for (unsigned i = 0, count = load->runners; i < count; i++) {
+        runners[i] = (struct load_runner){{.run = run_steps}, load};
+        workers_submit(load->manager->env.workers, &runners[i].job);
+    }
+    pthread_mutex_lock(&load->mutex);
+    while (load->runners > 0) {
+        struct timespec until;
+
+        clock_gettime(CLOCK_MONOTONIC, &until);
+        until.tv_sec += PROGRESS_S;
+        if (pthread_cond_timedwait(&load->idle, &load->mutex, &until) == ETIMEDOUT)
+            report_load_progress(load, resolver);
+    }
+    pthread_mutex_unlock(&load->mutex);
+}
+
+/* Adds up the bytes to verify after an unclean shutdown. */
+static void measure_step(struct load *load, struct load_job *job)
+{
+    struct log_opening opening;
+    struct segment_listing listing;
+    char *path;
+
+    if (load->manager->dirs[job->dir].clean || describe_opening(job, &opening, &path) != PST_OK)
+        return;
+    if (listing_read(path, &listing) == PST_OK) {
+        atomic_fetch_add(&load->bytes, listing_bytes_from(&listing, opening.recovery_point));
+        free(listing.segments);
+    }
+    free(path);
+}
+
+/* Nothing else would close a log that the table has no memory for. */
+static void remember_opened_log(struct load_job *job)
+{
+    if (job->status != PST_OK)
+        return;
+    job->status = log_manager_remember(job->manager, job->identity.topic, job->identity.partition, job->dir,
+                                       job->log, job->loss);
+    if (job->status != PST_OK && log_close(job->log) != PST_OK)
+        job->status = PST_IO;
+}
+
+static void open_step(struct load *load, struct load_job *job)
+{
+    open_one(job, &load->verified_bytes);
+    remember_opened_log(job);
+}
+
+static enum pst_status add_job(struct load *load, unsigned dir, const char *name)
+{
+    struct load_job *job;
+
+    if (load->count == load->capacity) {
+        unsigned capacity = load->capacity == 0 ? 64 : load->capacity * 2;
+        struct load_job **grown = realloc(load->jobs, capacity * sizeof(struct load_job *));
+
+        if (grown == NULL)
+            return PST_NOMEM;
+        load->jobs = grown;
+        load->capacity = capacity;
+    }
+    job = calloc(1, sizeof *job);
+    if (job == NULL)
+        return PST_NOMEM;
+    job->name = strdup(name);
+    job->manager = load->manager;
+    job->dir = dir;
+    load->jobs[load->count++] = job;
+    return job->name == NULL ? PST_NOMEM : PST_OK;
+}
+
+static int by_job_name(const void *a, const void *b)
+{
+    return strcmp((*(struct load_job *const *)a)->name, (*(struct load_job *const *)b)->name);
+}
+
+/* Lists all partition directories, sorted by name, so that the resolver sees a topic's partitions
+ * together. */
+static enum pst_status list_jobs(struct load *load)
+{
+    struct log_manager *manager = load->manager;
+    enum pst_status status = PST_OK;
+
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        struct log_dir *dir = manager->dirs[i].dir;
+        DIR *listing = log_dir_is_offline(dir) ? NULL : opendir(log_dir_path(dir));
+        const struct dirent *entry;
+
+        while (listing != NULL && status == PST_OK && (entry = readdir(listing)) != NULL)
+            if (entry->d_name[0] != '.' && (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN))
+                status = add_job(load, i, entry->d_name);
+        if (listing != NULL)
+            closedir(listing);
+    }
+    if (status == PST_OK && load->count > 0)
+        qsort(load->jobs, load->count, sizeof(struct load_job *), by_job_name);
+    return status;
+}
+
+static void note_empty_dirs(const struct load *load)
+{
+    struct manager_dir *dirs = load->manager->dirs;
+    struct str topic;
+    int32_t partition;
+
+    for (unsigned i = 0; i < load->manager->dir_count; i++)
+        dirs[i].was_empty = true;
+    for (unsigned i = 0; i < load->count; i++)
+        if (log_dir_name_parse(str_of(load->jobs[i]->name), &topic, &partition))
+            dirs[load->jobs[i]->dir].was_empty = false;
+}
+
+static void keep_ours(struct load *load, const struct log_resolver *resolver)
+{
+    unsigned kept = 0;
+
+    for (unsigned i = 0; i < load->count; i++) {
+        if (is_ours(load->manager, resolver, load->jobs[i]))
+            load->jobs[kept++] = load->jobs[i];
+        else
+            load_job_free(load->jobs[i]);
+    }
+    load->count = kept;
+}
+
+static void report_load_failure(struct log_manager *manager, const struct log_resolver *resolver,
+                                const struct load_job *job)
+{
+    char *path;
+
+    if (job->status == PST_EXISTS) { /* the directory has another topic id */
+        if (asprintf(&path, "%s/%s", log_dir_path(manager->dirs[job->dir].dir), job->name) < 0)
+            return;
+        rename_to_stray(manager, manager->dirs[job->dir].dir, path,
+                        "it belongs to an earlier topic of that name");
+        free(path);
+    } else if (resolver->failed != NULL) {
+        resolver->failed(resolver->arg, &job->identity, job->status, job->text);
+    }
+}
+
+enum pst_status log_manager_load(struct log_manager *manager, const struct log_resolver *resolver)
+{
+    struct load load = {.manager = manager, .mutex = PTHREAD_MUTEX_INITIALIZER};
+    enum pst_status status = list_jobs(&load);
+
+    monotonic_cond_init(&load.idle);
+    if (status == PST_OK) {
+        log_manager_begin(manager);
+        note_empty_dirs(&load);
+        if (!manager->env.replicated)
+            former_dirs_save(manager);
+        keep_ours(&load, resolver);
+        for (unsigned i = 0; i < manager->dir_count; i++) {
+            if (manager->dirs[i].clean || log_dir_is_offline(manager->dirs[i].dir))
+                continue;
+            run_all(&load, measure_step, NULL);
+            break;
+        }
+        run_all(&load, open_step, resolver);
+    }
+    /* Lower the checkpoint now: by the next start, other records may have taken those offsets. */
+    if (manager->env.replicated && atomic_exchange(&manager->high_watermarks_fell, false))
+        status = log_manager_write_checkpoints(manager, CHECKPOINT_HIGH_WATERMARK);
+    if (status == PST_OK && atomic_exchange(&manager->recovery_points_fell, false))
+        log_manager_rewrite_checkpoints(manager);
+    for (unsigned i = 0; i < load.count; i++) {
+        if (load.jobs[i]->status != PST_OK)
+            report_load_failure(manager, resolver, load.jobs[i]);
+        load_job_free(load.jobs[i]);
+    }
+    if (status == PST_OK) /* now that the strays have their names */
+        log_manager_sweep_set_aside(manager, true);
+    free(load.jobs);
+    pthread_cond_destroy(&load.idle);
+    return status;
+}
+
+/* ---- single logs, later ---- */
+
+/* Collects the finished jobs of one log_manager_open call. */
+struct open_waiter {
+    pthread_mutex_t mutex;
+    pthread_cond_t finished;
+    struct load_job *done;
+};
+
+static void opening_init(struct open_waiter *opening)
+{
+    pthread_mutex_init(&opening->mutex, NULL);
+    pthread_cond_init(&opening->finished, NULL);
+    opening->done = NULL;
+}
+
+static void opening_destroy(struct open_waiter *opening)
+{
+    pthread_cond_destroy(&opening->finished);
+    pthread_mutex_destroy(&opening->mutex);
+}
+
+static struct load_job *wait_for_one(struct open_waiter *opening)
+{
+    struct load_job *job;
+
+    pthread_mutex_lock(&opening->mutex);
+    while (opening->done == NULL)
+        pthread_cond_wait(&opening->finished, &opening->mutex);
+    job = opening->done;
+    opening->done = job->next;
+    pthread_mutex_unlock(&opening->mutex);
+    return job;
+}
+
+static void run_open(struct worker_job *job)
+{
+    struct load_job *load_job = CONTAINER_OF(job, struct load_job, job);
+    struct open_waiter *opening = load_job->opening;
+
+    open_one(load_job, NULL);
+    pthread_mutex_lock(&opening->mutex);
+    load_job->next = opening->done;
+    opening->done = load_job;
+    pthread_cond_signal(&opening->finished);
+    pthread_mutex_unlock(&opening->mutex);
+}
+
+/* Whether `a` is a better directory than `b` for a new log. */
+static bool is_better_dir(const struct log_manager *manager, const struct manager_dir *a,
+                          const struct manager_dir *b)
+{
+    if (manager->awaits_disk && a->was_empty != b->was_empty) /* mounting the disk would hide the log */
+        return b->was_empty;
+    if (log_dir_is_stalled(a->dir) != log_dir_is_stalled(b->dir))
+        return log_dir_is_stalled(b->dir);
+    if (log_dir_is_cordoned(a->dir) != log_dir_is_cordoned(b->dir))
+        return log_dir_is_cordoned(b->dir);
+    return a->partitions < b->partitions;
+}
+
+/* Whether the id names a directory that this broker does not have. */
+static bool is_absent_dir(const struct log_manager *manager, const struct uuid *directory)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        struct uuid id = manager_dir_id(manager, i);
+
+        if (uuid_equal(directory, &id))
+            return false;
+    }
+    return !uuid_is_zero(directory);
+}
+
+/* A new disk and a mount point without its disk look the same. A standalone broker has no other copy, so it
+ * waits for the operator. Returns such a directory, or NULL. */
+static const struct log_dir *find_unmounted(const struct log_manager *manager)
+{
+    for (unsigned i = 0; i < manager->dir_count && !manager->env.replicated; i++)
+        if (manager->dirs[i].was_empty && !log_dir_is_offline(manager->dirs[i].dir))
+            return manager->dirs[i].dir;
+    return NULL;
+}
+
+static bool is_left_out(const struct log_manager *manager, const struct uuid *directory,
+                        char ret_path[PATH_MAX])
+{
+    return !manager->env.replicated && former_dirs_find(manager, directory, ret_path);
+}
+
+/* Returns NULL unless the broker waits for the operator. */
+static char *explain_absent_dir(const struct log_manager *manager, const struct uuid *directory)
+{
+    const struct log_dir *empty = find_unmounted(manager);
+    char path[PATH_MAX];
+    struct buf text;
+    char *copy;
+
+    buf_init(&text, 1 << 16);
+    if (is_left_out(manager, directory, path))
+        buf_printf(&text,
+                   "it is in %s, which log.dirs no longer names. Stop the broker. Add that path again, or to "
+                   "do without it, run ",
+                   path);
+    else if (empty != NULL)
+        buf_printf(
+            &text,
+            "its disk is absent, and %s is empty. Stop the broker. Mount the disk, or if it is lost, run ",
+            log_dir_path(empty));
+    else
+        return NULL;
+    buf_append_text(&text, "`penstock recover");
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        buf_printf(&text, " %s", log_dir_path(manager->dirs[i].dir));
+    buf_append_text(&text, "`");
+    copy = text.status == PST_OK ? str_dup(buf_view(&text)) : NULL;
+    buf_free(&text);
+    return copy;
+}
+
+/* Whether a log that no directory has may be created in any of them. A log whose directory this broker does
+ * not have was on a disk that has been replaced or removed, unless an offline or empty directory may be that
+ * disk, or it is still at its former path. */
+static bool may_go_anywhere(const struct log_manager *manager, const struct uuid *directory)
+{
+    char path[PATH_MAX];
+
+    return uuid_is_zero(directory) ||
+           (is_absent_dir(manager, directory) && log_manager_is_complete(manager) &&
+            find_unmounted(manager) == NULL && !is_left_out(manager, directory, path));
+}
+
+/* Returns the directory's index, or dir_count if none is usable. */
+static unsigned choose_dir(const struct log_manager *manager, struct str topic,
+                           const struct log_wanted *wanted)
+{
+    bool anywhere = may_go_anywhere(manager, &wanted->directory);
+    unsigned best = manager->dir_count;
+
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (has_partition(manager, i, topic, wanted->partition))
+            return i;
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        struct uuid id = manager_dir_id(manager, i);
+
+        if (log_dir_is_offline(manager->dirs[i].dir) || (!anywhere && !uuid_equal(&wanted->directory, &id)))
+            continue;
+        if (best == manager->dir_count || is_better_dir(manager, &manager->dirs[i], &manager->dirs[best]))
+            best = i;
+    }
+    return best;
+}
+
+/* Makes choose_dir count a log that is still being opened. */
+static void count_pending_log(struct log_manager *manager, unsigned dir, int change)
+{
+    pthread_mutex_lock(&manager->mutex);
+    manager->dirs[dir].partitions += (unsigned)change;
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+/* Returns NULL on failure, with the reason in wanted->status. */
+static struct load_job *plan_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
+                                  const struct log_config *config, struct log_wanted *wanted)
+{
+    unsigned dir = choose_dir(manager, topic, wanted);
+    struct load_job *job;
+
+    wanted->text = NULL;
+    wanted->status = PST_OFFLINE;
+    if (dir == manager->dir_count && is_absent_dir(manager, &wanted->directory)) {
+        manager->awaits_disk = find_unmounted(manager) != NULL;
+        wanted->text = explain_absent_dir(manager, &wanted->directory);
+    }
+    if (dir == manager->dir_count || log_dir_is_offline(manager->dirs[dir].dir))
+        return NULL;
+    wanted->status = PST_NOMEM;
+    job = calloc(1, sizeof *job);
+    if (job == NULL)
+        return NULL;
+    *job = (struct load_job){.job.run = run_open,
+                             .manager = manager,
+                             .wanted = wanted,
+                             .dir = dir,
+                             .identity = {.topic = topic, .partition = wanted->partition},
+                             .known = {.topic_id = *topic_id,
+                                       .directory = wanted->directory,
+                                       .leader_epoch = wanted->leader_epoch,
+                                       .config = *config}};
+    count_pending_log(manager, dir, 1);
+    return job;
+}
+
+/* Makes the names of the new partitions durable, with one sync per log directory. */
+static void sync_parents(struct log_manager *manager, const struct load_job *opened)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        const struct load_job *job = opened;
+
+        while (job != NULL && (job->dir != i || job->status != PST_OK))
+            job = job->next;
+        if (job != NULL && file_sync_dir(manager->env.files, log_dir_path(manager->dirs[i].dir)) != PST_OK)
+            log_dir_fail(manager->dirs[i].dir, "syncing the directory of a new partition failed");
+    }
+}
+
+static void keep_opened(struct log_manager *manager, struct load_job *opened)
+{
+    bool deleted_before = false;
+
+    while (opened != NULL) {
+        struct load_job *job = opened;
+
+        opened = job->next;
+        count_pending_log(manager, job->dir, -1);
+        remember_opened_log(job);
+        deleted_before |=
+            job->status == PST_OK && offset_checkpoint_find(manager->dirs[job->dir].recovery_points,
+                                                            job->identity.topic, job->identity.partition) > 0;
+        job->wanted->status = job->status;
+        job->wanted->text = job->text;
+        job->text = NULL;
+        load_job_free(job);
+    }
+    if (deleted_before)
+        log_manager_forget_deleted(manager);
+}
+
+/* Creates the directories of the planned logs that go to `dir` in one batch, if that pays. */
+static void create_directories(struct log_manager *manager, unsigned dir, struct load_job *planned)
+{
+    const char *root = log_dir_path(manager->dirs[dir].dir);
+    struct partition_dir *dirs;
+    unsigned count = 0;
+    unsigned named = 0;
+
+    for (const struct load_job *job = planned; job != NULL; job = job->next)
+        count += job->dir == dir;
+    if (count == 0 || manager->settings.sync_all == NULL || uuid_is_zero(&planned->known.topic_id) ||
+        !partition_dirs_worth_batching(count) || (dirs = calloc(count, sizeof *dirs)) == NULL)
+        return;
+    for (const struct load_job *job = planned; job != NULL; job = job->next) {
+        char name[LOG_NAME_BYTES_MAX];
+        struct str key = log_name(job->identity.topic, job->identity.partition, name);
+
+        if (job->dir == dir && asprintf(&dirs[named].path, "%s/%.*s", root, STR_FORMAT(key)) >= 0)
+            named++;
+    }
+    if (named == count) {
+        unsigned i = 0;
+
+        partition_dirs_create(manager->env.files, manager->settings.sync_all, root, &planned->known.topic_id,
+                              dirs, count);
+        for (struct load_job *job = planned; job != NULL; job = job->next)
+            if (job->dir == dir)
+                job->is_new = dirs[i++].created;
+    }
+    for (unsigned i = 0; i < named; i++)
+        free(dirs[i].path);
+    free(dirs);
+}
+
+void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
+                      const struct log_config *config, struct log_wanted *wanted, unsigned count)
+{
+    struct load_job *opened = NULL;
+    struct load_job *planned = NULL;
+    struct load_job **last = &planned;
+    unsigned under_way = 0;
+    struct open_waiter opening;
+
+    log_manager_begin(manager);
+    opening_init(&opening);
+    for (unsigned i = 0; i < count; i++) {
+        *last = plan_open(manager, topic, topic_id, config, &wanted[i]);
+        if (*last != NULL)
+            last = &(*last)->next;
+    }
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        create_directories(manager, i, planned);
+    while (planned != NULL || under_way > 0) {
+        struct load_job *job;
+
+        if (planned == NULL || under_way == OPENING_MAX) {
+            job = wait_for_one(&opening);
+            under_way--;
+            job->next = opened;
+            opened = job;
+            continue;
+        }
+        job = planned;
+        planned = job->next;
+        job->opening = &opening;
+        under_way++;
+        if (count == 1)
+            run_open(&job->job); /* rather than queue behind the workers' other jobs */
+        else
+            workers_submit(manager->env.workers, &job->job);
+    }
+    opening_destroy(&opening);
+    sync_parents(manager, opened);
+    keep_opened(manager, opened);
+}
+
+enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, int32_t partition)
+{
+    char name[LOG_NAME_BYTES_MAX];
+    const struct manager_log *entry;
+
+    pthread_mutex_lock(&manager->mutex);
+    entry = hashmap_get(manager->logs, log_name(topic, partition, name));
+    pthread_mutex_unlock(&manager->mutex);
+    if (entry != NULL)
+        return entry->loss;
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        if (log_dir_is_offline(manager->dirs[i].dir) || has_partition(manager, i, topic, partition))
+            return LOG_LOSS_NONE;
+    }
+    return LOG_LOSS_FOLDER;
+}

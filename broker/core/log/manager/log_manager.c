@@ -1,0 +1,405 @@
+#include "broker/core/log/compaction/compaction.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/trash.h"
+#include "broker/core/log/manager/cleaner.h"
+#include "broker/core/log/manager/log_manager_internal.h"
+#include "common/bug.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- names ---- */
+
+bool log_dir_name_parse(struct str name, struct str *ret_topic, int32_t *ret_partition)
+{
+    const char *dash = memrchr(name.at, '-', name.length);
+    struct str number;
+    int64_t partition;
+
+    if (dash == NULL || dash == name.at)
+        return false;
+    number = str_of_bytes(dash + 1, name.length - (size_t)(dash - name.at) - 1);
+    if (number.length == 0 || number.at[0] < '0' || number.at[0] > '9' ||
+        (number.at[0] == '0' && number.length > 1) || !str_parse_i64(number, &partition) ||
+        partition > INT32_MAX)
+        return false;
+    *ret_topic = str_of_bytes(name.at, (size_t)(dash - name.at));
+    *ret_partition = (int32_t)partition;
+    return true;
+}
+
+struct str log_name(struct str topic, int32_t partition, char to[LOG_NAME_BYTES_MAX])
+{
+    int length = snprintf(to, LOG_NAME_BYTES_MAX, "%.*s-%d", STR_FORMAT(topic), partition);
+
+    return str_of_bytes(to, (size_t)(length < LOG_NAME_BYTES_MAX ? length : LOG_NAME_BYTES_MAX - 1));
+}
+
+/* ---- lifecycle ---- */
+
+static void manager_free(struct log_manager *manager)
+{
+    log_manager_each_interrupted_move(manager, NULL, NULL);
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        offset_checkpoint_free(manager->dirs[i].recovery_points);
+        offset_checkpoint_free(manager->dirs[i].start_offsets);
+        offset_checkpoint_free(manager->dirs[i].cleaned_offsets);
+        offset_checkpoint_free(manager->dirs[i].high_watermarks);
+        log_dir_close(manager->dirs[i].dir);
+    }
+    trash_free(manager->env.trash);
+    hashmap_free(manager->logs);
+    pthread_mutex_destroy(&manager->checkpoint_lock);
+    pthread_mutex_destroy(&manager->mutex);
+    pthread_cond_destroy(&manager->idle);
+    pthread_mutex_destroy(&manager->files.mutex);
+    free(manager->dirs);
+    free(manager);
+}
+
+enum pst_status log_manager_new(const struct log_manager_settings *settings, struct log_manager **ret,
+                                char **ret_text)
+{
+    struct log_manager *manager = calloc(1, sizeof *manager);
+    enum pst_status status = PST_NOMEM;
+
+    *ret_text = NULL;
+    if (manager == NULL)
+        return PST_NOMEM;
+    manager->settings = *settings;
+    manager->env = *settings->env;
+    atomic_init(&manager->broker_epoch, settings->broker_epoch);
+    pthread_mutex_init(&manager->checkpoint_lock, NULL);
+    pthread_mutex_init(&manager->mutex, NULL);
+    pthread_cond_init(&manager->idle, NULL);
+    pthread_mutex_init(&manager->files.mutex, NULL);
+    manager->env.make_room = log_manager_bound_files;
+    manager->env.replicated |= settings->find_cluster_id != NULL;
+    manager->env.checkpoint = log_manager_rewrite_checkpoints;
+    manager->env.arg = manager;
+    manager->env.trash = trash_new(manager->env.clock, manager->env.files);
+    manager->logs = hashmap_new();
+    manager->dirs = calloc(settings->dir_count, sizeof *manager->dirs);
+    if (manager->env.trash == NULL || manager->logs == NULL || manager->dirs == NULL)
+        goto fail;
+    status = log_manager_open_dirs(manager, ret_text);
+    if (status != PST_OK)
+        goto fail;
+    log_manager_plan_work(manager);
+    if (settings->cleaner != NULL)
+        status = cleaner_new(manager, settings->cleaner, &manager->cleaner);
+    if (status != PST_OK)
+        goto fail;
+    *ret = manager;
+    return PST_OK;
+
+fail:
+    manager_free(manager);
+    return status;
+}
+
+const char *log_manager_cluster_id(const struct log_manager *manager)
+{
+    return manager->cluster_id;
+}
+
+unsigned log_manager_dir_count(const struct log_manager *manager)
+{
+    return manager->dir_count;
+}
+
+struct log_dir *log_manager_dir(const struct log_manager *manager, unsigned index)
+{
+    return manager->dirs[index].dir;
+}
+
+bool log_manager_is_complete(const struct log_manager *manager)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (log_dir_is_offline(manager->dirs[i].dir))
+            return false;
+    return true;
+}
+
+unsigned log_manager_closed_count(const struct log_manager *manager)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        count += manager->dirs[i].clean;
+    return count;
+}
+
+bool log_manager_was_closed(const struct log_manager *manager)
+{
+    return log_manager_closed_count(manager) == manager->dir_count;
+}
+
+int64_t log_manager_last_broker_epoch(const struct log_manager *manager)
+{
+    int64_t epoch = manager->dirs[0].broker_epoch;
+
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (!manager->dirs[i].clean || manager->dirs[i].broker_epoch != epoch)
+            return -1;
+    return epoch;
+}
+
+void log_manager_set_broker_epoch(struct log_manager *manager, int64_t broker_epoch)
+{
+    atomic_store(&manager->broker_epoch, broker_epoch);
+}
+
+void log_manager_set_standalone(struct log_manager *manager)
+{
+    manager->env.replicated = false;
+}
+
+/* ---- the table of logs ---- */
+
+void log_manager_entry_free(struct manager_log *entry)
+{
+    if (entry == NULL)
+        return;
+    free(entry->topic);
+    free(entry);
+}
+
+enum pst_status log_manager_remember(struct log_manager *manager, struct str topic, int32_t partition,
+                                     unsigned dir, struct log *log, enum log_loss loss)
+{
+    struct manager_log *entry = calloc(1, sizeof *entry);
+    char name[LOG_NAME_BYTES_MAX];
+    enum pst_status status;
+
+    if (entry == NULL)
+        return PST_NOMEM;
+    *entry = (struct manager_log){.log = log,
+                                  .topic = str_dup(topic),
+                                  .topic_length = topic.length,
+                                  .partition = partition,
+                                  .dir = dir,
+                                  .loss = loss,
+                                  .copied_to = -1};
+    if (entry->topic == NULL) {
+        free(entry);
+        return PST_NOMEM;
+    }
+    pthread_mutex_lock(&manager->mutex);
+    status = hashmap_put(manager->logs, log_name(topic, partition, name), entry);
+    if (status == PST_OK)
+        manager->dirs[dir].partitions++;
+    pthread_mutex_unlock(&manager->mutex);
+    if (status != PST_OK)
+        log_manager_entry_free(entry);
+    return status;
+}
+
+struct log *log_manager_find(struct log_manager *manager, struct str topic, int32_t partition)
+{
+    char name[LOG_NAME_BYTES_MAX];
+    const struct manager_log *entry;
+
+    pthread_mutex_lock(&manager->mutex);
+    entry = hashmap_get(manager->logs, log_name(topic, partition, name));
+    pthread_mutex_unlock(&manager->mutex);
+    return entry == NULL ? NULL : entry->log;
+}
+
+unsigned log_manager_count(struct log_manager *manager)
+{
+    unsigned count;
+
+    pthread_mutex_lock(&manager->mutex);
+    count = (unsigned)hashmap_count(manager->logs);
+    pthread_mutex_unlock(&manager->mutex);
+    return count;
+}
+
+void log_manager_each(struct log_manager *manager,
+                      void (*fn)(void *arg, struct str topic, int32_t partition, struct log *log), void *arg)
+{
+    size_t cursor = 0;
+    void *value;
+
+    pthread_mutex_lock(&manager->mutex);
+    while (hashmap_next(manager->logs, &cursor, NULL, &value)) {
+        const struct manager_log *entry = value;
+
+        fn(arg, str_of_bytes(entry->topic, entry->topic_length), entry->partition, entry->log);
+    }
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+/* ---- directory capacity ---- */
+
+bool log_manager_is_online(const struct log_manager *manager)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        if (!log_dir_is_offline(manager->dirs[i].dir))
+            return true;
+    }
+    return false;
+}
+
+/* Whether some online directory is not cordoned. */
+static bool has_uncordoned(const struct log_manager *manager)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        if (!log_dir_is_offline(manager->dirs[i].dir) && !log_dir_is_cordoned(manager->dirs[i].dir))
+            return true;
+    }
+    return false;
+}
+
+/* A directory, a segment and two small files, of a few blocks each. */
+#define PARTITION_BYTES (32 * 1024)
+
+bool log_manager_has_room(const struct log_manager *manager, unsigned partition_count)
+{
+    bool spares_cordoned = has_uncordoned(manager);
+    int64_t total;
+    int64_t available;
+
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        if (!log_dir_is_offline(manager->dirs[i].dir) &&
+            !(spares_cordoned && log_dir_is_cordoned(manager->dirs[i].dir)) &&
+            log_dir_space(manager->dirs[i].dir, &total, &available) == PST_OK &&
+            available >= (int64_t)partition_count * PARTITION_BYTES)
+            return true;
+    }
+    return false;
+}
+
+void log_manager_cordon(struct log_manager *manager, struct str list)
+{
+    bool all = str_list_has(list, STR_LITERAL("*"));
+
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        struct log_dir *dir = manager->dirs[i].dir;
+
+        log_dir_set_cordoned(dir, all || str_list_has(list, str_of(log_dir_path(dir))));
+    }
+}
+
+/* ---- deleting ---- */
+
+/* A log's key in the table is the name of its directory. */
+static struct str log_key(const struct log *log)
+{
+    return str_of(strrchr(log_path(log), '/') + 1);
+}
+
+struct manager_log *log_manager_entry(struct log_manager *manager, const struct log *log)
+{
+    struct manager_log *entry = hashmap_get(manager->logs, log_key(log));
+
+    BUG_ON(entry == NULL || entry->log != log);
+    return entry;
+}
+
+/* Removes the log from the table, and waits until no job holds its entry. */
+static struct manager_log *log_manager_take(struct log_manager *manager, struct log *log)
+{
+    struct manager_log *entry;
+
+    pthread_mutex_lock(&manager->mutex);
+    entry = log_manager_entry(manager, log);
+    hashmap_remove(manager->logs, log_key(log));
+    manager->dirs[entry->dir].partitions--;
+    log_stop_compaction(log);
+    pthread_cond_broadcast(&manager->idle); /* a move may be waiting for its turn */
+    while (entry->users > 0)
+        pthread_cond_wait(&manager->idle, &manager->mutex);
+    pthread_mutex_unlock(&manager->mutex);
+    return entry;
+}
+
+struct manager_log *log_manager_hide(struct log_manager *manager, const struct log *log)
+{
+    struct manager_log *entry;
+
+    pthread_mutex_lock(&manager->mutex);
+    entry = log_manager_entry(manager, log);
+    entry->hidden = true;
+    log_stop_compaction(entry->log);
+    pthread_cond_broadcast(&manager->idle); /* a move may be waiting for its turn */
+    while (entry->users > 0)
+        pthread_cond_wait(&manager->idle, &manager->mutex);
+    pthread_mutex_unlock(&manager->mutex);
+    return entry;
+}
+
+void log_manager_unhide(struct log_manager *manager, struct manager_log *entry, struct log *log, unsigned dir)
+{
+    pthread_mutex_lock(&manager->mutex);
+    manager->dirs[entry->dir].partitions--;
+    manager->dirs[dir].partitions++;
+    entry->log = log;
+    entry->dir = dir;
+    entry->hidden = false;
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+enum pst_status log_manager_delete(struct log_manager *manager, struct log *log)
+{
+    struct manager_log *entry = log_manager_take(manager, log);
+    enum pst_status status = log_delete(log);
+
+    log_manager_entry_free(entry);
+    return status;
+}
+
+/* ---- closing ---- */
+
+void log_manager_begin_shutdown(struct log_manager *manager)
+{
+    atomic_store(&manager->stopping, true);
+}
+
+/* No log was opened, so the directories stay as the last shutdown left them. Only the broker epoch is
+ * updated, because the broker may have registered again. */
+static enum pst_status leave_untouched(struct log_manager *manager)
+{
+    enum pst_status status = PST_OK;
+
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        const struct manager_dir *dir = &manager->dirs[i];
+
+        if (manager->broker_epoch < 0 || manager->broker_epoch == dir->broker_epoch || !dir->clean ||
+            log_dir_is_offline(dir->dir))
+            continue;
+        if (clean_shutdown_write(manager->env.files, log_dir_path(dir->dir), manager->broker_epoch) != PST_OK)
+            status = PST_IO;
+    }
+    manager_free(manager);
+    return status;
+}
+
+enum pst_status log_manager_close(struct log_manager *manager)
+{
+    enum pst_status status = PST_OK;
+    enum pst_status checkpointed;
+
+    log_manager_begin_shutdown(manager);
+    cleaner_free(manager->cleaner);
+    manager->cleaner = NULL;
+    log_manager_settle(manager);
+    workers_drain(manager->env.workers); /* finish the logs' jobs */
+    workers_drain(manager->env.syncers);
+    if (!manager->has_begun)
+        return leave_untouched(manager);
+    checkpointed = log_manager_checkpoint(manager);
+    log_manager_end_scrub(manager);
+    log_manager_close_logs(manager);
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        const struct manager_dir *dir = &manager->dirs[i];
+
+        if (checkpointed == PST_OK && dir->closed && !log_dir_is_offline(dir->dir) &&
+            clean_shutdown_write(manager->env.files, log_dir_path(dir->dir), manager->broker_epoch) == PST_OK)
+            continue;
+        status = PST_IO;
+    }
+    manager_free(manager);
+    return status;
+}

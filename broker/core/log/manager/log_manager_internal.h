@@ -1,0 +1,198 @@
+/* The internals of the log manager, for the files of this folder. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_MANAGER_LOG_MANAGER_INTERNAL_H
+#define PENSTOCK_BROKER_CORE_LOG_MANAGER_LOG_MANAGER_INTERNAL_H
+
+#include "broker/core/log/files/checkpoint.h"
+#include "broker/core/log/manager/log_manager.h"
+#include "broker/core/log/verify.h"
+#include "common/hashmap.h"
+
+#include <pthread.h>
+
+enum checkpoint_kind {
+    CHECKPOINT_RECOVERY_POINT,
+    CHECKPOINT_START_OFFSET,
+    CHECKPOINT_HIGH_WATERMARK,
+    CHECKPOINT_CLEANED_OFFSET,
+};
+
+/* A log that was being moved to this directory at the last shutdown. */
+struct interrupted_move {
+    struct interrupted_move *next;
+    char *path; /* of the partial copy */
+};
+
+#define LOG_NAME_BYTES_MAX 300
+
+/* The scrub of one directory (scrub.c). Its job owns the plain fields. */
+struct dir_scrub {
+    bool is_loaded;                 /* the checkpoint has been read */
+    char topic[LOG_NAME_BYTES_MAX]; /* of the log that the pass has reached; "" between passes */
+    int32_t partition;
+    struct log_scrub place;
+    int64_t credit_bytes; /* what the rate limit allows in this second */
+    int64_t save_at_ms;   /* monotonic */
+    _Atomic uint64_t read_bytes;
+    _Atomic uint64_t damaged_count;
+    _Atomic int64_t completed_ms;
+};
+
+struct manager_dir {
+    struct log_dir *dir;
+    bool clean;           /* the last shutdown was clean */
+    int64_t broker_epoch; /* of the last shutdown if it was clean, or -1 */
+    unsigned partitions;
+    bool was_empty; /* it had no partition's folder at the start, like a mount point without its disk */
+    struct offset_checkpoint *recovery_points;
+    struct offset_checkpoint *start_offsets;
+    struct offset_checkpoint *cleaned_offsets;
+    struct offset_checkpoint *high_watermarks;
+    struct dir_scrub scrub;
+    bool closed; /* all its logs are closed and durable */
+    struct interrupted_move *moves;
+    bool syncs_singly; /* syncfs cannot be trusted here; files_bound's mutex, except at shutdown */
+};
+
+/* A log's end offset at one moment.  It says nothing about records appended after a later truncation. */
+struct end_sample {
+    int64_t end;
+    unsigned truncations; /* the log's count of truncations at that moment */
+};
+
+struct manager_log {
+    struct log *log;
+    bool hidden; /* switching directories, so jobs must skip it; mutex */
+    char *topic;
+    size_t topic_length;
+    int32_t partition;
+    unsigned dir;
+    enum log_loss loss; /* as found when the log was opened */
+    unsigned users;     /* jobs that hold this entry; mutex */
+    bool cleaning;      /* being compacted or moved, which exclude each other; mutex */
+    /* Index of the move's destination, whose checkpoints also list the log, or -1. Written under
+     * mutex. */
+    _Atomic int copied_to;
+    _Atomic int64_t start_there;    /* the destination's checkpoint has at least this log start */
+    struct end_sample synced;       /* durable even if the recovery point is lower; files_bound's mutex */
+    struct end_sample syncing;      /* becomes `synced` when the running sync ends; same mutex */
+    _Atomic bool future_warned;     /* the cleaner has warned of timestamps in the future */
+    bool uncleanable;               /* compaction failed, and a retry would too; mutex */
+    _Atomic int64_t dirty_since_ms; /* monotonic time since which it needs compaction; 0: it does not */
+};
+
+enum periodic {
+    PERIODIC_RECOVERY_POINT = CHECKPOINT_RECOVERY_POINT,
+    PERIODIC_START_OFFSET = CHECKPOINT_START_OFFSET,
+    PERIODIC_HIGH_WATERMARK = CHECKPOINT_HIGH_WATERMARK,
+    PERIODIC_RETENTION,
+    PERIODIC_SET_ASIDE,
+    PERIODIC_TICK, /* flush.ms, the windows of quiet logs, and the trash */
+    PERIODIC_SYNC_TIMES,
+    PERIODIC_MANIFESTS,
+    PERIODIC_FILE_CHECK,
+    PERIODIC_SCRUB,
+    PERIODIC_COUNT,
+};
+
+struct periodic_work {
+    struct worker_job job;
+    struct log_manager *manager;
+    enum periodic kind;
+    int64_t interval_ms;
+    int64_t next_ms;
+    bool running; /* mutex */
+};
+
+struct cleaner;
+
+/* The state of the limit on open files (log_files.c). */
+struct files_bound {
+    pthread_mutex_t mutex;
+    _Atomic unsigned tolerated; /* no file could be closed, so skip the search up to this count */
+};
+
+struct log_manager {
+    struct log_env env;
+    struct log_manager_settings settings;
+    char cluster_id[CLUSTER_ID_LENGTH_MAX + 1];
+    _Atomic bool high_watermarks_fell; /* an opened log ends below its checkpointed high watermark */
+    _Atomic bool recovery_points_fell; /* likewise for its recovery point */
+    _Atomic int64_t broker_epoch;      /* for the clean-shutdown marker */
+    struct manager_dir *dirs;
+    unsigned dir_count;
+    pthread_mutex_t checkpoint_lock; /* serializes checkpoint writes; taken before any other lock */
+    pthread_mutex_t mutex;
+    pthread_cond_t idle;
+    struct hashmap *logs; /* "topic-N" -> struct manager_log */
+    struct periodic_work work[PERIODIC_COUNT];
+    unsigned removal_jobs; /* that empty the trash, queued or running; mutex */
+    struct files_bound files;
+    _Atomic bool stopping;
+    _Atomic bool has_full_dir; /* at the last tick */
+    bool awaits_disk;          /* some logs are offline because an empty directory may lack its disk */
+    bool has_begun;            /* logs have been opened */
+    struct cleaner *cleaner;   /* NULL: compaction is disabled */
+};
+
+/* The part of log_manager_new that opens, locks and reads the directories. */
+MUST_CHECK enum pst_status log_manager_open_dirs(struct log_manager *manager, char **ret_text);
+/* Call this before the first log is opened. It removes the clean-shutdown markers, which only
+ * log_manager_close writes again. */
+void log_manager_begin(struct log_manager *manager);
+
+/* Formats "topic-0". */
+struct str log_name(struct str topic, int32_t partition, char to[LOG_NAME_BYTES_MAX]);
+void log_manager_report(const struct log_manager *manager, struct log_dir *dir, const char *text);
+/* Adds an open log to the table. Fails with PST_NOMEM. */
+MUST_CHECK enum pst_status log_manager_remember(struct log_manager *manager, struct str topic,
+                                                int32_t partition, unsigned dir, struct log *log,
+                                                enum log_loss loss);
+
+/* Returns a log's entry. The caller holds the mutex. */
+struct manager_log *log_manager_entry(struct log_manager *manager, const struct log *log);
+void log_manager_entry_free(struct manager_log *entry); /* accepts NULL */
+/* Between these two calls no job uses the log's entry. The second sets the entry's log and directory. */
+struct manager_log *log_manager_hide(struct log_manager *manager, const struct log *log);
+void log_manager_unhide(struct log_manager *manager, struct manager_log *entry, struct log *log,
+                        unsigned dir);
+
+/* Removes an abandoned copy. It is renamed first, so that no start resumes the move. */
+void log_manager_discard_copy(struct log_manager *manager, struct log_dir *dir, const char *path);
+
+/* Closes the least recently used files if too many are open. The caller holds no lock of a log. Blocks. */
+void log_manager_bound_files(void *manager);
+/* log_manager_forget_deleted in the form that log_env needs. */
+void log_manager_rewrite_checkpoints(void *manager);
+/* Syncs the directory's whole file system. Returns false if each file has to be synced separately. After
+ * an error that is permanent, because only a sync of each file shows which one failed. */
+bool log_manager_sync_dir(const struct log_manager *manager, struct manager_dir *dir);
+/* Closes the files of a newly opened log if many files are open. Blocks. */
+void log_close_files_if_crowded(struct log *log);
+
+/* Returns all current logs in a malloc'ed array, each held against deletion; NULL if out of memory. */
+struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count);
+void log_manager_release(struct log_manager *manager, struct manager_log *entry);
+/* Closes all logs and frees their entries; manager_dir.closed says which directories had no error. No
+ * other thread or job may use a log any more. */
+void log_manager_close_logs(struct log_manager *manager);
+/* Measures and expires the folders of set_aside.h: in all directories, or in those known to have some. */
+void log_manager_sweep_set_aside(struct log_manager *manager, bool all);
+/* Schedules the first run of each kind of periodic work. */
+void log_manager_plan_work(struct log_manager *manager);
+
+/* Writes one kind of checkpoint file in every online directory. Blocks. */
+MUST_CHECK enum pst_status log_manager_write_checkpoints(struct log_manager *manager,
+                                                         enum checkpoint_kind kind);
+
+/* ---- scrub.c ---- */
+
+/* Returns the time from the start of the broker to the first step. */
+int64_t log_manager_scrub_delay_ms(const struct log_manager *manager);
+/* Whether a directory needs a step. Call it while no step is running. */
+bool log_manager_scrub_is_due(const struct log_manager *manager);
+/* Verifies one second's share of each directory. Blocks. */
+void log_manager_scrub(struct log_manager *manager);
+/* Saves how far the passes have come, at shutdown. Blocks. */
+void log_manager_end_scrub(struct log_manager *manager);
+
+#endif

@@ -1,0 +1,741 @@
+/* Reads a log: finds slices by offset, and offsets by time. */
+#include "broker/core/log/damage.h"
+#include "broker/core/log/files/listing.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/old_format.h"
+#include "broker/core/log/log_fetch.h"
+#include "broker/core/log/log_internal.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+#include "protocol/record_batch.h"
+#include "protocol/record_stream.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* A slice this close to the log end is assumed to be in the page cache. */
+#define HOT_TAIL_BYTES      (16u * 1024 * 1024)
+
+#define SMALLEST_PAGE_BYTES 4096
+#define CHECK_STEP_BYTES    (256 << 10)
+#define WARM_AHEAD_BYTES    (1 << 20)
+#define NO_ROOM_PAUSE_US    1000
+
+/* A position from which to scan for an offset. */
+struct scan_start {
+    struct segment *segment; /* referenced */
+    int64_t position;
+    uint32_t batch_bytes; /* size of the batch there if it is known to hold the offset; 0: a scan is needed */
+    int64_t size_bytes;   /* published size of the segment */
+    int64_t next_offset;  /* base offset of the next segment; INT64_MAX for the active one */
+    bool is_recent;       /* the offset was appended in the last seconds, so its pages are cached */
+};
+
+static bool is_recent_offset(const struct log *log, int64_t offset)
+{
+    return offset >= atomic_load_explicit(&log->recent_from, memory_order_relaxed);
+}
+
+static bool find_in_tail(const struct log *log, int64_t offset, struct scan_start *origin)
+{
+    for (unsigned i = 0; i < LOG_TAIL_BATCHES; i++) {
+        const struct tail_batch *batch = &log->tail[i];
+
+        if (batch->size_bytes > 0 && batch->base_offset <= offset && offset <= batch->last_offset &&
+            batch->segment_base_offset == origin->segment->base_offset) {
+            origin->position = batch->position;
+            origin->batch_bytes = batch->size_bytes;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A reader that stays below the high watermark may be a consumer, whose bytes must never change. The
+ * caller holds state_lock. */
+static void note_consumed(struct log *log, int64_t end_offset)
+{
+    int64_t high_watermark = atomic_load_explicit(&log->high_watermark, memory_order_relaxed);
+
+    if (end_offset > log->consumed && (high_watermark < 0 || end_offset <= high_watermark))
+        log->consumed = end_offset;
+}
+
+/* A read that may not block cannot tell a bad sector or a shortened file from a page that is not cached. The
+ * worker that tried to load the page leaves its result for one read. The caller holds state_lock. */
+static bool take_failure(struct segment *segment, int64_t offset)
+{
+    if (segment->damage.failed_offset != offset)
+        return false;
+    segment->damage.failed_offset = -1;
+    return true;
+}
+
+static void leave_failure(struct log *log, struct segment *segment, int64_t offset)
+{
+    pthread_mutex_lock(&log->state_lock);
+    segment->damage.failed_offset = offset;
+    pthread_mutex_unlock(&log->state_lock);
+}
+
+/* Finds where to scan for a reader that may read up to end_offset. Returns PST_AGAIN if the segment is
+ * closed or its indexes are not loaded (see log_read_warm), and PST_OUT_OF_RANGE if it has been deleted. */
+static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t end_offset,
+                                       struct scan_start *ret)
+{
+    enum pst_status status = PST_OK;
+    unsigned index;
+    bool last;
+
+    pthread_mutex_lock(&log->state_lock);
+    index = log_segment_index(log, offset);
+    last = index + 1 == log->segment_count;
+    ret->segment = log->segments[index];
+    ret->next_offset = last ? INT64_MAX : log->segments[index + 1]->base_offset;
+    ret->size_bytes = ret->segment->size_bytes;
+    ret->segment->used = ++log->index_uses;
+    ret->segment->file_used = open_files_clock();
+    ret->batch_bytes = 0;
+    ret->is_recent = is_recent_offset(log, offset);
+    if (ret->segment->base_offset > offset)
+        status = PST_OUT_OF_RANGE; /* the log start was raised after the caller's check */
+    else if ((ret->segment->missing && ret->segment->fd < 0) || take_failure(ret->segment, offset))
+        status = PST_CORRUPT;
+    else if (ret->segment->fd < 0)
+        status = PST_AGAIN;
+    else if (last && find_in_tail(log, offset, ret))
+        status = PST_OK;
+    else if (!ret->segment->indexes_loaded)
+        status = PST_AGAIN;
+    else
+        ret->position = segment_find(ret->segment, offset);
+    if (status == PST_OK) {
+        segment_ref(ret->segment);
+        note_consumed(log, end_offset);
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return status;
+}
+
+const char *log_unreadable_reason(const struct segment *segment, int64_t position)
+{
+    if (!old_format_is_at(segment->path, position))
+        return "no intact batch";
+    return "an intact message of format 0 or 1 (before Kafka 0.11), which Penstock cannot read: keep the "
+           "file, and copy the topic with Kafka and MirrorMaker";
+}
+
+/* Only the CRC tells an old message from damage, and checking it may block on the disk. */
+static const char *unreadable_reason(const struct segment *segment, int64_t position, uint8_t magic,
+                                     bool wait)
+{
+    if (magic >= RECORD_BATCH_MAGIC)
+        return "no whole batch";
+    if (wait)
+        return log_unreadable_reason(segment, position);
+    return "damage, or an intact message of format 0 or 1 (before Kafka 0.11), which Penstock cannot "
+           "read: check the file with Kafka's kafka-dump-log.sh before you delete it";
+}
+
+/* Scans from an index position to the batch that holds `offset`, or to the next batch if the log has a gap
+ * there. */
+static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, bool wait,
+                               int64_t *ret_position, uint32_t *ret_batch_bytes)
+{
+    int64_t position = origin->position;
+    int64_t checked_to = wait || origin->is_recent ? INT64_MAX : 0; /* a read that waits checks by itself */
+    struct record_batch_info batch = {.last_offset = -1, .magic = RECORD_BATCH_MAGIC};
+
+    while (batch.last_offset < offset) {
+        int64_t lowest = batch.last_offset < 0 ? origin->segment->base_offset : batch.last_offset + 1;
+        enum pst_status status;
+
+        position += batch.size_bytes;
+        /* A fast disk can complete even a read that does not wait, and the scan would not notice that. */
+        if (position + RECORD_BATCH_HEADER_BYTES > checked_to) {
+            segment_note_read(origin->segment, position, RECORD_BATCH_HEADER_BYTES);
+            checked_to =
+                ((position + RECORD_BATCH_HEADER_BYTES - 1) / SMALLEST_PAGE_BYTES + 1) * SMALLEST_PAGE_BYTES;
+        }
+        status = segment_read_header(origin->segment, position, origin->size_bytes, wait, &batch);
+        if (status == PST_OK && batch.base_offset < lowest) /* otherwise the reader would skip the batch */
+            status = PST_CORRUPT;
+        if (status == PST_CORRUPT || status == PST_IO) { /* the rest of the log stays readable */
+            LOG_ERROR("log.damaged",
+                      "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64
+                      " reason=\"%s\"" LOG_DAMAGE_HELP,
+                      origin->segment->path, position, offset,
+                      status == PST_IO ? pst_status_text(status)
+                                       : unreadable_reason(origin->segment, position, batch.magic, wait));
+            return PST_CORRUPT;
+        }
+        if (status != PST_OK)
+            return status;
+    }
+    *ret_position = position;
+    *ret_batch_bytes = batch.size_bytes;
+    return PST_OK;
+}
+
+/* Finds the base offset of the segment after the one that holds `offset`. Returns PST_EOF if there is
+ * none. */
+static enum pst_status next_segment_start(struct log *log, int64_t offset, int64_t *ret_offset)
+{
+    enum pst_status status = PST_EOF;
+    unsigned next;
+
+    pthread_mutex_lock(&log->state_lock);
+    next = log_segment_index(log, offset);
+    if (log->segments[next]->base_offset <= offset) /* otherwise that segment was deleted meanwhile */
+        next++;
+    if (next < log->segment_count) {
+        *ret_offset = log->segments[next]->base_offset;
+        status = PST_OK;
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return status;
+}
+
+/* Returns the position in the segment at which a reader limited to end_offset has to stop. */
+static int64_t last_position_before(struct log *log, const struct scan_start *origin, int64_t end_offset,
+                                    bool wait, enum pst_status *status)
+{
+    struct scan_start end = *origin;
+    uint32_t batch_bytes;
+    int64_t position;
+
+    *status = PST_OK;
+    if (end_offset >= origin->next_offset || end_offset >= atomic_load(&log->end_offset))
+        return origin->size_bytes;
+    pthread_mutex_lock(&log->state_lock);
+    end.position = origin->segment->indexes_loaded ? segment_find(origin->segment, end_offset - 1) : 0;
+    pthread_mutex_unlock(&log->state_lock);
+    end.is_recent = is_recent_offset(log, end_offset);
+    *status = scan_to(&end, end_offset, wait, &position, &batch_bytes);
+    if (*status == PST_EOF) { /* the whole segment is below end_offset */
+        *status = PST_OK;
+        return origin->size_bytes;
+    }
+    return position;
+}
+
+/* Returns how many bytes of [from, bound) go into the slice. */
+static uint32_t slice_length(struct log *log, const struct scan_start *origin, int64_t from,
+                             uint32_t first_bytes, int64_t bound, const struct log_fetch *fetch)
+{
+    int64_t boundary;
+
+    if (bound - from <= (int64_t)fetch->length_max)
+        return (uint32_t)(bound - from);
+    pthread_mutex_lock(&log->state_lock);
+    boundary = origin->segment->indexes_loaded
+                   ? segment_find_boundary(origin->segment, from, from + (int64_t)fetch->length_max)
+                   : -1;
+    pthread_mutex_unlock(&log->state_lock);
+    if (boundary > from && boundary <= bound)
+        return (uint32_t)(boundary - from);
+    return first_bytes <= fetch->length_max || fetch->first_whole ? first_bytes : 0;
+}
+
+void log_fetch_check_up_to(struct log_fetch *fetch, int64_t position)
+{
+    int64_t checked_bytes = fetch->slice.length_bytes - fetch->unchecked_bytes;
+    int64_t from = fetch->slice.position_bytes + checked_bytes;
+    int64_t length = min_i64(max_i64(position - from, CHECK_STEP_BYTES), fetch->unchecked_bytes);
+    int64_t intact_bytes;
+
+    if (position <= from || length == 0)
+        return;
+    intact_bytes = segment_note_read(fetch->slice.segment, from, length);
+    if (fetch->intact_bytes == checked_bytes)
+        fetch->intact_bytes += (uint32_t)intact_bytes;
+    fetch->unchecked_bytes -= (uint32_t)length;
+}
+
+/* A consumer at the end of the log costs no system call here. */
+static void find_intact_bytes(const struct log *log, int64_t offset, struct log_fetch *fetch)
+{
+    if (is_recent_offset(log, offset) && (fetch->slice.hot || log->env.verifies_every_read))
+        fetch->intact_bytes = fetch->slice.length_bytes;
+    else if (!log->env.verifies_every_read)
+        fetch->unchecked_bytes = fetch->slice.length_bytes;
+    if (!fetch->checks_in_steps)
+        log_fetch_check_up_to(fetch, INT64_MAX);
+}
+
+static enum pst_status read_log_slice(struct log *log, int64_t offset, struct log_fetch *fetch)
+{
+    struct scan_start origin;
+    int64_t position;
+    uint32_t batch_bytes;
+    int64_t bound;
+    enum pst_status status = find_scan_start(log, offset, fetch->end_offset, &origin);
+
+    if (status == PST_CORRUPT)
+        log_report_damage(log, offset, true);
+    if (status != PST_OK)
+        return status;
+    position = origin.position;
+    batch_bytes = origin.batch_bytes;
+    if (batch_bytes == 0)
+        status = scan_to(&origin, offset, false, &position, &batch_bytes);
+    if (status == PST_EOF) { /* compaction left nothing from `offset` on in this segment */
+        status = next_segment_start(log, origin.segment->base_offset, &offset);
+        segment_unref(origin.segment);
+        if (status != PST_OK)
+            return PST_OK; /* nothing to read yet */
+        return offset >= fetch->end_offset ? PST_OK : read_log_slice(log, offset, fetch);
+    }
+    if (status != PST_OK)
+        goto done;
+    bound = last_position_before(log, &origin, fetch->end_offset, false, &status);
+    if (status != PST_OK || bound <= position) /* the batch is not entirely below end_offset yet */
+        goto done;
+    fetch->readable_bytes = fetch->end_offset > origin.next_offset ? INT64_MAX : bound - position;
+    fetch->slice.length_bytes = slice_length(log, &origin, position, batch_bytes, bound, fetch);
+    if (fetch->slice.length_bytes == 0)
+        goto done;
+    fetch->slice.segment = origin.segment;
+    fetch->slice.fd = origin.segment->fd;
+    fetch->slice.position_bytes = position;
+    fetch->slice.hot = origin.next_offset == INT64_MAX && origin.size_bytes - position <= HOT_TAIL_BYTES;
+    find_intact_bytes(log, offset, fetch);
+    fetch->slice.segment_base_offset = origin.segment->base_offset;
+    fetch->slice.cold_bytes = log_dir_cold_bytes(log->dir);
+    return PST_OK;
+
+done:
+    if (status == PST_CORRUPT)
+        log_report_damage(log, offset, true);
+    segment_unref(origin.segment);
+    return status;
+}
+
+enum pst_status log_fetch_slice(struct log *log, struct log_fetch *fetch)
+{
+    struct log_offsets offsets = log_offsets(log);
+    enum pst_status status = PST_OUT_OF_RANGE;
+
+    fetch->slice = (struct log_slice){.fd = -1};
+    fetch->intact_bytes = fetch->unchecked_bytes = 0;
+    fetch->is_remote = false;
+    fetch->readable_bytes = 0;
+    if (log_is_offline(log))
+        return PST_OFFLINE;
+    if (fetch->offset < offsets.start || fetch->offset > offsets.end)
+        return PST_OUT_OF_RANGE;
+    if (fetch->offset >= fetch->end_offset)
+        return PST_OK;
+    if (fetch->offset >= offsets.local_start)
+        status = read_log_slice(log, fetch->offset, fetch);
+    if (status == PST_OUT_OF_RANGE) /* local retention may have run meanwhile */
+        fetch->is_remote = fetch->offset >= log_offsets(log).start;
+    return fetch->is_remote ? PST_AGAIN : status;
+}
+
+enum pst_status log_read(struct log *log, int64_t offset, int64_t end_offset, uint32_t length_max,
+                         bool first_whole, struct log_slice *ret)
+{
+    struct log_fetch fetch = {
+        .offset = offset, .end_offset = end_offset, .length_max = length_max, .first_whole = first_whole};
+    enum pst_status status = log_fetch_slice(log, &fetch);
+
+    *ret = fetch.slice;
+    return fetch.is_remote ? PST_OUT_OF_RANGE : status; /* no warming would help */
+}
+
+/* ---- loading segments and indexes ---- */
+
+/* Rebuilds the indexes of `segment`, which is open, into `to`. */
+static enum pst_status rebuild_indexes(struct log *log, const struct segment *segment, struct segment *to)
+{
+    struct record_batch_info batch;
+    int64_t position = 0;
+    int64_t interval;
+    enum pst_status status;
+
+    pthread_mutex_lock(&log->append_lock);
+    interval = log->config.index_interval_bytes;
+    pthread_mutex_unlock(&log->append_lock);
+    segment_clear_indexes(to);
+    while ((status = segment_read_header(segment, position, segment->size_bytes, true, &batch)) == PST_OK) {
+        segment_note_append(to, batch.last_offset, position, batch.size_bytes, batch.max_timestamp_ms,
+                            interval);
+        position += batch.size_bytes;
+    }
+    /* Batches before the damage can be found; reads of the rest report the damage. */
+    if (status == PST_CORRUPT || status == PST_IO)
+        return PST_OK;
+    if (status != PST_EOF)
+        return status;
+    status = segment_write_indexes(to);
+    to->indexes_saved = status == PST_OK;
+    if (status == PST_IO || status == PST_OK)
+        return status;
+    /* The disk is full or the directory was removed. The indexes stay in memory, so the segment is
+     * readable. */
+    LOG_WARN("log.index.unsaved", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));
+    return PST_OK;
+}
+
+/* Moves the index arrays into `segment`, unless another thread has loaded them. The caller holds
+ * state_lock. */
+static void take_indexes(struct log *log, struct segment *segment, struct segment *from)
+{
+    if (segment->indexes_loaded)
+        return;
+    free(segment->offsets);
+    free(segment->times);
+    segment->offsets = from->offsets;
+    segment->offset_count = from->offset_count;
+    segment->offset_capacity = from->offset_capacity;
+    segment->times = from->times;
+    segment->time_count = from->time_count;
+    segment->time_capacity = from->time_capacity;
+    segment->max_timestamp_ms = from->max_timestamp_ms;
+    segment->max_timestamp_offset = from->max_timestamp_offset;
+    segment->indexes_loaded = true;
+    segment->indexes_saved = from->indexes_saved;
+    segment->used = ++log->index_uses;
+    log_bound_indexes(log);
+    from->offsets = NULL;
+    from->times = NULL;
+}
+
+enum pst_status log_load_indexes(struct log *log, struct segment *segment)
+{
+    struct listed_segment listed = {.base_offset = segment->base_offset, .size_bytes = segment->size_bytes};
+    struct segment *shadow = NULL;
+    enum pst_status status = segment_new_listed(log->env.files, log->path, &listed, 0, &shadow);
+
+    if (status != PST_OK)
+        return status;
+    status = segment_load_indexes(shadow);
+    if (status == PST_CORRUPT)
+        status = rebuild_indexes(log, segment, shadow);
+    if (status == PST_OK) {
+        pthread_mutex_lock(&log->state_lock);
+        take_indexes(log, segment, shadow);
+        pthread_mutex_unlock(&log->state_lock);
+    }
+    segment_unref(shadow);
+    return status;
+}
+
+/* Opens the segment for `offset`, loads its indexes and returns it with a reference. Blocks. Returns
+ * PST_CORRUPT if its file is missing, PST_NOMEM if memory or descriptors are short for now, or
+ * PST_OFFLINE. */
+static enum pst_status warm_segment(struct log *log, int64_t offset, struct segment **ret)
+{
+    enum pst_status status;
+    struct segment *segment;
+    bool loaded;
+
+    log_make_room(log);
+    pthread_mutex_lock(
+        &log->files_lock); /* Keeps compaction from putting other files under the segment's names. */
+    pthread_mutex_lock(&log->state_lock);
+    segment = log->segments[log_segment_index(log, offset)];
+    segment->file_used = open_files_clock();
+    segment_ref(segment);
+    loaded = segment->indexes_loaded;
+    pthread_mutex_unlock(&log->state_lock);
+    status = segment_ready(segment);
+    if (status == PST_NOT_FOUND) {
+        log_check_file(log, segment); /* only this segment's records are lost */
+        status = PST_CORRUPT;
+    }
+    txn_index_keep_file(segment->txns); /* a reader of the segment may need it next */
+    if (status == PST_OK && !loaded)
+        status = log_load_indexes(log, segment);
+    pthread_mutex_unlock(&log->files_lock);
+    if (status == PST_OK) {
+        *ret = segment;
+        return PST_OK;
+    }
+    if (status == PST_NOMEM)
+        LOG_WARN("log.segment.unread", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));
+    segment_unref(segment);
+    if (status == PST_CORRUPT || status == PST_NOMEM)
+        return status;
+    log_fail(log, "opening a segment", status); /* includes a loss of permission to read the files */
+    return PST_OFFLINE;
+}
+
+void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
+{
+    enum pst_status status;
+
+    do { /* like log_read, continue in the next segment if compaction left nothing here */
+        struct segment *segment;
+        struct scan_start origin;
+        int64_t position;
+        uint32_t batch_bytes;
+
+        status = warm_segment(log, offset, &segment);
+        if (status == PST_NOMEM) /* a throttle: the reader retries as soon as this returns */
+            usleep(NO_ROOM_PAUSE_US);
+        if (status != PST_OK)
+            return;
+        segment_unref(segment);
+        if (find_scan_start(log, offset, 0, &origin) != PST_OK)
+            return;
+        status = scan_to(&origin, offset, true, &position, &batch_bytes); /* loads the pages */
+        if (status == PST_OK) {
+            last_position_before(log, &origin, end_offset, true, &status);
+            segment_note_read(origin.segment, position, WARM_AHEAD_BYTES);
+            readahead(origin.segment->fd, position, WARM_AHEAD_BYTES);
+        }
+        if (status == PST_CORRUPT) {
+            leave_failure(log, origin.segment, offset);
+        } else if (status == PST_EOF &&
+                   next_segment_start(log, origin.segment->base_offset, &offset) != PST_OK) {
+            status = PST_OK; /* the end of the log */
+        }
+        segment_unref(origin.segment);
+    } while (status == PST_EOF);
+}
+
+/* ---- searching by time ---- */
+
+#define USUAL_BATCH_BYTES (2u << 20) /* the memory budget never refuses such a batch */
+
+static enum pst_status read_segment_batch(const struct segment *segment, int64_t position,
+                                          uint32_t size_bytes, uint8_t **ret)
+{
+    uint8_t *bytes = malloc(size_bytes);
+    enum pst_status status;
+
+    if (bytes == NULL)
+        return PST_NOMEM;
+    segment_note_read(segment, position, size_bytes);
+    status = file_read_exactly(segment->fd, bytes, size_bytes, position);
+    if (status == PST_OK)
+        *ret = bytes;
+    else
+        free(bytes);
+    return status;
+}
+
+/* Searches a batch that contains the log start, and ignores the records below it. */
+static enum pst_status find_time_behind(const uint8_t *bytes, uint32_t size_bytes, int64_t timestamp_ms,
+                                        int64_t start_offset, int64_t *ret_offset, int64_t *ret_timestamp_ms)
+{
+    struct record_stream records;
+    struct record record;
+    enum pst_status status;
+
+    record_stream_open_keys(&records, bytes, size_bytes);
+    while ((status = record_stream_next(&records, &record)) == PST_OK) {
+        if (record.offset < start_offset || record.timestamp_ms < timestamp_ms)
+            continue;
+        *ret_offset = record.offset;
+        *ret_timestamp_ms = record.timestamp_ms;
+        break;
+    }
+    record_stream_close(&records);
+    if (status == PST_BUSY)
+        return PST_NOMEM;
+    return status == PST_EOF ? PST_NOT_FOUND : status;
+}
+
+/* Searches from `position` for the first record that reaches the timestamp. Returns PST_EOF if this
+ * segment has none. */
+static enum pst_status find_time_in(const struct segment *segment, int64_t position, int64_t size_bytes,
+                                    int64_t timestamp_ms, int64_t start_offset, int64_t *ret_offset,
+                                    int64_t *ret_timestamp_ms, int32_t *ret_epoch)
+{
+    struct record_batch_info batch;
+    enum pst_status status;
+
+    for (;; position += batch.size_bytes) {
+        struct memory_claim claim = {.granted_bytes = USUAL_BATCH_BYTES};
+        size_t claimed_bytes = 0;
+        uint8_t *bytes = NULL;
+
+        status = segment_read_header(segment, position, size_bytes, true, &batch);
+        if (status != PST_OK)
+            return status;
+        if (batch.max_timestamp_ms < timestamp_ms || batch.last_offset < start_offset)
+            continue;
+        status = memory_claim_set(&claim, &claimed_bytes, min_size(batch.size_bytes, memory_claim_limit()));
+        if (status != PST_OK)
+            return PST_NOMEM;
+        status = read_segment_batch(segment, position, batch.size_bytes, &bytes);
+        if (status == PST_OK && batch.base_offset < start_offset)
+            status = find_time_behind(bytes, batch.size_bytes, timestamp_ms, start_offset, ret_offset,
+                                      ret_timestamp_ms);
+        else if (status == PST_OK)
+            status = record_batch_find_time(bytes, batch.size_bytes, BATCH_INFLATED_BYTES_MAX, timestamp_ms,
+                                            ret_offset, ret_timestamp_ms);
+        free(bytes);
+        memory_claim_drop(&claim, &claimed_bytes);
+        *ret_epoch = batch.leader_epoch;
+        if (status != PST_NOT_FOUND)
+            return status;
+    }
+}
+
+/* Whether the time index of the unreadable segment that holds `offset` shows that a search can pass it. */
+static bool is_before_time(struct log *log, int64_t offset, int64_t timestamp_ms)
+{
+    struct segment *segment;
+    int64_t newest_ms;
+    bool sealed;
+
+    pthread_mutex_lock(&log->state_lock);
+    segment = log->segments[log_segment_index(log, offset)];
+    segment_ref(segment);
+    sealed = segment->sealed;
+    pthread_mutex_unlock(&log->state_lock);
+    newest_ms = sealed ? segment_stored_timestamp(segment) : NO_TIMESTAMP;
+    segment_unref(segment);
+    return newest_ms != NO_TIMESTAMP && newest_ms < timestamp_ms;
+}
+
+static enum pst_status find_time_from(struct log *log, int64_t segment_offset, int64_t timestamp_ms,
+                                      int64_t start_offset, int64_t *ret_offset, int64_t *ret_timestamp_ms,
+                                      int32_t *ret_epoch, int64_t *ret_next)
+{
+    struct segment *segment;
+    struct scan_start origin;
+    int64_t scan_offset;
+    int64_t max_ms;
+    enum pst_status status = warm_segment(log, segment_offset, &segment);
+
+    if (status == PST_CORRUPT && is_before_time(log, segment_offset, timestamp_ms))
+        return next_segment_start(log, segment_offset, ret_next) == PST_OK ? PST_EOF : PST_NOT_FOUND;
+    if (status != PST_OK)
+        return status;
+    pthread_mutex_lock(&log->state_lock);
+    max_ms = segment->incomplete ? INT64_MAX : segment->max_timestamp_ms;
+    scan_offset = segment_find_time(segment, timestamp_ms);
+    origin.position = segment_find(segment, scan_offset);
+    origin.size_bytes = segment->size_bytes;
+    pthread_mutex_unlock(&log->state_lock);
+    status = PST_EOF;
+    if (max_ms >= timestamp_ms)
+        status = find_time_in(segment, origin.position, origin.size_bytes, timestamp_ms, start_offset,
+                              ret_offset, ret_timestamp_ms, ret_epoch);
+    if (status == PST_CORRUPT || status == PST_IO) {
+        log_report_damage(log, scan_offset, true);
+        status = is_before_time(log, segment_offset, timestamp_ms) ? PST_EOF : PST_CORRUPT;
+    }
+    if (status == PST_EOF && next_segment_start(log, segment->base_offset, ret_next) != PST_OK)
+        status = PST_NOT_FOUND;
+    segment_unref(segment);
+    return status;
+}
+
+enum pst_status log_find_time(struct log *log, int64_t timestamp_ms, int64_t end_offset, int64_t *ret_offset,
+                              int64_t *ret_timestamp_ms, int32_t *ret_epoch)
+{
+    int64_t start = log->start_offset;
+    int64_t at = start;
+    enum pst_status status;
+
+    if (log_is_offline(log))
+        return PST_OFFLINE;
+    do
+        status = find_time_from(log, at, timestamp_ms, start, ret_offset, ret_timestamp_ms, ret_epoch, &at);
+    while (status == PST_EOF);
+    if (status == PST_OK && *ret_offset >= end_offset)
+        status = PST_NOT_FOUND;
+    return status;
+}
+
+/* Raises *max_ms to the largest timestamp of the batch's records from `start_offset` on. */
+static enum pst_status max_time_in_batch(const struct segment *segment, int64_t position, uint32_t size_bytes,
+                                         int64_t start_offset, int64_t *max_ms)
+{
+    struct record_stream records;
+    struct record record;
+    uint8_t *bytes;
+    enum pst_status status = read_segment_batch(segment, position, size_bytes, &bytes);
+
+    if (status != PST_OK)
+        return status;
+    record_stream_open_keys(&records, bytes, size_bytes);
+    while ((status = record_stream_next(&records, &record)) == PST_OK) {
+        if (record.offset >= start_offset && record.timestamp_ms > *max_ms)
+            *max_ms = record.timestamp_ms;
+    }
+    record_stream_close(&records);
+    free(bytes);
+    if (status == PST_BUSY)
+        return PST_NOMEM;
+    return status == PST_EOF ? PST_OK : status;
+}
+
+/* Finds the segment's largest timestamp from `start_offset` on. Reads only if that is inside the segment. */
+static enum pst_status max_time_in_segment(struct log *log, const struct segment *segment,
+                                           int64_t start_offset, int64_t *ret_ms)
+{
+    struct record_batch_info batch;
+    struct scan_start scan;
+    enum pst_status status;
+
+    pthread_mutex_lock(&log->state_lock);
+    *ret_ms = segment->max_timestamp_ms;
+    scan.position = segment_find(segment, start_offset);
+    scan.size_bytes = segment->size_bytes;
+    pthread_mutex_unlock(&log->state_lock);
+    if (start_offset <= segment->base_offset)
+        return PST_OK;
+    *ret_ms = NO_TIMESTAMP;
+    while ((status = segment_read_header(segment, scan.position, scan.size_bytes, true, &batch)) == PST_OK) {
+        if (batch.base_offset < start_offset && batch.last_offset >= start_offset)
+            status = max_time_in_batch(segment, scan.position, batch.size_bytes, start_offset, ret_ms);
+        else if (batch.base_offset >= start_offset && batch.max_timestamp_ms > *ret_ms)
+            *ret_ms = batch.max_timestamp_ms;
+        if (status != PST_OK)
+            return status;
+        scan.position += batch.size_bytes;
+    }
+    return status == PST_EOF ? PST_OK : status;
+}
+
+/* Takes the largest timestamp of the records from `from_offset` on, and finds a record of the log with it. */
+static enum pst_status find_max_time_from(struct log *log, int64_t from_offset, int64_t *ret_offset,
+                                          int64_t *ret_timestamp_ms, int32_t *ret_epoch)
+{
+    int64_t best_ms = NO_TIMESTAMP;
+    int64_t offset = log->start_offset;
+    int64_t next = offset;
+    enum pst_status status;
+
+    do {
+        struct segment *segment;
+        int64_t max_ms;
+
+        status = warm_segment(log, next, &segment);
+        if (status == PST_OK) {
+            status = max_time_in_segment(log, segment, from_offset, &max_ms);
+            if (max_ms > best_ms) {
+                best_ms = max_ms;
+                offset = segment->base_offset;
+            }
+            segment_unref(segment);
+        }
+        if (status != PST_OK && status != PST_CORRUPT)
+            return status;
+    } while (next_segment_start(log, next, &next) == PST_OK);
+    if (best_ms == NO_TIMESTAMP)
+        return PST_NOT_FOUND;
+    status = find_time_from(log, offset, best_ms, log->start_offset, ret_offset, ret_timestamp_ms, ret_epoch,
+                            &next);
+    return status == PST_EOF ? PST_NOT_FOUND : status;
+}
+
+enum pst_status log_find_max_time(struct log *log, int64_t *ret_offset, int64_t *ret_timestamp_ms,
+                                  int32_t *ret_epoch)
+{
+    enum pst_status status = find_max_time_from(log, 0, ret_offset, ret_timestamp_ms, ret_epoch);
+
+    if (status == PST_NOT_FOUND) /* the first segment's largest timestamp may be below the log start */
+        status = find_max_time_from(log, log->start_offset, ret_offset, ret_timestamp_ms, ret_epoch);
+    return status;
+}

@@ -1,0 +1,773 @@
+/* Opens a log's files. They are trusted after a clean shutdown; otherwise everything above the recovery
+ * point is verified. */
+#include "broker/core/log/damage.h"
+#include "broker/core/log/files/listing.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/old_format.h"
+#include "broker/core/log/files/segment_gap.h"
+#include "broker/core/log/log_internal.h"
+#include "broker/core/log/log_manifest.h"
+#include "broker/core/log/producer_history.h"
+#include "broker/core/log/remote_start.h"
+#include "broker/core/log/swap.h"
+#include "broker/core/log/truncation_save.h"
+#include "broker/core/log/verify.h"
+#include "common/array.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+#include "protocol/record_batch.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* The state of a scan through segments. */
+struct scan {
+    struct log *log;
+    struct segment *segment;
+    int64_t position;
+    int64_t next_offset;
+    int64_t offset_limit; /* base offset of the next segment; a batch that reaches it was never published */
+    int32_t epoch;
+    int32_t stored_epoch; /* the latest epoch in leader-epoch-checkpoint */
+    int64_t replay_from;  /* the producer state covers everything below */
+    int64_t snapshot_offset;
+    int64_t recovery_point;
+    int64_t sealed_end; /* the manifest lists the segments below; damage there truncates nothing */
+    _Atomic int64_t *verified_bytes; /* may be NULL */
+    int64_t *truncated_bytes;        /* may be NULL */
+    bool has_snapshots;
+    bool trusted;     /* the files are as a clean shutdown leaves them */
+    bool epochs_lost; /* the epoch cache is empty or contradicts the batches */
+    uint8_t *batch;
+    size_t batch_capacity;
+    bool old_magic;
+};
+
+static enum pst_status replay_producer(struct scan *scan, const struct record_batch_info *info)
+{
+    struct log *log = scan->log;
+    struct aborted_txn aborted;
+    bool is_aborted = false;
+    enum pst_status status = PST_OK;
+
+    if (info->producer_id < 0 || info->last_offset < scan->replay_from)
+        return PST_OK;
+    status = producer_state_replay(log->producers, info, scan->batch, &aborted, &is_aborted);
+    if (status == PST_OK && is_aborted) {
+        status = log_note_aborted(log, scan->segment, &aborted);
+        if (status == PST_INVALID) /* the index already has this entry */
+            status = PST_OK;
+    }
+    return status;
+}
+
+/* Adds the epoch of a verified batch to the epoch cache. */
+static enum pst_status note_scanned_epoch(struct scan *scan, const struct record_batch_info *info)
+{
+    struct epoch_cache *epochs = scan->log->epochs;
+
+    if (info->leader_epoch < 0 || info->leader_epoch == epoch_cache_latest(epochs))
+        return PST_OK;
+    if (info->leader_epoch < epoch_cache_latest(epochs)) {
+        scan->epochs_lost = true;
+        return PST_OK;
+    }
+    return epoch_cache_assign(epochs, info->leader_epoch, info->base_offset, &scan->log->epochs_unsaved);
+}
+
+/* Reads one batch and checks everything that a torn or stale tail could get wrong. Returns PST_EOF at the
+ * end of the file, and PST_CORRUPT where the valid part ends. */
+static enum pst_status scan_batch(struct scan *scan, bool verify)
+{
+    struct segment *segment = scan->segment;
+    struct record_batch_info info;
+    enum pst_status status = segment_read_header(segment, scan->position, segment->size_bytes, true, &info);
+
+    if (status == PST_CORRUPT && old_format_is_at(segment->path, scan->position))
+        scan->old_magic = true;
+    if (status != PST_OK)
+        return status;
+    if (info.base_offset < scan->next_offset || info.last_offset < info.base_offset ||
+        info.last_offset >= scan->offset_limit || info.last_offset - segment->base_offset > INT32_MAX ||
+        (info.leader_epoch >= 0 && info.leader_epoch < scan->epoch))
+        return PST_CORRUPT;
+    if (verify || (info.attributes & RECORD_BATCH_CONTROL) != 0) {
+        if (!ARRAY_RESERVE(scan->batch, scan->batch_capacity, info.size_bytes))
+            return PST_NOMEM;
+        status = file_read_exactly(segment->fd, scan->batch, info.size_bytes, scan->position);
+        if (status != PST_OK)
+            return status;
+        if (verify && !record_batch_crc_matches(scan->batch, info.size_bytes)) {
+            if (!segment_can_keep_batch(segment, scan->position, &info, scan->recovery_point))
+                return PST_CORRUPT;
+            segment->damage.was_damaged = true; /* log_verify_suspects reports it */
+        }
+    }
+    status = replay_producer(scan, &info);
+    if (status == PST_OK && verify)
+        status = note_scanned_epoch(scan, &info);
+    if (status != PST_OK)
+        return status;
+    if (verify)
+        segment_note_append(segment, info.last_offset, scan->position, info.size_bytes, info.max_timestamp_ms,
+                            scan->log->config.index_interval_bytes);
+    scan->position += info.size_bytes;
+    if (verify && scan->verified_bytes != NULL)
+        atomic_fetch_add_explicit(scan->verified_bytes, info.size_bytes, memory_order_relaxed);
+    scan->next_offset = info.last_offset + 1;
+    if (info.leader_epoch >= 0)
+        scan->epoch = info.leader_epoch;
+    return status;
+}
+
+/* Truncates the segment to its valid part, before any append or read. The truncation is synced, or a power
+ * loss could bring back old bytes after new ones. A tail of zeros is not synced: zeros are harmless if
+ * they return, and syncing a busy log's recent writes is slow. */
+static enum pst_status truncate_segment_tail(struct log *log, struct segment *segment, int64_t position)
+{
+    bool durably = !segment_ends_in_zeros(segment, position);
+
+    if (durably)
+        LOG_WARN("log.recovery.cut", "file=%s from_bytes=%" PRId64 " to_bytes=%" PRId64, segment->path,
+                 (int64_t)segment->size_bytes, position);
+    if (log->env.files->ftruncate(segment->fd, position) != 0 ||
+        (durably && log->env.files->fsync(segment->fd) != 0))
+        return PST_IO;
+    atomic_store(&segment->size_bytes, position);
+    return PST_OK;
+}
+
+/* Follows the headers of the last segment as far as they go. */
+static int64_t end_of_saved_tail(const struct truncation_save *save)
+{
+    const struct segment *last = log_active(save->log);
+    int64_t position = save->first_index + 1 == save->end_index ? save->position : 0;
+    int64_t end_offset = last->base_offset;
+    struct record_batch_info batch;
+
+    while (segment_read_header(last, position, last->size_bytes, true, &batch) == PST_OK &&
+           batch.last_offset < INT64_MAX) {
+        position += batch.size_bytes;
+        end_offset = batch.last_offset + 1;
+    }
+    return end_offset;
+}
+
+/* Sets aside the batches after the bad bytes at `position` of segment `index`, and the later segments,
+ * because a standalone broker has no other copy. The log is about to end at end_offset. A failure is only
+ * logged. */
+static void save_tail(struct log *log, unsigned index, int64_t position, int64_t end_offset)
+{
+    const struct segment *segment = log->segments[index];
+    struct truncation_save save = {
+        .log = log, .kind = SET_ASIDE_UNCERTAIN, .first_index = index, .end_index = log->segment_count};
+    struct record_batch_info first;
+    enum pst_status status;
+
+    if (log->env.replicated || segment_ends_in_zeros(segment, position))
+        return;
+    save.position = segment_find_later_batch(segment, position + 1, end_offset, &first);
+    if (save.position >= 0) {
+        save.from_offset = first.base_offset;
+        if (!segment_may_be_unfinished(segment, position, save.position))
+            save.kind = SET_ASIDE_COMMITTED;
+    } else if (index + 1 < log->segment_count) {
+        save.position = segment->size_bytes;
+        save.from_offset = log->segments[index + 1]->base_offset;
+    } else {
+        return;
+    }
+    save.end_offset = end_of_saved_tail(&save);
+    status = truncation_save_write(&save);
+    if (status != PST_OK)
+        LOG_WARN("log.recovery.unsaved", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));
+    truncation_save_finish(&save);
+}
+
+/* Deletes all but the first `keep` segments, because records are missing before the others. */
+static enum pst_status drop_after(struct log *log, unsigned keep)
+{
+    static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot"};
+    enum pst_status status = PST_OK;
+
+    while (log->segment_count > keep) {
+        struct segment *segment = log->segments[--log->segment_count];
+
+        LOG_WARN("log.recovery.dropped", "file=%s", segment->path);
+        for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
+            char *path = segment_file_path(log->path, segment->base_offset, suffixes[i]);
+
+            if (path == NULL)
+                status = PST_NOMEM;
+            else if (log->env.files->unlink(path) != 0 && errno != ENOENT)
+                status = PST_IO; /* a later roll could collide with this file */
+            free(path);
+        }
+        segment_unref(segment);
+    }
+    if (status == PST_OK && file_sync_dir(log->env.files, log->path) != PST_OK)
+        status = PST_IO;
+    return status;
+}
+
+/* Verifies one segment batch by batch and rebuilds its indexes. Sets *ret_torn if invalid bytes follow the
+ * valid part. */
+static enum pst_status verify_segment(struct scan *scan, bool *ret_torn)
+{
+    struct segment *segment = scan->segment;
+    enum pst_status status;
+
+    segment_clear_indexes(segment);
+    status = txn_index_clear(segment->txns);
+    if (status != PST_OK)
+        return status;
+    scan->position = 0;
+    do
+        status = scan_batch(scan, true);
+    while (status == PST_OK);
+    *ret_torn = status == PST_CORRUPT;
+    if (status == PST_EOF || status == PST_CORRUPT)
+        return PST_OK;
+    return status;
+}
+
+/* Replays the batch headers of a trusted segment into the producer state, from replay_from on. */
+static enum pst_status replay_segment(struct scan *scan, struct segment *segment)
+{
+    enum pst_status status = PST_OK;
+
+    scan->segment = segment;
+    scan->next_offset = segment->base_offset;
+    scan->offset_limit = INT64_MAX;
+    scan->epoch = NO_EPOCH;
+    if (!segment->indexes_loaded)
+        status = segment_load_indexes(segment);
+    if (status != PST_OK && status != PST_CORRUPT) /* without an index, scan from the start */
+        return status;
+    scan->position = segment->indexes_loaded ? segment_find(segment, scan->replay_from) : 0;
+    do
+        status = scan_batch(scan, false);
+    while (status == PST_OK);
+    return status == PST_EOF ? PST_OK : status;
+}
+
+/* Restores the producer state at the start of segment `end` from a snapshot and the headers after it.
+ * Damage in synced data is reported but not truncated, because that would lose everything after it. */
+static enum pst_status load_producers(struct scan *scan, unsigned end)
+{
+    struct log *log = scan->log;
+    enum pst_status status = PST_OK;
+
+    producer_state_clear(log->producers); /* an earlier pass may have replayed further */
+    if (scan->has_snapshots)
+        status =
+            producer_snapshot_load(log->producers, log->env.files, log->path, log->segments[0]->base_offset,
+                                   end < log->segment_count ? log->segments[end]->base_offset : INT64_MAX,
+                                   clock_wall_ms(log->env.clock), &scan->snapshot_offset);
+    if (status == PST_OK)
+        status = producer_history_complete(log, log->producers, scan->snapshot_offset);
+
+    scan->replay_from = scan->snapshot_offset > 0 ? scan->snapshot_offset : log->segments[0]->base_offset;
+    for (unsigned i = log_segment_index(log, scan->replay_from); i < end && status == PST_OK; i++) {
+        status = replay_segment(scan, log->segments[i]);
+        if (status == PST_CORRUPT && !scan->old_magic) {
+            LOG_ERROR("log.damaged", "file=%s position_bytes=%" PRId64 LOG_DAMAGE_HELP, scan->segment->path,
+                      scan->position);
+            status = PST_OK;
+        }
+        if (status == PST_OK && txn_index_flush(log->segments[i]->txns) != PST_OK)
+            status = PST_IO;
+        segment_close_files(log->segments[i]);
+    }
+    return status;
+}
+
+/* Rebuilds the transaction index from the markers, in a temporary file. If the process is killed first,
+ * the next start finds the damaged file again. */
+static enum pst_status restore_txn_index(struct scan *scan, unsigned index, const char *path,
+                                         const char *temporary)
+{
+    const struct file_ops *files = scan->log->env.files;
+    struct segment *segment = scan->log->segments[index];
+    enum pst_status status = txn_index_renamed(segment->txns, temporary);
+
+    if (status == PST_OK && files->unlink(temporary) != 0 && errno != ENOENT)
+        status = pst_status_of_errno(errno);
+    if (status == PST_OK)
+        status = load_producers(scan, index);
+    scan->replay_from = segment->base_offset;
+    if (status == PST_OK)
+        status = replay_segment(scan, segment);
+    if (status == PST_CORRUPT && !scan->old_magic) /* the damage is reported when it is read */
+        status = PST_OK;
+    if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
+        status = PST_IO;
+    if (status == PST_OK &&
+        (txn_index_count(segment->txns) > 0 ? files->rename(temporary, path) : files->unlink(path)) != 0 &&
+        errno != ENOENT)
+        status = pst_status_of_errno(errno);
+    return status == PST_OK ? txn_index_renamed(segment->txns, path) : status;
+}
+
+/* Rebuilds the damaged transaction indexes before segment `end`; verification rebuilds the later ones.
+ * Without its index entry, an aborted transaction would pass for a committed one. */
+static enum pst_status restore_txn_indexes(struct scan *scan, unsigned end)
+{
+    struct log *log = scan->log;
+    enum pst_status status = PST_OK;
+
+    for (unsigned i = 0; i < end && status == PST_OK; i++) {
+        const struct segment *segment = log->segments[i];
+        char *path, *temporary;
+
+        if (!segment->txns_damaged)
+            continue;
+        path = segment_file_path(log->path, segment->base_offset, ".txnindex");
+        temporary = segment_file_path(log->path, segment->base_offset, ".txnindex.tmp");
+        status = path == NULL || temporary == NULL ? PST_NOMEM : restore_txn_index(scan, i, path, temporary);
+        free(path);
+        free(temporary);
+        if (status == PST_OK)
+            LOG_WARN("log.txnindex.rebuilt", "file=%s aborted=%u", segment->path,
+                     txn_index_count(segment->txns));
+    }
+    return status;
+}
+
+static char *refusal(const struct segment *segment)
+{
+    char *text;
+
+    return asprintf(&text,
+                    "%s holds messages of format 0 or 1 (before Kafka 0.11), which Penstock does not read. "
+                    "The file is "
+                    "intact and unchanged: start Apache Kafka on this directory, and copy the topic with "
+                    "MirrorMaker or "
+                    "remove the old records with kafka-delete-records",
+                    segment->path) < 0
+               ? NULL
+               : text;
+}
+
+/* After a clean shutdown, finds the end offset from the headers after the last index entry. Returns
+ * PST_CORRUPT if the segment has to be verified after all. */
+static enum pst_status trust_last(struct scan *scan)
+{
+    struct segment *last = log_active(scan->log);
+    enum pst_status status = load_producers(scan, scan->log->segment_count);
+
+    if (status == PST_OK && !last->indexes_loaded)
+        status = segment_load_indexes(last);
+    if (status != PST_OK)
+        return status;
+    scan->segment = last;
+    scan->replay_from = INT64_MAX; /* load_producers has replayed everything */
+    scan->position = segment_find(last, INT64_MAX);
+    scan->next_offset = last->base_offset;
+    scan->offset_limit = INT64_MAX;
+    scan->epoch = NO_EPOCH;
+    while ((status = scan_batch(scan, false)) == PST_OK)
+        continue;
+    /* The segment has lost whole batches that the producer state and the transaction index still include. */
+    if (status == PST_EOF && scan->snapshot_offset > scan->next_offset)
+        return PST_CORRUPT;
+    return status == PST_EOF ? PST_OK : status;
+}
+
+/* Adds the listed segments to the log. Their files are opened on first use. */
+static enum pst_status take_segments(struct log *log, const struct segment_listing *listing)
+{
+    int64_t now_ms = clock_wall_ms(log->env.clock);
+    enum pst_status status = PST_OK;
+
+    for (unsigned i = 0; i < listing->count && status == PST_OK; i++) {
+        struct segment *segment;
+
+        status = segment_new_listed(log->env.files, log->path, &listing->segments[i], now_ms, &segment);
+        if (status != PST_OK)
+            break;
+        segment->sealed = i + 1 < listing->count;
+        status = log_add_segment(log, segment);
+        if (status != PST_OK)
+            segment_unref(segment);
+    }
+    return status;
+}
+
+/* Whether the seal of segment i was completed. Indexes do not prove that, because a clean shutdown writes
+ * them too and appends continue afterwards. Segments that another broker compacted may lack their
+ * snapshots. */
+static bool is_sealed(const struct log *log, unsigned i)
+{
+    return i + 1 < log->segment_count && segment_has_index(log->segments[i]) &&
+           (log->cleaned_offset > log->segments[i]->base_offset ||
+            producer_snapshot_exists(log->path, log->segments[i + 1]->base_offset));
+}
+
+/* Whether segment i + 1 continues where segment i ends. Compaction leaves gaps on purpose, but only after
+ * a sealed segment: a follower does not append after such a gap until the seal is complete. */
+static bool next_follows(const struct scan *scan, unsigned i, bool was_sealed, bool torn)
+{
+    const struct log *log = scan->log;
+
+    return i + 1 == log->segment_count || log->segments[i + 1]->base_offset == scan->next_offset ||
+           (was_sealed && !torn);
+}
+
+/* Completes a seal that the crash interrupted. The producer state is that at `end`. */
+static enum pst_status finish_seal(struct log *log, struct segment *segment, int64_t end)
+{
+    enum pst_status status = segment_ready(segment);
+
+    if (status == PST_OK && log->env.files->fdatasync(segment->fd) != 0)
+        status = PST_IO;
+    if (status == PST_OK)
+        status = segment_write_indexes(segment);
+    segment->indexes_saved = status == PST_OK;
+    if (status == PST_OK)
+        status = log_write_snapshot(log, end);
+    segment_close_files(segment); /* there may be thousands of segments */
+    if (status != PST_NOSPACE)
+        return status;
+    LOG_WARN("log.seal.failed", "path=%s reason=\"%s\"", log->path, pst_status_text(status));
+    return PST_OK; /* the missing files are rebuilt from the log */
+}
+
+/* Verifies the segments from `first` on. Anything may follow the published end of a segment, such as
+ * preallocated zeros or a partly written batch, and is truncated. The log ends where records are missing. */
+static enum pst_status verify_tail(struct scan *scan, unsigned first)
+{
+    struct log *log = scan->log;
+    enum pst_status status = PST_OK;
+
+    scan->next_offset = log->segments[first]->base_offset;
+    scan->epoch = NO_EPOCH;
+    epoch_cache_truncate_from_end(log->epochs, scan->next_offset);
+    for (unsigned i = first; i < log->segment_count && status == PST_OK; i++) {
+        struct segment *segment = log->segments[i];
+        bool was_sealed = is_sealed(log, i);
+        bool torn = false;
+
+        scan->segment = segment;
+        if (scan->next_offset < segment->base_offset)
+            scan->next_offset = segment->base_offset;
+        scan->offset_limit = i + 1 < log->segment_count ? log->segments[i + 1]->base_offset : INT64_MAX;
+        status = verify_segment(scan, &torn);
+        if (status == PST_OK && scan->old_magic)
+            return PST_CORRUPT;
+        /* The index was rebuilt and may lie below the recovery point, where no flush would sync it. */
+        if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
+            status = PST_IO;
+        if (torn && scan->truncated_bytes != NULL)
+            *scan->truncated_bytes += segment->size_bytes - scan->position;
+        if (status == PST_OK && torn && scan->next_offset < scan->offset_limit)
+            save_tail(log, i, scan->position, scan->next_offset);
+        if (status == PST_OK && torn)
+            status = truncate_segment_tail(log, segment, scan->position);
+        if (status == PST_OK && !next_follows(scan, i, was_sealed, torn)) {
+            status = drop_after(log, i + 1);
+            segment->sealed = false;
+        }
+        if (status == PST_OK && segment->sealed)
+            status = finish_seal(log, segment, log->segments[i + 1]->base_offset);
+    }
+    return status;
+}
+
+/* Returns the segment that holds the recovery point. If a segment begins exactly there, the checkpoint may
+ * be older than the roll, and the previous segment may not be trimmed yet. A missing snapshot shows that,
+ * because a seal writes it last. */
+static unsigned first_to_verify(const struct scan *scan, int64_t recovery_point)
+{
+    const struct log *log = scan->log;
+    unsigned first = log_segment_index(log, recovery_point);
+
+    if (first > 0 && log->segments[first]->base_offset == recovery_point &&
+        recovery_point > scan->sealed_end && !producer_snapshot_exists(log->path, recovery_point))
+        first--;
+    return first;
+}
+
+/* Recovery reads only the last segments.  Old messages are the oldest of a log, or the oldest that Kafka's
+ * cleaner has not rewritten, so two more reads find them. */
+static bool has_old_closed_segment(struct scan *scan, const struct log_opening *opening)
+{
+    const struct log *log = scan->log;
+    unsigned first = log_segment_index(log, opening->log_start_checkpoint);
+    unsigned dirty = log_segment_index(log, opening->cleaner_checkpoint);
+
+    scan->segment = log->segments[first];
+    scan->old_magic = scan->segment->sealed && old_format_is_at(scan->segment->path, 0);
+    if (!scan->old_magic && dirty > first) {
+        scan->segment = log->segments[dirty];
+        scan->old_magic = scan->segment->sealed && old_format_is_at(scan->segment->path, 0);
+    }
+    return scan->old_magic;
+}
+
+static enum pst_status recover_segments(struct scan *scan, const struct log_opening *opening)
+{
+    struct log *log = scan->log;
+    unsigned first = opening->clean ? log->segment_count - 1 : first_to_verify(scan, opening->recovery_point);
+    enum pst_status status = restore_txn_indexes(scan, opening->clean ? log->segment_count : first);
+
+    if (status != PST_OK)
+        return status;
+    if (opening->clean) {
+        status = trust_last(scan);
+        scan->trusted = status == PST_OK;
+        if (status != PST_CORRUPT || scan->old_magic)
+            return status;
+        LOG_WARN("log.recovery.distrust", "file=%s", log_active(log)->path);
+    }
+    status = load_producers(scan, first);
+    return status == PST_OK ? verify_tail(scan, first) : status;
+}
+
+/* ---- leader epochs ---- */
+
+/* Returns an upper bound for the epochs before segment `index`: the epoch of its first batch, or of the
+ * log's last batch if there is no such segment. Returns INT32_MAX if it is unknown. */
+static int32_t epoch_before(const struct scan *scan, unsigned index)
+{
+    const struct log *log = scan->log;
+    struct record_batch_info info;
+
+    if (index == log->segment_count)
+        return scan->epoch == NO_EPOCH ? INT32_MAX : scan->epoch;
+    if (segment_read_header(log->segments[index], 0, log->segments[index]->size_bytes, true, &info) != PST_OK)
+        return INT32_MAX;
+    return info.leader_epoch;
+}
+
+/* Rebuilds the epoch cache from the batch headers. Epochs never fall along a log, so a segment is read
+ * only up to the epoch with which the next one begins. */
+static enum pst_status rebuild_epochs(const struct scan *scan)
+{
+    struct log *log = scan->log;
+    enum pst_status status = PST_OK;
+
+    epoch_cache_truncate_from_end(log->epochs, log->remote.start >= 0 ? log->segments[0]->base_offset : 0);
+    for (unsigned i = 0; i < log->segment_count && status == PST_OK; i++) {
+        const struct segment *segment = log->segments[i];
+        int32_t last = epoch_before(scan, i + 1);
+        struct record_batch_info info = {.size_bytes = 0};
+
+        for (int64_t at = 0; status == PST_OK && epoch_cache_latest(log->epochs) < last;
+             at += info.size_bytes) {
+            status = segment_read_header(segment, at, segment->size_bytes, true, &info);
+            if (status == PST_OK && info.leader_epoch > epoch_cache_latest(log->epochs))
+                status = epoch_cache_assign(log->epochs, info.leader_epoch, info.base_offset,
+                                            &log->epochs_unsaved);
+        }
+        if (status == PST_EOF || status == PST_CORRUPT) /* after damage, continue with the next segment */
+            status = PST_OK;
+        if (segment->sealed)
+            segment_close_files(log->segments[i]);
+    }
+    return status;
+}
+
+/* Whether the epochs begin after `start`. The epoch file may reflect a raised log start that the older log
+ * start checkpoint does not. */
+static bool epochs_begin_late(const struct log *log, int64_t start)
+{
+    struct record_batch_info first;
+
+    return epoch_cache_count(log->epochs) > 0 && epoch_cache_entry(log->epochs, 0).start_offset > start &&
+           segment_read_header(log->segments[0], 0, log->segments[0]->size_bytes, true, &first) == PST_OK &&
+           first.leader_epoch >= 0;
+}
+
+/* Reconciles the epoch cache with the batches. Epochs beyond the log end belong to lost records and are
+ * dropped. */
+static enum pst_status settle_epochs(struct scan *scan, int64_t start)
+{
+    struct log *log = scan->log;
+    enum pst_status status = PST_OK;
+
+    if (scan->epochs_lost || scan->epoch > scan->stored_epoch ||
+        (!scan->trusted && epochs_begin_late(log, start)))
+        status = rebuild_epochs(scan);
+    log->epochs_unsaved |= epoch_cache_truncate_from_end(log->epochs, scan->next_offset);
+    scan->trusted &= !log->epochs_unsaved;
+    scan->trusted &=
+        !epoch_cache_truncate_from_start(log->epochs, log->remote.start >= 0 ? log->remote.start : start);
+    return status;
+}
+
+static void sum_sizes(struct log *log)
+{
+    int64_t sum = 0;
+
+    for (unsigned i = 0; i < log->segment_count; i++)
+        sum += log->segments[i]->size_bytes;
+    atomic_store(&log->size_bytes, sum);
+}
+
+enum pst_status log_begin_empty(struct log *log, int64_t offset)
+{
+    struct segment *segment;
+    enum pst_status status =
+        segment_open(log->env.files, log->path, offset, true, clock_wall_ms(log->env.clock), &segment);
+
+    if (status != PST_OK)
+        return status;
+    status = log_add_segment(log, segment);
+    if (status != PST_OK)
+        segment_unref(segment);
+    log->dir_dirty = true;
+    return status;
+}
+
+/* segment.ms counts from the first batch. An empty or unreadable segment has no such timestamp. */
+static void note_first_timestamp(struct segment *segment)
+{
+    struct record_batch_info batch;
+
+    if (segment->first_timestamp_ms == NO_TIMESTAMP &&
+        segment_read_header(segment, 0, segment->size_bytes, true, &batch) == PST_OK)
+        segment->first_timestamp_ms = batch.max_timestamp_ms;
+}
+
+/* A tiered log trusts only its own files, because the directory's checkpoint does not say which start has
+ * risen. A replica without segments has lost its producers too, so it begins anew at the log start. */
+static enum pst_status apply_saved_starts(struct scan *scan, struct log_opening *opening)
+{
+    struct log *log = scan->log;
+    enum pst_status status;
+
+    if (log->remote.start >= 0 && log->segment_count > 0)
+        opening->log_start_checkpoint = log->remote.start;
+    status = log_apply_manifest(log, opening, &scan->sealed_end);
+    if (log->remote.start >= 0 && log->segment_count == 0 && log->env.replicated)
+        opening->log_start_checkpoint = log->remote.start;
+    return status;
+}
+
+static enum pst_status recover_files(struct log *log, struct log_opening *opening, char **ret_text)
+{
+    struct scan scan = {.log = log,
+                        .epoch = NO_EPOCH,
+                        .snapshot_offset = -1,
+                        .recovery_point = opening->recovery_point,
+                        .verified_bytes = opening->verified_bytes,
+                        .truncated_bytes = opening->truncated_bytes};
+    const char *reason = NULL;
+    struct segment_listing listing = {0};
+    int64_t start;
+    bool is_new;
+    enum pst_status status = epoch_cache_load(log->epochs, log->path, &reason);
+
+    if (status == PST_CORRUPT) {
+        LOG_WARN("log.epochs.corrupt", "path=%s reason=\"%s\"", log->path, reason);
+        status = PST_OK;
+    }
+    scan.epochs_lost = epoch_cache_count(log->epochs) == 0;
+    scan.stored_epoch = epoch_cache_latest(log->epochs);
+    if (status == PST_OK)
+        status = listing_read(log->path, &listing);
+    if (status == PST_OK && listing.left_over) {
+        free(listing.segments);
+        listing.segments = NULL;
+        status = swap_recover(log->env.files, log->path);
+        if (status == PST_OK)
+            status = listing_read(log->path, &listing);
+    }
+    if (status != PST_OK)
+        return status;
+    status = take_segments(log, &listing);
+    free(listing.segments);
+    scan.has_snapshots = listing.has_snapshots;
+    if (status == PST_OK && listing.has_remote_checkpoint)
+        status = log_load_remote_start(log, &scan.epochs_lost);
+    if (status == PST_OK)
+        status = apply_saved_starts(&scan, opening);
+    if (status == PST_OK)
+        log_find_emptied(log, opening);
+    if (status == PST_OK)
+        status = log_find_lost_active(log, opening, listing.last_snapshot_offset, &scan.sealed_end);
+    is_new = log->segment_count == 0;
+    if (status == PST_OK && is_new)
+        status = log_begin_empty(log, max_i64(opening->log_start_checkpoint, 0));
+    if (status != PST_OK)
+        return status;
+    atomic_store(&log->cleaned_offset, opening->cleaner_checkpoint);
+    scan.next_offset = log->segments[0]->base_offset;
+    if (!is_new)
+        status = has_old_closed_segment(&scan, opening) ? PST_CORRUPT : recover_segments(&scan, opening);
+    if (scan.old_magic)
+        *ret_text = refusal(scan.segment);
+    free(scan.batch);
+    if (status != PST_OK)
+        return status;
+    if (scan.next_offset < log_active(log)->base_offset)
+        scan.next_offset = log_active(log)->base_offset;
+    start = log->segments[0]->base_offset;
+    if (opening->log_start_checkpoint > start)
+        start = opening->log_start_checkpoint;
+    if (start > scan.next_offset)
+        start = scan.next_offset;
+    if (log->remote.start > start)
+        atomic_store(&log->remote.start, start);
+    status = settle_epochs(&scan, start);
+    if (status != PST_OK)
+        return status;
+    if (scan.trusted && (scan.next_offset == 0 || scan.snapshot_offset == scan.next_offset))
+        log->closed_end = scan.next_offset;
+    if (!scan.trusted &&
+        scan.has_snapshots) { /* The next clean start would trust the snapshots of truncated records. */
+        status = producer_snapshot_remove(log->env.files, log->path, scan.next_offset + 1, INT64_MAX);
+        if (status != PST_OK)
+            return status;
+    }
+    note_first_timestamp(log_active(log));
+    atomic_store(&log->start_offset, start);
+    if (log->cleaned_offset > scan.next_offset) /* otherwise new records would count as compacted */
+        atomic_store(&log->cleaned_offset, -1);
+    atomic_store(&log->end_offset, scan.next_offset);
+    log_settle_txns(log);
+    log->last_high_watermark = clamp_i64(opening->high_watermark_checkpoint, start, scan.next_offset);
+    if (log->env.replicated)
+        atomic_store(&log->high_watermark, log->last_high_watermark);
+    /* The next flush syncs what was verified but may not be durable. */
+    atomic_store(&log->recovery_point,
+                 opening->clean ? scan.next_offset : min_i64(opening->recovery_point, scan.next_offset));
+    if (log->recovery_point < scan.next_offset)
+        atomic_store(&log->unflushed_since_ms, clock_monotonic_us(log->env.clock) / 1000);
+    status = log_find_gaps(log, opening, scan.sealed_end);
+    if (status != PST_OK)
+        return status;
+    log_bound_indexes(log);
+    sum_sizes(log);
+    atomic_store(&log->active_closed, log_active(log)->fd < 0); /* an empty segment was never opened */
+    return PST_OK;
+}
+
+enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text)
+{
+    struct log_opening adjusted = *opening;
+    enum pst_status status = recover_files(log, &adjusted, ret_text);
+
+    if (status != PST_OK)
+        return status;
+    atomic_store(&log->recent_from, log->end_offset);
+    log_verify_suspects(log);
+    /* The manifest must not name offsets that the log will now use again. */
+    if ((log->manifest.exists || log->remote.start >= 0) &&
+        (log->manifest.lost_end || log->start_offset < adjusted.log_start_checkpoint)) {
+        pthread_mutex_lock(&log->files_lock);
+        status = log_save_manifest(log);
+        pthread_mutex_unlock(&log->files_lock);
+    }
+    if (status == PST_OK && log->had_damage &&
+        !log->env.replicated) /* the next start may lack the evidence */
+        log_refresh_manifest(log);
+    if (opening->clean) /* thousands of partitions may stay idle */
+        log_close_files(log, UINT64_MAX, UINT_MAX);
+    return status;
+}

@@ -1,0 +1,143 @@
+#include "broker/core/log/repair/txn_rebuild.h"
+
+#include "broker/core/log/files/segment_reader.h"
+#include "broker/core/log/log_internal.h"
+#include "common/minmax.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#define REBUILD_BUFFER_BYTES (256u << 10)
+
+struct txn_replay {
+    struct producer_state *producers;
+    struct segment_reader reader;
+    int64_t from_offset; /* the producer state covers everything below */
+};
+
+/* `txns` receives the aborted transactions, unless it is NULL. */
+static enum pst_status replay_txn_batch(struct txn_replay *replay, const struct record_batch_info *info,
+                                        const uint8_t *bytes, struct txn_index *txns)
+{
+    struct aborted_txn aborted;
+    bool is_aborted = false;
+    enum pst_status status;
+
+    if (info->producer_id < 0 || info->last_offset < replay->from_offset)
+        return PST_OK;
+    status = producer_state_replay(replay->producers, info, bytes, &aborted, &is_aborted);
+    return status == PST_OK && is_aborted && txns != NULL ? txn_index_append(txns, &aborted) : status;
+}
+
+static enum pst_status replay_txn_segment(struct txn_replay *replay, const struct segment *segment,
+                                          struct txn_index *txns)
+{
+    struct record_batch_info info;
+    const uint8_t *bytes;
+    enum pst_status status;
+
+    segment_reader_start(&replay->reader, segment, 0, segment->size_bytes);
+    do {
+        status = segment_reader_next(&replay->reader, &info, &bytes);
+        if (status == PST_OK)
+            status = replay_txn_batch(replay, &info, bytes, txns);
+    } while (status == PST_OK);
+    return status == PST_EOF ? PST_OK : status == PST_CORRUPT ? PST_INVALID : status;
+}
+
+/* Returns the segment that holds `offset`, with a reference. */
+static struct segment *hold_segment_of(struct log *log, int64_t offset, int64_t *ret_end_offset)
+{
+    struct segment *segment;
+    unsigned index;
+
+    pthread_mutex_lock(&log->state_lock);
+    index = log_segment_index(log, offset);
+    segment = log->segments[index];
+    segment_ref(segment);
+    *ret_end_offset = log_end_of_segment(log, index);
+    pthread_mutex_unlock(&log->state_lock);
+    return segment;
+}
+
+/* Restores the producers at `base_offset` from the newest snapshot and the segments after it. */
+static enum pst_status replay_up_to(struct log *log, struct txn_replay *replay, int64_t base_offset)
+{
+    int64_t offset;
+    struct segment *first = hold_segment_of(log, 0, &offset);
+    enum pst_status status =
+        producer_snapshot_load(replay->producers, log->env.files, log->path, first->base_offset, base_offset,
+                               clock_wall_ms(log->env.clock), &replay->from_offset);
+
+    offset = max_i64(replay->from_offset, first->base_offset);
+    segment_unref(first);
+    while (status == PST_OK && offset < min_i64(base_offset, log->end_offset)) {
+        struct segment *earlier = hold_segment_of(log, offset, &offset);
+
+        status = replay_txn_segment(replay, earlier, NULL);
+        segment_unref(earlier);
+    }
+    return status;
+}
+
+enum pst_status log_replay_producers(struct log *log, int64_t base_offset, struct producer_state *producers)
+{
+    struct txn_replay replay = {.producers = producers};
+    enum pst_status status;
+
+    segment_reader_init(&replay.reader, REBUILD_BUFFER_BYTES);
+    status = replay_up_to(log, &replay, base_offset);
+    segment_reader_free(&replay.reader);
+    return status;
+}
+
+static enum pst_status fill_txn_index(struct log *log, const struct segment *segment, struct txn_index *txns)
+{
+    struct txn_replay replay = {.producers =
+                                    producer_state_new(log_config_of(log).producer_id_expiration_ms)};
+    enum pst_status status = replay.producers == NULL ? PST_NOMEM : PST_OK;
+
+    segment_reader_init(&replay.reader, REBUILD_BUFFER_BYTES);
+    if (status == PST_OK)
+        status = replay_up_to(log, &replay, segment->base_offset);
+    if (status == PST_OK)
+        status = replay_txn_segment(&replay, segment, txns);
+    if (status == PST_OK)
+        status = txn_index_flush(txns);
+    segment_reader_free(&replay.reader);
+    producer_state_free(replay.producers);
+    return status;
+}
+
+static enum pst_status replace_txn_index(struct log *log, struct segment *segment, const char *path,
+                                         const char *temporary)
+{
+    const struct file_ops *files = log->env.files;
+    enum pst_status status;
+
+    txn_index_close(segment->txns);
+    segment->txns = NULL;
+    files->unlink(temporary);
+    status = txn_index_new(files, temporary, &segment->txns);
+    if (status == PST_OK)
+        status = fill_txn_index(log, segment, segment->txns);
+    if (status != PST_OK)
+        return status;
+    if ((txn_index_count(segment->txns) > 0 ? files->rename(temporary, path) : files->unlink(path)) != 0 &&
+        errno != ENOENT)
+        return pst_status_of_errno(errno);
+    status = txn_index_renamed(segment->txns, path);
+    return status == PST_OK ? file_sync_dir(files, log->path) : status;
+}
+
+enum pst_status log_rebuild_txn_index(struct log *log, struct segment *segment)
+{
+    char *path = segment_file_path(log->path, segment->base_offset, ".txnindex");
+    char *temporary = segment_file_path(log->path, segment->base_offset, ".txnindex.tmp");
+    enum pst_status status =
+        path == NULL || temporary == NULL ? PST_NOMEM : replace_txn_index(log, segment, path, temporary);
+
+    free(path);
+    free(temporary);
+    return status;
+}

@@ -1,0 +1,394 @@
+/* Deletes old segments: by time, by size, and below the log start offset. */
+#include "broker/core/log/retention.h"
+
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/log_internal.h"
+#include "broker/core/log/log_tier.h"
+#include "broker/core/log/remote_start.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+#include "protocol/record_batch.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define KEPT_ROLL_BYTES (1 << 20) /* a smaller segment is not closed for the sake of its waiting records */
+
+/* Returns the file's modification time, or INT64_MAX if it is unknown. */
+static int64_t written_ms(const struct segment *segment)
+{
+    struct stat info;
+
+    if (stat(segment->path, &info) != 0)
+        return INT64_MAX;
+    return (int64_t)info.st_mtim.tv_sec * 1000 + info.st_mtim.tv_nsec / 1000000;
+}
+
+bool segment_claims_future(const struct segment *segment, int64_t newest_ms, int64_t now_ms, int64_t age_ms)
+{
+    return newest_ms > now_ms && written_ms(segment) < now_ms - age_ms;
+}
+
+int64_t log_largest_timestamp(struct log *log, const struct segment *segment)
+{
+    int64_t timestamp_ms = NO_TIMESTAMP;
+    bool loaded;
+
+    pthread_mutex_lock(&log->state_lock);
+    loaded = segment->indexes_loaded;
+    if (loaded)
+        timestamp_ms = segment->max_timestamp_ms;
+    pthread_mutex_unlock(&log->state_lock);
+    if (!loaded)
+        timestamp_ms = segment_stored_timestamp(segment);
+    if (timestamp_ms >= 0)
+        return timestamp_ms;
+    return written_ms(segment); /* if the time is unknown, the segment does not expire */
+}
+
+int64_t log_newest_time(struct log *log)
+{
+    struct segment *segment = NULL;
+    int64_t newest_ms;
+
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = log->segment_count; i > 0 && segment == NULL; i--) {
+        if (log->segments[i - 1]->size_bytes > 0)
+            segment = log->segments[i - 1];
+    }
+    if (segment != NULL)
+        segment_ref(segment);
+    pthread_mutex_unlock(&log->state_lock);
+    if (segment == NULL)
+        return NO_TIMESTAMP;
+    newest_ms = log_largest_timestamp(log, segment);
+    segment_unref(segment);
+    return newest_ms == INT64_MAX ? NO_TIMESTAMP : newest_ms;
+}
+
+/* Returns the segment at `index` with a reference, or NULL. */
+static struct segment *hold_segment_at(struct log *log, unsigned index, bool *ret_active)
+{
+    struct segment *segment = NULL;
+
+    pthread_mutex_lock(&log->state_lock);
+    *ret_active = index + 1 == log->segment_count;
+    if (index < log->segment_count) {
+        segment = log->segments[index];
+        segment_ref(segment);
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return segment;
+}
+
+static bool has_expired(const struct segment *segment, int64_t newest_ms, int64_t retention_ms,
+                        int64_t now_ms)
+{
+    if (segment_claims_future(segment, newest_ms, now_ms, retention_ms))
+        LOG_WARN("log.retention.future",
+                 "file=%s timestamp_ms=%" PRId64
+                 " reason=\"records with timestamps in the future do not expire before that time\"",
+                 segment->path, newest_ms);
+    return newest_ms <= now_ms && now_ms - newest_ms > retention_ms;
+}
+
+/* Returns the base offset of the first segment that has not expired by time, or the log end if all have. A
+ * closed segment whose records are lost has no time, and expires with the next one. Local retention loses
+ * nothing, so it ignores timestamps in the future. Reads the disk. */
+static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t now_ms, bool is_local)
+{
+    int64_t offset = -1; /* of the first segment that is not known to have expired */
+
+    for (unsigned index = 0;; index++) {
+        bool active, expired, is_lost;
+        struct segment *segment = hold_segment_at(log, index, &active);
+        int64_t newest_ms;
+
+        if (segment == NULL)
+            return offset < 0 ? log->end_offset : offset;
+        newest_ms = log_largest_timestamp(log, segment);
+        if (is_local && newest_ms > now_ms)
+            newest_ms = written_ms(segment);
+        pthread_mutex_lock(&log->state_lock);
+        is_lost = segment->size_bytes == 0 || (segment->incomplete && newest_ms == INT64_MAX);
+        pthread_mutex_unlock(&log->state_lock);
+        expired = !(active && is_lost) && has_expired(segment, newest_ms, retention_ms, now_ms);
+        if (offset < 0)
+            offset = segment->base_offset;
+        segment_unref(segment);
+        if (expired)
+            offset = -1;
+        else if (active || !is_lost)
+            return offset;
+    }
+}
+
+/* Counts the oldest segments that these settings allow to be deleted. The caller holds append_lock. */
+static unsigned count_expired(const struct log *log, const struct log_config *config, int64_t unexpired_from,
+                              int64_t high_watermark)
+{
+    bool by_size = config->delete_expired && !config->cleanup_paused && config->retention_bytes >= 0;
+    int64_t excess = log->size_bytes - config->retention_bytes;
+    unsigned count = 0;
+
+    while (count < log->segment_count) {
+        int64_t size = log->segments[count]->size_bytes;
+        int64_t end = log_end_of_segment(log, count);
+        bool active = count + 1 == log->segment_count;
+        bool goes = end <= unexpired_from || (by_size && excess - size >= 0);
+
+        goes &= !config->schedules || end <= log->kept_from || end <= log->start_offset;
+        goes |= !active && end <= log->start_offset;
+        if (!goes || (active && size == 0) || end > high_watermark)
+            break;
+        excess -= size; /* whatever the reason for deleting it */
+        count++;
+    }
+    return count;
+}
+
+void log_keep_from(struct log *log, int64_t offset)
+{
+    atomic_store(&log->kept_from, offset);
+}
+
+/* The first `count` segments are about to be deleted. The caller holds append_lock. */
+static void note_kept_segments(struct log *log, unsigned count, int64_t unexpired_from,
+                               int64_t high_watermark)
+{
+    struct log_config without_limit = log->config;
+    int64_t bytes = 0;
+    unsigned expired;
+
+    without_limit.schedules = false;
+    expired = count_expired(log, &without_limit, unexpired_from, high_watermark);
+    /* Moving a record within the active segment would free nothing. */
+    if (expired == log->segment_count && count < expired &&
+        (log->segments[expired - 1]->size_bytes < KEPT_ROLL_BYTES || log_roll(log) != PST_OK))
+        expired--;
+    for (unsigned i = count; i < expired; i++)
+        bytes += log->segments[i]->size_bytes;
+    atomic_store(&log->kept_bytes, bytes);
+    atomic_store(&log->kept_end, expired > count ? log_end_of_segment(log, expired - 1) : 0);
+}
+
+int64_t log_kept_bytes(const struct log *log, int64_t *ret_end_offset)
+{
+    *ret_end_offset = atomic_load(&log->kept_end);
+    return atomic_load(&log->kept_bytes);
+}
+
+int64_t log_expired_bytes(struct log *log, const struct log_config *config)
+{
+    int64_t high_watermark = log_offsets(log).high_watermark;
+    int64_t unexpired_from = 0;
+    int64_t bytes = 0;
+    unsigned count;
+
+    if (log_is_offline(log) || log->deleted)
+        return 0;
+    if (config->delete_expired && config->retention_ms >= 0)
+        unexpired_from = first_unexpired(log, config->retention_ms, clock_wall_ms(log->env.clock), false);
+    pthread_mutex_lock(&log->append_lock);
+    count = count_expired(log, config, unexpired_from, high_watermark);
+    for (unsigned i = 0; i < count; i++)
+        bytes += log->segments[i]->size_bytes;
+    pthread_mutex_unlock(&log->append_lock);
+    return bytes;
+}
+
+/* The segments that one pass deletes for one reason. */
+struct deleted_run {
+    unsigned segments;
+    int64_t bytes;
+    int64_t from_offset;
+    int64_t to_offset; /* exclusive */
+};
+
+/* Counts the expired segments by reason, before they are removed. The caller holds append_lock. */
+static void note_expired(const struct log *log, unsigned count, int64_t unexpired_from,
+                         struct deleted_run runs[LOG_DELETION_COUNT])
+{
+    for (unsigned i = 0; i < count; i++) {
+        int64_t end = log_end_of_segment(log, i);
+        enum log_deletion reason = end <= log->start_offset ? LOG_DELETED_ON_REQUEST
+                                   : end <= unexpired_from  ? LOG_DELETED_BY_TIME
+                                                            : LOG_DELETED_BY_SIZE;
+
+        log_dir_note_deleted(log->dir, reason, log->segments[i]->size_bytes);
+        if (runs[reason].segments++ == 0)
+            runs[reason].from_offset = log->segments[i]->base_offset;
+        runs[reason].to_offset = end;
+        runs[reason].bytes += log->segments[i]->size_bytes;
+    }
+}
+
+/* These events bypass the rate limit: a pass logs at most three per partition, and only the broker's timer
+ * starts passes. */
+static void log_deleted_runs(const struct log *log, const struct log_config *config, int64_t start_offset,
+                             const struct deleted_run runs[LOG_DELETION_COUNT])
+{
+    const struct {
+        const char *name;
+        int64_t value;
+    } limits[LOG_DELETION_COUNT] = {[LOG_DELETED_BY_TIME] = {"retention.ms", config->retention_ms},
+                                    [LOG_DELETED_BY_SIZE] = {"retention.bytes", config->retention_bytes},
+                                    [LOG_DELETED_ON_REQUEST] = {"log-start-offset", start_offset}};
+
+    for (unsigned i = 0; i < LOG_DELETION_COUNT; i++) {
+        struct logger_site site = {0};
+
+        if (runs[i].segments > 0)
+            logger_event(&site, LOGGER_INFO, "log.segments.deleted",
+                         "path=%s reason=%s limit=%" PRId64 " segments=%u bytes=%" PRId64
+                         " from_offset=%" PRId64 " before_offset=%" PRId64,
+                         log->path, limits[i].name, limits[i].value, runs[i].segments, runs[i].bytes,
+                         runs[i].from_offset, runs[i].to_offset);
+    }
+}
+
+/* On full disks the high watermark may stand still until there is room, so it must not hold retention back.
+ */
+static int64_t deletable_end(const struct log *log)
+{
+    return log->dir != NULL && log_dir_is_full(log->dir) ? INT64_MAX : log_offsets(log).high_watermark;
+}
+
+/* A waiting record that was moved must be on the disk before its original is deleted. Returns the offset up
+ * to which that holds. */
+static int64_t sync_moved_records(struct log *log, int64_t unexpired_from, int64_t high_watermark)
+{
+    int64_t end_offset = -1;
+    unsigned count;
+
+    pthread_mutex_lock(&log->append_lock);
+    count = count_expired(log, &log->config, unexpired_from, high_watermark);
+    if (count > 0)
+        end_offset = log_end_of_segment(log, count - 1);
+    pthread_mutex_unlock(&log->append_lock);
+    return count > 0 && log_flush(log) == PST_OK ? end_offset : -1;
+}
+
+/* Deletes records from the whole log. */
+static unsigned apply_total_retention(struct log *log)
+{
+    int64_t now_ms = clock_wall_ms(log->env.clock);
+    int64_t unexpired_from = 0;
+    int64_t high_watermark = deletable_end(log);
+    struct deleted_run runs[LOG_DELETION_COUNT] = {{0}};
+    int64_t end_offset = high_watermark;
+    int64_t old_start = log->start_offset;
+    struct segment **expired = NULL;
+    struct log_config config;
+    unsigned count;
+
+    pthread_mutex_lock(&log->append_lock);
+    config = log->config;
+    pthread_mutex_unlock(&log->append_lock);
+    if (config.delete_expired && !config.cleanup_paused && config.retention_ms >= 0)
+        unexpired_from = first_unexpired(log, config.retention_ms, now_ms, false);
+    if (config.schedules)
+        end_offset = sync_moved_records(log, unexpired_from, high_watermark);
+    pthread_mutex_lock(&log->files_lock);
+    pthread_mutex_lock(&log->append_lock);
+    if (log_has_remote_part(log)) /* its records may have later timestamps */
+        unexpired_from = 0;
+    count = count_expired(log, &log->config, unexpired_from, end_offset);
+    if (log->config.schedules)
+        note_kept_segments(log, count, unexpired_from, high_watermark);
+    if (count == log->segment_count && log_roll(log) != PST_OK)
+        count--;
+    if (count > 0) {
+        int64_t start = log->segments[count]->base_offset;
+
+        note_expired(log, count, unexpired_from, runs);
+        if (start > log->start_offset)
+            log_advance_start(log, start);
+        expired = log_take_front(log, count);
+    }
+    pthread_mutex_unlock(&log->append_lock);
+    log_deleted_runs(log, &config, old_start, runs);
+    log_discard_front(log, expired, count);
+    pthread_mutex_unlock(&log->files_lock);
+    return count;
+}
+
+/* ---- local retention ---- */
+
+/* Returns the end of the last segment, the active one included, that is beyond local retention, or -1. */
+static int64_t locally_expired_end(struct log *log)
+{
+    struct log_config config = log_config_of(log);
+    int64_t unexpired_from = 0;
+    int64_t end = -1;
+    unsigned count;
+
+    if (!config.is_tiered)
+        return -1;
+    if (config.local_retention_ms >= 0)
+        unexpired_from = first_unexpired(log, config.local_retention_ms, clock_wall_ms(log->env.clock), true);
+    config.delete_expired = true;
+    config.cleanup_paused = false; /* the store keeps these records, and the disk is not sized for them */
+    config.retention_bytes = config.local_retention_bytes;
+    pthread_mutex_lock(&log->append_lock);
+    count = count_expired(log, &config, unexpired_from, log_offsets(log).high_watermark);
+    if (count > 0)
+        end = log_end_of_segment(log, count - 1);
+    pthread_mutex_unlock(&log->append_lock);
+    return end;
+}
+
+int64_t log_local_excess_end(struct log *log)
+{
+    int64_t end = min_i64(locally_expired_end(log), log_backlog(log, INT64_MAX).active_offset);
+
+    return end > log->start_offset ? end : -1;
+}
+
+/* Deletes the uploaded segments that end at or below `end`. They must be sealed, so that the snapshot and the
+ * epochs at the new local start are durable. The caller holds files_lock. */
+static unsigned delete_uploaded_segments(struct log *log, int64_t end)
+{
+    struct segment **taken;
+    unsigned count;
+
+    pthread_mutex_lock(&log->append_lock);
+    end = min_i64(end, min_i64(log->remote.deletable_end, log_offsets(log).recovery_point));
+    count = log->config.is_tiered && !log->paused ? log_segment_index(log, end) : 0;
+    if (log->segments[count]->base_offset > log->start_offset)
+        atomic_store(&log->start_offset, log->segments[count]->base_offset);
+    taken = log_take_front(log, count);
+    pthread_mutex_unlock(&log->append_lock);
+    log_discard_front(log, taken, count);
+    if (count > 0)
+        LOG_INFO("log.segments.tiered", "path=%s segments=%u local_start=%" PRId64, log->path, count,
+                 (int64_t)log->start_offset);
+    return count;
+}
+
+static unsigned apply_local_retention(struct log *log)
+{
+    int64_t end = locally_expired_end(log);
+    unsigned count = 0;
+
+    if (end >= 0 && log_roll_below(log, end) == PST_OFFLINE)
+        return 0;
+    pthread_mutex_lock(&log->files_lock);
+    if (log_settle_remote_start(log, log_config_of(log).is_tiered))
+        count = delete_uploaded_segments(log, end);
+    pthread_mutex_unlock(&log->files_lock);
+    return count;
+}
+
+unsigned log_retain(struct log *log)
+{
+    unsigned count;
+
+    if (log_is_offline(log) || log->deleted)
+        return 0;
+    count = apply_total_retention(log);
+    count += apply_local_retention(log);
+    log_expire_producers(log);
+    return count;
+}

@@ -1,0 +1,239 @@
+/* Rolls to a new segment. A syncer then seals the old one: it trims the file to its last batch, syncs it,
+ * and writes the indexes and the producer snapshot. */
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/log_internal.h"
+#include "broker/core/log/log_manifest.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+
+#include <limits.h>
+#include <stdlib.h>
+
+struct seal_job {
+    struct worker_job job;
+    struct list link; /* in log.seals */
+    bool cancelled;   /* state_lock */
+    bool before_gap;  /* the next segment begins above the end of this one */
+    struct log *log;
+    struct segment *segment;
+    struct window *window;
+    int64_t snapshot_offset;
+    struct buf snapshot;
+};
+
+/* Records that the segment before `next_offset` is trimmed and synced, with its indexes. Seals run in
+ * order. */
+static void note_sealed(struct log *log, int64_t next_offset)
+{
+    const struct segment *next;
+
+    pthread_mutex_lock(&log->state_lock);
+    next = log->segments[log_segment_index(log, next_offset)];
+    atomic_store(&log->unsealed_from, next->sealed ? next->base_offset : INT64_MAX);
+    pthread_mutex_unlock(&log->state_lock);
+}
+
+/* Writes the sealed segment's indexes and the producer snapshot at the start of the next segment. A
+ * segment that was deleted or compacted meanwhile needs no indexes. */
+static enum pst_status write_seal_files(struct log *log, const struct seal_job *job)
+{
+    struct segment *segment = job->segment;
+    enum pst_status status = PST_OK;
+    bool next_begins;
+    bool saved;
+
+    pthread_mutex_lock(&log->files_lock);
+    /* If the first append after a start rolled the segment, its indexes are saved and may be unloaded. */
+    pthread_mutex_lock(&log->state_lock);
+    saved = segment->indexes_saved;
+    next_begins =
+        log->segments[log_segment_index(log, job->snapshot_offset)]->base_offset == job->snapshot_offset;
+    pthread_mutex_unlock(&log->state_lock);
+    if (!segment->replaced && !saved)
+        status = segment_write_indexes(segment);
+    if (!segment->replaced && status == PST_OK) {
+        pthread_mutex_lock(&log->state_lock);
+        segment->indexes_saved = true;
+        segment->used = ++log->index_uses;
+        log_bound_indexes(log);
+        pthread_mutex_unlock(&log->state_lock);
+    }
+    if (next_begins && status == PST_OK)
+        status = producer_snapshot_write(log->env.files, log->path, job->snapshot_offset,
+                                         buf_view(&job->snapshot));
+    pthread_mutex_unlock(&log->files_lock);
+    return status;
+}
+
+static void end_seal(struct seal_job *seal_job)
+{
+    struct log *log = seal_job->log;
+
+    if (seal_job->before_gap)
+        atomic_store(&log->gap_sealing, false);
+    segment_unref(seal_job->segment);
+    if (open_files_full())
+        log_close_files(log, UINT64_MAX, UINT_MAX);
+    buf_free(&seal_job->snapshot);
+    free(seal_job);
+    log_job_ended(log);
+}
+
+void log_cancel_seals(struct log *log, int64_t end)
+{
+    LIST_FOR_EACH (link, &log->seals) {
+        struct seal_job *seal_job = CONTAINER_OF(link, struct seal_job, link);
+
+        seal_job->cancelled |= seal_job->snapshot_offset > end;
+    }
+}
+
+static bool take_seal(struct log *log, struct seal_job *seal_job)
+{
+    bool wanted;
+
+    pthread_mutex_lock(&log->state_lock);
+    list_remove(&seal_job->link);
+    wanted = !seal_job->cancelled;
+    pthread_mutex_unlock(&log->state_lock);
+    return wanted;
+}
+
+/* Trims and syncs the rolled segment, then writes its indexes and the snapshot. Afterwards recovery begins
+ * with the next segment. Runs on a syncer. */
+static void seal(struct worker_job *job)
+{
+    struct seal_job *seal_job = CONTAINER_OF(job, struct seal_job, job);
+    struct log *log = seal_job->log;
+    enum pst_status status;
+
+    pthread_mutex_lock(&log->seal_lock);
+    /* After a truncation the segment is active again, or has another seal job. */
+    if (!take_seal(log, seal_job)) {
+        pthread_mutex_unlock(&log->seal_lock);
+        end_seal(seal_job);
+        return;
+    }
+    status = segment_trim(seal_job->segment);
+    if (status == PST_OK && log->env.files->fdatasync(seal_job->segment->fd) != 0)
+        status = PST_IO;
+    if (status == PST_OK)
+        status = write_seal_files(log, seal_job);
+    if (status == PST_OK && seal_job->before_gap)
+        atomic_store(&log->unsealed_gap_end, 0);
+    if (status == PST_NOSPACE || status == PST_NOMEM) { /* the missing files are rebuilt from the log */
+        LOG_WARN("log.seal.failed", "path=%s reason=\"%s\"", log->path, pst_status_text(status));
+        status = file_sync_dir(log->env.files, log->path);
+    }
+    if (status == PST_OK) /* Any earlier, recovery would trust the incomplete indexes of the last shutdown. */
+        note_sealed(log, seal_job->snapshot_offset);
+    else if (status != PST_NOMEM && !log->deleted)
+        log_fail(log, "sealing a segment", status);
+    pthread_mutex_unlock(&log->seal_lock);
+    if (status == PST_OK) {
+        log_flush_sealed(log, seal_job->snapshot_offset);
+        atomic_store(&log->manifest.is_stale, true);
+        log_refresh_manifest(log);
+    }
+    end_seal(seal_job);
+}
+
+/* Runs on a worker after the window's other jobs, which could otherwise extend the trimmed file again. */
+static void close_window_and_seal(struct worker_job *job)
+{
+    struct seal_job *seal_job = CONTAINER_OF(job, struct seal_job, job);
+
+    window_close(seal_job->window);
+    job->run = seal;
+    workers_submit(seal_job->log->env.syncers, job);
+}
+
+enum pst_status log_roll(struct log *log)
+{
+    return log_roll_at(log, log->end_offset);
+}
+
+enum pst_status log_roll_at(struct log *log, int64_t base_offset)
+{
+    struct segment *old = log_active(log);
+    struct seal_job *job = calloc(1, sizeof *job);
+    struct segment *segment = NULL;
+    enum pst_status status = PST_NOMEM;
+
+    if (job == NULL)
+        return PST_NOMEM;
+    buf_init(&job->snapshot, PRODUCER_SNAPSHOT_BYTES_MAX);
+    status = producer_snapshot_encode(log->producers, &job->snapshot);
+    if (status == PST_OK)
+        status = segment_open(log->env.files, log->path, base_offset, true, clock_wall_ms(log->env.clock),
+                              &segment);
+    if (status != PST_OK)
+        goto fail;
+    log->closed_end = -1;
+    job->snapshot_offset = base_offset;
+    job->before_gap = base_offset > log->end_offset;
+    pthread_mutex_lock(&log->state_lock);
+    status = log_add_segment(log, segment);
+    if (status == PST_OK) {
+        atomic_store(&log->end_offset, base_offset);
+        old->sealed = true;
+        if (log->unsealed_from == INT64_MAX)
+            atomic_store(&log->unsealed_from, old->base_offset);
+        list_push_back(&log->seals, &job->link);
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    if (status != PST_OK)
+        goto fail;
+    if (job->before_gap) {
+        atomic_store(&log->gap_sealing, true);
+        atomic_store(&log->unsealed_gap_end, base_offset);
+    }
+    job->job = (struct worker_job){.run = close_window_and_seal,
+                                   .ordering_key = log->ordering_key,
+                                   .held_while = log_dir_stalled_flag(log->dir)};
+    job->log = log;
+    job->segment = old;
+    job->window = window_take(log);
+    segment_ref(old);
+    pthread_mutex_lock(&log->flush_lock);
+    log->dir_dirty = true;
+    pthread_mutex_unlock(&log->flush_lock);
+    log_job_started(log);
+    workers_submit(log->env.workers, &job->job);
+    return PST_OK;
+
+fail:
+    segment_unref(segment);
+    buf_free(&job->snapshot);
+    free(job);
+    return status;
+}
+
+/* Replayed records may all be older than the lag. This interval keeps each from getting its own segment. */
+#define OVERDUE_ROLLS_APART_MS 60000
+
+/* The caller holds append_lock. */
+static bool is_overdue(const struct log *log)
+{
+    const struct segment *active = log_active(log);
+    int64_t now_ms = clock_wall_ms(log->env.clock);
+    int64_t lag_ms = log->config.max_compaction_lag_ms;
+
+    return log->config.compact && lag_ms > 0 && active->size_bytes > 0 && active->first_timestamp_ms >= 0 &&
+           now_ms - active->first_timestamp_ms > lag_ms &&
+           now_ms - active->created_ms >= min_i64(lag_ms, OVERDUE_ROLLS_APART_MS);
+}
+
+void log_roll_overdue(struct log *log)
+{
+    enum pst_status status = PST_OK;
+
+    if (log_is_offline(log) || log->deleted)
+        return;
+    pthread_mutex_lock(&log->append_lock);
+    if (!log->truncating && is_overdue(log))
+        status = log_roll(log);
+    pthread_mutex_unlock(&log->append_lock);
+    if (status == PST_IO)
+        log_fail(log, "rolling a segment", status);
+}

@@ -1,0 +1,295 @@
+#include "broker/core/log/swap.h"
+
+#include "broker/core/log/files/listing.h"
+#include "broker/core/log/files/trash.h"
+#include "broker/core/log/log_internal.h"
+#include "broker/core/log/log_manifest.h"
+#include "common/os/logger.h"
+#include "protocol/record_batch.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- swapping in ---- */
+
+/* Finds the index of sources[0], provided that all sources are still consecutive segments of the log. The
+ * caller holds state_lock. */
+static bool find_sources(const struct log *log, struct segment *const *sources, unsigned count, unsigned *ret)
+{
+    unsigned at = log_segment_index(log, sources[0]->base_offset);
+
+    if (at + count >= log->segment_count) /* the active segment is never a source */
+        return false;
+    for (unsigned i = 0; i < count; i++)
+        if (log->segments[at + i] != sources[i])
+            return false;
+    *ret = at;
+    return true;
+}
+
+static void replace_in_list(struct log *log, unsigned at, unsigned count, struct segment *cleaned)
+{
+    int64_t grown = cleaned->size_bytes;
+
+    for (unsigned i = 0; i < count; i++) {
+        struct segment *old = log->segments[at + i];
+
+        grown -= old->size_bytes;
+        old->replaced = true;
+        for (unsigned k = 0; k < LOG_TAIL_BATCHES; k++) /* the cached positions are stale */
+            if (log->tail[k].segment_base_offset == old->base_offset)
+                log->tail[k] = (struct tail_batch){.base_offset = -1};
+        segment_unref(old);
+    }
+    log->segments[at] = cleaned;
+    log->segment_count -= count - 1;
+    memmove(log->segments + at + 1, log->segments + at + count,
+            (log->segment_count - at - 1) * sizeof(struct segment *));
+    cleaned->used = ++log->index_uses;
+    log_bound_indexes(log);
+    atomic_fetch_add(&log->size_bytes, grown);
+}
+
+/* Does the renames. A failure before *ret_begun is set has changed nothing that recovery would use. */
+static enum pst_status swap_files(struct log *log, struct segment *const *sources, unsigned count,
+                                  struct segment *cleaned, bool *ret_begun)
+{
+    enum pst_status status = segment_rename(cleaned, SWAP_FILE_SUFFIX);
+
+    if (status == PST_OK)
+        status = file_sync_dir(log->env.files, log->path);
+    if (status != PST_OK)
+        return status;
+    *ret_begun = true;
+    for (unsigned i = 0; i < count; i++) {
+        segment_keep_files(sources[i]);
+        for (unsigned k = 0; k < SEGMENT_FILE_COUNT; k++)
+            log_discard_file(log, sources[i]->base_offset, segment_suffixes[k]);
+        if (i > 0)
+            log_discard_file(log, sources[i]->base_offset, ".snapshot");
+    }
+    status = segment_rename(cleaned, "");
+    return status == PST_OK ? file_sync_dir(log->env.files, log->path) : status;
+}
+
+/* Removes the cleaned segment, whose files may have either suffix. */
+static void remove_renamed(struct log *log, struct segment *cleaned)
+{
+    char suffix[32];
+
+    for (unsigned k = 0; k < SEGMENT_FILE_COUNT; k++) {
+        char *path;
+
+        snprintf(suffix, sizeof suffix, "%s" SWAP_FILE_SUFFIX, segment_suffixes[k]);
+        path = segment_file_path(log->path, cleaned->base_offset, suffix);
+        if (path != NULL)
+            log->env.files->unlink(path);
+        free(path);
+    }
+    segment_remove(cleaned); /* last: while a ".cleaned" file exists, recovery ignores the ".swap" files */
+}
+
+enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned count,
+                            struct segment *cleaned)
+{
+    enum pst_status status = PST_AGAIN;
+    bool begun = false;
+    bool listed;
+    unsigned at;
+
+    pthread_mutex_lock(&log->files_lock); /* Keeps segments from being deleted. Appends and reads continue. */
+    pthread_mutex_lock(&log->state_lock);
+    listed = find_sources(log, sources, count, &at);
+    pthread_mutex_unlock(&log->state_lock);
+    if (listed)
+        status = log_save_manifest_for(log, cleaned, count);
+    if (status == PST_OK)
+        status = swap_files(log, sources, count, cleaned, &begun);
+    if (status == PST_OK) {
+        pthread_mutex_lock(&log->append_lock);
+        pthread_mutex_lock(&log->state_lock);
+        replace_in_list(log, at, count, cleaned);
+        pthread_mutex_unlock(&log->state_lock);
+        pthread_mutex_unlock(&log->append_lock);
+    }
+    pthread_mutex_unlock(&log->files_lock);
+    if (status == PST_OK) {
+        log_refresh_manifest(log);
+        return log_is_offline(log) ? PST_OFFLINE : PST_OK;
+    }
+    if (!begun)
+        remove_renamed(log, cleaned);
+    segment_unref(cleaned);
+    if (!begun && status != PST_IO)
+        return status;
+    log_fail(log, "swapping in a compacted segment", status);
+    return PST_OFFLINE;
+}
+
+/* ---- after a crash ---- */
+
+struct leftover {
+    int64_t base_offset; /* from the first 20 digits of the name; -1: none */
+    bool is_log;         /* "<offset>.log" followed by `ending` */
+    const char *ending;  /* from listing_unfinished_ending */
+};
+
+static struct leftover classify(const char *name)
+{
+    struct leftover ret = {.base_offset = -1, .ending = listing_unfinished_ending(name)};
+    size_t length = strlen(name) - strlen(ret.ending);
+
+    if (length > SEGMENT_NAME_LENGTH && name[0] >= '0' && name[0] <= '9' && name[SEGMENT_NAME_LENGTH] == '.')
+        str_parse_i64(str_of_bytes(name, SEGMENT_NAME_LENGTH), &ret.base_offset);
+    ret.is_log = ret.base_offset >= 0 && length == SEGMENT_NAME_LENGTH + 4 &&
+                 memcmp(name + SEGMENT_NAME_LENGTH, ".log", 4) == 0;
+    return ret;
+}
+
+struct swap_recovery {
+    const struct file_ops *files;
+    const char *dir_path;
+    int64_t first_cleaned; /* smallest base offset of a "….cleaned" file */
+    int64_t replaced_from; /* the offsets that the "….log.swap" files cover */
+    int64_t replaced_before;
+    bool found;
+};
+
+/* Calls fn for every entry of the directory until a call fails. */
+static enum pst_status each_name(struct swap_recovery *recovery,
+                                 enum pst_status (*fn)(struct swap_recovery *recovery, const char *path,
+                                                       const struct leftover *leftover))
+{
+    DIR *dir = opendir(recovery->dir_path);
+    enum pst_status status = PST_OK;
+    const struct dirent *entry;
+    char *path;
+
+    if (dir == NULL)
+        return pst_status_of_errno(errno);
+    while (status == PST_OK && (entry = readdir(dir)) != NULL) {
+        struct leftover leftover = classify(entry->d_name);
+
+        if (asprintf(&path, "%s/%s", recovery->dir_path, entry->d_name) < 0) {
+            status = PST_NOMEM;
+            break;
+        }
+        status = fn(recovery, path, &leftover);
+        free(path);
+    }
+    closedir(dir);
+    return status;
+}
+
+static enum pst_status remove_file(const struct swap_recovery *recovery, const char *path)
+{
+    return recovery->files->unlink(path) == 0 || errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
+}
+
+static enum pst_status remove_unfinished(struct swap_recovery *recovery, const char *path,
+                                         const struct leftover *leftover)
+{
+    if (strcmp(leftover->ending, CLEANED_FILE_SUFFIX) == 0 && leftover->base_offset >= 0 &&
+        leftover->base_offset < recovery->first_cleaned)
+        recovery->first_cleaned = leftover->base_offset;
+    if (strcmp(leftover->ending, CLEANED_FILE_SUFFIX) != 0 &&
+        strcmp(leftover->ending, DELETED_FILE_SUFFIX) != 0 &&
+        (strcmp(leftover->ending, ".tmp") != 0 || leftover->base_offset < 0))
+        return PST_OK;
+    return remove_file(recovery, path);
+}
+
+/* Removes a "….swap" file if its segment was incomplete, which a remaining "….cleaned" file shows.
+ * Otherwise records the offsets that it replaces. */
+static enum pst_status examine_swap_file(struct swap_recovery *recovery, const char *path,
+                                         const struct leftover *leftover)
+{
+    struct segment *segment;
+    struct record_batch_info batch;
+    int64_t next_offset = leftover->base_offset;
+    int64_t position = 0;
+    enum pst_status status;
+
+    if (strcmp(leftover->ending, SWAP_FILE_SUFFIX) != 0)
+        return PST_OK;
+    if (leftover->base_offset >= recovery->first_cleaned)
+        return remove_file(recovery, path);
+    recovery->found = true;
+    if (!leftover->is_log)
+        return PST_OK;
+    status = segment_open_suffixed(recovery->files, recovery->dir_path, leftover->base_offset,
+                                   SWAP_FILE_SUFFIX, false, &segment);
+    if (status != PST_OK)
+        return status;
+    while ((status = segment_read_header(segment, position, segment->size_bytes, true, &batch)) == PST_OK) {
+        position += batch.size_bytes;
+        next_offset = batch.last_offset + 1;
+    }
+    segment_unref(segment);
+    if (leftover->base_offset < recovery->replaced_from)
+        recovery->replaced_from = leftover->base_offset;
+    if (next_offset > recovery->replaced_before)
+        recovery->replaced_before = next_offset;
+    return status == PST_EOF ? PST_OK : status;
+}
+
+/* Removes a replaced segment. The .log goes last, because its presence shows that the other files are old
+ * too. */
+static enum pst_status remove_replaced(struct swap_recovery *recovery, const char *path,
+                                       const struct leftover *leftover)
+{
+    enum pst_status status = PST_OK;
+
+    (void)path;
+    if (!leftover->is_log || leftover->ending[0] != '\0' || leftover->base_offset < recovery->replaced_from ||
+        leftover->base_offset >= recovery->replaced_before)
+        return PST_OK;
+    for (unsigned i = 0; i < SEGMENT_FILE_COUNT && status == PST_OK; i++) {
+        char *file = segment_file_path(recovery->dir_path, leftover->base_offset, segment_suffixes[i]);
+
+        status = file == NULL ? PST_NOMEM : remove_file(recovery, file);
+        free(file);
+    }
+    return status;
+}
+
+static enum pst_status put_in_place(struct swap_recovery *recovery, const char *path,
+                                    const struct leftover *leftover)
+{
+    char *to;
+    enum pst_status status = PST_OK;
+
+    if (strcmp(leftover->ending, SWAP_FILE_SUFFIX) != 0)
+        return PST_OK;
+    to = str_dup(str_of_bytes(path, strlen(path) - strlen(SWAP_FILE_SUFFIX)));
+    if (to == NULL)
+        return PST_NOMEM;
+    if (leftover->is_log)
+        LOG_INFO("log.recovery.compacted", "file=%s", to);
+    if (recovery->files->rename(path, to) != 0)
+        status = pst_status_of_errno(errno);
+    free(to);
+    return status;
+}
+
+enum pst_status swap_recover(const struct file_ops *files, const char *dir_path)
+{
+    struct swap_recovery recovery = {.files = files,
+                                     .dir_path = dir_path,
+                                     .first_cleaned = INT64_MAX,
+                                     .replaced_from = INT64_MAX,
+                                     .replaced_before = -1};
+    enum pst_status status = each_name(&recovery, remove_unfinished);
+
+    if (status == PST_OK)
+        status = each_name(&recovery, examine_swap_file);
+    if (status != PST_OK || !recovery.found)
+        return status;
+    status = each_name(&recovery, remove_replaced);
+    if (status == PST_OK)
+        status = each_name(&recovery, put_in_place);
+    return status == PST_OK ? file_sync_dir(files, dir_path) : status;
+}

@@ -1,0 +1,40 @@
+/* The committed part of a log at one moment, for a backup. It stays readable and consistent while the log is
+ * appended to, compacted or trimmed by retention, because it holds references to the segments.
+ *
+ * Threads: one thread owns a capture. All functions block. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_UPLOAD_LOG_CAPTURE_H
+#define PENSTOCK_BROKER_CORE_LOG_UPLOAD_LOG_CAPTURE_H
+
+#include "broker/core/log/log.h"
+#include "common/buf.h"
+
+struct captured_segment {
+    struct segment *segment; /* referenced; NULL after log_capture_release */
+    int64_t base_offset;
+    int64_t end_offset; /* only the last segment may have batches from here on */
+    int64_t size_bytes;
+    bool is_incomplete; /* its file is missing or too short */
+};
+
+struct log_capture {
+    struct log_offsets offsets; /* the capture ends at the high watermark, and is synced */
+    int64_t cleaned_offset;
+    int32_t last_epoch;       /* of the last record; -1: unknown */
+    struct buf epochs;        /* the text of leader-epoch-checkpoint */
+    int64_t producers_offset; /* of the last snapshot that is not inside the last segment; -1: none */
+    struct buf producers;
+    struct captured_segment *segments;
+    unsigned count;     /* at least 1 */
+    struct log_env env; /* private */
+};
+
+/* Captures at least the local records from from_offset on. Returns PST_AGAIN if the high watermark has yet to
+ * pass what is compacted, or PST_OFFLINE, PST_IO or PST_NOMEM. The caller frees *ret in any case. */
+MUST_CHECK enum pst_status log_capture(struct log *log, int64_t from_offset, struct log_capture *ret);
+/* Opens a segment's file. Returns PST_CORRUPT if it is missing or too short. */
+MUST_CHECK enum pst_status log_capture_open(const struct log_capture *capture, unsigned index);
+/* Gives up a segment, so that the log may close its file. */
+void log_capture_release(struct log_capture *capture, unsigned index);
+void log_capture_free(struct log_capture *capture);
+
+#endif

@@ -1,0 +1,99 @@
+#include "broker/core/log/write.h"
+
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/log_internal.h"
+#include "common/bug.h"
+#include "common/os/mapped_copy.h"
+
+#include <stdalign.h>
+#include <string.h>
+#include <sys/stat.h>
+
+/* The logs are spread over several counters, so that event loops rarely share a cache line. */
+#define COUNTER_COUNT    64u
+
+#define FULL_DISK_BYTES  (2 * HUGE_PAGE_BYTES)
+#define PADDED_BYTES_MIN (2 * WRITE_PADDING_STEP_BYTES)
+
+static struct {
+    alignas(64) _Atomic uint64_t bytes[WRITE_METHOD_COUNT];
+} counters[COUNTER_COUNT];
+
+/* The signal does not name its cause.  One cause is not an error of the device: XFS needs new blocks for a
+ * file that `cp --reflink` has cloned, and the disk may be full. */
+static enum pst_status status_of_fault(const struct log *log, int64_t size_bytes)
+{
+    const struct segment *segment = log_active(log);
+    int64_t total_bytes, free_bytes;
+    struct stat info;
+    bool whole = fstat(segment->fd, &info) == 0 && info.st_size >= segment->size_bytes + size_bytes;
+
+    if (whole && log->dir != NULL && log_dir_space(log->dir, &total_bytes, &free_bytes) == PST_OK &&
+        free_bytes < FULL_DISK_BYTES)
+        return PST_NOSPACE;
+    return PST_IO;
+}
+
+static enum pst_status copy_parts(const struct log *log, uint8_t *at, const struct iovec *parts,
+                                  unsigned count, int64_t size_bytes)
+{
+    for (unsigned i = 0; i < count; i++) {
+        if (!mapped_copy(at, parts[i].iov_base, parts[i].iov_len))
+            return status_of_fault(log, size_bytes);
+        at += parts[i].iov_len;
+    }
+    return mapped_file_reaches(at) ? PST_OK : PST_IO;
+}
+
+/* The page cache cuts a write into aligned folios, which get smaller towards an odd end, and each folio has
+ * a cost. So a large write continues to a round position, over blocks that read as zeros anyway. */
+static size_t padding_bytes(const struct log *log, int64_t size_bytes)
+{
+    int64_t end = log_active(log)->size_bytes + size_bytes;
+    int64_t padding = -end & (WRITE_PADDING_STEP_BYTES - 1);
+
+    return size_bytes >= PADDED_BYTES_MIN && window_has_blocks_to(log, end + padding) ? (size_t)padding : 0;
+}
+
+static enum pst_status write_parts(struct log *log, const struct iovec *parts, unsigned count,
+                                   int64_t size_bytes)
+{
+    static uint8_t zeros[WRITE_PADDING_STEP_BYTES]; /* not const, so that it takes no room in the program */
+    const struct segment *segment = log_active(log);
+    struct iovec padded[WRITE_PARTS_MAX + 1];
+    size_t padding = padding_bytes(log, size_bytes);
+
+    BUG_ON(count > WRITE_PARTS_MAX);
+    memcpy(padded, parts, count * sizeof *parts);
+    if (padding > 0)
+        padded[count++] = (struct iovec){zeros, padding};
+    window_await_trim(log);
+    /* After a pause the last page may have been evicted, and then the write loads it. */
+    if (segment->size_bytes > 0 && log->recent_from >= log->end_offset)
+        segment_note_read(segment, segment->size_bytes - 1, 1);
+    return file_write_parts(log->env.files, segment->fd, padded, (int)count, segment->size_bytes);
+}
+
+enum pst_status write_to_active(struct log *log, const struct iovec *parts, unsigned count,
+                                int64_t size_bytes)
+{
+    uint8_t *at = window_address(log, log_active(log)->size_bytes, size_bytes);
+    enum write_method method = at != NULL ? WRITE_MMAP : WRITE_PWRITEV;
+    enum pst_status status = at != NULL ? copy_parts(log, at, parts, count, size_bytes)
+                                        : write_parts(log, parts, count, size_bytes);
+
+    atomic_store_explicit(&log->mapped, at != NULL, memory_order_relaxed);
+    if (status == PST_OK)
+        atomic_fetch_add_explicit(&counters[log->ordering_key % COUNTER_COUNT].bytes[method],
+                                  (uint64_t)size_bytes, memory_order_relaxed);
+    return status;
+}
+
+uint64_t write_total_bytes(enum write_method method)
+{
+    uint64_t total = 0;
+
+    for (unsigned i = 0; i < COUNTER_COUNT; i++)
+        total += atomic_load_explicit(&counters[i].bytes[method], memory_order_relaxed);
+    return total;
+}

@@ -1,0 +1,179 @@
+#include "broker/core/metadata/configs/config_rows.h"
+
+#include "broker/core/options/options.h"
+#include "common/minmax.h"
+#include "common/text/iso_duration.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <strings.h>
+
+#define DURATION_BYTES_MAX 64
+
+const struct config_row config_rows[CONFIG_COUNT] = {
+#define CONFIG(id, of, stored, key, form, low, high, fallback, value, ...)                                   \
+    {.name = key,                                                                                            \
+     .resource = METADATA_RESOURCE_##of,                                                                     \
+     .storage = STORAGE_##stored,                                                                            \
+     .type = CONFIG_##form,                                                                                  \
+     .min = low,                                                                                             \
+     .max = high,                                                                                            \
+     .option = fallback,                                                                                     \
+     .initial = value,                                                                                       \
+     .text = __VA_ARGS__},
+#include "broker/core/metadata/configs/config_rows.def"
+#undef CONFIG
+};
+
+const struct config_row *config_row_find(enum metadata_resource resource, struct str name)
+{
+    for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
+        if (row->resource == resource && str_equal_text(name, row->name))
+            return row;
+    }
+    return NULL;
+}
+
+unsigned config_row_count(enum metadata_resource resource)
+{
+    unsigned count = 0;
+
+    for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
+        if (row->resource == resource)
+            count++;
+    }
+    return count;
+}
+
+/* ---- parts of values ---- */
+
+bool config_parse_bool(struct str value, bool *ret)
+{
+    *ret = value.length == strlen("true") && strncasecmp(value.at, "true", value.length) == 0;
+    return *ret || (value.length == strlen("false") && strncasecmp(value.at, "false", value.length) == 0);
+}
+
+/* Java's Duration ignores case and has no weeks. */
+bool config_parse_duration(struct str value, int64_t *ret_ms)
+{
+    char upper[DURATION_BYTES_MAX] = "";
+
+    if (!str_take_prefix(&value, "by_duration:") || value.length >= sizeof upper)
+        return false;
+    for (size_t i = 0; i < value.length; i++)
+        upper[i] = (char)toupper((unsigned char)value.at[i]);
+    return strlen(upper) == value.length && strchr(upper, 'W') == NULL && iso_duration_parse(upper, ret_ms);
+}
+
+bool config_parse_filter(struct str value, struct str *ret_header, struct str *ret_values)
+{
+    *ret_values = value;
+    return str_next_part(ret_values, ':', ret_header) && ret_header->length > 0 && !str_is_null(*ret_values);
+}
+
+struct str config_without_brackets(struct str list)
+{
+    if (list.length >= 2 && list.at[0] == '[' && list.at[list.length - 1] == ']')
+        return str_of_bytes(list.at + 1, list.length - 2);
+    return list;
+}
+
+/* ---- values in effect ---- */
+
+int64_t config_option_number(const struct broker_options *options, const char *key)
+{
+    const struct option_row *option = options_find(key);
+    const void *field = (const char *)options + option->offset;
+
+    if (options_fallback(option) != NULL)
+        return options_number(options, option);
+    return __atomic_load_n((const int64_t *)field, __ATOMIC_RELAXED);
+}
+
+/* An option may mean "never" with any negative number, but a setting only with its minimum. */
+static int64_t default_number(const struct config_row *row, const struct broker_options *options)
+{
+    int64_t number = 0;
+
+    if (row->option == NULL) {
+        str_parse_i64(str_of(row->initial), &number);
+        return number;
+    }
+    number = config_option_number(options, row->option);
+    return max_i64(number, row->min);
+}
+
+struct str config_own_value(enum config_id which, const struct metadata_configs *own)
+{
+    return option_trim(metadata_config_get(own, str_of(config_rows[which].name)));
+}
+
+int64_t config_number(enum config_id which, const struct metadata_configs *own,
+                      const struct broker_options *options)
+{
+    const struct config_row *row = &config_rows[which];
+    int64_t number, limit;
+
+    if (!str_parse_i64(config_own_value(which, own), &number))
+        return default_number(row, options);
+    if (row->min_option == NULL)
+        return number;
+    limit = config_option_number(options, row->min_option);
+    if (number < limit)
+        return limit;
+    limit = config_option_number(options, row->max_option);
+    return min_i64(number, limit);
+}
+
+static bool is_whole_number(const struct config_row *row)
+{
+    return row->type == CONFIG_INT || row->type == CONFIG_LONG;
+}
+
+/* Kafka drops repeated items only from the lists of a subscription. */
+static void put_normal_list(const struct config_row *row, struct str list, struct buf *out)
+{
+    bool is_set = row->resource == METADATA_RESOURCE_CLIENT_METRICS;
+    struct str item;
+
+    for (struct str rest = str_items(list); str_next_item(&rest, &item);) {
+        struct str earlier = str_of_bytes(list.at, (size_t)(item.at - list.at));
+
+        if (!is_set || !str_list_has(earlier, item))
+            buf_printf(out, "%s%.*s", earlier.length == 0 ? "" : ",", STR_FORMAT(option_trim(item)));
+    }
+}
+
+/* Writes "+5" as 5, and TRUE as true. */
+static void put_normal_value(const struct config_row *row, struct str value, struct buf *out)
+{
+    int64_t number;
+    double real;
+    bool flag;
+
+    if (row->type == CONFIG_BOOL && config_parse_bool(value, &flag))
+        buf_append_text(out, flag ? "true" : "false");
+    else if (is_whole_number(row) && str_parse_i64(value, &number))
+        buf_printf(out, "%" PRId64, number);
+    else if (row->type == CONFIG_DOUBLE && str_parse_double(value, &real))
+        buf_append_double(out, real);
+    else if (config_is_list(row))
+        put_normal_list(row, value, out);
+    else
+        buf_append_str(out, value);
+}
+
+void config_format(const struct config_row *row, struct str stored, const struct broker_options *options,
+                   struct buf *out)
+{
+    if (!str_is_null(stored) && row->storage == STORAGE_EXTRA)
+        buf_append_str(out, stored);
+    else if (!str_is_null(stored))
+        put_normal_value(row, option_trim(stored), out);
+    else if (row->option == NULL)
+        buf_append_text(out, row->initial);
+    else if (is_whole_number(row))
+        buf_printf(out, "%" PRId64, default_number(row, options));
+    else
+        options_format(options, options_find(row->option), out);
+}

@@ -1,0 +1,259 @@
+#include "broker/core/metadata/configs/extra_configs.h"
+
+#include "protocol/record_batch.h"
+
+#define RESERVED_PREFIX "penstock.config."
+#define TOPIC_PREFIX    RESERVED_PREFIX "topic."
+#define GROUP_PREFIX    RESERVED_PREFIX "group."
+
+/* No name may end in another name of its resource type, because a group id can contain dots. */
+const struct config_row *const extra_config_rows[EXTRA_CONFIG_COUNT] = {
+#define CONFIG(id, resource, storage, ...) EXTRA_IF_##storage(&config_rows[id])
+#include "broker/core/metadata/configs/config_rows.def"
+#undef CONFIG
+};
+
+enum extra_config extra_config_find(enum metadata_resource resource, struct str name)
+{
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        if (extra_config_rows[i]->resource == resource && str_equal_text(name, extra_config_rows[i]->name))
+            return (enum extra_config)i;
+    }
+    return EXTRA_CONFIG_COUNT;
+}
+
+/* ---- values ---- */
+
+bool extra_filter_matches(struct str filter, struct str raw_headers)
+{
+    struct record_header header;
+    struct str name;
+    struct str values;
+    struct str value;
+
+    if (!config_parse_filter(filter, &name, &values))
+        return filter.length == 0;
+    while (record_header_next(&raw_headers, &header)) {
+        if (!str_equal(header.key, name))
+            continue;
+        for (struct str rest = values; str_next_part(&rest, '|', &value);) {
+            if (str_equal(header.value, value))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool extra_config_is_valid(enum extra_config which, struct str value)
+{
+    struct buf no_reason;
+
+    buf_init(&no_reason, 0);
+    return !str_is_null(value) && config_value_is_valid(extra_config_rows[which], value, &no_reason);
+}
+
+bool extra_value_has_reference(struct str value)
+{
+    return value.length > 0 && memmem(value.at, value.length, "${", 2) != NULL;
+}
+
+/* ---- keys ---- */
+
+struct str extra_config_key(enum extra_config which, const struct uuid *topic_id, struct str group,
+                            char room[EXTRA_KEY_BYTES_MAX])
+{
+    const struct config_row *row = extra_config_rows[which];
+    bool of_topic = row->resource == METADATA_RESOURCE_TOPIC;
+    char id[UUID_TEXT_LENGTH + 1];
+    struct str owner = group;
+    char *end;
+
+    if (of_topic) {
+        uuid_format(topic_id, id);
+        owner = str_of(id);
+    }
+    if (owner.length == 0 || owner.length > EXTRA_GROUP_BYTES_MAX)
+        return str_null();
+    end = mempcpy(stpcpy(room, of_topic ? TOPIC_PREFIX : GROUP_PREFIX), owner.at, owner.length);
+    *end++ = '.';
+    return str_of_bytes(room, (size_t)(stpcpy(end, row->name) - room));
+}
+
+bool extra_key_is_reserved(struct str key)
+{
+    if (str_equal_text(key, "penstock.tier.generation")) /* only a restore sets it */
+        return true;
+    return str_take_prefix(&key, TOPIC_PREFIX) || str_take_prefix(&key, GROUP_PREFIX);
+}
+
+static bool parse_extra_key(struct str key, struct extra_entry *ret)
+{
+    struct str rest = key;
+    bool of_topic = str_take_prefix(&rest, TOPIC_PREFIX);
+
+    if (!of_topic && !str_take_prefix(&rest, GROUP_PREFIX))
+        return false;
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        const struct config_row *row = extra_config_rows[i];
+        size_t length = strlen(row->name);
+        struct str owner;
+
+        if ((row->resource == METADATA_RESOURCE_TOPIC) != of_topic || rest.length < length + 2)
+            continue;
+        owner = str_of_bytes(rest.at, rest.length - length - 1);
+        if (rest.at[owner.length] != '.' || memcmp(rest.at + owner.length + 1, row->name, length) != 0)
+            continue;
+        *ret = (struct extra_entry){.key = key, .which = (enum extra_config)i};
+        if (of_topic)
+            return owner.length == UUID_TEXT_LENGTH && uuid_parse(owner, &ret->topic_id);
+        ret->group = owner;
+        return owner.length <= EXTRA_GROUP_BYTES_MAX;
+    }
+    return false;
+}
+
+/* ---- the image ---- */
+
+static const struct metadata_configs *cluster_wide_configs(const struct metadata_image *image)
+{
+    return metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+}
+
+bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret)
+{
+    const struct metadata_configs *all = cluster_wide_configs(image);
+
+    while (all != NULL && *cursor < all->count) {
+        const struct metadata_config *config = &all->configs[(*cursor)++];
+
+        if (parse_extra_key(config->name, ret)) {
+            ret->value = config->value;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns a null string if the owner can have no extra settings. */
+static struct str key_of_owner(const struct metadata_image *image, enum extra_config which, struct str owner,
+                               char room[EXTRA_KEY_BYTES_MAX])
+{
+    const struct metadata_topic *topic;
+
+    if (extra_config_rows[which]->resource != METADATA_RESOURCE_TOPIC)
+        return extra_config_key(which, NULL, owner, room);
+    topic = metadata_topic_find(image, owner);
+    return topic == NULL || topic->internal ? str_null() : extra_config_key(which, &topic->id, owner, room);
+}
+
+struct str extra_config_stored(const struct metadata_image *image, enum extra_config which, struct str owner)
+{
+    const struct metadata_configs *all = cluster_wide_configs(image);
+    char room[EXTRA_KEY_BYTES_MAX];
+    struct str key = all == NULL ? str_null() : key_of_owner(image, which, owner, room);
+
+    return str_is_null(key) ? key : metadata_config_get(all, key);
+}
+
+struct str extra_config_text(const struct metadata_image *image, enum extra_config which, struct str owner)
+{
+    const struct config_row *row = extra_config_rows[which];
+    struct str value = extra_config_stored(image, which, owner);
+
+    if (!extra_config_is_valid(which, value))
+        return str_of(row->initial);
+    return config_is_list(row) ? config_without_brackets(value) : value;
+}
+
+bool extra_config_is_unusable(const struct metadata_image *image, enum extra_config which, struct str owner)
+{
+    struct str value = extra_config_stored(image, which, owner);
+
+    return !str_is_null(value) && !extra_config_is_valid(which, value);
+}
+
+int64_t extra_config_number(const struct metadata_image *image, enum extra_config which, struct str owner)
+{
+    struct str value = extra_config_text(image, which, owner);
+    int64_t number = 0;
+    bool flag;
+
+    if (config_parse_bool(value, &flag))
+        return flag;
+    str_parse_i64(value, &number);
+    return number;
+}
+
+struct str config_stored(const struct metadata_image *image, const struct config_row *row, struct str owner)
+{
+    if (row->storage == STORAGE_EXTRA)
+        return extra_config_stored(image, extra_config_find(row->resource, str_of(row->name)), owner);
+    return metadata_config_get(metadata_configs_find(image, row->resource, owner), str_of(row->name));
+}
+
+struct str extra_entry_owner(const struct metadata_image *image, const struct extra_entry *entry)
+{
+    const struct metadata_topic *topic;
+
+    if (!str_is_null(entry->group))
+        return entry->group;
+    topic = metadata_topic_find_by_id(image, &entry->topic_id);
+    return topic == NULL || topic->internal ? str_null() : metadata_topic_name(topic);
+}
+
+/* ---- notes ---- */
+
+static const char *const note_suffixes[EXTRA_NOTE_COUNT] = {
+    [EXTRA_NOTE_USER] = ".user", [EXTRA_NOTE_TOPIC] = ".topic.id", [EXTRA_NOTE_UNUSED] = ".unused.since"};
+
+struct str extra_note_key(struct str key, enum extra_note note, char room[EXTRA_KEY_BYTES_MAX])
+{
+    memmove(room, key.at, key.length);
+    return str_of_bytes(room, (size_t)(stpcpy(room + key.length, note_suffixes[note]) - room));
+}
+
+struct str extra_note_at(const struct metadata_image *image, struct str key, enum extra_note note)
+{
+    char room[EXTRA_KEY_BYTES_MAX];
+
+    return metadata_config_get(cluster_wide_configs(image), extra_note_key(key, note, room));
+}
+
+struct str extra_note_of(const struct metadata_image *image, enum extra_config which, struct str owner,
+                         enum extra_note note)
+{
+    char room[EXTRA_KEY_BYTES_MAX];
+    struct str key = key_of_owner(image, which, owner, room);
+
+    return str_is_null(key) ? key : extra_note_at(image, key, note);
+}
+
+static struct str without_note_suffix(struct str key)
+{
+    for (int i = 0; i < EXTRA_NOTE_COUNT; i++) {
+        size_t length = strlen(note_suffixes[i]);
+
+        if (key.length > length && memcmp(key.at + key.length - length, note_suffixes[i], length) == 0)
+            return str_of_bytes(key.at, key.length - length);
+    }
+    return key;
+}
+
+/* A key is written after its topic, in the same log. So an image with the key and without the topic has seen
+ * the deletion. */
+bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, struct str *ret)
+{
+    const struct metadata_configs *all = cluster_wide_configs(image);
+    struct extra_entry entry;
+
+    while (all != NULL && *cursor < all->count) {
+        *ret = all->configs[(*cursor)++].name;
+        if (!parse_extra_key(without_note_suffix(*ret), &entry))
+            continue;
+        if (str_is_null(entry.group) && metadata_topic_find_by_id(image, &entry.topic_id) == NULL)
+            return true;
+        if (entry.key.length < ret->length && str_is_null(metadata_config_get(all, entry.key)))
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,102 @@
+#include "broker/core/metadata/configs/extra_user.h"
+
+#include "broker/core/metadata/configs/config_check.h"
+
+#define NOTE_BYTES_MAX (3 * (EXTRA_VALUE_BYTES_MAX + EXTRA_USER_BYTES_MAX) + 16)
+
+static const char note_digits[] = "0123456789ABCDEF";
+
+static void put_note_field(struct buf *to, struct str text)
+{
+    for (size_t i = 0; i < text.length; i++) {
+        uint8_t c = (uint8_t)text.at[i];
+
+        if (c > ' ' && c <= '~' && strchr("$%,", c) == NULL)
+            buf_put_u8(to, c);
+        else
+            buf_printf(to, "%%%02X", c);
+    }
+}
+
+struct str extra_user_format(struct arena *arena, struct str value, const struct principal *principal,
+                             bool was_checked)
+{
+    const char *copy = NULL;
+    struct buf note;
+
+    if (principal->host.length + principal->type.length + 1 + principal->name.length > EXTRA_USER_BYTES_MAX)
+        return str_null();
+    buf_init(&note, NOTE_BYTES_MAX);
+    put_note_field(&note, value);
+    buf_append_text(&note, was_checked ? ",checked," : ",unchecked,");
+    put_note_field(&note, principal->host);
+    buf_append_text(&note, ",");
+    put_note_field(&note, principal->type);
+    buf_append_text(&note, ":");
+    put_note_field(&note, principal->name);
+    if (note.status == PST_OK)
+        copy = arena_str_dup(arena, buf_view(&note));
+    buf_free(&note);
+    return str_of(copy);
+}
+
+/* Returns -1 for another character. */
+static int note_digit(char c)
+{
+    const char *found = memchr(note_digits, c, sizeof note_digits - 1);
+
+    return found == NULL ? -1 : (int)(found - note_digits);
+}
+
+/* Removes the next field from the note and decodes it. Returns a null string if there is none, or if it is
+ * malformed or too long. */
+static struct str take_note_field(struct str *note, char *to, size_t room)
+{
+    struct str field;
+    size_t length = 0;
+
+    if (!str_next_item(note, &field))
+        return str_null();
+    for (size_t i = 0; i < field.length; i++) {
+        char c = field.at[i];
+
+        if (c == '%') {
+            if (i + 2 >= field.length || note_digit(field.at[i + 1]) < 0 || note_digit(field.at[i + 2]) < 0)
+                return str_null();
+            c = (char)(16 * note_digit(field.at[i + 1]) + note_digit(field.at[i + 2]));
+            i += 2;
+        }
+        if (length == room)
+            return str_null();
+        to[length++] = c;
+    }
+    return str_of_bytes(to, length);
+}
+
+bool extra_user_parse(struct str note, struct str value, struct extra_user *ret)
+{
+    struct str host, name;
+    const char *colon;
+
+    if (str_is_null(note) || !str_equal(take_note_field(&note, ret->text, sizeof ret->text), value))
+        return false;
+    ret->was_checked = str_equal_text(take_note_field(&note, ret->text, sizeof ret->text), "checked");
+    host = take_note_field(&note, ret->text, sizeof ret->text);
+    name = take_note_field(&note, ret->text + host.length, sizeof ret->text - host.length);
+    ret->full_name = name;
+    ret->principal.host = host;
+    atomic_init(&ret->principal.references, 0);
+    colon = name.length == 0 ? NULL : memchr(name.at, ':', name.length);
+    if (str_is_null(host) || colon == NULL)
+        return false;
+    ret->principal.type = str_of_bytes(name.at, (size_t)(colon - name.at));
+    ret->principal.name = str_of_bytes(colon + 1, name.length - ret->principal.type.length - 1);
+    return true;
+}
+
+struct str extra_user_encoded_name(struct str note)
+{
+    const char *comma = note.length == 0 ? NULL : memrchr(note.at, ',', note.length);
+
+    return comma == NULL ? str_null() : str_of_bytes(comma + 1, (size_t)(note.at + note.length - comma - 1));
+}

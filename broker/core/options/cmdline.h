@@ -1,0 +1,22 @@
+/* The daemon's command line. */
+#ifndef PENSTOCK_BROKER_CORE_OPTIONS_CMDLINE_H
+#define PENSTOCK_BROKER_CORE_OPTIONS_CMDLINE_H
+
+#include "broker/core/options/options.h"
+
+enum cmdline_action {
+    CMDLINE_RUN,
+    CMDLINE_CHECK,  /* --check-config */
+    CMDLINE_SAMPLE, /* --sample-config */
+    CMDLINE_HELP,
+    CMDLINE_VERSION,
+    CMDLINE_ERROR, /* `messages` has the reason */
+};
+
+/* Reads -c FILE, --set KEY=VALUE and, with --environment, the variables into `options`, which the caller
+ * has initialised. A reload calls it again. */
+enum cmdline_action cmdline_read(int argc, char **argv, struct broker_options *options, struct buf *messages);
+
+extern const char cmdline_help[];
+
+#endif

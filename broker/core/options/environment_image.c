@@ -1,0 +1,303 @@
+/* What the container supplies: mounted files, volumes, and the image's defaults. */
+#include "broker/core/options/environment_internal.h"
+
+#include "broker/core/log/files/meta_properties.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define DEFAULT_PREFIX "PENSTOCK_DEFAULT_"
+#define WHERE          "the image"
+
+/* ---- mounted files ---- */
+
+static void check_init_scripts(struct environment *environment)
+{
+    const char *path = environment_path(environment, "/docker-entrypoint-initdb.d");
+    DIR *folder = opendir(path);
+    const struct dirent *entry;
+
+    if (folder == NULL)
+        return;
+    while ((entry = readdir(folder)) != NULL) {
+        const char *dot = strrchr(entry->d_name, '.');
+
+        if (dot != NULL && strcmp(dot, ".sh") == 0)
+            environment_refuse(environment, path,
+                               "the broker does not run %s. Run it from another container, and remove "
+                               "the mount",
+                               entry->d_name);
+    }
+    closedir(folder);
+}
+
+enum pst_status environment_read_files(struct environment *environment)
+{
+    const char *bitnami = environment_get(environment, "KAFKA_MOUNTED_CONF_DIR");
+    const char *const folders[] = {"/etc/kafka/docker", "/opt/kafka/config", "/mnt/shared/config",
+                                   "/opt/bitnami/kafka/config",
+                                   bitnami != NULL ? bitnami : "/bitnami/kafka/config"};
+
+    if (!environment->is_image)
+        return environment->status;
+    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++) {
+        const char *path =
+            environment_path(environment, environment_text(environment, "%s/server.properties", folders[i]));
+
+        if (!environment_may_exist(path))
+            continue;
+        buf_printf(environment->messages, "note: reading the mounted file %s\n", path);
+        if (options_load(environment->options, path, environment->messages) != PST_OK)
+            environment_note_status(environment, PST_INVALID);
+    }
+    check_init_scripts(environment);
+    return environment->status;
+}
+
+/* ---- volumes ---- */
+
+/* Where the other images keep their data, and where users mount a volume for it. */
+static const struct {
+    const char *mount;
+    const char *data;
+} volumes[] = {
+    {"/var/lib/kafka/data", "/var/lib/kafka/data"},
+    {"/var/lib/kafka", "/var/lib/kafka/data"},
+    {"/bitnami/kafka/data", "/bitnami/kafka/data"},
+    {"/bitnami/kafka", "/bitnami/kafka/data"},
+    {"/bitnami", "/bitnami/kafka/data"},
+    {"/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"},
+    {"/tmp/kafka-logs", "/tmp/kafka-logs"},
+};
+#define VOLUME_COUNT (sizeof volumes / sizeof volumes[0])
+
+static bool has_data(struct environment *environment, const char *dir)
+{
+    return environment_may_exist(environment_text(environment, "%s/" META_PROPERTIES_FILE, dir));
+}
+
+static bool is_mount_point(struct environment *environment, const char *path)
+{
+    struct statx extended;
+    struct stat here;
+    struct stat parent;
+
+    if (statx(AT_FDCWD, path, 0, 0, &extended) == 0 && (extended.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)
+        return true;
+    return stat(path, &here) == 0 && stat(environment_text(environment, "%s/..", path), &parent) == 0 &&
+           here.st_dev != parent.st_dev; /* for Linux before 5.8 */
+}
+
+/* The image's own directory is an anonymous volume unless the user mounts one, so a volume elsewhere is
+ * preferred. */
+static const char *choose_log_dir(struct environment *environment, const char *own)
+{
+    if (has_data(environment, own))
+        return own;
+    for (size_t i = 0; i < VOLUME_COUNT; i++) {
+        if (has_data(environment, environment_path(environment, volumes[i].data)))
+            return environment_path(environment, volumes[i].data);
+    }
+    for (size_t i = 0; i < VOLUME_COUNT; i++) {
+        if (is_mount_point(environment, environment_path(environment, volumes[i].mount)))
+            return environment_path(environment, volumes[i].data);
+    }
+    return own;
+}
+
+static void warn_of_unused_data(struct environment *environment, const char *dir)
+{
+    const struct broker_options *options = environment->options;
+
+    if (has_data(environment, dir) && !str_list_has(str_of(options->log_dirs), str_of(dir)) &&
+        strcmp(options->metadata_log_dir, dir) != 0)
+        buf_printf(environment->messages, "warning: %s holds a broker's data, but log.dirs is %s\n", dir,
+                   options->log_dirs);
+}
+
+static void warn_unless_on_volume(struct environment *environment, struct str dir)
+{
+    char *path = arena_str_dup(environment->arena, dir);
+
+    if (path == NULL || path[0] != '/')
+        return;
+    while (strlen(path) > strlen(environment->root) + 1) {
+        if (is_mount_point(environment, path))
+            return;
+        *strrchr(path, '/') = '\0';
+    }
+    buf_printf(environment->messages,
+               "warning: %.*s is not on a volume: its data is lost when the container is removed\n",
+               STR_FORMAT(dir));
+}
+
+static bool has_data_in_log_dirs(struct environment *environment)
+{
+    struct str dir;
+
+    for (struct str rest = str_items(str_of(environment->options->log_dirs)); str_next_item(&rest, &dir);) {
+        if (has_data(environment, environment_text(environment, "%.*s", STR_FORMAT(dir))))
+            return true;
+    }
+    return false;
+}
+
+/* Earlier images stored their data in `own` even if a file, KAFKA_LOG_DIR or KAFKA_CFG_LOG_DIRS named another
+ * directory.  Obeying that setting now would start an empty broker. */
+static void keep_existing_data(struct environment *environment, const char *own)
+{
+    if (!has_data(environment, own) || has_data_in_log_dirs(environment))
+        return;
+    buf_printf(environment->messages,
+               "warning: log.dirs=%s has no data, so the broker uses %s, which has. To switch, stop the "
+               "broker and move the data\n",
+               environment->options->log_dirs, own);
+    environment_set(environment, "log.dirs", own, WHERE);
+}
+
+static void resolve_log_dirs(struct environment *environment, const char *own)
+{
+    const struct broker_options *options = environment->options;
+    struct str dir;
+
+    if (options->log_dirs[0] == '\0')
+        environment_set(environment, "log.dirs",
+                        environment->is_image ? choose_log_dir(environment, own) : own, WHERE);
+    if (!environment->is_image)
+        return;
+    keep_existing_data(environment, own);
+    warn_of_unused_data(environment, own);
+    for (size_t i = 0; i < VOLUME_COUNT; i++) {
+        if (strcmp(volumes[i].mount, volumes[i].data) == 0)
+            warn_of_unused_data(environment, environment_path(environment, volumes[i].data));
+    }
+    for (struct str rest = str_items(str_of(options->log_dirs)); str_next_item(&rest, &dir);)
+        warn_unless_on_volume(environment, dir);
+    warn_unless_on_volume(environment, str_of(options->metadata_log_dir));
+}
+
+/* ---- listeners ---- */
+
+static bool parse_quietly(const char *text, struct listener_addresses *ret)
+{
+    struct buf reason;
+    bool parsed;
+
+    buf_init(&reason, 0);
+    parsed = text != NULL && listeners_parse(text, ret, &reason) == PST_OK && ret->count > 0;
+    buf_free(&reason);
+    return parsed;
+}
+
+/* A user who advertises only the image's listener, with another port, publishes either that port (as
+ * Apache's image expects) or the image's own. The broker listens on both. */
+static void listen_on_both_ports(struct environment *environment, const struct listener_address *own,
+                                 const struct listener_address *advertised)
+{
+    const struct broker_options *options = environment->options;
+    const char *name = environment_text(environment, "%s_%u", own->name, own->port);
+    const char *address = strchr(options->advertised_listeners, ':');
+
+    environment_set(
+        environment, "listeners",
+        environment_text(environment, "%s://:%u,%s://:%u", own->name, advertised->port, name, own->port),
+        WHERE);
+    environment_set(environment, "advertised.listeners",
+                    environment_text(environment, "%s,%s%s", options->advertised_listeners, name, address),
+                    WHERE);
+    if (options->listener_security_protocol_map[0] != '\0')
+        environment_set(
+            environment, "listener.security.protocol.map",
+            environment_text(environment, "%s,%s:PLAINTEXT", options->listener_security_protocol_map, name),
+            WHERE);
+}
+
+static bool is_unrestricted(const struct broker_options *options, const char *listener)
+{
+    enum listener_protocol protocol;
+    struct buf reason;
+    bool plain;
+
+    buf_init(&reason, 0);
+    plain = listeners_find_protocol(options, listener, &protocol, &reason) == PST_OK &&
+            protocol == LISTENER_PLAINTEXT;
+    buf_free(&reason);
+    return plain && options->listener_setting_count == 0;
+}
+
+/* Listens on the advertised names and ports, on all addresses, as Apache's and Confluent's images do. */
+static void derive_listeners(struct environment *environment, const char *own_text)
+{
+    const struct broker_options *options = environment->options;
+    struct listener_addresses advertised;
+    struct listener_addresses own;
+    const char *text = "";
+
+    if (!parse_quietly(options->advertised_listeners, &advertised) || !parse_quietly(own_text, &own)) {
+        environment_set(environment, "listeners", own_text, WHERE);
+        return;
+    }
+    if (advertised.count == 1 && strcmp(advertised.at[0].name, own.at[0].name) == 0) {
+        if (advertised.at[0].port == own.at[0].port ||
+            advertised.at[0].port < 1024) { /* only root can bind it */
+            environment_set(environment, "listeners", own_text, WHERE);
+            return;
+        }
+        if (is_unrestricted(options, own.at[0].name)) {
+            listen_on_both_ports(environment, &own.at[0], &advertised.at[0]);
+            return;
+        }
+    }
+    for (unsigned i = 0; i < advertised.count; i++)
+        text = environment_text(environment, "%s%s%s://:%u", text, i == 0 ? "" : ",", advertised.at[i].name,
+                                advertised.at[i].port);
+    environment_set(environment, "listeners", text, WHERE);
+}
+
+/* Advertises the image's default host for the listener of the same name, if that listener is bound to all
+ * addresses. */
+static void derive_advertised(struct environment *environment, const char *own_text)
+{
+    struct listener_addresses listeners;
+    struct listener_addresses own;
+
+    if (!parse_quietly(environment->options->listeners, &listeners) || !parse_quietly(own_text, &own))
+        return;
+    for (unsigned i = 0; i < listeners.count; i++) {
+        if (strcmp(listeners.at[i].name, own.at[0].name) == 0 &&
+            listener_host_is_wildcard(listeners.at[i].host))
+            environment_set(environment, "advertised.listeners",
+                            environment_text(environment, "%s://%s:%u", own.at[0].name, own.at[0].host,
+                                             listeners.at[i].port),
+                            WHERE);
+    }
+}
+
+/* ---- entry point ---- */
+
+void environment_apply_defaults(struct environment *environment)
+{
+    const struct broker_options *options = environment->options;
+    const char *listeners = environment_get(environment, DEFAULT_PREFIX "LISTENERS");
+    const char *log_dirs = environment_get(environment, DEFAULT_PREFIX "LOG_DIRS");
+
+    if (listeners != NULL &&
+        (!options_is_set(options, options_find("listeners")) || options->listeners[0] == '\0'))
+        derive_listeners(environment, listeners);
+    if (options->advertised_listeners[0] == '\0')
+        derive_advertised(environment, environment_get(environment, DEFAULT_PREFIX "ADVERTISED_LISTENERS"));
+    if (log_dirs != NULL)
+        resolve_log_dirs(environment, environment_path(environment, log_dirs));
+    for (size_t i = 0; i < environment->count; i++) {
+        const struct variable *variable = &environment->variables[i];
+        const char *key;
+
+        if (strncmp(variable->name, DEFAULT_PREFIX, strlen(DEFAULT_PREFIX)) != 0)
+            continue;
+        key = environment_key(environment, variable->name + strlen(DEFAULT_PREFIX));
+        if (strcmp(key, "advertised.listeners") != 0)
+            environment_set_default(environment, key, variable->value, variable->name);
+    }
+}

@@ -1,0 +1,240 @@
+#include "broker/core/options/listener_rules.h"
+
+#include "broker/core/options/cluster_options.h"
+#include "broker/core/options/controller_options.h"
+#include "broker/core/options/listener_options.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <strings.h>
+
+#define REASON_BYTES_MAX 4096
+
+/* ---- authentication ---- */
+
+/* A standalone broker authenticates to no other broker, so only an explicit setting can be wrong. */
+static enum pst_status check_inter_broker_mechanism(const struct broker_options *options,
+                                                    const struct listener_addresses *listeners,
+                                                    struct buf *reason)
+{
+    const char *mechanism = options->sasl_mechanism_inter_broker_protocol;
+    int index = listeners_find_inter_broker(options, listeners);
+    const char *enabled;
+
+    if (index < 0 || !listener_has_sasl(&listeners->at[index]) ||
+        !options_is_set(options, options_find("sasl.mechanism.inter.broker.protocol")))
+        return PST_OK;
+    enabled = listener_option(options, listeners->at[index].name, NULL, "sasl.enabled.mechanisms");
+    if (str_list_has(str_of(enabled), str_of(mechanism)))
+        return PST_OK;
+    return options_refuse(options, "sasl.mechanism.inter.broker.protocol", reason,
+                          "listener %s does not have it in sasl.enabled.mechanisms",
+                          listeners->at[index].name);
+}
+
+static enum pst_status check_delay(const struct broker_options *options, struct buf *reason)
+{
+    if (options->connections_max_idle_ms < 0 ||
+        options->connection_failed_authentication_delay_ms < options->connections_max_idle_ms)
+        return PST_OK;
+    return options_refuse(options, "connection.failed.authentication.delay.ms", reason,
+                          "it must be below connections.max.idle.ms (%" PRId64
+                          "), or the connection closes before the response is sent",
+                          options->connections_max_idle_ms);
+}
+
+/* ---- connection limits ---- */
+
+/* Whether the entry has the form HOST:NUMBER. */
+static bool is_override(struct str entry)
+{
+    const char *colon = memrchr(entry.at, ':', entry.length);
+    size_t length = colon == NULL ? 0 : (size_t)(colon - entry.at);
+    int64_t number;
+
+    for (size_t i = 0; i < length; i++) {
+        if (!isalnum((unsigned char)entry.at[i]) && memchr("-._:", entry.at[i], 4) == NULL)
+            return false;
+    }
+    return length > 0 && str_parse_i64(str_of_bytes(colon + 1, entry.length - length - 1), &number) &&
+           number >= 0 && number <= INT32_MAX;
+}
+
+static enum pst_status check_connections(const struct broker_options *options, struct buf *reason)
+{
+    struct str overrides = str_of(options->max_connections_per_ip_overrides);
+    struct str entry;
+
+    if (options->max_connections_per_ip == 0 && overrides.length == 0)
+        return options_refuse(
+            options, "max.connections.per.ip", reason,
+            "no client could connect; also set max.connections.per.ip.overrides=HOST:NUMBER");
+    for (struct str rest = str_items(overrides); str_next_item(&rest, &entry);) {
+        struct str shown = options_piece(options, "max.connections.per.ip.overrides", entry);
+
+        if (entry.length > 0 && !is_override(entry))
+            return options_refuse(options, "max.connections.per.ip.overrides", reason,
+                                  "'%.*s': expected HOST:NUMBER", STR_FORMAT(shown));
+    }
+    return PST_OK;
+}
+
+/* ---- entry points ---- */
+
+/* The connection to a cluster's controllers counts as a listener. */
+static bool any_listener_uses_tls(const struct broker_options *options,
+                                  const struct listener_addresses *listeners)
+{
+    struct listener_addresses all;
+
+    if (options_join_cluster(options) && listeners_with_controllers(options, &all))
+        listeners = &all;
+    for (unsigned i = 0; i < listeners->count; i++) {
+        if (listeners->at[i].protocol == LISTENER_SSL || listeners->at[i].protocol == LISTENER_SASL_SSL)
+            return true;
+    }
+    return false;
+}
+
+enum pst_status listener_rules_check(const struct broker_options *options,
+                                     const struct listener_addresses *listeners, struct buf *reason)
+{
+    enum pst_status status = check_connections(options, reason);
+    bool has_sasl = false;
+
+    for (unsigned i = 0; i < listeners->count; i++)
+        has_sasl = has_sasl || listener_has_sasl(&listeners->at[i]);
+    if (status == PST_OK)
+        status = options_check_ignored(options, any_listener_uses_tls(options, listeners), reason);
+    if (status == PST_OK && has_sasl)
+        status = check_delay(options, reason);
+    return status == PST_OK ? check_inter_broker_mechanism(options, listeners, reason) : status;
+}
+
+/* Whether `key`, which starts at the listener name ("inside.ssl.client.auth"), belongs to this listener. */
+static bool key_belongs_to_listener(const char *key, const struct listener_address *listener,
+                                    const struct option_row *row)
+{
+    size_t length = strlen(listener->name);
+    const char *rest = key + length + 1;
+    size_t before = strlen(key) - strlen(row->key); /* "inside." or "inside.plain." */
+
+    if (strncasecmp(key, listener->name, length) != 0 || key[length] != '.')
+        return false;
+    for (size_t i = 0; i < before; i++) {
+        if (isupper((unsigned char)key[i]))
+            return false;
+    }
+    return before == length + 1 ||
+           ((row->flags & PER_MECHANISM) == PER_MECHANISM && memchr(rest, '.', before - length - 2) == NULL);
+}
+
+/* Warns of settings for listeners that do not exist. Kafka ignores them silently, so a restriction in them
+ * is lost. */
+static void warn_of_unknown_listeners(const struct broker_options *options,
+                                      const struct listener_addresses *listeners, struct buf *messages)
+{
+    static const struct listener_address http = {.name = "HTTPS"};
+
+    for (unsigned i = 0; i < options->listener_setting_count; i++) {
+        const struct listener_setting *setting = &options->listener_settings[i];
+        struct str one;
+        bool known = (text_starts_with(options->http_listener, "https:") ||
+                      text_starts_with(options->registry_listener, "https:")) &&
+                     key_belongs_to_listener(setting->key + strlen(LISTENER_PREFIX), &http, setting->row);
+
+        for (unsigned k = 0; k < listeners->count && !known; k++)
+            known = key_belongs_to_listener(setting->key + strlen(LISTENER_PREFIX), &listeners->at[k],
+                                            setting->row);
+        for (struct str rest = str_of(options->controller_listener_names);
+             !known && str_next_item(&rest, &one);)
+            known = strncasecmp(setting->key + strlen(LISTENER_PREFIX), one.at, one.length) == 0;
+        if (!known)
+            buf_printf(messages,
+                       "warning: %s has no effect: no listener has this name (expected in lower "
+                       "case: " LISTENER_PREFIX "LISTENER.%s%s)\n",
+                       setting->key,
+                       (setting->row->flags & PER_MECHANISM) == PER_MECHANISM ? "[MECHANISM.]" : "",
+                       setting->row->key);
+    }
+}
+
+static void warn_of_controllers(const struct broker_options *options,
+                                const struct listener_addresses *listeners, struct buf *messages)
+{
+    struct listener_addresses all;
+    struct buf reason;
+
+    buf_init(&reason, REASON_BYTES_MAX);
+    if (listeners_parse(options->listeners, &all, &reason) == PST_OK && all.count != listeners->count)
+        buf_printf(messages, "warning: listeners: %s is ignored: this node runs no controller\n",
+                   options->controller_listener_names);
+    buf_free(&reason);
+}
+
+bool listener_is_anonymous(const struct broker_options *options, const struct listener_address *listener)
+{
+    return listener->protocol == LISTENER_PLAINTEXT ||
+           (listener->protocol == LISTENER_SSL &&
+            strcmp(listener_option(options, listener->name, NULL, "ssl.client.auth"), "required") != 0);
+}
+
+static bool anonymous_may_do_everything(const struct broker_options *options)
+{
+    struct str user;
+
+    for (struct str rest = str_items(str_of(options->super_users)); str_next_part(&rest, ';', &user);) {
+        if (str_equal_text(user, "User:ANONYMOUS"))
+            return true;
+    }
+    return options->authorizer_class_name[0] == '\0';
+}
+
+static void warn_of_open_listener(const struct broker_options *options,
+                                  const struct listener_addresses *listeners, struct buf *messages)
+{
+    bool everything = anonymous_may_do_everything(options);
+
+    for (unsigned i = 0; i < listeners->count && (everything || options->allow_everyone_if_no_acl_found);
+         i++) {
+        if (listener_host_is_loopback(listeners->at[i].host) ||
+            !listener_is_anonymous(options, &listeners->at[i]))
+            continue;
+        buf_printf(
+            messages,
+            "warning: listeners: any client that reaches %s from another machine may read, write and delete "
+            "everything%s. The guide secure-a-broker.md says how to change that\n",
+            listeners->at[i].name,
+            everything ? "" : " that has no ACL, because allow.everyone.if.no.acl.found is true");
+        return; /* one warning is more likely to be read than ten */
+    }
+}
+
+static void warn_of_http_authentication(const struct broker_options *options,
+                                        const struct listener_addresses *listeners, struct buf *messages)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < listeners->count; i++)
+        count += !listener_is_anonymous(options, &listeners->at[i]);
+    if (count > 1 && (options->http_listener[0] != '\0' || options->registry_listener[0] != '\0') &&
+        options->http_auth_listener[0] == '\0')
+        buf_append_text(
+            messages,
+            "warning: penstock.http.auth.listener is not set, and several listeners authenticate their "
+            "clients. Set it to the listener whose credentials the HTTP port should accept\n");
+}
+
+void listener_rules_warn(const struct broker_options *options, const struct listener_addresses *listeners,
+                         struct buf *messages)
+{
+    struct controller_listeners controller;
+
+    if (!options_run_controller(options))
+        warn_of_controllers(options, listeners, messages);
+    else if (options_controller_listeners(options, &controller, messages) == PST_OK)
+        warn_of_open_listener(options, &controller.bound, messages);
+    warn_of_open_listener(options, listeners, messages);
+    warn_of_unknown_listeners(options, listeners, messages);
+    warn_of_http_authentication(options, listeners, messages);
+}

@@ -1,0 +1,385 @@
+/* Sets options by key, from files, the command line and altered configs. */
+#include "broker/core/options/config_providers.h"
+#include "broker/core/options/kafka_keys.h"
+#include "broker/core/options/options_internal.h"
+#include "common/os/file_ops.h"
+#include "common/text/properties.h"
+#include "common/text/units.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Older names of options. */
+static const struct {
+    const char *key;
+    const char *of;
+} synonyms[] = {
+    {"broker.id", "node.id"},
+    {"log.dir", "log.dirs"},
+};
+
+bool options_is_known(const char *key)
+{
+    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
+        if (strcmp(key, synonyms[i].key) == 0)
+            return true;
+    }
+    return kafka_key_is_static(key);
+}
+
+static unsigned edit_distance(const char *a, const char *b)
+{
+    unsigned row[128];
+    size_t length = strlen(b);
+
+    if (length >= 128 || strlen(a) >= 128)
+        return 128;
+    for (size_t k = 0; k <= length; k++)
+        row[k] = (unsigned)k;
+    for (size_t i = 1; a[i - 1] != '\0'; i++) {
+        unsigned diagonal = row[0];
+
+        row[0] = (unsigned)i;
+        for (size_t k = 1; k <= length; k++) {
+            unsigned above = row[k];
+            unsigned best = a[i - 1] == b[k - 1] ? diagonal : diagonal + 1;
+
+            if (above + 1 < best)
+                best = above + 1;
+            if (row[k - 1] + 1 < best)
+                best = row[k - 1] + 1;
+            row[k] = best;
+            diagonal = above;
+        }
+    }
+    return row[length];
+}
+
+/* Returns the rest of the key after the next dot, or NULL if there is no dot. */
+static const char *after_dot(const char *key)
+{
+    const char *dot = strchr(key, '.');
+
+    return dot == NULL ? NULL : dot + 1;
+}
+
+/* Returns the key from the listener's name on, or NULL if it has no listener prefix. */
+static const char *listener_in(const char *key)
+{
+    return strncmp(key, LISTENER_PREFIX, strlen(LISTENER_PREFIX)) == 0 ? key + strlen(LISTENER_PREFIX) : NULL;
+}
+
+static void warn_unknown(const char *key, const char *where, struct buf *messages)
+{
+    const char *listener = listener_in(key);
+    const char *base = listener == NULL ? key : after_dot(listener);
+    const char *nearest = NULL;
+    const char *nearest_base = key;
+    unsigned best = 6; /* a larger distance is not a typo */
+    unsigned count;
+    const struct option_row *rows = options_rows(&count);
+
+    for (; base != NULL; base = listener == NULL ? NULL : after_dot(base)) {
+        for (unsigned i = 0; i < count; i++) {
+            unsigned distance = edit_distance(base, rows[i].key);
+
+            if (distance < best && (listener == NULL || (rows[i].flags & PER_LISTENER) != 0)) {
+                best = distance;
+                nearest = rows[i].key;
+                nearest_base = base;
+            }
+        }
+    }
+    buf_printf(messages, "warning: %s: unknown option '%s'", where, key);
+    if (nearest != NULL)
+        buf_printf(messages, ", did you mean '%.*s%s'?", (int)(nearest_base - key), key, nearest);
+    buf_put_u8(messages, '\n');
+}
+
+/* Returns the row of kafka_keys.def for a key, which may have a listener or mechanism prefix, or NULL. */
+static const struct kafka_key *find_verdict(const char *key)
+{
+    const struct kafka_key *found = NULL;
+
+    if (listener_in(key) == NULL)
+        return kafka_key_find(key);
+    for (const char *base = after_dot(listener_in(key)); base != NULL; base = after_dot(base)) {
+        const struct kafka_key *row = kafka_key_find(base);
+
+        if (row != NULL && (found == NULL || row->verdict > found->verdict))
+            found = row;
+    }
+    return found;
+}
+
+bool options_is_refused(const char *key, struct str value)
+{
+    const struct kafka_key *verdict = find_verdict(key);
+
+    return verdict != NULL && kafka_key_refuses(verdict, option_trim(value));
+}
+
+enum pst_status options_check_ignored(const struct broker_options *options, bool uses_tls, struct buf *reason)
+{
+    for (unsigned i = 0; i < options->written_count; i++) {
+        const struct written_text *setting = &options->written[i];
+        const struct kafka_key *row = find_verdict(setting->key);
+        struct str value = option_trim(str_of(setting->text));
+
+        if (row == NULL || !kafka_key_refuses(row, value))
+            continue;
+        if ((row->condition == KAFKA_KEY_WITH_TLS && uses_tls) ||
+            (row->condition == KAFKA_KEY_WITHOUT_LISTENERS &&
+             !options_is_set(options, options_find("listeners")))) {
+            kafka_key_explain_refusal(row, setting->key, value, reason);
+            return PST_INVALID;
+        }
+    }
+    return PST_OK;
+}
+
+/* A few options are kept only so that DescribeConfigs can show them. */
+static void report_unused_option(const struct broker_options *options, const struct option_row *row,
+                                 const struct option_source *source, struct buf *messages)
+{
+    if ((row->flags & NO_EFFECT) != 0 && !options->strict_providers)
+        buf_printf(messages, "note: %s: %s has no effect: %s\n", source->where, source->key,
+                   kafka_key_find(row->key)->reason);
+}
+
+static void warn_mechanism_only(const struct option_row *row, const struct option_source *source,
+                                struct buf *messages)
+{
+    buf_printf(messages,
+               "warning: %s: %s has no effect: set it as " LISTENER_PREFIX
+               "LISTENER.MECHANISM.%s, with both names in lower case\n",
+               source->where, source->key, row->key);
+}
+
+/* ---- references ---- */
+
+static const char *get_provider_setting(const void *options, const char *key)
+{
+    return options_written(options, key);
+}
+
+/* Appends `text` with its references resolved, and sets *ret_found if it had any. */
+static enum pst_status resolve(const struct broker_options *options, struct str text, struct buf *out,
+                               bool *ret_found, struct buf *reason)
+{
+    const struct config_providers providers = {get_provider_setting, options};
+
+    if (!options->strict_providers || options_written(options, CONFIG_PROVIDERS_KEY) != NULL)
+        return config_providers_resolve(&providers, text, out, ret_found, reason);
+    *ret_found = false;
+    buf_append_str(out, text);
+    return out->status;
+}
+
+#define VALUE_BYTES_MAX (4u << 20)
+
+/* `key` is the name under which the value is stored. */
+static enum pst_status read_setting(struct broker_options *options, const struct option_row *row,
+                                    const char *key, const struct option_source *source,
+                                    union option_value *ret, struct buf *messages)
+{
+    struct buf text;
+    struct buf reason;
+    bool found;
+    enum pst_status status;
+
+    buf_init(&text, VALUE_BYTES_MAX);
+    buf_init(&reason, VALUE_BYTES_MAX);
+    status = resolve(options, source->text, &text, &found, &reason);
+    if (status == PST_INVALID)
+        buf_printf(messages, "error: %s: %s: %.*s\n", source->where, source->key,
+                   STR_FORMAT(buf_view(&reason)));
+    if (status == PST_OK)
+        status = option_value_read(row, buf_view(&text), source, ret, messages);
+    if (status == PST_OK && options_keep_written(options, key, found ? source->text.at : NULL) != PST_OK) {
+        if (row->type == OPTION_TYPE_STR)
+            free(ret->text);
+        status = PST_NOMEM;
+    }
+    buf_free(&reason);
+    buf_free(&text);
+    return status;
+}
+
+static enum pst_status keep_provider_setting(struct broker_options *options, const char *key,
+                                             struct str value)
+{
+    char *text = str_dup(value);
+    enum pst_status status = text == NULL ? PST_NOMEM : options_keep_written(options, key, text);
+
+    free(text);
+    return status;
+}
+
+/* ---- setting ---- */
+
+static enum pst_status set_row(struct broker_options *options, const struct option_row *row,
+                               const struct option_source *source, struct buf *messages)
+{
+    union option_value value;
+    enum pst_status status = read_setting(options, row, row->key, source, &value, messages);
+
+    if (status != PST_OK)
+        return status;
+    options_store(options, row, value);
+    options_mark_set(options, row, true);
+    report_unused_option(options, row, source, messages);
+    if ((row->flags & MECHANISM_ONLY) == MECHANISM_ONLY && value.text[0] != '\0')
+        warn_mechanism_only(row, source, messages);
+    return PST_OK;
+}
+
+/* Returns the row of a per-listener key, or NULL. */
+static const struct option_row *row_of_listener_key(const char *listener, bool *ret_mechanism)
+{
+    const struct option_row *row = NULL;
+    unsigned names = 0;
+
+    for (const char *base = after_dot(listener); base != NULL && row == NULL; base = after_dot(base)) {
+        row = options_find(base);
+        names++;
+    }
+    *ret_mechanism = names > 1;
+    return row;
+}
+
+static enum pst_status set_of_listener(struct broker_options *options, const struct option_row *row,
+                                       bool has_mechanism, const struct option_source *source,
+                                       struct buf *messages)
+{
+    union option_value value;
+    enum pst_status status;
+
+    if ((row->flags & PER_LISTENER) == 0) {
+        buf_printf(messages, "warning: %s: %s has no effect: %s cannot be set per listener\n", source->where,
+                   source->key, row->key);
+        return PST_OK;
+    }
+    if ((row->flags & MECHANISM_ONLY) == MECHANISM_ONLY && !has_mechanism) {
+        warn_mechanism_only(row, source, messages);
+        return PST_OK;
+    }
+    status = read_setting(options, row, source->key, source, &value, messages);
+    return status == PST_OK ? options_store_of_listener(options, source->key, row, value) : status;
+}
+
+const struct option_row *options_find_base(const char *key)
+{
+    const char *listener = listener_in(key);
+    bool has_mechanism;
+
+    return listener == NULL ? options_find(key) : row_of_listener_key(listener, &has_mechanism);
+}
+
+/* A synonym is ignored if the current name is set, but overrides an earlier use of itself. */
+static enum pst_status set_by_synonym(struct broker_options *options, size_t index,
+                                      const struct option_source *source, struct buf *messages)
+{
+    const struct option_row *row = options_find(synonyms[index].of);
+
+    if (options_is_set(options, row) && (options->set_by_synonym & 1u << index) == 0) {
+        buf_printf(messages, "warning: %s: %s has no effect: %s overrides it\n", source->where, source->key,
+                   row->key);
+        return PST_OK;
+    }
+    options->set_by_synonym |= (uint8_t)(1u << index);
+    return set_row(options, row, source, messages);
+}
+
+enum pst_status options_set(struct broker_options *options, const char *key, const char *value,
+                            const char *where, struct buf *messages)
+{
+    const struct option_source source = {where, key, str_of(value)};
+    const char *listener = listener_in(key);
+    bool has_mechanism = false;
+    const struct option_row *row =
+        listener == NULL ? options_find(key) : row_of_listener_key(listener, &has_mechanism);
+    const struct kafka_key *verdict;
+
+    if (strncmp(key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0)
+        return keep_provider_setting(options, key, option_trim(source.text));
+    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
+        if (strcmp(key, synonyms[i].of) == 0)
+            options->set_by_synonym &= (uint8_t) ~(1u << i);
+        if (strcmp(key, synonyms[i].key) == 0)
+            return set_by_synonym(options, i, &source, messages);
+    }
+    if (row != NULL)
+        return listener != NULL ? set_of_listener(options, row, has_mechanism, &source, messages)
+                                : set_row(options, row, &source, messages);
+    if (strcmp(key, "zookeeper.connect") == 0)
+        options->names_zookeeper = option_trim(source.text).length > 0;
+    verdict = find_verdict(key);
+    if (verdict != NULL &&
+        (verdict->condition != KAFKA_KEY_ALWAYS || kafka_key_is_for_controllers(verdict)) &&
+        options_keep_written(options, key, value) != PST_OK)
+        return PST_NOMEM;
+    if (verdict != NULL)
+        return kafka_key_report(verdict, key, option_trim(source.text), where, messages);
+    warn_unknown(key, where, messages);
+    return PST_OK;
+}
+
+struct options_loader {
+    struct broker_options *options;
+    const char *path;
+    struct buf *messages;
+    bool failed;
+};
+
+/* Provider settings are loaded first, because references in the other lines need them. */
+static enum pst_status load_provider_setting(void *arg, const char *key, const char *value, unsigned line)
+{
+    const struct options_loader *loading = arg;
+
+    (void)line;
+    return strncmp(key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0
+               ? keep_provider_setting(loading->options, key, option_trim(str_of(value)))
+               : PST_OK;
+}
+
+static enum pst_status load_entry(void *arg, const char *key, const char *value, unsigned line)
+{
+    struct options_loader *loading = arg;
+    char where[512], number[UNITS_TEXT_BYTES];
+    enum pst_status status;
+
+    snprintf(where, sizeof where, "%s:%u", loading->path, line);
+    status = options_set(loading->options, key, units_convert_or_keep(key, value, number), where,
+                         loading->messages);
+    if (status == PST_INVALID) {
+        loading->failed = true;
+        return PST_OK; /* report the other mistakes too */
+    }
+    return status;
+}
+
+#define FILE_BYTES_MAX (1u << 20)
+
+enum pst_status options_load(struct broker_options *options, const char *path, struct buf *messages)
+{
+    struct options_loader loading = {options, path, messages, false};
+    char *text;
+    size_t length;
+    enum pst_status status = file_read_all(path, FILE_BYTES_MAX, &text, &length);
+
+    if (status != PST_OK) {
+        buf_printf(messages, "error: %s: %s\n", path, pst_status_text(status));
+        return status;
+    }
+    if (length >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
+        buf_printf(messages, "error: %s: the file is UTF-16; save it as UTF-8\n", path);
+        status = PST_INVALID;
+    } else {
+        status = properties_each(str_of_bytes(text, length), load_provider_setting, &loading);
+        if (status == PST_OK)
+            status = properties_each(str_of_bytes(text, length), load_entry, &loading);
+    }
+    free(text);
+    return status == PST_OK && loading.failed ? PST_INVALID : status;
+}

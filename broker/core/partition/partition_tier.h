@@ -1,0 +1,33 @@
+/* What the tier service may ask of a partition's log; see broker/core/log/log_tier.h.
+ * Threads: any that may wait for the disk. */
+#ifndef PENSTOCK_BROKER_CORE_PARTITION_PARTITION_TIER_H
+#define PENSTOCK_BROKER_CORE_PARTITION_PARTITION_TIER_H
+
+#include "broker/core/log/log_tier.h"
+#include "broker/core/log/upload/log_capture.h"
+#include "broker/core/partition/partition.h"
+
+/* Returns whether the leader uploads the log's segments. Otherwise a backup makes a copy of the log. */
+bool partition_uploads_segments(struct partition *partition, const struct log_config *config);
+/* Takes and verifies the segment with this offset, and reports damage to the log. Returns PST_NOT_FOUND if
+ * the segment is not ready, or this broker cannot upload it as the leader. Always call log_upload_free. */
+MUST_CHECK enum pst_status partition_prepare_upload(struct partition *partition, int64_t offset,
+                                                    int64_t chunk_bytes, struct log_upload *ret);
+struct log_backlog partition_upload_backlog(struct partition *partition,
+                                            int64_t offset); /* zeroed without a log */
+/* The backlog shows whether it has succeeded. */
+void partition_roll_below(struct partition *partition, int64_t offset);
+
+bool partition_object_fits(struct partition *partition, const struct tier_object *object,
+                           bool compares_batch);
+/* The uploads have reached the end of `last`, which may be NULL. */
+void partition_set_tiered_end(struct partition *partition, const struct tier_object *last,
+                              int64_t deletable_end);
+/* Returns how far local retention wants to delete, but at most `limit`; or -1. */
+int64_t partition_local_retention_end(struct partition *partition, int64_t limit);
+
+/* As log_capture. The result does not pin the log. */
+MUST_CHECK enum pst_status partition_capture(struct partition *partition, int64_t from_offset,
+                                             struct log_capture *ret);
+
+#endif

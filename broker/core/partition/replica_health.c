@@ -1,0 +1,80 @@
+#include "broker/core/partition/replica_health.h"
+
+#include "broker/core/log/damage.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/set_aside.h"
+#include "broker/core/partition/partition_table.h"
+
+struct problem_search {
+    struct replica_problems *problems;
+    int32_t node_id;
+};
+
+static bool grow_problems(struct replica_problems *problems)
+{
+    size_t capacity = problems->capacity == 0 ? 16 : 2 * problems->capacity;
+    struct replica_problem *grown = arena_array(problems->arena, capacity, sizeof *grown);
+
+    if (grown == NULL)
+        return false;
+    if (problems->count > 0)
+        memcpy(grown, problems->at, problems->count * sizeof *grown);
+    problems->at = grown;
+    problems->capacity = capacity;
+    return true;
+}
+
+void replica_problems_add(struct replica_problems *problems, struct replica_problem problem)
+{
+    problem.topic.at = arena_str_dup(problems->arena, problem.topic);
+    if (problem.topic.at == NULL || (problems->count == problems->capacity && !grow_problems(problems)))
+        problems->is_incomplete = true;
+    else
+        problems->at[problems->count++] = problem;
+}
+
+static void note_replica_problem(const struct problem_search *search, const struct partition *partition,
+                                 enum health_check check)
+{
+    replica_problems_add(search->problems, (struct replica_problem){check, partition_topic(partition),
+                                                                    partition->index, search->node_id});
+}
+
+static void find_replica_problems(struct partition *partition, void *arg)
+{
+    const struct problem_search *search = arg;
+    bool is_damaged = (atomic_load(&partition->faults) & (PARTITION_DAMAGED | PARTITION_HAS_GAPS)) != 0;
+    bool is_online = false;
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
+
+    if (log != NULL) {
+        is_online = !log_is_offline(log);
+        is_damaged = is_damaged || log_has_damage(log);
+        partition_unpin_log(partition, pin);
+    }
+    if (atomic_load(&partition->has_hanging_txn))
+        note_replica_problem(search, partition, CHECK_TXN_HANGING);
+    if (is_damaged)
+        note_replica_problem(search, partition, CHECK_DAMAGED);
+    if (!is_online && partition_leader(partition) == search->node_id)
+        note_replica_problem(search, partition, CHECK_NO_LEADER);
+}
+
+void replica_problems_find(struct replica_problems *problems, struct registry *registry, int32_t node_id)
+{
+    registry_each(registry, find_replica_problems, &(struct problem_search){problems, node_id});
+}
+
+struct disk_facts disk_facts_of(struct log_dir *dir)
+{
+    struct disk_facts disk = {.has_failed = log_dir_is_offline(dir),
+                              .is_stalled = log_dir_is_stalled(dir),
+                              .is_full = log_dir_is_full(dir),
+                              .set_aside_bytes = set_aside_committed_bytes(dir)};
+
+    if (disk.has_failed || disk.is_stalled ||
+        log_dir_space(dir, &disk.total_bytes, &disk.free_bytes) != PST_OK)
+        disk.total_bytes = disk.free_bytes = -1;
+    return disk;
+}

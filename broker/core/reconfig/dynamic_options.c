@@ -1,0 +1,146 @@
+#include "broker/core/reconfig/dynamic_options.h"
+
+#include "broker/core/metadata/acls.h"
+#include "broker/core/reconfig/option_rules.h"
+#include "common/os/logger.h"
+#include "protocol/health_report.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define MESSAGE_BYTES_MAX 4096
+
+/* Returns false if the value is invalid. */
+static bool apply_altered_text(struct broker_options *next, const char *key, struct str value)
+{
+    struct buf messages;
+    char *text;
+    bool applied;
+
+    buf_init(&messages, MESSAGE_BYTES_MAX);
+    text = str_dup(value);
+    applied = text != NULL && options_set(next, key, text, "altered", &messages) == PST_OK;
+    if (!applied)
+        LOG_WARN("options.altered", "text=\"%.*s\"", STR_FORMAT(buf_view(&messages)));
+    free(text);
+    buf_free(&messages);
+    return applied;
+}
+
+/* Returns false if the option has no dynamic value, or an invalid one. */
+static bool apply_altered(struct broker_options *next, const struct option_row *row,
+                          const struct metadata_configs *configs)
+{
+    struct str value = metadata_config_get(configs, str_of(row->key));
+
+    return (row->flags & DYNAMIC) == DYNAMIC && (row->flags & STORE) != STORE && !str_is_null(value) &&
+           apply_altered_text(next, row->key, value);
+}
+
+/* Applies the dynamic configs of individual listeners. */
+static void apply_of_listeners(struct broker_options *next, const struct metadata_configs *configs)
+{
+    for (unsigned i = 0; configs != NULL && i < configs->count; i++) {
+        char *key = str_dup(configs->configs[i].name);
+        const struct option_row *row =
+            key == NULL || strncmp(key, LISTENER_PREFIX, strlen(LISTENER_PREFIX)) != 0
+                ? NULL
+                : options_find_base(key);
+
+        if (row != NULL && (row->flags & DYNAMIC) == DYNAMIC)
+            apply_altered_text(next, key, configs->configs[i].value);
+        free(key);
+    }
+}
+
+static void copy_row(struct broker_options *to, const struct broker_options *from,
+                     const struct option_row *row)
+{
+    if (options_copy_row(to, from, row) != PST_OK)
+        LOG_ERROR("options.copy", "key=%s reason=\"out of memory\"", row->key);
+}
+
+/* Settings can contradict each other when the file or another layer was changed later.  Both then get their
+ * values from the file, which has no contradictions. */
+static void settle_contradictions(struct broker_options *next, const struct broker_options *file)
+{
+    const struct option_order *order = options_find_contradiction(next);
+    const struct option_order *settled = NULL;
+    struct buf text;
+
+    while (order != NULL && order != settled) {
+        buf_init(&text, MESSAGE_BYTES_MAX);
+        option_order_explain(order, next, &text);
+        LOG_WARN("options.altered", "text=\"%.*s: both keep their values from the file\"",
+                 STR_FORMAT(buf_view(&text)));
+        buf_free(&text);
+        copy_row(next, file, options_find(order->lesser));
+        copy_row(next, file, options_find(order->greater));
+        settled = order;
+        order = options_find_contradiction(next);
+    }
+}
+
+static void warn_of_acls(const struct metadata_image *image)
+{
+    size_t count = metadata_acl_count(image);
+
+    if (count > 0)
+        LOG_WARN("options.acls",
+                 "count=%zu text=\"the stored ACLs are not enforced, so any client that reaches a listener "
+                 "may do everything: set authorizer.class.name\"",
+                 count);
+}
+
+/* Controllers of Kafka 4.1 and later store their own min.insync.replicas as the cluster-wide default when
+ * they are formatted. */
+static void warn_of_lower_minimum(const struct broker_options *live, const struct broker_options *file)
+{
+    if (live->min_insync_replicas < file->min_insync_replicas)
+        LOG_WARN("options.overridden",
+                 "text=\"min.insync.replicas=%" PRId64
+                 " in this broker's settings has no effect: the cluster's metadata says %" PRId64
+                 ". Change that with: penstock configs set -n default min.insync.replicas=%" PRId64 "\"",
+                 file->min_insync_replicas, live->min_insync_replicas, file->min_insync_replicas);
+}
+
+void dynamic_options_apply(struct broker_options *live, const struct broker_options *file,
+                           const struct metadata_image *image, int32_t node_id)
+{
+    char name[16];
+    const struct metadata_configs *all =
+        metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+    const struct metadata_configs *own;
+    const struct option_row *rows;
+    struct broker_options next;
+    unsigned count;
+
+    snprintf(name, sizeof name, "%d", node_id);
+    own = metadata_configs_find(image, METADATA_RESOURCE_BROKER, str_of(name));
+    rows = options_rows(&count);
+    if (options_init(&next) == PST_OK && options_copy(&next, file) == PST_OK) {
+        next.strict_providers = true; /* clients may read only the files that the operator has allowed */
+        for (unsigned i = 0; i < count; i++) {
+            if (!apply_altered(&next, &rows[i], own))
+                apply_altered(&next, &rows[i], all);
+        }
+        apply_of_listeners(&next, all);
+        apply_of_listeners(&next, own);
+        settle_contradictions(&next, file);
+        for (unsigned i = 0; i < count; i++) {
+            if ((rows[i].flags & RELOADABLE) != 0)
+                copy_row(live, &next, &rows[i]);
+        }
+        if (options_reload_listeners(live, &next) != PST_OK)
+            LOG_ERROR("options.copy", "reason=\"out of memory\"");
+    } else {
+        LOG_ERROR("options.copy", "reason=\"out of memory\"");
+    }
+    options_free(&next);
+    warn_of_lower_minimum(live, file);
+    if (live->log_cleanup_paused)
+        LOG_WARN("log.cleanup.paused", "text=\"%s\"", CLEANUP_PAUSED_TEXT);
+    if (file->authorizer_class_name[0] == '\0')
+        warn_of_acls(image);
+}

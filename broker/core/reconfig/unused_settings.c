@@ -1,0 +1,221 @@
+#include "broker/core/reconfig/unused_settings.h"
+
+#include "broker/core/coordinator/coordinator.h"
+#include "broker/core/coordinator/for_each_shard.h"
+#include "broker/core/group/core/group.h"
+#include "broker/core/group/core/table.h"
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/options/options.h"
+#include "broker/core/security/audit.h"
+#include "common/os/logger.h"
+#include "protocol/error_codes.h"
+
+#include <inttypes.h>
+
+#define CHECK_BYTES_MAX  (64u << 20)
+#define CHECK_WRITES_MAX 4000
+
+enum group_presence { GROUP_NOT_SEEN, GROUP_PRESENT, GROUP_MISSING };
+
+struct checked_setting {
+    struct extra_entry entry;
+    int32_t partition; /* of the group's coordinator */
+    enum group_presence
+        presence; /* not seen: another broker coordinates the group, or its shard is loading */
+};
+
+struct unused_check { /* it lives in its arena, and passes from its own thread to the control thread */
+    struct unused_settings *sweep;
+    struct unused_settings_env env;
+    struct arena *arena;
+    const struct metadata_image *image;
+    struct checked_setting *settings;
+    unsigned count;
+    struct metadata_config *writes;
+    unsigned write_count;
+    struct worker_job job;
+    struct metadata_op op;
+};
+
+static unsigned count_group_settings(const struct metadata_image *image)
+{
+    struct extra_entry entry;
+    unsigned count = 0;
+
+    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
+        if (!str_is_null(entry.group))
+            count++;
+    }
+    return count;
+}
+
+static void end_unused_check(struct metadata_op *op)
+{
+    struct unused_check *check = CONTAINER_OF(op, struct unused_check, op);
+    struct unused_settings *sweep = check->sweep;
+
+    if (op->error != KAFKA_NONE)
+        LOG_WARN("configs.sweep",
+                 "error=%s effect=\"the settings of groups that are gone stay until the next check\"",
+                 kafka_error_name(op->error));
+    atomic_store(&sweep->has_more, op->error == KAFKA_NONE && check->write_count >= CHECK_WRITES_MAX);
+    metadata_release(check->image);
+    arena_free(check->arena);
+    atomic_store(&sweep->is_busy, false);
+}
+
+/* ---- on the control thread ---- */
+
+static void write_setting_note(struct unused_check *check, struct str key, enum extra_note kind,
+                               struct str value)
+{
+    char room[EXTRA_KEY_BYTES_MAX];
+    struct str note = extra_note_key(key, kind, room);
+    const char *copy = arena_str_dup(check->arena, note);
+
+    if (copy != NULL)
+        check->writes[check->write_count++] =
+            (struct metadata_config){str_of_bytes(copy, note.length), value};
+}
+
+static void remove_unused_setting(struct unused_check *check, const struct extra_entry *entry)
+{
+    struct audit_text group, value;
+
+    LOG_INFO("configs.expired", "group=\"%s\" name=%s value=\"%s\" reason=offsets.retention.minutes",
+             audit_escape(entry->group, &group), extra_config_rows[entry->which]->name,
+             audit_escape(entry->value, &value));
+    check->writes[check->write_count++] = (struct metadata_config){entry->key, str_null()};
+    for (int i = 0; i < EXTRA_NOTE_COUNT; i++) {
+        if (!str_is_null(extra_note_at(check->image, entry->key, (enum extra_note)i)))
+            write_setting_note(check, entry->key, (enum extra_note)i, str_null());
+    }
+}
+
+/* `image` is the newest one: a user who has set the setting again meanwhile has removed its note. */
+static void decide_on_setting(struct unused_check *check, const struct metadata_image *image,
+                              const struct checked_setting *setting, struct str now)
+{
+    struct str note = extra_note_at(image, setting->entry.key, EXTRA_NOTE_UNUSED);
+    int64_t retention_ms = OPTION_NOW(check->env.options, offsets_retention_minutes) * 60000;
+    int64_t since_ms;
+
+    if (setting->presence == GROUP_PRESENT && !str_is_null(note))
+        write_setting_note(check, setting->entry.key, EXTRA_NOTE_UNUSED, str_null());
+    if (setting->presence != GROUP_MISSING)
+        return;
+    if (!str_parse_i64(note, &since_ms))
+        write_setting_note(check, setting->entry.key, EXTRA_NOTE_UNUSED, now);
+    else if (since_ms <= clock_wall_ms(check->env.clock) - retention_ms)
+        remove_unused_setting(check, &setting->entry);
+}
+
+static void store_unused_check(struct worker_job *job)
+{
+    struct unused_check *check = CONTAINER_OF(job, struct unused_check, job);
+    const struct metadata_image *image = metadata_acquire(check->env.metadata);
+    const char *now = arena_printf(check->arena, "%" PRId64, clock_wall_ms(check->env.clock));
+
+    for (unsigned i = 0; now != NULL && i < check->count && check->write_count < CHECK_WRITES_MAX; i++)
+        decide_on_setting(check, image, &check->settings[i], str_of(now));
+    metadata_release(image);
+    if (check->write_count == 0)
+        end_unused_check(&check->op);
+    else
+        metadata_store_extra_configs(check->env.metadata, check->writes, check->write_count, check->arena,
+                                     &check->op);
+}
+
+/* ---- on the check's own thread ---- */
+
+/* A group that came and went since the last check counts too. A collision of hashes only delays the expiry.
+ */
+static bool is_group_in_use(struct shard *shard, struct str id)
+{
+    const struct group_table *table = group_table(shard);
+    unsigned bit = recent_id_bit(table, id);
+
+    return group_find(shard, id) != NULL || (table->recent_ids[bit / 8] >> bit % 8 & 1) != 0;
+}
+
+/* Thread: the shard's. */
+static void look_for_groups(void *arg, struct shard *shard)
+{
+    const struct unused_check *check = arg;
+
+    for (unsigned i = 0; i < check->count; i++) {
+        struct checked_setting *setting = &check->settings[i];
+
+        if (setting->partition == shard->partition)
+            setting->presence = is_group_in_use(shard, setting->entry.group) ? GROUP_PRESENT : GROUP_MISSING;
+    }
+    memset(group_table(shard)->recent_ids, 0, sizeof group_table(shard)->recent_ids);
+}
+
+static void run_unused_check(struct worker_job *job)
+{
+    struct unused_check *check = CONTAINER_OF(job, struct unused_check, job);
+    bool has_groups = metadata_topic_find(check->image, STR_LITERAL(OFFSETS_TOPIC)) != NULL;
+    struct extra_entry entry;
+
+    for (unsigned cursor = 0; extra_config_next(check->image, &cursor, &entry);) {
+        if (!str_is_null(entry.group))
+            check->settings[check->count++] =
+                (struct checked_setting){entry, coordinator_partition_of(check->env.groups, entry.group),
+                                         has_groups ? GROUP_NOT_SEEN : GROUP_MISSING};
+    }
+    coordinator_for_each_shard(check->env.groups, look_for_groups, check);
+    job->run = store_unused_check;
+    workers_submit(check->env.control, job);
+}
+
+/* ---- on the main thread ---- */
+
+/* Takes over the reference to the image, unless it returns false. */
+static bool start_unused_check(struct unused_settings *sweep, const struct unused_settings_env *env,
+                               const struct metadata_image *image, unsigned count)
+{
+    struct arena *arena = arena_new(CHECK_BYTES_MAX);
+    struct unused_check *check = arena == NULL ? NULL : arena_alloc(arena, sizeof *check);
+
+    if (check != NULL)
+        *check = (struct unused_check){
+            .sweep = sweep,
+            .env = *env,
+            .arena = arena,
+            .image = image,
+            .settings = arena_array(arena, count, sizeof *check->settings),
+            .writes = arena_array(arena, CHECK_WRITES_MAX + EXTRA_NOTE_COUNT, sizeof *check->writes),
+            .job.run = run_unused_check,
+            .op.done = end_unused_check};
+    if (check == NULL || check->settings == NULL || check->writes == NULL ||
+        (sweep->thread == NULL && workers_new("sweeper", 1, &sweep->thread) != PST_OK)) {
+        arena_free(arena);
+        return false;
+    }
+    atomic_store(&sweep->is_busy, true);
+    workers_submit(sweep->thread, &check->job);
+    return true;
+}
+
+void unused_settings_tick(struct unused_settings *sweep, const struct unused_settings_env *env)
+{
+    int64_t now_us = clock_monotonic_us(env->clock);
+    const struct metadata_image *image;
+    unsigned count;
+
+    if (atomic_load(&sweep->is_busy) ||
+        (!atomic_exchange(&sweep->has_more, false) && now_us < sweep->next_check_us))
+        return;
+    sweep->next_check_us = now_us + 1000 * env->options->offsets_retention_check_interval_ms;
+    image = metadata_acquire(env->metadata);
+    count = count_group_settings(image);
+    if (count == 0 || !start_unused_check(sweep, env, image, count))
+        metadata_release(image);
+}
+
+void unused_settings_stop(struct unused_settings *sweep)
+{
+    workers_free(sweep->thread);
+    sweep->thread = NULL;
+}

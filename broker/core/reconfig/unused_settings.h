@@ -1,0 +1,36 @@
+/* Removes the extra settings of groups that are gone.
+ *
+ * A user may give a group its settings before the group exists. So the group's coordinator first notes that
+ * the group is missing (EXTRA_NOTE_UNUSED), and removes the settings once every check for
+ * offsets.retention.minutes has found it missing. The checks are offsets.retention.check.interval.ms apart.
+ * They wait for the group threads, so they have a thread of their own, which starts when a group first has
+ * such a setting. */
+#ifndef PENSTOCK_BROKER_CORE_RECONFIG_UNUSED_SETTINGS_H
+#define PENSTOCK_BROKER_CORE_RECONFIG_UNUSED_SETTINGS_H
+
+#include "broker/core/metadata/metadata.h"
+#include "common/os/workers.h"
+
+struct coordinator;
+
+struct unused_settings_env {
+    const struct clock *clock;
+    const struct broker_options *options;
+    struct metadata *metadata;
+    struct workers *control;
+    struct coordinator *groups;
+};
+
+struct unused_settings { /* begins zeroed; all fields are private */
+    struct workers *thread;
+    int64_t next_check_us;
+    _Atomic bool is_busy;
+    _Atomic bool has_more; /* the last check has left work for the next */
+};
+
+/* Starts a check if one is due. Thread: main. */
+void unused_settings_tick(struct unused_settings *sweep, const struct unused_settings_env *env);
+/* Ends the thread. Call it while the group coordinator and the control thread run. Thread: main. */
+void unused_settings_stop(struct unused_settings *sweep);
+
+#endif

@@ -1,0 +1,123 @@
+#include "broker/core/replication/internal_producer.h"
+
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/append_error.h"
+#include "broker/core/partition/partition_table.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+#include "protocol/record_batch.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ACKS_OF_ALL (-1)
+
+static void end_local_produce(struct pending_ack *ack, int16_t error)
+{
+    struct internal_produce *produce = CONTAINER_OF(ack, struct internal_produce, ack);
+
+    partition_unref(produce->local);
+    produce->done(produce, error);
+}
+
+/* Undoes what an append changes in the header, so that a retry passes as a client's batch again. */
+static void unpatch_batch(struct internal_produce *produce)
+{
+    struct record_batch_info info;
+
+    if (record_batch_read_header(produce->batch, produce->batch_bytes, &info) != PST_OK)
+        return;
+    record_batch_set_offsets(produce->batch, 0, -1);
+    if ((info.attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0)
+        record_batch_set_max_timestamp(produce->batch, produce->batch_bytes, info.max_timestamp_ms);
+}
+
+static void produce_locally(const struct internal_producer *producer, struct internal_produce *produce)
+{
+    struct log_append append = {.bytes = produce->batch,
+                                .size_bytes = produce->batch_bytes,
+                                .origin = APPEND_FROM_CLIENT,
+                                .leader_epoch = PARTITION_ANY_EPOCH};
+    int16_t error = partition_check_write(produce->local, true);
+
+    if (error == KAFKA_NONE) {
+        partition_append_blocking(produce->local, &append);
+        free(append.bad);
+        error = error_of_append(append.outcome);
+    }
+    unpatch_batch(produce);
+    if (error != KAFKA_NONE) {
+        end_local_produce(&produce->ack, error);
+        return;
+    }
+    produce->ack = pending_ack_of(&append);
+    produce->ack.deadline_us = clock_monotonic_us(producer->clock) + INTERNAL_PRODUCE_TIMEOUT_MS * 1000;
+    produce->ack.done = end_local_produce;
+    partition_await_ack(produce->local, &produce->ack);
+}
+
+static void end_remote_produce(struct peer_request *request, link_err_t error, const char *text,
+                               const void *message)
+{
+    struct internal_produce *produce = CONTAINER_OF(request, struct internal_produce, request);
+    const struct produce_response *response = message;
+
+    (void)text;
+    if (error != LINK_ERR_NONE || response->responses_count != 1 ||
+        response->responses[0].partition_responses_count != 1)
+        produce->done(produce, KAFKA_NETWORK_EXCEPTION);
+    else if (response->responses[0].partition_responses[0].error_code == KAFKA_UNKNOWN_TOPIC_ID)
+        produce->done(produce, KAFKA_NOT_LEADER_OR_FOLLOWER); /* that broker's image may be behind */
+    else
+        produce->done(produce, response->responses[0].partition_responses[0].error_code);
+}
+
+/* Version 13 names the topic by its id, so the batch cannot end up in another topic of the same name. */
+static void produce_remotely(struct peers *peers, int32_t leader, struct internal_produce *produce)
+{
+    uint64_t owner = produce->owner != 0 ? produce->owner : peers_owner_of(str_of(produce->topic));
+
+    record_batch_set_offsets(produce->batch, 0, INTERNAL_PRODUCE_EPOCH);
+    produce->partition_data = (struct produce_request_partition_produce_data){
+        .index = produce->partition, .records = {.at = produce->batch, .length = produce->batch_bytes}};
+    produce->topic_data =
+        (struct produce_request_topic_produce_data){.name = str_of(produce->topic),
+                                                    .topic_id = produce->topic_id,
+                                                    .partition_data = &produce->partition_data,
+                                                    .partition_data_count = 1};
+    produce->body = (struct produce_request){.acks = ACKS_OF_ALL,
+                                             .timeout_ms = INTERNAL_PRODUCE_TIMEOUT_MS,
+                                             .topic_data = &produce->topic_data,
+                                             .topic_data_count = 1};
+    produce->request = (struct peer_request){.api_key = API_PRODUCE,
+                                             .version_min = 9,
+                                             .version_max = 13,
+                                             .body = &produce->body,
+                                             .timeout_ms = 3 * INTERNAL_PRODUCE_TIMEOUT_MS,
+                                             .owner = owner,
+                                             .on_response = end_remote_produce};
+    peers_send(peers, leader, &produce->request);
+}
+
+void internal_produce(const struct internal_producer *producer, struct internal_produce *produce)
+{
+    const struct metadata_image *image = metadata_acquire(producer->metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &produce->topic_id);
+    bool exists = topic != NULL && produce->partition >= 0 && produce->partition < topic->partition_count;
+    int32_t leader = exists ? topic->partitions[produce->partition]->leader : METADATA_NO_LEADER;
+
+    if (exists)
+        snprintf(produce->topic, sizeof produce->topic, "%s", topic->name);
+    metadata_release(image);
+    if (!exists)
+        produce->done(produce, KAFKA_UNKNOWN_TOPIC_ID);
+    else if (producer->peers != NULL && leader == METADATA_NO_LEADER)
+        produce->done(produce, KAFKA_LEADER_NOT_AVAILABLE);
+    else if (producer->peers != NULL && leader != producer->node_id)
+        produce_remotely(producer->peers, leader, produce);
+    else if (registry_find_by_id(producer->registry, &produce->topic_id, produce->partition,
+                                 &produce->local) == PST_OK)
+        produce_locally(producer, produce);
+    else
+        produce->done(produce, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}

@@ -1,0 +1,34 @@
+/* Authorization checks other than the topic and partition lookups of call.h and lookup.h.
+ *
+ * Thread: any. */
+#ifndef PENSTOCK_BROKER_CORE_REQUEST_CALL_ACCESS_H
+#define PENSTOCK_BROKER_CORE_REQUEST_CALL_ACCESS_H
+
+#include "broker/core/request/call.h"
+
+/* Like call_authorize, for resources that a response silently omits. A denial is not audited. */
+bool call_may(const struct call *call, enum acl_operation operation, enum acl_resource resource,
+              struct str name);
+
+/* Returns the operation that the row requires, or ACL_NOTHING if the principal has the row's `instead` on
+ * the cluster. Call it once per request, then check the result against each topic or group. */
+enum acl_operation call_operation(const struct call *call);
+
+/* Checks that the principal may get a producer id without a transactional id. Write access to any topic is
+ * enough. Returns KAFKA_NONE or the authorization error. */
+MUST_CHECK int16_t call_authorize_idempotence(const struct call *call);
+
+/* Moves the topics on which the operation is allowed to the front of the array and returns their number.
+ * Each element must start with the topic's name. */
+int32_t call_sort_topics(const struct call *call, enum acl_operation operation, void *topics, int32_t count,
+                         size_t element_bytes);
+
+/* Returns true if this broker has not heard from a controller for STALE_ACLS_MS, or if its control thread is
+ * behind. It may have missed a change of the ACLs. It must then not use its own permissions at other brokers
+ * on behalf of a user. */
+bool acls_may_be_stale(const struct api_env *api);
+/* Returns true if the user must go to another broker, because the control thread of this one is behind. That
+ * spares super users and the nodes, which have ClusterAction. Any thread. */
+bool acls_lock_out(const struct api_env *api, const struct principal *principal);
+
+#endif

@@ -1,0 +1,134 @@
+#include "broker/core/security/audit.h"
+
+#include "common/crc32c.h"
+#include "common/minmax.h"
+#include "common/os/clock.h"
+#include "common/os/logger.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define DETAILS_BYTES_MAX 1536u
+#define BUDGETS           256u
+#define LOGIN_SITES       16u
+#define CAUSES            1024u
+#define REPEAT_S          60
+#define LINE_COST_US      ((int64_t)1000000 / LOGGER_LINES_PER_SECOND)
+
+/* ---- client-supplied strings ---- */
+
+/* The number of bytes at the start of `text` that need escaping; a C1 control character has two. */
+static size_t unsafe_length(struct str text)
+{
+    const uint8_t *at = (const uint8_t *)text.at;
+
+    if (at[0] < 0x20 || at[0] == 0x7f || at[0] == '"' || at[0] == '\\')
+        return 1;
+    return text.length > 1 && at[0] == 0xc2 && at[1] >= 0x80 && at[1] < 0xa0 ? 2 : 0;
+}
+
+const char *audit_escape(struct str text, struct audit_text *ret)
+{
+    size_t length = 0;
+    size_t i = 0;
+
+    while (i < text.length && length < AUDIT_TEXT_BYTES_MAX) {
+        size_t unsafe = unsafe_length(str_of_bytes(text.at + i, text.length - i));
+
+        if (unsafe == 0)
+            ret->text[length++] = text.at[i++];
+        for (; unsafe > 0; unsafe--)
+            length += (size_t)sprintf(ret->text + length, "\\x%02x", (uint8_t)text.at[i++]);
+    }
+    strcpy(ret->text + length, i < text.length ? "..." : "");
+    return ret->text;
+}
+
+/* ---- changes ---- */
+
+/* A token bucket.  Events and principals with the same hash share one. */
+static struct line_budget {
+    _Atomic int64_t full_at_us;
+    _Atomic unsigned suppressed;
+} budgets[BUDGETS];
+
+static bool take_line(struct line_budget *budget, int64_t now_us)
+{
+    int64_t seen_us = atomic_load(&budget->full_at_us);
+    int64_t next_us;
+
+    do {
+        next_us = max_i64(seen_us, now_us) + LINE_COST_US;
+        if (next_us - now_us > AUDIT_BURST_LINES * LINE_COST_US) {
+            atomic_fetch_add(&budget->suppressed, 1);
+            return false;
+        }
+    } while (!atomic_compare_exchange_weak(&budget->full_at_us, &seen_us, next_us));
+    return true;
+}
+
+void audit_change(const struct principal *principal, const char *event, const char *format, ...)
+{
+    /* The event adds a fixed amount, so whether two events of a principal share a budget is not left to
+     * chance. */
+    uint64_t hash =
+        (str_hash(principal->name) ^ str_hash(principal->host) * 3) + crc32c(0, event, strlen(event));
+    struct line_budget *budget = &budgets[hash % BUDGETS];
+    struct logger_site site = {0};
+    char details[DETAILS_BYTES_MAX];
+    struct audit_text type, name;
+    va_list arguments;
+
+    if (!take_line(budget, clock_monotonic_us(&real_clock)))
+        return;
+    /* The logger reports a site's count with the first line of a second. */
+    atomic_store(&site.suppressed, atomic_exchange(&budget->suppressed, 0));
+    va_start(arguments, format);
+    vsnprintf(details, sizeof details, format, arguments);
+    va_end(arguments);
+    logger_event(&site, LOGGER_INFO, event, "principal=\"%s:%s\" host=%.*s %s",
+                 audit_escape(principal->type, &type), audit_escape(principal->name, &name),
+                 STR_FORMAT(principal->host), details);
+}
+
+/* ---- refusals ---- */
+
+void audit_login_refused(const char *peer, const char *mechanism, struct str user, struct str reason)
+{
+    static struct logger_site sites[LOGIN_SITES];
+    const char *colon = strrchr(peer, ':');
+    struct str host = colon == NULL ? str_of(peer) : str_of_bytes(peer, (size_t)(colon - peer));
+    struct audit_text escaped_user, escaped_reason;
+
+    logger_event(&sites[str_hash(host) % LOGIN_SITES], LOGGER_WARN, "login.refused",
+                 "peer=%s mechanism=%s user=\"%s\" reason=\"%s\"", peer, mechanism,
+                 audit_escape(user, &escaped_user), audit_escape(reason, &escaped_reason));
+}
+
+/* A cause that was logged. If another cause takes its slot, the next occurrence of either is logged. */
+static struct logged_cause {
+    _Atomic uint64_t id;
+    _Atomic uint64_t generation;
+    _Atomic int64_t quiet_until_s;
+    _Atomic unsigned repeated;
+} causes[CAUSES];
+
+bool audit_is_due(uint64_t cause, uint64_t generation, int64_t now_s, unsigned *ret_repeated)
+{
+    struct logged_cause *slot = &causes[cause % CAUSES];
+    bool is_known = atomic_load(&slot->id) == cause;
+
+    if (is_known && now_s < atomic_load(&slot->quiet_until_s) &&
+        generation == atomic_load(&slot->generation)) {
+        atomic_fetch_add(&slot->repeated, 1);
+        return false;
+    }
+    *ret_repeated = atomic_exchange(&slot->repeated, 0);
+    if (!is_known)
+        *ret_repeated = 0;
+    atomic_store(&slot->id, cause);
+    atomic_store(&slot->generation, generation);
+    atomic_store(&slot->quiet_until_s, now_s + REPEAT_S);
+    return true;
+}

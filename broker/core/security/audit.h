@@ -1,0 +1,43 @@
+/* The audit log: who changed what, and which authentications failed. It works with and without an
+ * authorizer.
+ *
+ * Callers pass every client-supplied string through audit_escape and print it in quotes. They never pass a
+ * password, a token or the value of a sensitive setting.
+ *
+ * Threads: any. */
+#ifndef PENSTOCK_BROKER_CORE_SECURITY_AUDIT_H
+#define PENSTOCK_BROKER_CORE_SECURITY_AUDIT_H
+
+#include "broker/core/security/principal.h"
+#include "common/status.h"
+
+#include <stdint.h>
+
+#define AUDIT_TEXT_BYTES_MAX 256u /* leaves room for the other fields of a line */
+
+struct audit_text {
+    char text[AUDIT_TEXT_BYTES_MAX + sizeof "\\xc2\\x9b..."];
+};
+
+/* Returns ret->text, which is `text` with quotes, backslashes and control characters written as \xNN. A
+ * string that is too long is truncated and ends with "...". */
+const char *audit_escape(struct str text, struct audit_text *ret);
+
+/* Each combination of event, principal and host may write a burst of this many lines, and regains
+ * LOGGER_LINES_PER_SECOND each second. The next line that is written says how many were suppressed. */
+#define AUDIT_BURST_LINES 10000
+
+/* Logs `event` at level info: principal="User:alice" host=10.0.0.1, followed by the format's key=value
+ * pairs. */
+void audit_change(const struct principal *principal, const char *event, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+
+/* Logs login.refused at level warn, at most LOGGER_LINES_PER_SECOND times a second for each host. `peer`
+ * is "host:port". `user` is the name that the client claimed, or null. Escapes `user` and `reason` itself. */
+void audit_login_refused(const char *peer, const char *mechanism, struct str user, struct str reason);
+
+/* Rate-limits denials that clients repeat. Returns true once a minute for each `cause` (a hash), and when
+ * `generation` has changed. *ret_repeated is the number of denials since the last line. */
+bool audit_is_due(uint64_t cause, uint64_t generation, int64_t now_s, unsigned *ret_repeated);
+
+#endif

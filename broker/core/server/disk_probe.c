@@ -1,0 +1,95 @@
+#include "broker/core/server/disk_probe.h"
+
+#include "broker/core/log/files/log_dir.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+/* A write notices a frozen file system, and only a sync notices a device that hangs. A sync also flushes the
+ * device's cache, so it is rarer. */
+#define WRITES_PER_SYNC  4u
+#define FIELDS_TO_WRITES 5 /* in /sys/dev/block/N:M/stat, the fifth number counts the completed writes */
+
+/* An error is a response too. The logs find out for themselves whether the disk is full or has failed. */
+static void write_probe(struct worker_job *job)
+{
+    struct disk_probe *probe = CONTAINER_OF(job, struct disk_probe, job);
+    int fd = log_dir_descriptor(probe->dir);
+
+    if (file_write_all(probe->files, fd, "\n", 1, 0) == PST_OK && ++probe->writes % WRITES_PER_SYNC == 0) {
+        probe->is_syncing = true;
+        (void)probe->files->fdatasync(fd);
+        probe->is_syncing = false;
+    }
+    atomic_store(&probe->is_writing, false);
+}
+
+void disk_probe_open(struct disk_probe *probe, struct log_dir *dir, const struct file_ops *files)
+{
+    struct stat info;
+    char path[64];
+
+    *probe = (struct disk_probe){.dir = dir, .files = files, .job.run = write_probe, .device_fd = -1};
+    if (fstat(log_dir_descriptor(dir), &info) != 0)
+        return;
+    snprintf(path, sizeof path, "/sys/dev/block/%u:%u/stat", major(info.st_dev), minor(info.st_dev));
+    probe->device_fd = open(path, O_RDONLY | O_CLOEXEC);
+}
+
+void disk_probe_close(struct disk_probe *probe)
+{
+    if (probe->device_fd >= 0)
+        close(probe->device_fd);
+}
+
+static uint64_t count_device_writes(const struct disk_probe *probe)
+{
+    char text[256] = "";
+    char *at = text;
+    uint64_t count = 0;
+
+    if (probe->device_fd < 0 || pread(probe->device_fd, text, sizeof text - 1, 0) <= 0)
+        return 0;
+    for (int i = 0; i < FIELDS_TO_WRITES; i++)
+        count = strtoull(at, &at, 10);
+    return count;
+}
+
+static void note_probe_waiting(struct disk_probe *probe, int64_t tick_ms)
+{
+    struct histogram syncs;
+    uint64_t completed;
+
+    log_dir_syncs(probe->dir, &syncs);
+    completed = syncs.count + count_device_writes(probe);
+    probe->silent_ms =
+        probe->waited_ms == 0 || completed == probe->completed ? probe->silent_ms + tick_ms : 0;
+    probe->waited_ms += tick_ms;
+    probe->completed = completed;
+}
+
+void disk_probe_tick(struct disk_probe *probe, struct workers *pool, int64_t tick_ms)
+{
+    bool is_online = !log_dir_is_offline(probe->dir);
+
+    if (is_online && atomic_load(&probe->is_writing)) {
+        note_probe_waiting(probe, tick_ms);
+        return;
+    }
+    probe->waited_ms = probe->silent_ms = 0;
+    if (!is_online)
+        return;
+    atomic_store(&probe->is_writing, true);
+    workers_submit(pool, &probe->job);
+}
+
+bool disk_probe_is_stalled(const struct disk_probe *probe, int64_t threshold_ms)
+{
+    if (log_dir_is_stalled(probe->dir)) /* only the probe's own write ends a stall */
+        return probe->waited_ms > 0;
+    return probe->silent_ms >= threshold_ms || probe->waited_ms >= PROBE_PATIENCE_FACTOR * threshold_ms;
+}

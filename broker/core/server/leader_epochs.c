@@ -1,0 +1,180 @@
+#include "broker/core/server/leader_epochs.h"
+
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/image/clock_epoch.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/services/relay/copy_position.h"
+#include "common/os/logger.h"
+#include "protocol/error_codes.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define SETTLED_AT_ONCE 1000u
+
+struct epoch_repair {
+    struct metadata_op op;
+    struct registry *registry;
+    struct metadata *metadata;
+    void (*settled)(void *arg);
+    void *arg;
+    const struct metadata_image *first_image; /* referenced; NULL without a clock */
+    int64_t now_ms;
+    unsigned count;
+    struct metadata_leader_epoch at[SETTLED_AT_ONCE];
+};
+
+static void find_newer_log_epoch(struct partition *partition, void *arg)
+{
+    struct epoch_repair *repair = arg;
+    int32_t known = partition_leader_epoch(partition);
+    int32_t latest = partition_latest_epoch(partition);
+
+    if (latest <= known || repair->count == SETTLED_AT_ONCE)
+        return;
+    LOG_WARN("partition.epoch",
+             "topic=%s partition=%" PRId32 " metadata=%" PRId32 " records=%" PRId32
+             " reason=\"the metadata is older than the records; a new leader epoch begins\"",
+             partition->topic, partition->index, known, latest);
+    repair->at[repair->count++] = (struct metadata_leader_epoch){partition->topic_id, partition->index,
+                                                                 latest < INT32_MAX ? latest + 1 : latest};
+}
+
+/* Returns the latest epoch of the source from which the derived topic may have records, or -1. */
+static int32_t find_copied_epoch(struct registry *registry, const struct metadata_topic *derived,
+                                 struct partition *source)
+{
+    struct copy_source place = {source->topic_id, source->index};
+    struct partition *partition = NULL;
+    struct copy_position last;
+
+    if (registry_find_by_id(registry, &derived->id, source->index % derived->partition_count, &partition) !=
+            PST_OK ||
+        copy_position_read(partition, &place, INT32_MAX, &last) != PST_OK)
+        last.leader_epoch = partition_latest_epoch(source);
+    partition_unref(partition);
+    return last.leader_epoch;
+}
+
+static void find_copied_partitions(struct epoch_repair *repair, const struct metadata_topic *derived,
+                                   const struct metadata_topic *source)
+{
+    for (int32_t i = 0; i < source->partition_count && repair->count < SETTLED_AT_ONCE; i++) {
+        struct partition *partition;
+        int32_t copied;
+
+        if (registry_find_by_id(repair->registry, &source->id, i, &partition) != PST_OK)
+            continue;
+        copied = find_copied_epoch(repair->registry, derived, partition);
+        if (copied >= source->partitions[i]->leader_epoch && copied < INT32_MAX)
+            repair->at[repair->count++] = (struct metadata_leader_epoch){source->id, i, copied + 1};
+        partition_unref(partition);
+    }
+}
+
+static void find_copied_sources(struct epoch_repair *repair)
+{
+    const struct metadata_image *image = metadata_acquire(repair->metadata);
+    struct extra_entry entry;
+
+    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
+        const struct metadata_topic *derived =
+            entry.which == EXTRA_TOPIC_COPY_OF ? metadata_topic_find_by_id(image, &entry.topic_id) : NULL;
+        const struct metadata_topic *source =
+            derived == NULL ? NULL : metadata_topic_find(image, entry.value);
+
+        if (source != NULL && derived->partition_count > 0)
+            find_copied_partitions(repair, derived, source);
+    }
+    metadata_release(image);
+}
+
+/* Unlike partition_leader_epoch, this also follows a partition that is offline. */
+static int32_t current_epoch_of(struct metadata *metadata, const struct partition *partition)
+{
+    const struct metadata_image *image = metadata_acquire(metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &partition->topic_id);
+    int32_t epoch = topic == NULL ? INT32_MAX : topic->partitions[partition->index]->leader_epoch;
+
+    metadata_release(image);
+    return epoch;
+}
+
+static void find_epoch_of_last_run(struct partition *partition, void *arg)
+{
+    struct epoch_repair *repair = arg;
+    const struct metadata_topic *topic = metadata_topic_find_by_id(repair->first_image, &partition->topic_id);
+    int32_t epoch;
+
+    if (topic == NULL || partition->index >= topic->partition_count || repair->count == SETTLED_AT_ONCE)
+        return;
+    epoch = topic->partitions[partition->index]->leader_epoch;
+    epoch = metadata_clock_epoch(epoch < INT32_MAX ? epoch + 1 : epoch, repair->now_ms);
+    if (current_epoch_of(repair->metadata, partition) < epoch)
+        repair->at[repair->count++] =
+            (struct metadata_leader_epoch){partition->topic_id, partition->index, epoch};
+}
+
+static void report_epoch_failure(const char *reason)
+{
+    LOG_ERROR("partition.epoch",
+              "reason=\"%s\" effect=\"until a restart can record new leader epochs, any partitions named "
+              "above reject writes, and a derived topic may not notice that its source has lost records\"",
+              reason);
+}
+
+static void end_settling(struct epoch_repair *repair)
+{
+    if (repair->first_image != NULL)
+        metadata_release(repair->first_image);
+    repair->settled(repair->arg);
+    free(repair);
+}
+
+static void settle_next(struct epoch_repair *repair)
+{
+    repair->count = 0;
+    registry_each(repair->registry, find_newer_log_epoch, repair);
+    if (repair->count == 0 && repair->first_image != NULL)
+        registry_each(repair->registry, find_epoch_of_last_run, repair);
+    if (repair->count == 0)
+        find_copied_sources(repair);
+    if (repair->count > 0)
+        metadata_raise_leader_epochs(repair->metadata, repair->at, repair->count, &repair->op);
+    else
+        end_settling(repair);
+}
+
+static void epochs_raised(struct metadata_op *op)
+{
+    struct epoch_repair *repair = CONTAINER_OF(op, struct epoch_repair, op);
+
+    if (op->error == KAFKA_NONE) {
+        settle_next(repair);
+        return;
+    }
+    report_epoch_failure(op->error_text);
+    end_settling(repair);
+}
+
+void leader_epochs_settle(struct registry *registry, struct metadata *metadata, const struct clock *clock,
+                          void (*settled)(void *arg), void *arg)
+{
+    struct epoch_repair *repair = malloc(sizeof *repair);
+
+    if (repair == NULL) {
+        report_epoch_failure(pst_status_text(PST_NOMEM));
+        settled(arg);
+        return;
+    }
+    repair->op.done = epochs_raised;
+    repair->registry = registry;
+    repair->metadata = metadata;
+    repair->settled = settled;
+    repair->arg = arg;
+    repair->first_image = clock == NULL ? NULL : metadata_acquire(metadata);
+    repair->now_ms = clock == NULL ? 0 : clock_wall_ms(clock);
+    settle_next(repair);
+}

@@ -1,0 +1,17 @@
+#include "broker/core/share/dead_letter_topic.h"
+
+#include "broker/core/options/options.h"
+#include "broker/core/share/share_thread.h"
+#include "broker/core/share/state_topic.h"
+
+bool dead_letter_topic_is_creatable(const struct broker_options *options, struct str name)
+{
+    return OPTION_NOW(options, errors_deadletterqueue_auto_create) && name.length > 0 &&
+           !str_starts_with(name, "__");
+}
+
+void dead_letter_topic_create(struct shares *shares, struct str name)
+{
+    if (!shares->is_stopped)
+        share_topic_create(shares, OWN_TOPIC_DEAD_LETTERS, name, &shares->is_creating_dead_letter_topic);
+}

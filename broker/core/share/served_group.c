@@ -1,0 +1,96 @@
+#include "broker/core/share/served_group.h"
+
+#include <stdlib.h>
+
+#define SETTINGS_AGE_MS_MAX 1000
+
+int partition_key_compare(const void *a, const void *b)
+{
+    const struct partition_key *left = a;
+    const struct partition_key *right = b;
+    int order = memcmp(&left->topic_id, &right->topic_id, sizeof left->topic_id);
+
+    return order != 0 ? order : (left->index > right->index) - (left->index < right->index);
+}
+
+static void configure_delivery(struct served_group *group, const struct metadata_image *image)
+{
+    struct delivery_rules *rules = &group->delivery;
+    struct str steps = str_items(extra_config_text(image, EXTRA_GROUP_SHARE_RETRY_BACKOFF_MS, group->id));
+    struct str step;
+    int64_t step_ms;
+
+    *rules = (struct delivery_rules){
+        .lock_duration_ms = group->config.lock_duration_ms,
+        .delivery_count_limit = group->config.delivery_count_limit,
+        .max_record_locks = group->config.max_record_locks,
+        .has_dead_letters = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id).length > 0 ||
+                            extra_config_is_unusable(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id)};
+    while (rules->backoff_count < BACKOFF_STEPS_MAX && str_next_item(&steps, &step) &&
+           str_parse_i64(step, &step_ms))
+        rules->backoff_ms[rules->backoff_count++] = (int32_t)step_ms;
+}
+
+void served_group_configure(struct served_group *group)
+{
+    const struct metadata_image *image = shares_image(group->shares);
+    struct record_rules *rules = &group->records;
+    struct str filter = extra_config_text(image, EXTRA_GROUP_SHARE_FILTER, group->id);
+    bool is_ordered = str_equal_text(extra_config_text(image, EXTRA_GROUP_SHARE_ORDER, group->id), "key");
+    bool has_expiry = extra_config_number(image, EXTRA_GROUP_SHARE_EXPIRY, group->id) != 0;
+    bool was_read_committed = group->config.read_committed;
+
+    group->config = share_config_get(group->id, image, group->shares->settings.options);
+    group->configured_ms = shares_time_ms(group->shares);
+    configure_delivery(group, image);
+    if (is_ordered == rules->is_ordered && has_expiry == rules->has_expiry &&
+        was_read_committed == group->config.read_committed &&
+        str_equal(filter, str_of_bytes(rules->filter, rules->filter_length)))
+        return;
+    group->rules_version++;
+    rules->is_ordered = is_ordered;
+    rules->has_expiry = has_expiry;
+    rules->filter_length = filter.length < sizeof rules->filter ? filter.length : sizeof rules->filter;
+    memcpy(rules->filter, filter.at, rules->filter_length);
+}
+
+void served_group_refresh(struct served_group *group)
+{
+    if (shares_time_ms(group->shares) - group->configured_ms >= SETTINGS_AGE_MS_MAX)
+        served_group_configure(group);
+}
+
+void served_group_unref(struct served_group *group)
+{
+    if (--group->references > 0)
+        return;
+    hashmap_remove(group->shares->groups, group->id);
+    hashmap_free(group->sessions);
+    hashmap_free(group->partitions);
+    free(group);
+}
+
+struct served_group *served_group_get(struct shares *shares, struct str id)
+{
+    struct served_group *group = hashmap_get(shares->groups, id);
+
+    if (group != NULL) {
+        group->references++;
+        return group;
+    }
+    group = calloc(1, sizeof *group + id.length);
+    if (group == NULL)
+        return NULL;
+    group->shares = shares;
+    group->references = 1;
+    group->id = str_of_bytes(memcpy(group->text, id.at, id.length), id.length);
+    group->sessions = hashmap_new();
+    group->partitions = hashmap_new();
+    if (group->sessions == NULL || group->partitions == NULL ||
+        hashmap_put(shares->groups, id, group) != PST_OK) {
+        served_group_unref(group);
+        return NULL;
+    }
+    served_group_configure(group);
+    return group;
+}

@@ -1,0 +1,61 @@
+/* A share group as the leader of its partitions sees it: its settings, sessions and share partitions. Its
+ * members are in the group coordinator, which may be on another broker. Owner: the share thread. */
+#ifndef PENSTOCK_BROKER_CORE_SHARE_SERVED_GROUP_H
+#define PENSTOCK_BROKER_CORE_SHARE_SERVED_GROUP_H
+
+#include "broker/core/group/core/share_config.h"
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/share/share_thread.h"
+#include "broker/core/share/spans/in_flight.h"
+
+/* A topic partition, without padding, so that its bytes can be compared and hashed. */
+struct partition_key {
+    struct uuid topic_id;
+    int32_t index;
+};
+
+/* The rules that need a look at each record. */
+struct record_rules {
+    bool is_ordered;
+    bool has_expiry;
+    size_t filter_length;
+    char filter[EXTRA_VALUE_BYTES_MAX];
+};
+
+struct served_group {
+    struct shares *shares;
+    unsigned references;        /* of its sessions and share partitions */
+    struct hashmap *sessions;   /* struct share_session, by member id */
+    struct hashmap *partitions; /* struct share_partition, by struct partition_key */
+    struct share_config config;
+    struct delivery_rules delivery;
+    struct record_rules records;
+    uint32_t rules_version; /* rises when `records` or the isolation level changes */
+    int64_t configured_ms;  /* when the settings were read */
+    bool lacks_coordinator; /* a share coordinator has failed, and no share partition has loaded since */
+    struct str id;          /* any thread, while it has a reference */
+    char text[];
+};
+
+static inline struct str partition_key_bytes(const struct partition_key *key)
+{
+    return str_of_bytes(key, sizeof *key);
+}
+
+/* For qsort and bsearch, over structs that begin with a key. */
+int partition_key_compare(const void *a, const void *b);
+
+/* Finds or creates the group, and returns a reference. Returns NULL if out of memory. */
+struct served_group *served_group_get(struct shares *shares, struct str id);
+void served_group_unref(struct served_group *group);
+/* Reads the settings from the latest image. */
+void served_group_configure(struct served_group *group);
+/* Reads them again if they are old, because the broker's options can change without a new image. */
+void served_group_refresh(struct served_group *group);
+
+static inline bool served_group_opens_records(const struct served_group *group)
+{
+    return group->records.is_ordered || group->records.has_expiry || group->records.filter_length > 0;
+}
+
+#endif

@@ -1,0 +1,76 @@
+#include "broker/core/share/share_partition.h"
+
+#include "broker/core/partition/partition_table.h"
+
+#include <stdlib.h>
+
+void share_partition_drop_reader(struct share_partition *share)
+{
+    if (share->note_reader != NULL)
+        batch_reader_free(share->note_reader);
+    share->reader_expiry_ms = 0;
+}
+
+bool share_partition_set_user(struct share_partition *share, struct str user, struct quota_client *quota)
+{
+    struct work_account *account = work_account_get(shares_of(share)->accounts, user);
+
+    if (account == NULL)
+        return false;
+    if (account != share->account)
+        share_partition_drop_reader(share);
+    work_account_unref(share->account);
+    share->account = account;
+    work_account_set_quota(account, quota);
+    return true;
+}
+
+void share_partition_unref(struct share_partition *share)
+{
+    if (--share->references > 0)
+        return;
+    record_notes_clear(&share->notes, &share->flight);
+    in_flight_free(&share->flight);
+    share_partition_drop_reader(share);
+    free(share->note_reader);
+    work_account_unref(share->account);
+    served_group_unref(share->group);
+    free(share);
+}
+
+void share_partition_touch(struct share_partition *share)
+{
+    if (share->phase != SHARE_DISCARDED && list_is_empty(&share->changed))
+        list_push_back(&shares_of(share)->changed, &share->changed);
+}
+
+void share_partition_wake(struct share_partition *share)
+{
+    in_flight_settle(&share->flight);
+    share->may_have_records = true;
+    share_partition_touch(share);
+}
+
+/* The table's reference passes to shares->changed. */
+void share_partition_discard(struct share_partition *share, int16_t error)
+{
+    if (share->phase == SHARE_DISCARDED)
+        return;
+    share_partition_touch(share);
+    share->phase = SHARE_DISCARDED;
+    share->error = error;
+    hashmap_remove(share->group->partitions, partition_key_bytes(&share->key));
+}
+
+struct partition *share_partition_source(const struct share_partition *share)
+{
+    struct partition *source;
+
+    if (registry_find_by_id(shares_of(share)->settings.registry, &share->key.topic_id, share->key.index,
+                            &source) != PST_OK)
+        return NULL;
+    if (partition_is_led(source) && partition_leader_epoch(source) == share->leader_epoch)
+        return source;
+    partition_unref(source);
+    return NULL;
+}

@@ -1,0 +1,91 @@
+/* The share thread, as the modules of this folder see it: the broker's services, mail and timers.
+ *
+ * It is the thread of the share coordinator. Once the broker stops, whichever thread stops it takes its
+ * place, and is_stopped is set. Unless a comment says otherwise, only the share thread may use anything here.
+ */
+#ifndef PENSTOCK_BROKER_CORE_SHARE_SHARE_THREAD_H
+#define PENSTOCK_BROKER_CORE_SHARE_SHARE_THREAD_H
+
+#include "broker/core/coordinator/coordinator.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/batch_reader.h"
+#include "broker/core/share/spans/counts.h"
+#include "common/hashmap.h"
+
+#include <stdatomic.h>
+
+struct batch_cache;
+struct peers;
+
+struct shares_settings { /* the fields of struct api_env with the same names; any thread */
+    const struct clock *clock;
+    const struct broker_options *options;
+    struct metadata *metadata;
+    struct registry *registry;
+    struct peers *peers; /* NULL on a standalone broker */
+    struct workers *workers;
+    struct workers *control;
+    const struct authorizer *authorizer; /* NULL: none */
+    int32_t node_id;
+};
+
+struct shares {
+    struct shares_settings settings;
+    struct coordinator *coordinator; /* any thread */
+    struct coordinator_hooks hooks;
+    _Atomic bool is_stopping; /* any thread: the broker closes the connections, not their members */
+    _Atomic bool is_closed;   /* any thread: shares_post accepts no more mail */
+    _Atomic bool is_used;     /* any thread: shares_post has accepted mail */
+    bool is_stopped;
+    struct mail stop;
+    const struct metadata_image *image; /* see shares_image */
+    struct heap timers;                 /* struct share_timer */
+
+    /* calls to the coordinators */
+    _Atomic bool is_creating_topic; /* any thread */
+    struct list retrying;           /* struct state_attempt */
+    struct list outgoing;           /* struct state_attempt, to be sent at the end of the turn */
+    /* Called when this broker has initialized or deleted a state. */
+    void (*state_replaced)(struct shares *shares, struct str group_id, const struct uuid *topic_id,
+                           int32_t partition);
+
+    /* groups, sessions and share partitions */
+    _Atomic bool is_creating_dead_letter_topic; /* any thread */
+    struct hashmap *groups;                     /* struct served_group, by id */
+    struct list changed; /* struct share_partition, to be looked at by the end of the turn */
+    uint32_t session_count;
+    uint32_t session_partition_count; /* in all sessions together */
+    uint32_t session_unusable_count;  /* of those */
+    uint64_t sessions_opened;
+    struct batch_reader reader; /* for the headers of batches; it keeps its buffer between acquisitions */
+    struct batch_cache *batch_cache;
+    struct buf copies;        /* the batches that the current acquisition has copied */
+    struct hashmap *accounts; /* struct work_account, by user */
+    uint64_t turn;            /* counts up from 1; each user has one step in a turn */
+    struct share_counts counts;
+};
+
+/* Delivers mail on the share thread, which it starts if necessary. Returns false, and does not deliver the
+ * mail, if the broker is stopping or the thread cannot be started. Any thread. */
+MUST_CHECK bool shares_post(struct shares *shares, struct mail *mail);
+/* Returns the result of work that the share thread has started. It is always delivered. Any thread. */
+void shares_post_result(struct shares *shares, struct mail *mail);
+
+/* Returns the latest image, which is valid until the next mail is delivered. */
+const struct metadata_image *shares_image(struct shares *shares);
+int64_t shares_time_ms(const struct shares *shares); /* monotonic */
+
+struct share_timer {
+    struct heap_node node;
+    void (*expired)(struct share_timer *timer);
+};
+
+void share_timer_init(struct share_timer *timer, void (*expired)(struct share_timer *timer));
+/* Restarts the timer if it is running. Returns false if out of memory, and the timer is then stopped. */
+MUST_CHECK bool share_timer_set(struct shares *shares, struct share_timer *timer, int64_t due_ms);
+void share_timer_stop(struct shares *shares,
+                      struct share_timer *timer); /* does nothing if it is not running */
+/* Runs the timers that are due. */
+void share_timers_run(struct shares *shares, int64_t now_ms);
+
+#endif

@@ -1,0 +1,568 @@
+#include "broker/core/share/spans/in_flight.h"
+
+#include "common/minmax.h"
+#include "protocol/error_codes.h"
+
+#include <stdlib.h>
+
+/* ---- the list ---- */
+
+static int64_t span_size(const struct span *span)
+{
+    return span->last - span->first + 1;
+}
+
+static bool is_span_finished(const struct span *span)
+{
+    return span->state == RECORD_ACKNOWLEDGED || span->state == RECORD_ARCHIVED;
+}
+
+static bool is_span_skipped(const struct span *span)
+{
+    return span->state == RECORD_ARCHIVED && span->delivery_count == 0;
+}
+
+static bool is_span_ready(const struct span *span)
+{
+    return span->state == RECORD_AVAILABLE && span->due_ms == 0 && !span->is_behind_key;
+}
+
+static bool are_spans_alike(const struct span *a, const struct span *b)
+{
+    return a->state == b->state && a->delivery_count == b->delivery_count && a->owner == b->owner &&
+           a->due_ms == b->due_ms && a->cause == b->cause && a->is_dirty == b->is_dirty &&
+           a->is_behind_key == b->is_behind_key;
+}
+
+/* `sign` is 1 or -1. */
+static void add_span_to_sums(struct in_flight *flight, const struct span *span, int64_t sign)
+{
+    int64_t size = sign * span_size(span);
+
+    flight->by_state[span->state] += size;
+    flight->entries += is_span_finished(span) ? sign : size;
+    if (is_span_ready(span))
+        flight->ready += size;
+    else if (span->state == RECORD_AVAILABLE && span->due_ms != 0)
+        flight->delayed += size;
+}
+
+/* Every change of a span lies between these two calls, which keep the sums and the tree current. */
+static void begin_span_change(struct in_flight *flight, const struct span *span)
+{
+    add_span_to_sums(flight, span, -1);
+}
+
+static void end_span_change(struct in_flight *flight, struct span *span)
+{
+    static const uint8_t marks_by_state[RECORD_ARCHIVED + 1] = {[RECORD_AVAILABLE] = SPAN_AVAILABLE,
+                                                                [RECORD_ACQUIRED] = SPAN_ACQUIRED,
+                                                                [RECORD_ARCHIVING] = SPAN_ARCHIVING};
+
+    add_span_to_sums(flight, span, 1);
+    span->marks = marks_by_state[span->state] | SPAN_UNSETTLED;
+    if (is_span_ready(span))
+        span->marks |= SPAN_READY;
+    if (span->is_dirty)
+        span->marks |= SPAN_DIRTY;
+    span_tree_update(span);
+}
+
+static void set_span_last(struct in_flight *flight, struct span *span, int64_t last)
+{
+    begin_span_change(flight, span);
+    span->last = last;
+    end_span_change(flight, span);
+}
+
+static void set_span_due(struct in_flight *flight, struct span *span, int64_t due_ms)
+{
+    begin_span_change(flight, span);
+    span->due_ms = due_ms;
+    end_span_change(flight, span);
+}
+
+static void set_span_dirty(struct in_flight *flight, struct span *span, bool is_dirty)
+{
+    begin_span_change(flight, span);
+    span->is_dirty = is_dirty;
+    end_span_change(flight, span);
+}
+
+/* Inserts a copy of `like` that begins at `first`. Returns false if out of memory. */
+static bool insert_span(struct in_flight *flight, struct span *previous, const struct span *like,
+                        int64_t first)
+{
+    struct span *span = malloc(sizeof *span);
+
+    if (span == NULL) {
+        flight->is_broken = true;
+        return false;
+    }
+    *span = *like;
+    span->first = first;
+    span_tree_insert(&flight->spans, previous, span);
+    end_span_change(flight, span);
+    return true;
+}
+
+static void delete_span(struct in_flight *flight, struct span *span)
+{
+    add_span_to_sums(flight, span, -1);
+    span_tree_remove(&flight->spans, span);
+    free(span);
+}
+
+/* Adds the offsets from the end offset to value.last. */
+static void append_span(struct in_flight *flight, struct span value)
+{
+    struct span *tail = flight->spans.tail;
+
+    if (value.last < flight->end)
+        return;
+    if (tail != NULL && are_spans_alike(tail, &value))
+        set_span_last(flight, tail, value.last);
+    else if (!insert_span(flight, tail, &value, flight->end))
+        return;
+    flight->end = value.last + 1;
+    flight->is_dirty |= value.is_dirty;
+}
+
+/* Moves the offsets from `offset` on into a new span after this one. Returns false if out of memory. */
+static bool split_span(struct in_flight *flight, struct span *span, int64_t offset)
+{
+    if (!insert_span(flight, span, span, offset))
+        return false;
+    set_span_last(flight, span, offset - 1);
+    return true;
+}
+
+struct span *in_flight_find(struct in_flight *flight, int64_t offset)
+{
+    return span_tree_find(&flight->spans, offset);
+}
+
+/* Returns a span that begins at `first` and ends at `last` or earlier. If memory runs out, it may be larger.
+ */
+static struct span *cut_span(struct in_flight *flight, int64_t first, int64_t last)
+{
+    struct span *span = in_flight_find(flight, first);
+
+    if (span->first < first && split_span(flight, span, first))
+        span = span->next;
+    if (span->last > last)
+        split_span(flight, span, last + 1);
+    return span;
+}
+
+struct span *in_flight_next(struct in_flight *flight, int64_t offset, unsigned marks)
+{
+    if (offset >= flight->end || flight->spans.root == NULL ||
+        (flight->spans.root->subtree_marks & marks) == 0)
+        return NULL;
+    return span_tree_marked(in_flight_find(flight, offset), marks);
+}
+
+/* Returns the first offsets of the range that have one of the marks as a span of their own, or NULL. */
+static struct span *cut_marked_span(struct in_flight *flight, int64_t first, int64_t last, unsigned marks)
+{
+    const struct span *span = first > last ? NULL : in_flight_next(flight, first, marks);
+
+    return span == NULL || span->first > last ? NULL : cut_span(flight, max_i64(first, span->first), last);
+}
+
+/* Returns the span that has its offsets afterwards. */
+static struct span *settle_span(struct in_flight *flight, struct span *span)
+{
+    if (span->previous != NULL && are_spans_alike(span->previous, span))
+        span = span->previous;
+    while (span->next != NULL && are_spans_alike(span, span->next)) {
+        if (span->next->origin_size > span->origin_size)
+            span->origin_size = span->next->origin_size;
+        set_span_last(flight, span, span->next->last);
+        delete_span(flight, span->next);
+    }
+    if (span->state == RECORD_ACQUIRED && span_size(span) > span->origin_size)
+        span->origin_size = (uint32_t)span_size(span);
+    span->marks &= (uint8_t)~SPAN_UNSETTLED;
+    span_tree_update(span);
+    return span;
+}
+
+void in_flight_settle(struct in_flight *flight)
+{
+    struct span_tree *spans = &flight->spans;
+
+    while (spans->head != NULL && is_span_finished(spans->head)) {
+        flight->start = spans->head->last + 1;
+        delete_span(flight, spans->head);
+    }
+    for (struct span *span = spans->head; (span = span_tree_marked(span, SPAN_UNSETTLED)) != NULL;)
+        span = settle_span(flight, span)->next;
+    flight->next_due_ms = spans->root == NULL ? INT64_MAX : spans->root->subtree_due_ms;
+}
+
+static int64_t count_free_locks(const struct in_flight *flight)
+{
+    return flight->rules->max_record_locks - flight->ready - flight->by_state[RECORD_ACQUIRED] -
+           flight->by_state[RECORD_ARCHIVING];
+}
+
+int64_t in_flight_room(const struct in_flight *flight)
+{
+    return min_i64(count_free_locks(flight), STATE_ENTRIES_FULL - flight->entries);
+}
+
+int64_t in_flight_room_in_batch(const struct in_flight *flight)
+{
+    return min_i64(count_free_locks(flight) + BATCH_OVERSHOOT_MAX, STATE_ENTRIES_MAX - flight->entries);
+}
+
+void in_flight_load(struct in_flight *flight, int64_t start, const struct state_batch *batches,
+                    uint32_t count, int64_t limit)
+{
+    flight->start = flight->end = min_i64(start, limit);
+    for (uint32_t i = 0; i < count && batches[i].first_offset < limit; i++) {
+        const struct state_batch *batch = &batches[i];
+        int64_t size = batch->last_offset - batch->first_offset + 1;
+
+        in_flight_extend(flight, batch->first_offset - 1);
+        append_span(flight, (struct span){.last = min_i64(batch->last_offset, limit - 1),
+                                          .origin_size = size < UINT32_MAX ? (uint32_t)size : UINT32_MAX,
+                                          .delivery_count = batch->delivery_count,
+                                          .state = batch->delivery_state == RECORD_ACQUIRED
+                                                       ? RECORD_AVAILABLE
+                                                       : (uint8_t)batch->delivery_state});
+    }
+    in_flight_settle(flight);
+}
+
+void in_flight_free(struct in_flight *flight)
+{
+    while (flight->spans.head != NULL)
+        delete_span(flight, flight->spans.head);
+}
+
+/* ---- transitions ---- */
+
+static void move_span(struct in_flight *flight, struct span *span, enum record_state state)
+{
+    begin_span_change(flight, span);
+    span->state = (uint8_t)state;
+    span->cause = CAUSE_UNKNOWN;
+    span->owner = 0;
+    span->due_ms = 0;
+    span->is_dirty = flight->is_dirty = true;
+    if (state != RECORD_AVAILABLE)
+        span->is_behind_key = false;
+    end_span_change(flight, span);
+    if (state != RECORD_AVAILABLE && flight->on_done != NULL)
+        flight->on_done(flight->arg, flight, span->first, span->last);
+}
+
+static void give_up_span(struct in_flight *flight, struct span *span, enum archive_cause cause)
+{
+    move_span(flight, span, flight->rules->has_dead_letters ? RECORD_ARCHIVING : RECORD_ARCHIVED);
+    if (span->state == RECORD_ARCHIVING)
+        span->cause = (uint8_t)cause;
+}
+
+/* Returns the end of the back-off after a failed delivery, or 0 if there is none. */
+static int64_t backoff_end_ms(const struct delivery_rules *rules, const struct span *span, int64_t now_ms)
+{
+    unsigned step = (unsigned)span->delivery_count < rules->backoff_count ? (unsigned)span->delivery_count
+                                                                          : rules->backoff_count;
+
+    /* now_ms is rounded down, so one more millisecond keeps the record from coming early */
+    return step == 0 || rules->backoff_ms[step - 1] == 0 ? 0 : now_ms + rules->backoff_ms[step - 1] + 1;
+}
+
+static void release_span(struct in_flight *flight, struct span *span, int64_t due_ms)
+{
+    if (span->delivery_count >= flight->rules->delivery_count_limit) {
+        flight->counts->exhausted += (uint64_t)span_size(span);
+        give_up_span(flight, span, CAUSE_EXHAUSTED);
+        return;
+    }
+    move_span(flight, span, RECORD_AVAILABLE);
+    set_span_due(flight, span, due_ms);
+}
+
+void in_flight_extend(struct in_flight *flight, int64_t last)
+{
+    append_span(flight, (struct span){.last = last, .state = RECORD_AVAILABLE});
+}
+
+void in_flight_set_behind_key(struct in_flight *flight, int64_t first, int64_t last, bool is_behind)
+{
+    struct span *span;
+
+    while ((span = cut_marked_span(flight, first, last, SPAN_AVAILABLE | SPAN_ACQUIRED)) != NULL) {
+        begin_span_change(flight, span);
+        span->is_behind_key = is_behind;
+        end_span_change(flight, span);
+        first = span->last + 1;
+    }
+    append_span(flight, (struct span){.last = last, .state = RECORD_AVAILABLE, .is_behind_key = is_behind});
+}
+
+int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last, uint64_t owner,
+                          int64_t now_ms)
+{
+    int64_t due_ms = now_ms + flight->rules->lock_duration_ms;
+    struct span *span;
+
+    flight->counts->delivered += (uint64_t)(last - first + 1);
+    if (first == flight->end) {
+        append_span(flight, (struct span){.last = last,
+                                          .due_ms = due_ms,
+                                          .owner = owner,
+                                          .delivery_count = 1,
+                                          .state = RECORD_ACQUIRED});
+        return 1;
+    }
+    span = cut_span(flight, first, last);
+    if (span->delivery_count > 0)
+        flight->counts->redelivered += (uint64_t)(last - first + 1);
+    begin_span_change(flight, span);
+    span->state = RECORD_ACQUIRED;
+    span->owner = owner;
+    span->due_ms = due_ms;
+    if (span->delivery_count < INT16_MAX)
+        span->delivery_count++;
+    end_span_change(flight, span);
+    return span->delivery_count;
+}
+
+/* Archives the offsets of the range that are in flight and have the mark, and returns their number. */
+static int64_t archive_spans(struct in_flight *flight, int64_t first, int64_t last, enum span_mark mark)
+{
+    struct span *span;
+    int64_t count = 0;
+
+    while ((span = cut_marked_span(flight, first, last, mark)) != NULL) {
+        move_span(flight, span, RECORD_ARCHIVED);
+        count += span_size(span);
+        first = span->last + 1;
+    }
+    return count;
+}
+
+int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last)
+{
+    int64_t count = archive_spans(flight, first, last, SPAN_AVAILABLE);
+
+    if (first > last || last < flight->end)
+        return count;
+    count += last - flight->end + 1;
+    append_span(flight, (struct span){.last = last, .state = RECORD_ARCHIVED, .is_dirty = true});
+    return count;
+}
+
+int64_t in_flight_give_up(struct in_flight *flight, int64_t first, int64_t last, enum archive_cause cause)
+{
+    struct span *span;
+    int64_t count = 0;
+
+    while ((span = cut_marked_span(flight, first, last, SPAN_AVAILABLE)) != NULL) {
+        give_up_span(flight, span, cause);
+        count += span_size(span);
+        first = span->last + 1;
+    }
+    return count;
+}
+
+void in_flight_archive(struct in_flight *flight, int64_t first, int64_t last)
+{
+    archive_spans(flight, first, last, SPAN_ARCHIVING);
+}
+
+void in_flight_release_all(struct in_flight *flight, uint64_t owner)
+{
+    for (struct span *span = flight->spans.head; (span = span_tree_marked(span, SPAN_ACQUIRED)) != NULL;
+         span = span->next) {
+        if (span->owner != owner)
+            continue;
+        flight->counts->released += (uint64_t)span_size(span);
+        release_span(flight, span, 0);
+    }
+}
+
+void in_flight_tick(struct in_flight *flight, int64_t now_ms)
+{
+    struct span *span;
+
+    while ((span = span_tree_first_due(&flight->spans)) != NULL && span->due_ms <= now_ms) {
+        set_span_due(flight, span, 0);
+        if (span->state != RECORD_ACQUIRED)
+            continue;
+        flight->counts->timed_out += (uint64_t)span_size(span);
+        release_span(flight, span, backoff_end_ms(flight->rules, span, now_ms));
+    }
+}
+
+/* ---- acknowledgement ---- */
+
+bool ack_batches_are_valid(const struct ack_batch *batches, uint32_t count, enum ack_type type_max)
+{
+    int64_t previous = -1;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct ack_batch *batch = &batches[i];
+
+        if (batch->first <= previous || batch->first > batch->last || batch->type_count < 1 ||
+            (batch->type_count > 1 && batch->last - batch->first != batch->type_count - 1))
+            return false;
+        for (int32_t k = 0; k < batch->type_count; k++) {
+            if (batch->types[k] < ACK_GAP || batch->types[k] > (int8_t)type_max)
+                return false;
+        }
+        previous = batch->last;
+    }
+    return true;
+}
+
+static int16_t check_ack_batch(struct in_flight *flight, uint64_t owner, const struct ack_batch *batch)
+{
+    if (batch->last >= flight->end)
+        return flight->spans.head == NULL ? KAFKA_INVALID_RECORD_STATE : KAFKA_INVALID_REQUEST;
+    for (int64_t at = max_i64(batch->first, flight->start); at <= batch->last;) {
+        const struct span *span = in_flight_find(flight, at);
+
+        /* A range may reach over offsets that the broker has skipped, because Kafka would have delivered
+         * them. */
+        if (span->owner != owner && !is_span_skipped(span))
+            return KAFKA_INVALID_RECORD_STATE;
+        at = span->last + 1;
+    }
+    return KAFKA_NONE;
+}
+
+static void acknowledge_span(struct in_flight *flight, struct span *span, enum ack_type type, int64_t now_ms)
+{
+    uint64_t size = (uint64_t)span_size(span);
+
+    switch (type) {
+    case ACK_GAP:
+        move_span(flight, span, RECORD_ARCHIVED);
+        break;
+    case ACK_ACCEPT:
+        flight->counts->accepted += size;
+        move_span(flight, span, RECORD_ACKNOWLEDGED);
+        break;
+    case ACK_RELEASE:
+        flight->counts->released += size;
+        release_span(flight, span, backoff_end_ms(flight->rules, span, now_ms));
+        break;
+    case ACK_REJECT:
+        flight->counts->rejected += size;
+        give_up_span(flight, span, CAUSE_REJECTED);
+        break;
+    case ACK_RENEW:
+        set_span_due(flight, span, now_ms + flight->rules->lock_duration_ms);
+        break;
+    }
+}
+
+static void apply_ack_batch(struct in_flight *flight, const struct ack_batch *batch, int64_t now_ms)
+{
+    for (int64_t at = max_i64(batch->first, flight->start); at <= batch->last;) {
+        int8_t type = batch->types[batch->type_count == 1 ? 0 : at - batch->first];
+        int64_t last = batch->type_count == 1 ? batch->last : at;
+
+        while (last < batch->last && batch->types[last + 1 - batch->first] == type)
+            last++;
+        while (at <= last) {
+            struct span *span = cut_span(flight, at, last);
+
+            if (span->state == RECORD_ACQUIRED)
+                acknowledge_span(flight, span, (enum ack_type)type, now_ms);
+            at = span->last + 1;
+        }
+    }
+}
+
+int16_t in_flight_acknowledge(struct in_flight *flight, uint64_t owner, const struct ack_batch *batches,
+                              uint32_t count, int64_t now_ms)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        int16_t error = check_ack_batch(flight, owner, &batches[i]);
+
+        if (error != KAFKA_NONE)
+            return error;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        apply_ack_batch(flight, &batches[i], now_ms);
+    return KAFKA_NONE;
+}
+
+static bool holds_whole_batch(struct in_flight *flight, uint64_t owner, const struct ack_batch *batch)
+{
+    if (batch->first < flight->start || batch->first > batch->last || batch->last >= flight->end)
+        return false;
+    for (int64_t at = batch->first; at <= batch->last;) {
+        const struct span *span = in_flight_find(flight, at);
+
+        if (span->owner != owner)
+            return false;
+        at = span->last + 1;
+    }
+    return true;
+}
+
+bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t owner, const struct ack_batch *batch,
+                                int32_t delay_ms, int64_t now_ms)
+{
+    int8_t type = batch->types[0];
+
+    if (!holds_whole_batch(flight, owner, batch))
+        return false;
+    for (int64_t at = batch->first; at <= batch->last;) {
+        struct span *span = cut_span(flight, at, batch->last);
+
+        if (type == ACK_UNDO) {
+            move_span(flight, span, RECORD_AVAILABLE);
+            span->delivery_count--;
+        } else if (type == ACK_RELEASE && delay_ms != GROUP_BACKOFF) {
+            flight->counts->released += (uint64_t)span_size(span);
+            release_span(flight, span, delay_ms > 0 ? now_ms + delay_ms + 1 : 0);
+        } else {
+            acknowledge_span(flight, span, (enum ack_type)type, now_ms);
+        }
+        at = span->last + 1;
+    }
+    return true;
+}
+
+/* ---- storing ---- */
+
+struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *ret_count)
+{
+    struct span *first = span_tree_marked(flight->spans.head, SPAN_DIRTY);
+    struct state_batch *batches;
+    size_t count = 0;
+
+    *ret_count = 0;
+    flight->is_dirty = false;
+    for (struct span *span = first; span != NULL; span = span_tree_marked(span->next, SPAN_DIRTY))
+        count++;
+    batches = count == 0 ? NULL : malloc(count * sizeof *batches);
+    flight->is_broken |= count > 0 && batches == NULL;
+    for (struct span *span = first; span != NULL && batches != NULL;
+         span = span_tree_marked(span->next, SPAN_DIRTY)) {
+        bool is_acquired = span->state == RECORD_ACQUIRED;
+
+        batches[(*ret_count)++] = (struct state_batch){span->first, span->last,
+                                                       (int8_t)(is_acquired ? RECORD_AVAILABLE : span->state),
+                                                       (int16_t)(span->delivery_count - is_acquired)};
+        set_span_dirty(flight, span, false);
+    }
+    return batches;
+}
+
+void in_flight_touch(struct in_flight *flight)
+{
+    flight->is_dirty = true;
+    for (struct span *span = flight->spans.head; span != NULL; span = span->next)
+        set_span_dirty(flight, span, true);
+}

@@ -1,0 +1,140 @@
+/* The in-flight records of a share partition: a state machine without I/O.
+ *
+ * Every offset from the start offset to the end offset is in one span, so the cost of an operation depends on
+ * the number of ranges and not of records. Changes leave the list untidy: call in_flight_settle after them.
+ * If memory runs out, is_broken is set and the owner must discard the state. Times are monotonic. Thread: the
+ * owner. */
+#ifndef PENSTOCK_BROKER_CORE_SHARE_SPANS_IN_FLIGHT_H
+#define PENSTOCK_BROKER_CORE_SHARE_SPANS_IN_FLIGHT_H
+
+#include "broker/core/share/spans/counts.h"
+#include "broker/core/share/spans/span_tree.h"
+#include "broker/core/share/spans/state_batch.h"
+
+#define BACKOFF_STEPS_MAX   32
+
+/* The bounds of the state, in entries. Each unfinished record is an entry, and so is each finished span. No
+ * acknowledgement raises their number. A stored range takes 20 bytes, so a snapshot with the longest group id
+ * fits into the 1 MiB that Kafka's share coordinator writes at most. */
+#define STATE_ENTRIES_FULL  45000 /* no new batch enters */
+#define STATE_ENTRIES_MAX   50000 /* not even the rest of a batch */
+/* The rest of a batch takes the locks at most this far beyond max_record_locks. */
+#define BATCH_OVERSHOOT_MAX 20000
+
+struct delivery_rules {
+    int32_t lock_duration_ms;
+    int32_t delivery_count_limit;
+    int32_t max_record_locks;
+    bool has_dead_letters;
+    unsigned backoff_count;
+    int32_t
+        backoff_ms[BACKOFF_STEPS_MAX]; /* after the first delivery, the second, ...; the last one repeats */
+};
+
+/* Why a record becomes a dead letter. It is not stored, so it is unknown after a load. */
+enum archive_cause { CAUSE_UNKNOWN, CAUSE_REJECTED, CAUSE_EXHAUSTED, CAUSE_EXPIRED, CAUSE_REMOVED };
+
+struct in_flight {
+    const struct delivery_rules *rules;
+    struct share_counts *counts;
+    int64_t start; /* everything below is finished */
+    int64_t end;   /* nothing from here on has been looked at */
+    struct span_tree spans;
+    /* If set, it is called for offsets that will not be delivered any more. Of the functions that change the
+     * state, it may call only in_flight_set_behind_key. */
+    void (*on_done)(void *arg, struct in_flight *flight, int64_t first, int64_t last);
+    void *arg;
+    bool is_dirty; /* there is something to store */
+    bool is_broken;
+    int64_t by_state[RECORD_ARCHIVED + 1]; /* offsets */
+    int64_t ready;                         /* available offsets that may be acquired now */
+    int64_t delayed;                       /* available offsets in their back-off */
+    int64_t entries;
+    int64_t next_due_ms; /* when to call in_flight_tick, as of in_flight_settle; INT64_MAX: never */
+};
+
+/* Begins with valid stored batches in offset order. Offsets between them count as never delivered, and
+ * offsets from `limit` on are dropped. */
+void in_flight_load(struct in_flight *flight, int64_t start, const struct state_batch *batches,
+                    uint32_t count, int64_t limit);
+void in_flight_free(struct in_flight *flight);
+
+/* Joins equal neighbours, and moves the start offset over finished records. */
+void in_flight_settle(struct in_flight *flight);
+
+/* Returns how many more offsets may enter; 0 or less if none. Records that are finished, in their back-off or
+ * behind their key do not count toward max_record_locks. */
+int64_t in_flight_room(const struct in_flight *flight);
+/* The same for the rest of a batch that has begun to enter. */
+int64_t in_flight_room_in_batch(const struct in_flight *flight);
+
+/* Returns the number of available offsets that wait only for an earlier record with their key. */
+static inline int64_t in_flight_behind_keys(const struct in_flight *flight)
+{
+    return flight->by_state[RECORD_AVAILABLE] - flight->ready - flight->delayed;
+}
+
+/* Returns the span of an offset in [start, end). */
+struct span *in_flight_find(struct in_flight *flight, int64_t offset);
+/* Returns the first span with one of the marks (enum span_mark) that ends at or after `offset`, or NULL. */
+struct span *in_flight_next(struct in_flight *flight, int64_t offset, unsigned marks);
+
+/* ---- acquisition ---- */
+
+/* Adds the offsets from the end offset to `last` as available. */
+void in_flight_extend(struct in_flight *flight, int64_t last);
+/* Sets is_behind_key for the available and acquired offsets of the range. New offsets are added as available;
+ * `first` must not be above the end offset. */
+void in_flight_set_behind_key(struct in_flight *flight, int64_t first, int64_t last, bool is_behind);
+/* Acquires offsets that are in one available span, or that begin at the end offset. Returns their new
+ * delivery count. */
+int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last, uint64_t owner,
+                          int64_t now_ms);
+/* Archives the offsets of the range that are available or new, and returns their number. `first` must not be
+ * above the end offset. An empty range does nothing. */
+int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last);
+/* Gives up the available offsets of the range, and returns their number. */
+int64_t in_flight_give_up(struct in_flight *flight, int64_t first, int64_t last, enum archive_cause cause);
+
+/* ---- acknowledgement ---- */
+
+enum ack_type { ACK_GAP, ACK_ACCEPT, ACK_RELEASE, ACK_REJECT, ACK_RENEW }; /* the values are Kafka's */
+
+struct ack_batch {
+    int64_t first;
+    int64_t last;
+    const int8_t *types; /* enum ack_type: one for all offsets, or one for each */
+    int32_t type_count;
+};
+
+/* Returns true if the batches are in order, do not overlap, and have valid types up to `type_max`. */
+bool ack_batches_are_valid(const struct ack_batch *batches, uint32_t count, enum ack_type type_max);
+/* Applies all of the valid batches or none. Offsets below the start offset are ignored. Returns KAFKA_NONE,
+ * INVALID_REQUEST for an offset that was never acquired, or INVALID_RECORD_STATE for one that `owner` does
+ * not hold. */
+MUST_CHECK int16_t in_flight_acknowledge(struct in_flight *flight, uint64_t owner,
+                                         const struct ack_batch *batches, uint32_t count, int64_t now_ms);
+
+#define ACK_UNDO      (-1) /* for in_flight_acknowledge_held: no worker has got the records */
+#define GROUP_BACKOFF (-1) /* as a delay */
+
+/* Applies one type to a range, if `owner` (not 0) holds all of it. Otherwise returns false and changes
+ * nothing. A release waits for `delay_ms`. ACK_UNDO releases at once, and does not count the delivery. */
+MUST_CHECK bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t owner,
+                                           const struct ack_batch *batch, int32_t delay_ms, int64_t now_ms);
+/* Releases all records of a session that has ended, without a back-off. */
+void in_flight_release_all(struct in_flight *flight, uint64_t owner);
+/* Ends the locks and the back-offs that are due. */
+void in_flight_tick(struct in_flight *flight, int64_t now_ms);
+/* Archives the records of the range that were waiting for their dead letter. */
+void in_flight_archive(struct in_flight *flight, int64_t first, int64_t last);
+
+/* ---- storing ---- */
+
+/* Returns the changes since the last call in a malloc'ed array, which is NULL if there are none. Call it on a
+ * settled state. An acquired record is stored as it was before its delivery. */
+struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *ret_count);
+/* Marks everything as changed. */
+void in_flight_touch(struct in_flight *flight);
+
+#endif

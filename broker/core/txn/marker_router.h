@@ -1,0 +1,38 @@
+/* Implements struct txn_context: supplies producer ids, and routes each transaction marker to its
+ * partition.
+ *
+ * If this broker leads the partition, the marker goes straight into the log. In __consumer_offsets the
+ * group coordinator writes it, because that coordinator must apply the outcome to the offsets. Markers for
+ * other leaders go through marker_sender.h.
+ *
+ * Threads: the transaction coordinator's. */
+#ifndef PENSTOCK_BROKER_CORE_TXN_MARKER_ROUTER_H
+#define PENSTOCK_BROKER_CORE_TXN_MARKER_ROUTER_H
+
+#include "broker/core/coordinator/coordinator.h"
+#include "broker/core/txn/logged_producers.h"
+#include "broker/core/txn/marker_sender.h"
+#include "broker/core/txn/producer_ids.h"
+#include "broker/core/txn/table.h"
+
+struct marker_router { /* all pointers are borrowed */
+    const struct clock *clock;
+    struct registry *registry;
+    struct peers *peers; /* NULL on a standalone broker */
+    int32_t node_id;
+    int64_t power_restored_ms; /* as in struct txn_context */
+    struct producer_ids *producer_ids;
+    const struct logged_producers *logged; /* may be NULL */
+    struct coordinator *txns;
+    struct coordinator *groups;
+    const char *groups_topic;
+    /* Runs on a shard of the group coordinator. The body is a struct txn_marker. */
+    void (*write_offsets_marker)(struct shard *shard, struct shard_request *request);
+    struct txn_context context; /* marker_router_init sets this field and the next */
+    struct marker_sender sender;
+};
+
+/* In a cluster, also prefetches producer ids, so that some are available while the controllers are down. */
+void marker_router_init(struct marker_router *router);
+
+#endif

@@ -1,9 +1,0 @@
-/* The task that copies one partition of a source topic into a partition of a derived topic. */
-#ifndef PENSTOCK_BROKER_RELAY_COPY_H
-#define PENSTOCK_BROKER_RELAY_COPY_H
-
-#include "broker/relay/task.h"
-
-extern const struct relay_task_kind relay_copy_kind;
-
-#endif

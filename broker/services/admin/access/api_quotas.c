@@ -1,0 +1,201 @@
+#include "broker/services/admin/access/api_quotas.h"
+
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/local_client.h"
+#include "broker/core/metadata/quotas.h"
+#include "common/json/json_writer.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/alter_client_quotas.h"
+#include "msg/describe_client_quotas.h"
+
+#define QUOTA_CHANGES_MAX 16
+#define EXACT_MAX         9e15 /* a double holds every integer below this */
+
+typedef struct describe_client_quotas_response_entry_data described_quotas;
+
+/* ---- listing ---- */
+
+/* Returns "user=alice client-id " for the default client id of alice, or a null string if out of memory. */
+static struct str quota_entity_name(struct arena *arena, const described_quotas *entry)
+{
+    const char *name = "";
+
+    for (int32_t i = entry->entity_count - 1; i >= 0 && name != NULL; i--) {
+        struct str part = entry->entity[i].entity_name;
+
+        name = arena_printf(arena, "%s%.*s%s%.*s ", name, STR_FORMAT(entry->entity[i].entity_type),
+                            str_is_null(part) ? "" : "=", (int)part.length, str_is_null(part) ? "" : part.at);
+    }
+    return str_of(name);
+}
+
+static void put_entity_quotas(struct buf *to, const described_quotas *entry)
+{
+    json_open(to, NULL, '{');
+    json_open(to, "entity", '{');
+    for (int32_t i = 0; i < entry->entity_count; i++) {
+        json_put_name(to, entry->entity[i].entity_type);
+        json_put_text(to, NULL, entry->entity[i].entity_name);
+    }
+    json_close(to, '}');
+    json_open(to, "values", '{');
+    for (int32_t i = 0; i < entry->values_count; i++) {
+        double value = entry->values[i].value;
+
+        json_put_name(to, entry->values[i].key);
+        if (value > 0 && value < EXACT_MAX && !(value > (double)(int64_t)value))
+            json_put_number(to, NULL, (int64_t)value); /* json_put_real keeps only nine digits */
+        else
+            json_put_real(to, NULL, value);
+    }
+    json_close(to, '}');
+    json_close(to, '}');
+}
+
+void handle_get_quotas(struct http_call *call)
+{
+    struct describe_client_quotas_request request;
+    struct describe_client_quotas_response response;
+    struct api_list list;
+
+    message_init(&describe_client_quotas_request_schema, &request);
+    if (!api_require_cluster(call, ACL_DESCRIBE_CONFIGS) || !api_list_begin(call, false, &list) ||
+        !local_client_send_or_fail(call, API_DESCRIBE_CLIENT_QUOTAS, 1, &request, &response))
+        return;
+    if (response.error_code != KAFKA_NONE) {
+        http_kafka_problem(call, response.error_code, response.error_message, NULL);
+        return;
+    }
+    for (int32_t i = 0; i < response.entries_count; i++) {
+        struct str name = quota_entity_name(call->arena, &response.entries[i]);
+
+        if (str_is_null(name) ||
+            (api_list_wants(&list, name) && !api_list_add(call, &list, 0, name, &response.entries[i]))) {
+            api_no_memory(call);
+            return;
+        }
+    }
+    api_list_select_page(&list);
+    api_list_open(call, &list);
+    json_open(&call->response_body, "quotas", '[');
+    for (size_t i = 0; i < list.page_count; i++)
+        put_entity_quotas(&call->response_body, list.page[i].item);
+    json_close(&call->response_body, ']');
+    api_list_end(call);
+}
+
+/* ---- changing ---- */
+
+struct quota_edit {
+    struct alter_client_quotas_request_entry_data entry;
+    struct alter_client_quotas_request_entity_data parts[QUOTA_PARTS_MAX];
+    struct alter_client_quotas_request_op_data ops[QUOTA_CHANGES_MAX];
+};
+
+static void read_quota_entity(struct json_reader *reader, struct quota_edit *edit)
+{
+    json_enter(reader, '{');
+    while (json_more(reader, '}')) {
+        if (edit->entry.entity_count == QUOTA_PARTS_MAX) {
+            json_fail(reader, "the entity has too many parts");
+        } else {
+            json_name(reader, &edit->parts[edit->entry.entity_count].entity_type);
+            json_text(reader, &edit->parts[edit->entry.entity_count++].entity_name);
+        }
+    }
+}
+
+/* Reads "set", an object of numbers, or "reset", an array of names. */
+static void read_quota_ops(struct json_reader *reader, bool removes, struct quota_edit *edit)
+{
+    json_enter(reader, removes ? '[' : '{');
+    while (json_more(reader, removes ? ']' : '}')) {
+        struct alter_client_quotas_request_op_data *op;
+
+        if (edit->entry.ops_count == QUOTA_CHANGES_MAX) {
+            json_fail(reader, "there are too many quotas");
+            return;
+        }
+        op = &edit->ops[edit->entry.ops_count++];
+        op->remove = removes;
+        if (!removes && json_name(reader, &op->key))
+            json_double(reader, &op->value);
+        else if (removes && json_text(reader, &op->key) && str_is_null(op->key))
+            json_fail(reader, "expected the name of a quota");
+    }
+}
+
+static bool read_quota_edit(struct http_call *call, struct quota_edit *edit)
+{
+    struct json_reader reader = api_body(call);
+    struct str name;
+
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        if (str_equal_text(name, "entity"))
+            read_quota_entity(&reader, edit);
+        else if (str_equal_text(name, "set") || str_equal_text(name, "reset"))
+            read_quota_ops(&reader, str_equal_text(name, "reset"), edit);
+        else
+            api_body_unknown(&reader);
+    }
+    if (reader.problem == NULL && (edit->entry.entity_count == 0 || edit->entry.ops_count == 0))
+        json_fail(&reader, "\"entity\" and one of \"set\" and \"reset\" are required");
+    return api_body_end(call, &reader);
+}
+
+static bool is_edited_entity(const struct quota_edit *edit, const struct metadata_quota *quota)
+{
+    int32_t same = 0;
+
+    for (int32_t i = 0; i < quota->part_count; i++) {
+        for (int32_t k = 0; k < edit->entry.entity_count; k++)
+            same += str_equal(quota->parts[i].type, edit->parts[k].entity_type) &&
+                    str_equal(quota->parts[i].name, edit->parts[k].entity_name);
+    }
+    return same == quota->part_count && same == edit->entry.entity_count;
+}
+
+static bool is_quota_edit_visible(const struct metadata_image *image, const void *arg)
+{
+    const struct quota_edit *edit = arg;
+    struct arena *arena = arena_new(SIZE_MAX);
+    struct metadata_quota *quotas = NULL;
+    bool visible = true;
+    size_t count = 0;
+
+    if (arena == NULL || !metadata_quotas(image, arena, &quotas, &count))
+        count = 0;
+    for (int32_t k = 0; k < edit->entry.ops_count && visible; k++) {
+        const struct alter_client_quotas_request_op_data *op = &edit->ops[k];
+
+        visible = op->remove;
+        for (size_t i = 0; i < count; i++) {
+            if (str_equal(quotas[i].key, op->key) && is_edited_entity(edit, &quotas[i]))
+                visible = !op->remove && !(quotas[i].value < op->value || quotas[i].value > op->value);
+        }
+    }
+    arena_free(arena);
+    return visible;
+}
+
+void handle_patch_quotas(struct http_call *call)
+{
+    struct quota_edit edit = {.entry = {.entity = edit.parts, .ops = edit.ops}};
+    const struct alter_client_quotas_request request = {.entries = &edit.entry, .entries_count = 1};
+    struct alter_client_quotas_response response;
+
+    if (!read_quota_edit(call, &edit) || !api_require_cluster(call, ACL_ALTER_CONFIGS) ||
+        !local_client_send_or_fail(call, API_ALTER_CLIENT_QUOTAS, 1, &request, &response))
+        return;
+    if (response.entries_count != 1) {
+        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the entity");
+    } else if (response.entries[0].error_code != KAFKA_NONE) {
+        http_kafka_problem(call, response.entries[0].error_code, response.entries[0].error_message, NULL);
+    } else {
+        api_await_change(call, is_quota_edit_visible, &edit);
+        http_respond(call, 204, API_JSON);
+    }
+}

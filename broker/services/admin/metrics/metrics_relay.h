@@ -1,0 +1,10 @@
+/* Metrics about delayed delivery and derived topics, for the partitions that this broker leads. */
+#ifndef PENSTOCK_BROKER_SERVICES_ADMIN_METRICS_METRICS_RELAY_H
+#define PENSTOCK_BROKER_SERVICES_ADMIN_METRICS_METRICS_RELAY_H
+
+#include "broker/core/request/env.h"
+#include "common/buf.h"
+
+void metrics_write_relay(const struct api_env *env, struct buf *to);
+
+#endif

@@ -1,0 +1,449 @@
+/* Produces a record, and deletes records, over HTTP. */
+#include "broker/services/admin/rest/api_record.h"
+#include "broker/services/admin/rest/api_topics.h"
+#include "broker/services/admin/search/new_part.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
+#include "broker/services/http/http_quota.h"
+#include "broker/services/http/local_client.h"
+#include "broker/services/http/other_brokers.h"
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/image/image.h"
+#include "broker/core/replication/internal_producer.h"
+#include "broker/core/request/env.h"
+#include "common/murmur2.h"
+#include "common/json/json_writer.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+#include "protocol/record_batch_builder.h"
+#include "protocol/ops/scheduled/headers.h"
+
+#include "msg/delete_records.h"
+#include "msg/produce.h"
+
+#define TIMEOUT_MS      30000
+/* A forwarded request shares its connection with the broker's own writes, and must not outlast theirs. */
+#define LEADER_WAIT_MS  INTERNAL_PRODUCE_TIMEOUT_MS
+#define FORWARD_MS      (LEADER_WAIT_MS + 5000)
+#define BATCH_BYTES_MAX (8u << 20) /* more than a request body can hold */
+#define HEADERS_MAX     1000
+#define PARTITIONS_MAX  10000
+
+static bool read_header(struct json_reader *reader, struct record_header *ret)
+{
+    struct new_part value = {0};
+    struct str name;
+
+    *ret = (struct record_header){.key = str_null(), .value = str_null()};
+    if (!json_enter(reader, '{'))
+        return false;
+    while (json_more(reader, '}') && json_name(reader, &name)) {
+        if (str_equal_text(name, "name"))
+            json_text(reader, &ret->key);
+        else if (str_equal_text(name, "value"))
+            new_part_read(reader, &value);
+        else
+            api_body_unknown(reader);
+    }
+    if (reader->problem == NULL && str_is_null(ret->key))
+        return json_fail(reader, "a header needs a name");
+    if (reader->problem == NULL && !str_is_null(value.json))
+        return json_fail(reader, "a header has no schema; give its value as \"text\" or \"base64\"");
+    ret->value = value.bytes;
+    return reader->problem == NULL;
+}
+
+static bool read_new_headers(struct json_reader *reader, struct new_record *record)
+{
+    if (!json_enter(reader, '['))
+        return false;
+    while (json_more(reader, ']')) {
+        if (record->header_count == HEADERS_MAX)
+            return json_fail(reader, "there are too many headers");
+        if (!read_header(reader, &record->headers[record->header_count]))
+            return false;
+        record->header_count++;
+    }
+    return reader->problem == NULL;
+}
+
+static bool read_new_record(struct http_call *call, struct new_record *ret, struct new_part parts[2])
+{
+    struct json_reader reader = api_body(call);
+    struct str name;
+
+    *ret = (struct new_record){.partition = -1,
+                               .time_ms = clock_wall_ms(call->admin->api->clock),
+                               .key = str_null(),
+                               .value = str_null(),
+                               .headers = arena_array(call->arena, HEADERS_MAX, sizeof *ret->headers)};
+    if (ret->headers == NULL) {
+        api_no_memory(call);
+        return false;
+    }
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        if (str_equal_text(name, "partition"))
+            (void)(json_take_null(&reader) || json_number(&reader, &ret->partition));
+        else if (str_equal_text(name, "time_ms"))
+            (void)(json_take_null(&reader) || json_number(&reader, &ret->time_ms));
+        else if (str_equal_text(name, "key"))
+            new_part_read(&reader, &parts[RECORD_KEY]);
+        else if (str_equal_text(name, "value"))
+            new_part_read(&reader, &parts[RECORD_VALUE]);
+        else if (str_equal_text(name, "headers"))
+            read_new_headers(&reader, ret);
+        else
+            api_body_unknown(&reader);
+    }
+    if (reader.problem == NULL && (ret->partition < -1 || ret->partition > INT32_MAX))
+        json_fail(&reader, "\"partition\" must be a partition number or null");
+    return api_body_end(call, &reader);
+}
+
+/* Returns the broker that leads the partition, or -1 if this broker does or none does. */
+static int32_t other_leader_of(const struct http_call *call, const struct metadata_topic *topic,
+                               int32_t partition)
+{
+    int32_t leader =
+        partition < topic->partition_count ? topic->partitions[partition]->leader : METADATA_NO_LEADER;
+
+    return leader == METADATA_NO_LEADER || leader == call->admin->api->node_id ? -1 : leader;
+}
+
+/* `leader` comes from other_leader_of. Returns false, and ends the call, if there is no response. */
+static bool change_at_leader(struct http_call *call, int32_t leader, int16_t api_key, int16_t version,
+                             const void *request, void *ret_response)
+{
+    enum pst_status status;
+
+    if (leader < 0)
+        return local_client_send_or_fail(call, api_key, version, request, ret_response);
+    status = other_broker_send(call, leader, FORWARD_MS, api_key, version, request, ret_response);
+    if (status == PST_DENIED)
+        http_kafka_problem(call, KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null(), NULL);
+    else if (status == PST_AGAIN)
+        http_problem(call, 503, NULL, NULL,
+                     "this broker cannot reach a controller, so its ACLs may be outdated; ask broker %d, "
+                     "which leads the partition",
+                     (int)leader);
+    else if (status != PST_OK)
+        http_problem(call, 503, NULL, NULL,
+                     "broker %d, which leads the partition, has not responded; it may have made the change, "
+                     "so look at the records before you try again",
+                     (int)leader);
+    return status == PST_OK;
+}
+
+/* Picks a partition that this broker leads, if there is one. */
+static int32_t choose_keyless_partition(const struct metadata_topic *topic, int32_t node_id, uint64_t chance)
+{
+    int32_t partition = (int32_t)(chance % (uint64_t)topic->partition_count);
+
+    for (int32_t i = 0; i < topic->partition_count && topic->partitions[partition]->leader != node_id; i++)
+        partition = (partition + 1) % topic->partition_count;
+    return partition;
+}
+
+/* Hashes the key as the Java producer does, so that records with the same key share a partition. */
+static int32_t choose_record_partition(const struct new_record *record, const struct metadata_topic *topic,
+                                       int32_t node_id)
+{
+    if (record->partition >= 0)
+        return (int32_t)record->partition;
+    if (str_is_null(record->key))
+        return choose_keyless_partition(topic, node_id, (uint64_t)record->time_ms);
+    return (int32_t)((murmur2(record->key.at, record->key.length) & 0x7fffffff) %
+                     (uint32_t)topic->partition_count);
+}
+
+static bool make_batch(struct http_call *call, const struct new_record *record,
+                       struct record_batch_builder *builder, struct str *ret)
+{
+    const struct record_batch_settings settings = {.codec = COMPRESS_NONE,
+                                                   .producer_id = NO_PRODUCER_ID,
+                                                   .producer_epoch = -1,
+                                                   .base_sequence = NO_SEQUENCE,
+                                                   .size_max = BATCH_BYTES_MAX};
+    enum pst_status status = builder == NULL ? PST_NOMEM : PST_OK;
+
+    if (status == PST_OK) {
+        record_batch_builder_reset(builder, &settings);
+        status = record_batch_builder_add(builder, record->time_ms, record->key, record->value,
+                                          record->headers, record->header_count);
+    }
+    if (status == PST_OK)
+        status = record_batch_builder_finish(builder, ret);
+    if (status != PST_OK)
+        api_no_memory(call);
+    return status == PST_OK;
+}
+
+static bool read_produce_result(struct http_call *call, const struct produce_response *response,
+                                struct new_record *record, int64_t *ret_offset)
+{
+    const struct produce_response_partition_produce_response *part;
+
+    if (response->responses_count != 1 || response->responses[0].partition_responses_count != 1) {
+        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the record");
+        return false;
+    }
+    part = &response->responses[0].partition_responses[0];
+    if (part->error_code != KAFKA_NONE) {
+        http_kafka_problem(call, part->error_code, part->error_message, NULL);
+        return false;
+    }
+    *ret_offset = part->base_offset;
+    if (part->log_append_time_ms >= 0)
+        record->time_ms = part->log_append_time_ms;
+    return true;
+}
+
+static bool send_batch(struct http_call *call, int32_t leader, int32_t partition, struct str batch,
+                       struct produce_response *ret)
+{
+    struct produce_request_partition_produce_data data;
+    struct produce_request_topic_produce_data topic;
+    struct produce_request request;
+
+    message_init(&produce_request_partition_produce_data_schema, &data);
+    data.index = partition;
+    data.records = (struct wire_records){.at = (const uint8_t *)batch.at, .length = batch.length};
+    message_init(&produce_request_topic_produce_data_schema, &topic);
+    topic.name = call->values[0];
+    topic.partition_data = &data;
+    topic.partition_data_count = 1;
+    message_init(&produce_request_schema, &request);
+    request.acks = -1;
+    request.timeout_ms = leader < 0 ? TIMEOUT_MS : LEADER_WAIT_MS;
+    request.topic_data = &topic;
+    request.topic_data_count = 1;
+    if (leader >= 0)
+        http_quota_write(call, (int64_t)batch.length);
+    return change_at_leader(call, leader, API_PRODUCE, 9, &request, ret);
+}
+
+bool api_produce_record(struct http_call *call, const struct metadata_topic *topic, struct new_record *record,
+                        int64_t *ret_offset)
+{
+    int32_t partition = choose_record_partition(record, topic, call->admin->api->node_id);
+    struct record_batch_builder *builder = record_batch_builder_new();
+    struct produce_response response;
+    struct str batch;
+    bool is_sent = make_batch(call, record, builder, &batch) &&
+                   send_batch(call, other_leader_of(call, topic, partition), partition, batch, &response);
+
+    record_batch_builder_free(builder);
+    record->partition = partition;
+    return is_sent && read_produce_result(call, &response, record, ret_offset);
+}
+
+/* In a partition that was chosen at random, the offset may name another waiting record. Returns false if it
+ * has ended the call. */
+static bool check_changed_offset(struct http_call *call, const struct metadata_topic *topic,
+                                 const struct new_record *record)
+{
+    const struct metadata_image *image;
+    bool names_offset = false;
+
+    for (int32_t i = 0; i < record->header_count; i++)
+        names_offset |= schedule_header_names_offset(record->headers[i].key);
+    if (!names_offset || record->partition >= 0 || !str_is_null(record->key) || topic->partition_count == 1)
+        return true;
+    image = api_image(call);
+    if (image == NULL)
+        return false;
+    if (extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, metadata_topic_name(topic)).length == 0)
+        return true;
+    http_problem(call, 400, NULL, "partition",
+                 "an offset names a waiting record only within its partition; give \"partition\"");
+    return false;
+}
+
+static void remove_new_headers(struct new_record *record, struct str name)
+{
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < record->header_count; i++) {
+        if (!str_equal(record->headers[i].key, name))
+            record->headers[kept++] = record->headers[i];
+    }
+    record->header_count = kept;
+}
+
+/* Returns false if it has ended the call. */
+static bool set_key_and_value(struct http_call *call, struct new_record *record, struct new_part parts[2])
+{
+    for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
+        if (str_is_null(parts[part].json))
+            continue;
+        if (!new_part_encode(call, part, &parts[part]))
+            return false;
+        remove_new_headers(record, schema_header_name(part)); /* it would override the new ID */
+    }
+    record->key = parts[RECORD_KEY].bytes;
+    record->value = parts[RECORD_VALUE].bytes;
+    return true;
+}
+
+void handle_post_record(struct http_call *call)
+{
+    struct new_part parts[2] = {0};
+    const struct metadata_topic *topic;
+    struct new_record record;
+    int64_t offset;
+
+    if (!api_require(call, ACL_WRITE, ACL_TOPIC, call->values[0]) || !read_new_record(call, &record, parts))
+        return;
+    topic = api_topic(call);
+    if (topic == NULL || !set_key_and_value(call, &record, parts) ||
+        !check_changed_offset(call, topic, &record) || !api_produce_record(call, topic, &record, &offset))
+        return;
+    json_open(&call->response_body, NULL, '{');
+    json_put_number(&call->response_body, "partition", record.partition);
+    json_put_number(&call->response_body, "offset", offset);
+    json_put_number(&call->response_body, "time_ms", record.time_ms);
+    if (!str_is_null(parts[RECORD_KEY].json))
+        json_put_number(&call->response_body, "key_schema_id", load_be32(record.key.at + 1));
+    if (!str_is_null(parts[RECORD_VALUE].json))
+        json_put_number(&call->response_body, "value_schema_id", load_be32(record.value.at + 1));
+    json_close(&call->response_body, '}');
+    http_respond(call, 201, API_JSON);
+}
+
+/* ---- deleting ---- */
+
+/* Parses {"0": 100}: for each partition, the offset below which records are deleted. */
+static bool read_deletion_offsets(struct json_reader *reader, struct delete_records_request_topic *topic)
+{
+    int64_t partition;
+    struct str name;
+
+    if (!json_enter(reader, '{'))
+        return false;
+    while (json_more(reader, '}') && json_name(reader, &name)) {
+        struct delete_records_request_partition *part = &topic->partitions[topic->partitions_count];
+
+        if (topic->partitions_count == PARTITIONS_MAX)
+            return json_fail(reader, "there are too many partitions");
+        if (!str_parse_i64(name, &partition) || partition < 0 || partition > INT32_MAX)
+            return json_fail(reader, "the keys of \"before\" must be partition numbers");
+        part->partition_index = (int32_t)partition;
+        if (!json_number(reader, &part->offset))
+            return false;
+        topic->partitions_count++;
+    }
+    return reader->problem == NULL;
+}
+
+static bool read_deletion(struct http_call *call, struct delete_records_request_topic *ret)
+{
+    struct json_reader reader = api_body(call);
+    struct str name;
+
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        if (str_equal_text(name, "before"))
+            read_deletion_offsets(&reader, ret);
+        else
+            api_body_unknown(&reader);
+    }
+    if (reader.problem == NULL && ret->partitions_count == 0)
+        json_fail(&reader,
+                  "\"before\" is required: {\"0\": 100} deletes the records of partition 0 below offset 100");
+    return api_body_end(call, &reader);
+}
+
+static void put_starts(struct http_call *call, const struct delete_records_response_partition_result *results,
+                       int32_t count)
+{
+    json_open(&call->response_body, NULL, '{');
+    json_open(&call->response_body, "partitions", '[');
+    for (int32_t i = 0; i < count; i++) {
+        json_open(&call->response_body, NULL, '{');
+        json_put_number(&call->response_body, "partition", results[i].partition_index);
+        json_put_number(&call->response_body, "start", results[i].low_watermark);
+        json_close(&call->response_body, '}');
+    }
+    json_close(&call->response_body, ']');
+    json_close(&call->response_body, '}');
+    api_respond(call);
+}
+
+/* Moves the partitions that have the same leader as the first one to the front, and returns their number. */
+static int32_t gather_first_leaders_partitions(const struct http_call *call,
+                                               const struct metadata_topic *topic,
+                                               struct delete_records_request_partition *partitions,
+                                               int32_t count)
+{
+    int32_t leader = other_leader_of(call, topic, partitions[0].partition_index), gathered = 0;
+
+    for (int32_t i = 0; i < count; i++) {
+        struct delete_records_request_partition found = partitions[i];
+
+        if (other_leader_of(call, topic, found.partition_index) == leader) {
+            partitions[i] = partitions[gathered];
+            partitions[gathered++] = found;
+        }
+    }
+    return gathered;
+}
+
+/* Appends the results at ret[*count]. Returns false, and ends the call, if a partition has an error. */
+static bool delete_at_leader(struct http_call *call, int32_t leader,
+                             struct delete_records_request_topic *wanted,
+                             struct delete_records_response_partition_result *ret, int32_t *count)
+{
+    const struct delete_records_request request = {
+        .topics = wanted, .topics_count = 1, .timeout_ms = leader < 0 ? TIMEOUT_MS : LEADER_WAIT_MS};
+    struct delete_records_response response;
+
+    if (!change_at_leader(call, leader, API_DELETE_RECORDS, 2, &request, &response))
+        return false;
+    if (response.topics_count != 1 || response.topics[0].partitions_count > wanted->partitions_count) {
+        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the topic");
+        return false;
+    }
+    for (int32_t i = 0; i < response.topics[0].partitions_count; i++) {
+        const struct delete_records_response_partition_result *result = &response.topics[0].partitions[i];
+
+        if (result->error_code != KAFKA_NONE) {
+            http_kafka_problem(call, result->error_code, str_null(),
+                               arena_printf(call->arena, "%d", (int)result->partition_index));
+            return false;
+        }
+        ret[(*count)++] = *result;
+    }
+    return true;
+}
+
+void handle_delete_topic_records(struct http_call *call)
+{
+    struct delete_records_request_topic all = {
+        .name = call->values[0],
+        .partitions = arena_array(call->arena, PARTITIONS_MAX, sizeof *all.partitions)};
+    struct delete_records_response_partition_result *results =
+        arena_array(call->arena, PARTITIONS_MAX, sizeof *results);
+    struct delete_records_request_topic some = all;
+    const struct metadata_topic *topic;
+    int32_t result_count = 0;
+
+    if (all.partitions == NULL || results == NULL) {
+        api_no_memory(call);
+        return;
+    }
+    if (!read_deletion(call, &all) || !api_require(call, ACL_DELETE, ACL_TOPIC, all.name))
+        return;
+    topic = api_topic(call);
+    if (topic == NULL)
+        return;
+    for (int32_t from = 0; from < all.partitions_count; from += some.partitions_count) {
+        some.partitions = all.partitions + from;
+        some.partitions_count =
+            gather_first_leaders_partitions(call, topic, some.partitions, all.partitions_count - from);
+        if (!delete_at_leader(call, other_leader_of(call, topic, some.partitions[0].partition_index), &some,
+                              results, &result_count))
+            return;
+    }
+    put_starts(call, results, result_count);
+}

@@ -1,0 +1,82 @@
+#include "broker/services/admin/rest/api_share_delivery.h"
+
+#include "broker/core/group/core/share_config.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/request/env.h"
+#include "broker/core/share/share_stats.h"
+#include "common/json/json_writer.h"
+#include "protocol/error_codes.h"
+
+static void put_share_setting(struct buf *to, const char *name, const struct metadata_image *image,
+                              enum extra_config which, struct str group)
+{
+    struct str value = extra_config_text(image, which, group);
+
+    json_put_text(to, name, value.length == 0 ? str_null() : value);
+}
+
+static void put_share_rules(struct http_call *call, const struct metadata_image *image, struct str group)
+{
+    struct share_config config = share_config_get(group, image, call->options);
+    struct buf *to = &call->response_body;
+
+    if (!api_may(call, ACL_DESCRIBE_CONFIGS, ACL_GROUP, group)) {
+        json_put_null(to, "rules");
+        return;
+    }
+    json_open(to, "rules", '{');
+    json_put_number(to, "lock_ms", config.lock_duration_ms);
+    json_put_number(to, "delivery_limit", config.delivery_count_limit);
+    put_share_setting(to, "backoff_ms", image, EXTRA_GROUP_SHARE_RETRY_BACKOFF_MS, group);
+    put_share_setting(to, "filter", image, EXTRA_GROUP_SHARE_FILTER, group);
+    put_share_setting(to, "order", image, EXTRA_GROUP_SHARE_ORDER, group);
+    put_share_setting(to, "dead_letter_topic", image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group);
+    json_close(to, '}');
+}
+
+static void put_delivered_partition(struct buf *to, const struct share_partition_stats *partition)
+{
+    int16_t error = partition->dead_letter_error;
+
+    json_open(to, NULL, '{');
+    json_put_text(to, "topic", partition->topic);
+    json_put_number(to, "partition", partition->partition);
+    json_put_number(to, "start_offset", partition->start_offset);
+    json_put_number(to, "acquired", partition->acquired);
+    json_put_number(to, "in_backoff", partition->delayed);
+    json_put_number(to, "dead_letters_waiting", partition->archiving);
+    json_put_text(to, "dead_letter_error",
+                  error == KAFKA_NONE ? str_null() : str_of(kafka_error_name(error)));
+    json_put_number(to, "blocked_ms", partition->blocked_ms);
+    json_close(to, '}');
+}
+
+void handle_get_share_delivery(struct http_call *call)
+{
+    struct str group = call->values[0];
+    const struct metadata_image *image =
+        api_require(call, ACL_DESCRIBE, ACL_GROUP, group) ? api_image(call) : NULL;
+    struct buf *to = &call->response_body;
+    struct share_stats stats;
+
+    if (image == NULL)
+        return;
+    if (!share_stats_get(call->admin->api->shares, call->arena, &stats)) {
+        http_problem(call, 503, NULL, NULL, "the broker is stopping, or is short of memory; try again");
+        return;
+    }
+    json_open(to, NULL, '{');
+    put_share_rules(call, image, group);
+    json_open(to, "partitions", '[');
+    for (uint32_t i = 0; i < stats.partition_count; i++) {
+        const struct share_partition_stats *partition = &stats.partitions[i];
+
+        if (str_equal(partition->group_id, group) && api_may(call, ACL_DESCRIBE, ACL_TOPIC, partition->topic))
+            put_delivered_partition(to, partition);
+    }
+    json_close(to, ']');
+    json_close(to, '}');
+    api_respond(call);
+}

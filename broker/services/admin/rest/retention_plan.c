@@ -1,0 +1,132 @@
+#include "broker/services/admin/rest/retention_plan.h"
+
+#include "broker/services/admin/stats/topic_facts.h"
+#include "broker/services/http/context.h"
+#include "broker/core/metadata/configs/config_rows.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/request/env.h"
+#include "common/json/json_writer.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static bool names_setting(struct str name, const char *setting)
+{
+    return str_equal_text(name, setting) ||
+           str_equal_text(name, config_row_find(METADATA_RESOURCE_TOPIC, str_of(setting))->option);
+}
+
+void retention_plan_note(struct retention_plan *plan, struct str name, struct str value)
+{
+    if (names_setting(name, "retention.ms"))
+        plan->retention_ms = value;
+    else if (names_setting(name, "retention.bytes"))
+        plan->retention_bytes = value;
+    else if (names_setting(name, "cleanup.policy"))
+        plan->cleanup_policy = value;
+    else if (str_equal_text(name, "remote.storage.enable"))
+        plan->remote_storage_enable = value;
+    else
+        return;
+    plan->changes = true;
+}
+
+/* A negative limit is none. */
+static bool is_limit_lower(int64_t wanted, int64_t current)
+{
+    return wanted >= 0 && (current < 0 || wanted < current);
+}
+
+static bool keeps_less(const struct log_config *wanted, const struct log_config *current)
+{
+    if (current->is_tiered && !wanted->is_tiered)
+        return true;
+    return wanted->delete_expired &&
+           (!current->delete_expired || is_limit_lower(wanted->retention_ms, current->retention_ms) ||
+            is_limit_lower(wanted->retention_bytes, current->retention_bytes));
+}
+
+static void add_expired(void *arg, struct partition *partition, const struct log_summary *log)
+{
+    struct retention_plan *plan = arg;
+    struct log_config current;
+    struct log_config config;
+
+    if (log->is_offline || !partition_log_config(partition, &current))
+        return;
+    config = current;
+    config.cleanup_paused = false; /* the plan shows what goes once retention runs */
+                                   /* a value that is not a number is rejected later */
+    (void)str_parse_i64(plan->retention_ms, &config.retention_ms);
+    (void)str_parse_i64(plan->retention_bytes, &config.retention_bytes);
+    if (!str_is_null(plan->cleanup_policy))
+        config.delete_expired = str_list_has(plan->cleanup_policy, STR_LITERAL("delete"));
+    plan->bytes += partition_expired_bytes(partition, &config);
+    if (!str_is_null(plan->remote_storage_enable))
+        config.is_tiered = str_equal_text(plan->remote_storage_enable, "true");
+    plan->reaches_bucket |= log->offsets.start < log->offsets.local_start && keeps_less(&config, &current);
+}
+
+static void measure_expired(struct registry *registry, const struct metadata_topic *topic,
+                            struct retention_plan *plan)
+{
+    if (topic != NULL)
+        topic_each_log(registry, topic, add_expired, plan);
+}
+
+static struct str unless_own(const struct metadata_configs *own, const char *setting, struct str value)
+{
+    return str_is_null(metadata_config_get(own, str_of(setting))) ? value : str_null();
+}
+
+static void measure_all_expired(struct registry *registry, const struct metadata_image *image,
+                                struct retention_plan *plan)
+{
+    size_t count = 0;
+    const struct metadata_topic **topics = metadata_topics_sorted(image, &count);
+
+    for (size_t i = 0; topics != NULL && i < count; i++) {
+        const struct metadata_configs *own =
+            metadata_configs_find(image, METADATA_RESOURCE_TOPIC, metadata_topic_name(topics[i]));
+        struct retention_plan inherited = {
+            .retention_ms = unless_own(own, "retention.ms", plan->retention_ms),
+            .retention_bytes = unless_own(own, "retention.bytes", plan->retention_bytes),
+            .cleanup_policy = unless_own(own, "cleanup.policy", plan->cleanup_policy)};
+
+        measure_expired(registry, topics[i], &inherited);
+        plan->bytes += inherited.bytes;
+        plan->reaches_bucket |= inherited.reaches_bucket;
+    }
+    free(topics);
+}
+
+void retention_plan_measure(struct http_call *call, struct str topic, struct retention_plan *plan)
+{
+    struct registry *registry = call->admin->api->registry;
+    const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
+
+    if (str_is_null(topic))
+        measure_all_expired(registry, image, plan);
+    else
+        measure_expired(registry, metadata_topic_find(image, topic), plan);
+    metadata_release(image);
+}
+
+void retention_plan_warn(const struct retention_plan *plan, struct buf *to)
+{
+    static const char *const units[] = {"bytes", "KB", "MB", "GB", "TB"};
+    double amount = (double)plan->bytes;
+    char text[64];
+    unsigned unit = 0;
+
+    if (plan->reaches_bucket)
+        json_put_text(to, NULL, STR_LITERAL("may delete records that are only in the object store"));
+    if (plan->bytes == 0)
+        return;
+    while (amount >= 1000 && unit + 1 < sizeof units / sizeof units[0]) {
+        amount /= 1000;
+        unit++;
+    }
+    snprintf(text, sizeof text, "deletes about %.3g %s at once", amount, units[unit]);
+    json_put_text(to, NULL, str_of(text));
+}

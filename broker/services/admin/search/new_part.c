@@ -1,0 +1,112 @@
+#include "broker/services/admin/search/new_part.h"
+
+#include "broker/services/http/api_read.h"
+#include "broker/services/schemas/rest/schema_source.h"
+
+#define ENCODED_BYTES_MAX (2u << 20)
+
+/* A string holds the JSON, because many JSON libraries would round its large numbers. */
+static void read_json_to_encode(struct json_reader *reader, struct str *ret)
+{
+    *ret = json_first_value(str_of_bytes(reader->at, (size_t)(reader->end - reader->at)));
+    if (json_kind(*ret) == '"' || json_kind(*ret) == 'n')
+        json_text(reader, ret);
+    else if (str_is_null(*ret))
+        json_fail(reader, "\"json\" is malformed, or is nested too deeply");
+    else
+        reader->at += ret->at + ret->length - reader->at;
+}
+
+static void read_schema_number(struct json_reader *reader, int32_t *ret)
+{
+    int64_t number;
+
+    if (json_take_null(reader) || !json_number(reader, &number))
+        return;
+    if (number < 1 || number > INT32_MAX)
+        json_fail(reader, "a schema's ID or version must be a number from 1 to 2147483647");
+    *ret = (int32_t)number;
+}
+
+static void read_new_part_field(struct json_reader *reader, struct str name, struct new_part *part)
+{
+    if (str_equal_text(name, "text"))
+        json_text(reader, &part->bytes);
+    else if (str_equal_text(name, "base64"))
+        json_bytes(reader, &part->bytes);
+    else if (str_equal_text(name, "json"))
+        read_json_to_encode(reader, &part->json);
+    else if (str_equal_text(name, "schema_id"))
+        read_schema_number(reader, &part->choice.id);
+    else if (str_equal_text(name, "version"))
+        read_schema_number(reader, &part->choice.version);
+    else if (str_equal_text(name, "subject"))
+        json_text(reader, &part->choice.subject);
+    else if (str_equal_text(name, "type"))
+        json_text(reader, &part->choice.message);
+    else
+        api_body_unknown(reader);
+}
+
+bool new_part_read(struct json_reader *reader, struct new_part *ret)
+{
+    const struct schema_choice *choice = &ret->choice;
+    struct str name;
+
+    *ret = (struct new_part){0};
+    if (json_take_null(reader))
+        return true;
+    json_enter(reader, '{');
+    while (json_more(reader, '}') && json_name(reader, &name))
+        read_new_part_field(reader, name, ret);
+    if (reader->problem != NULL)
+        return false;
+    if (str_is_null(ret->bytes) == str_is_null(ret->json))
+        return json_fail(
+            reader, "a key or value must be null, {\"text\": ...}, {\"base64\": ...} or {\"json\": ...}");
+    if (choice->id != 0 && choice->version != 0)
+        return json_fail(reader, "give either \"schema_id\" or \"version\"");
+    if (str_is_null(ret->json) && (choice->id != 0 || choice->version != 0 || !str_is_null(choice->subject) ||
+                                   !str_is_null(choice->message)))
+        return json_fail(reader, "only \"json\" is encoded with a schema");
+    return true;
+}
+
+static enum pst_status encode_for_call(struct http_call *call, enum record_part which,
+                                       const struct new_part *part, struct buf *to, struct buf *reason)
+{
+    struct schema_cache *cache = schema_cache_of_call(call);
+    enum pst_status status;
+    struct schema *schema;
+
+    if (cache == NULL) {
+        buf_append_text(reason, "the broker knows no schemas; register one, or set schema.registry.url");
+        return PST_NOT_FOUND;
+    }
+    status = encoder_find_schema(cache, &part->choice, call->values[0], which, &schema, reason);
+    if (status == PST_OK && !encoder_run(schema, part->choice.message, part->json, to, reason))
+        status = PST_INVALID;
+    schema_unref(schema);
+    return status;
+}
+
+bool new_part_encode(struct http_call *call, enum record_part which, struct new_part *part)
+{
+    const char *field = which == RECORD_KEY ? "key" : "value";
+    struct buf bytes, reason;
+    enum pst_status status;
+
+    buf_init(&bytes, ENCODED_BYTES_MAX);
+    buf_init(&reason, 8192);
+    status = encode_for_call(call, which, part, &bytes, &reason);
+    if (status == PST_OK)
+        part->bytes = str_of_bytes(arena_str_dup(call->arena, buf_view(&bytes)), bytes.length);
+    if (status != PST_OK && status != PST_NOMEM)
+        http_problem(call, status == PST_IO ? 503 : 400, NULL, field, "%s: %.*s", field,
+                     STR_FORMAT(buf_view(&reason)));
+    else if (str_is_null(part->bytes))
+        api_no_memory(call);
+    buf_free(&bytes);
+    buf_free(&reason);
+    return !str_is_null(part->bytes);
+}

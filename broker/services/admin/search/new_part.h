@@ -1,0 +1,23 @@
+/* A key or value in a request to produce: its bytes, or JSON and the schema to encode it with.
+ * Thread: the handler's. */
+#ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_NEW_PART_H
+#define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_NEW_PART_H
+
+#include "protocol/decode/encoder.h"
+#include "common/json/json_reader.h"
+
+struct http_call;
+
+struct new_part {
+    struct str bytes; /* may be null */
+    struct str json;  /* null: there is nothing to encode */
+    struct schema_choice choice;
+};
+
+/* Parses null, {"text": ...}, {"base64": ...} or {"json": ...}. The result borrows from the request. */
+bool new_part_read(struct json_reader *reader, struct new_part *ret);
+/* Sets `bytes` from `json`, for the topic in the call's path. May wait for the registry. Returns false if it
+ * has ended the call with an error. */
+MUST_CHECK bool new_part_encode(struct http_call *call, enum record_part which, struct new_part *part);
+
+#endif

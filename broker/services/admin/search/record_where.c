@@ -1,0 +1,370 @@
+#include "broker/services/admin/search/record_where.h"
+
+#include "common/json/emit.h"
+#include "common/json/json_scan.h"
+#include "common/text/regex.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define VALUE_COST_BYTES 64u /* for time_check_add */
+
+/* A comparison is the set of the outcomes that satisfy it. */
+enum { IS_LESS = 1, IS_EQUAL = 2, IS_GREATER = 4, IS_UNLIKE = 8 };
+
+enum where_kind {
+    WHERE_OR,
+    WHERE_AND,
+    WHERE_NOT,
+    WHERE_COMPARE,
+    WHERE_CONTAINS,
+    WHERE_MATCHES,
+    WHERE_EXISTS
+};
+enum literal_kind { LITERAL_TEXT, LITERAL_NUMBER, LITERAL_WORD };
+
+static const struct {
+    const char *text;
+    enum where_kind kind;
+    unsigned outcomes;
+} where_operators[] = {
+    {"==", WHERE_COMPARE, IS_EQUAL},
+    {"=", WHERE_COMPARE, IS_EQUAL},
+    {"!=", WHERE_COMPARE, IS_LESS | IS_GREATER | IS_UNLIKE},
+    {"<=", WHERE_COMPARE, IS_LESS | IS_EQUAL},
+    {">=", WHERE_COMPARE, IS_GREATER | IS_EQUAL},
+    {"<", WHERE_COMPARE, IS_LESS},
+    {">", WHERE_COMPARE, IS_GREATER},
+    {"contains", WHERE_CONTAINS},
+    {"matches", WHERE_MATCHES},
+    {"exists", WHERE_EXISTS},
+};
+
+struct where_term {
+    enum where_kind kind;
+    struct where_term *left, *right;
+    struct record_field field;
+    unsigned outcomes;
+    enum literal_kind literal_kind;
+    struct str literal;
+    struct regex *regex;
+    bool was_absent, was_present; /* the field, in some record */
+};
+
+struct record_where {
+    struct where_term *root;
+    struct where_term terms[WHERE_TERMS_MAX];
+    unsigned term_count;
+    struct str outermost[2][WHERE_TERMS_MAX + 1];
+    struct decode_focus focus[2];
+    struct buf scratch;
+    struct time_check *check; /* of the running test */
+    char text[];              /* quoted literals are unescaped in place */
+};
+
+/* ---- parsing: the functions return NULL or false after setting the reason ---- */
+
+struct where_parser {
+    struct record_where *where;
+    struct str rest;
+    char *reason;
+};
+
+static void *refuse_where(struct where_parser *parser, const char *problem)
+{
+    if (parser->rest.length == 0)
+        snprintf(parser->reason, FILTER_REASON_BYTES, "where: at the end: %s", problem);
+    else
+        snprintf(parser->reason, FILTER_REASON_BYTES, "where: at \"%.*s\": %s",
+                 (int)(parser->rest.length < 20 ? parser->rest.length : 20), parser->rest.at, problem);
+    return NULL;
+}
+
+/* Also skips the spaces that follow. */
+static void advance_where(struct where_parser *parser, size_t length)
+{
+    while (length < parser->rest.length && isspace((unsigned char)parser->rest.at[length]))
+        length++;
+    parser->rest = str_of_bytes(parser->rest.at + length, parser->rest.length - length);
+}
+
+/* A word matches in any case, and only as a whole. The text ends with a NUL. */
+static bool accept_where(struct where_parser *parser, const char *token)
+{
+    size_t length = strlen(token);
+
+    if (strncasecmp(parser->rest.at, token, length) != 0 ||
+        (isalpha((unsigned char)token[0]) && strchr(" \t\r\n()\"'", parser->rest.at[length]) == NULL))
+        return false;
+    advance_where(parser, length);
+    return true;
+}
+
+static struct where_term *new_where_term(struct where_parser *parser, enum where_kind kind)
+{
+    struct record_where *where = parser->where;
+
+    if (where->term_count == WHERE_TERMS_MAX)
+        return refuse_where(parser, "the filter has too many parts");
+    where->terms[where->term_count].kind = kind;
+    return &where->terms[where->term_count++];
+}
+
+/* A quote inside the text is doubled, as in SQL. Backslashes stay, because patterns need them. */
+static struct where_term *parse_quoted_literal(struct where_parser *parser, struct where_term *term)
+{
+    char *at = parser->where->text + (parser->rest.at - parser->where->text);
+    size_t end = 1, length = 0;
+
+    for (; end < parser->rest.length && (at[end] != at[0] || at[end + 1] == at[0]); end++) {
+        if (at[end] == at[0])
+            end++;
+    }
+    if (end >= parser->rest.length)
+        return refuse_where(parser, "the closing quote is missing");
+    for (size_t i = 1; i < end; i++) {
+        if (at[i] == at[0])
+            i++;
+        at[++length] = at[i];
+    }
+    term->literal = str_of_bytes(at + 1, length);
+    advance_where(parser, end + 1);
+    return term;
+}
+
+static struct where_term *parse_where_literal(struct where_parser *parser, struct where_term *term)
+{
+    struct str word = str_of_bytes(parser->rest.at, strcspn(parser->rest.at, " \t\r\n)&|"));
+    bool is_ordering =
+        term->kind == WHERE_COMPARE && term->outcomes != IS_EQUAL && !(term->outcomes & IS_UNLIKE);
+    int order;
+
+    if (word.at[0] == '"' || word.at[0] == '\'')
+        return parse_quoted_literal(parser, term);
+    if (json_numbers_compare(word, word, &order))
+        term->literal_kind = LITERAL_NUMBER;
+    else if (!is_ordering &&
+             (str_equal_text(word, "true") || str_equal_text(word, "false") || str_equal_text(word, "null")))
+        term->literal_kind = LITERAL_WORD;
+    else
+        return refuse_where(parser, is_ordering ? "expected a number, or text in quotes"
+                                                : "expected a number, text in quotes, true, false or null");
+    term->literal = word;
+    advance_where(parser, word.length);
+    return term;
+}
+
+static struct where_term *parse_comparison(struct where_parser *parser)
+{
+    struct where_term *term = new_where_term(parser, WHERE_COMPARE);
+    const char *problem = term == NULL ? NULL : record_field_take(&parser->rest, &term->field);
+    char fault[REGEX_ERROR_BYTES] = "out of memory";
+    size_t i = 0, count = sizeof where_operators / sizeof where_operators[0];
+
+    if (term == NULL || problem != NULL)
+        return term == NULL ? NULL : refuse_where(parser, problem);
+    advance_where(parser, 0);
+    while (i < count && !accept_where(parser, where_operators[i].text))
+        i++;
+    if (i == count)
+        return refuse_where(parser, "expected =, !=, <, <=, >, >=, contains, matches or exists");
+    term->kind = where_operators[i].kind;
+    term->outcomes = where_operators[i].outcomes;
+    if (term->kind != WHERE_EXISTS && parse_where_literal(parser, term) == NULL)
+        return NULL;
+    if (term->kind != WHERE_MATCHES || regex_new_search(term->literal, &term->regex, fault) == PST_OK)
+        return term;
+    snprintf(parser->reason, FILTER_REASON_BYTES, "where: the pattern is invalid: %s", fault);
+    return NULL;
+}
+
+static struct where_term *parse_where_terms(struct where_parser *parser, enum where_kind kind);
+
+/* Parentheses use up a term too, which bounds the recursion. */
+static struct where_term *parse_where_operand(struct where_parser *parser)
+{
+    struct where_term *term;
+
+    if (accept_where(parser, "not")) {
+        term = new_where_term(parser, WHERE_NOT);
+        return term != NULL && (term->left = parse_where_operand(parser)) != NULL ? term : NULL;
+    }
+    if (!accept_where(parser, "("))
+        return parse_comparison(parser);
+    term = new_where_term(parser, WHERE_OR) == NULL ? NULL : parse_where_terms(parser, WHERE_OR);
+    return term == NULL || accept_where(parser, ")") ? term : refuse_where(parser, "expected and, or or )");
+}
+
+/* Parses operands that are joined by `kind`. WHERE_AND binds more tightly than WHERE_OR. */
+static struct where_term *parse_where_terms(struct where_parser *parser, enum where_kind kind)
+{
+    struct where_term *left =
+        kind == WHERE_OR ? parse_where_terms(parser, WHERE_AND) : parse_where_operand(parser);
+    struct where_term *both;
+
+    if (left == NULL || !(accept_where(parser, kind == WHERE_OR ? "or" : "and") ||
+                          accept_where(parser, kind == WHERE_OR ? "||" : "&&")))
+        return left;
+    both = new_where_term(parser, kind);
+    if (both == NULL)
+        return NULL;
+    both->left = left;
+    both->right = parse_where_terms(parser, kind);
+    return both->right == NULL ? NULL : both;
+}
+
+static void focus_where(struct record_where *where, enum record_part part)
+{
+    struct str *name = where->outermost[part];
+
+    for (const struct where_term *term = where->terms; term < where->terms + where->term_count; term++) {
+        if (term->kind < WHERE_COMPARE || term->field.source != (enum field_source)part)
+            continue;
+        *name = record_field_outermost(&term->field.path);
+        if (str_is_null(*name++))
+            return;
+    }
+    where->focus[part].fields = where->outermost[part];
+}
+
+enum pst_status record_where_parse(struct str text, struct record_where **ret,
+                                   char reason[FILTER_REASON_BYTES])
+{
+    struct where_parser parser = {.reason = reason};
+    struct record_where *where;
+
+    *ret = NULL;
+    if (text.length == 0)
+        return PST_OK;
+    where = parser.where = calloc(1, sizeof *where + text.length + 1);
+    if (where == NULL)
+        return PST_NOMEM;
+    buf_init(&where->scratch, DECODE_BYTES_MAX);
+    parser.rest = str_of_bytes(memcpy(where->text, text.at, text.length), text.length);
+    advance_where(&parser, 0);
+    where->root = parse_where_terms(&parser, WHERE_OR);
+    if (where->root != NULL && parser.rest.length > 0)
+        where->root = refuse_where(&parser, "expected and, or or the end of the filter");
+    if (where->root == NULL) {
+        record_where_free(where);
+        return PST_INVALID;
+    }
+    focus_where(where, RECORD_KEY);
+    focus_where(where, RECORD_VALUE);
+    *ret = where;
+    return PST_OK;
+}
+
+void record_where_free(struct record_where *where)
+{
+    if (where == NULL)
+        return;
+    for (unsigned i = 0; i < where->term_count; i++)
+        regex_free(where->terms[i].regex);
+    buf_free(&where->scratch);
+    free(where);
+}
+
+void record_where_set_account(struct record_where *where, struct buf_account *account)
+{
+    buf_set_account(&where->scratch, account);
+}
+
+/* ---- testing ---- */
+
+struct where_test {
+    struct where_term *term;
+    struct buf *scratch;
+    struct time_check *check;
+    bool is_undecided;
+};
+
+/* `kind` is that of a JSON value, or 0 for plain bytes. Text that is a number equals that number, because
+ * keys and headers have no types. */
+static unsigned outcome_of_comparison(const struct where_term *term, struct str text, char kind)
+{
+    bool is_text = kind == 0 || kind == '"', is_number = kind == '-' || isdigit((unsigned char)kind);
+    int order;
+
+    if (term->literal_kind == LITERAL_WORD)
+        return str_equal(text, term->literal) && (!is_text || (kind == 0 && text.at[0] != 'n')) ? IS_EQUAL
+                                                                                                : IS_UNLIKE;
+    if (term->literal_kind == LITERAL_TEXT && is_text)
+        order = str_compare(text, term->literal);
+    else if (!(is_text || is_number) || !json_numbers_compare(text, term->literal, &order))
+        return IS_UNLIKE;
+    return order < 0 ? IS_LESS : order > 0 ? IS_GREATER : IS_EQUAL;
+}
+
+static bool satisfies_term(void *arg, struct str value, bool is_json)
+{
+    struct where_test *test = arg;
+    const struct where_term *term = test->term;
+    char kind = is_json ? json_kind(value) : '\0';
+    enum pst_status status;
+
+    test->term->was_present = true;
+    if (term->kind == WHERE_EXISTS || (kind == 'n' && term->kind != WHERE_COMPARE))
+        return kind != 'n';
+    if (!time_check_add(test->check, VALUE_COST_BYTES + value.length)) {
+        test->is_undecided = true;
+        return true;
+    }
+    if (kind == '"')
+        value = json_unquote_into(value, test->scratch);
+    if (str_is_null(value))
+        status = PST_FULL;
+    else if (term->kind == WHERE_COMPARE)
+        return (outcome_of_comparison(term, value, kind) & term->outcomes) != 0;
+    else if (term->kind == WHERE_CONTAINS)
+        return memmem(value.at, value.length, term->literal.at, term->literal.length) != NULL;
+    else
+        status = regex_search(term->regex, value, test->check);
+    test->is_undecided = status != PST_OK && status != PST_NOT_FOUND;
+    return status != PST_NOT_FOUND;
+}
+
+static enum pst_status test_where_term(struct record_where *where, struct where_term *term,
+                                       struct record_parts *parts)
+{
+    enum pst_status left, right, decisive = term->kind == WHERE_OR ? PST_OK : PST_NOT_FOUND;
+
+    if (term->kind >= WHERE_COMPARE) {
+        struct where_test test = {.term = term, .scratch = &where->scratch, .check = where->check};
+
+        if (!time_check_add(where->check, parts->record->key.length + parts->record->value.length))
+            return PST_INVALID;
+        left = record_field_select(&term->field, parts, satisfies_term, &test);
+        term->was_absent |= left == PST_NOT_FOUND && !term->was_present;
+        return test.is_undecided ? PST_INVALID : left;
+    }
+    left = test_where_term(where, term->left, parts);
+    if (term->kind == WHERE_NOT && left == PST_OK)
+        return PST_NOT_FOUND;
+    if (term->kind == WHERE_NOT)
+        return left == PST_NOT_FOUND ? PST_OK : left;
+    if (left == decisive)
+        return left;
+    right = test_where_term(where, term->right, parts);
+    return right == decisive || left != PST_INVALID ? right : left;
+}
+
+struct str record_where_absent_field(const struct record_where *where)
+{
+    for (unsigned i = 0; where != NULL && i < where->term_count; i++)
+        if (where->terms[i].was_absent && !where->terms[i].was_present)
+            return where->terms[i].field.text;
+    return str_null();
+}
+
+enum pst_status record_where_test(struct record_where *where, struct decoder *decoder, int32_t partition,
+                                  const struct record *record, struct time_check *check)
+{
+    struct record_parts parts = {
+        .decoder = decoder, .partition = partition, .record = record, .focus = where->focus};
+
+    where->check = check;
+    return test_where_term(where, where->root, &parts);
+}

@@ -1,0 +1,29 @@
+/* The parameter `where` of a search: comparisons of fields, joined by and, or and not. Thread: the search's.
+ */
+#ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_WHERE_H
+#define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_WHERE_H
+
+#include "broker/services/admin/search/record_field.h"
+#include "common/time_check.h"
+
+#define WHERE_TERMS_MAX     64u /* comparisons, operators and pairs of parentheses */
+#define FILTER_REASON_BYTES 256
+
+struct record_where;
+
+/* Copies the text. *ret is NULL if it is empty. Returns PST_INVALID with a `reason`, or PST_NOMEM. */
+MUST_CHECK enum pst_status record_where_parse(struct str text, struct record_where **ret,
+                                              char reason[FILTER_REASON_BYTES]);
+void record_where_free(struct record_where *where); /* accepts NULL */
+/* See buf_set_account. */
+void record_where_set_account(struct record_where *where, struct buf_account *account);
+
+/* Returns PST_OK for a match, PST_NOT_FOUND for none, and PST_INVALID if the result depends on a comparison
+ * that cannot be made, or for which `check` (may be NULL) leaves no time. The decoder must be ready for the
+ * record. */
+enum pst_status record_where_test(struct record_where *where, struct decoder *decoder, int32_t partition,
+                                  const struct record *record, struct time_check *check);
+/* Returns the first field that was missing wherever it was looked for, or a null string. Accepts NULL. */
+struct str record_where_absent_field(const struct record_where *where);
+
+#endif

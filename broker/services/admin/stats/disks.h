@@ -1,0 +1,17 @@
+/* The space of the file systems that hold the log directories. Thread: any that may block briefly. */
+#ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_DISKS_H
+#define PENSTOCK_BROKER_SERVICES_ADMIN_STATS_DISKS_H
+
+#include <stdint.h>
+
+struct log_manager;
+
+struct disks {
+    int64_t total_bytes;
+    int64_t free_bytes;
+};
+
+/* Sums over the online directories, and counts a shared file system once. */
+struct disks disks_of(const struct log_manager *logs);
+
+#endif

@@ -1,0 +1,172 @@
+#include "broker/services/admin/stats/group_lag.h"
+
+#include "broker/services/admin/stats/record_age.h"
+#include "broker/core/metadata/image/image.h"
+#include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/core/request/env.h"
+#include "protocol/error_codes.h"
+
+#include <stdlib.h>
+
+static int compare_partition_lags(const void *a, const void *b)
+{
+    const struct partition_lag *left = a, *right = b;
+    int order = str_compare(left->topic, right->topic);
+
+    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *assigned,
+                            const struct metadata_image *image, struct arena *arena)
+{
+    size_t committed = (size_t)lags->count, count = committed;
+    struct partition_lag *all;
+
+    if (committed > 1)
+        qsort(lags->at, committed, sizeof *lags->at, compare_partition_lags);
+    if (assigned->count == 0)
+        return true;
+    all = arena_array(arena, committed + assigned->count, sizeof *all);
+    if (all == NULL)
+        return false;
+    if (committed > 0)
+        memcpy(all, lags->at, committed * sizeof *all);
+    for (size_t i = 0; i < assigned->count; i++) {
+        const struct partition_lag entry = {
+            .topic = metadata_topic_name(metadata_topic_find_by_id(image, &assigned->items[i].topic_id)),
+            .partition = assigned->items[i].partition,
+            .offsets.committed = -1};
+
+        if (bsearch(&entry, all, committed, sizeof *all, compare_partition_lags) == NULL)
+            all[count++] = entry;
+    }
+    if (count > committed)
+        qsort(all, count, sizeof *all, compare_partition_lags);
+    lags->at = all;
+    lags->count = (int32_t)count;
+    return true;
+}
+
+void partition_lag_set_share(struct partition_lag *entry, int16_t error, int64_t start_offset, int64_t lag)
+{
+    entry->offsets.committed = error == KAFKA_NONE ? start_offset : -1;
+    entry->has_share_lag = error != KAFKA_NONE || start_offset >= 0;
+    entry->share_lag = error == KAFKA_NONE ? lag : -1;
+}
+
+/* A local follower may be far behind, so the offsets come from the leader if that is another broker. */
+static void measure_partition_range(struct partition_lag *entry, struct leader_offsets *offsets)
+{
+    struct partition *partition;
+    bool is_remote;
+    struct log_summary log;
+
+    entry->offsets.start = -1;
+    entry->offsets.end = -1;
+    is_remote =
+        leader_offsets_want(offsets, entry->topic, entry->partition, TIME_EARLIEST, &entry->offsets.start) &&
+        leader_offsets_want(offsets, entry->topic, entry->partition, TIME_LATEST, &entry->offsets.end);
+    if (is_remote ||
+        registry_find(offsets->api->registry, entry->topic, entry->partition, &partition) != PST_OK)
+        return;
+    if (partition_summarize_log(partition, &log)) {
+        entry->offsets.start = log.offsets.start;
+        entry->offsets.end = log.offsets.high_watermark;
+    }
+    partition_unref(partition);
+}
+
+void group_lag_measure(struct group_lag *lags, struct leader_offsets *offsets)
+{
+    for (int32_t i = 0; i < lags->count; i++)
+        measure_partition_range(&lags->at[i], offsets);
+}
+
+/* Applications commit the last record's offset + 1, which is the offset of its transaction's marker. */
+static bool has_only_markers(const struct api_env *api, const struct partition_lag *entry,
+                             int64_t deadline_us)
+{
+    int64_t lag = consumer_lag(entry->offsets);
+    struct partition *partition;
+    struct next_record next;
+
+    if (entry->has_share_lag || lag <= 0 || lag > MARKERS_SKIPPED_MAX ||
+        clock_monotonic_us(api->clock) >= deadline_us ||
+        registry_find(api->registry, entry->topic, entry->partition, &partition) != PST_OK)
+        return false;
+    next = record_find_next(partition, consumer_first_unread(entry->offsets), entry->offsets.end);
+    partition_unref(partition);
+    return next.offset == entry->offsets.end;
+}
+
+static struct consumer_offsets offsets_for_lag(const struct partition_lag *entry)
+{
+    struct consumer_offsets offsets = entry->offsets;
+
+    if (entry->has_only_markers)
+        offsets.committed = offsets.end;
+    else if (entry->has_share_lag && entry->share_lag < 0)
+        offsets.end = -1;
+    else if (entry->has_share_lag)
+        offsets.committed = offsets.end > entry->share_lag ? offsets.end - entry->share_lag : 0;
+    return offsets;
+}
+
+int64_t partition_lag_records(const struct partition_lag *entry)
+{
+    return consumer_lag(offsets_for_lag(entry));
+}
+
+void group_lag_sum(const struct api_env *api, struct group_lag *lags, int64_t deadline_us)
+{
+    lags->total = LAG_TOTAL_INIT;
+    lags->total.unknown = lags->error != KAFKA_NONE;
+    for (int32_t i = 0; i < lags->count; i++) {
+        struct partition_lag *entry = &lags->at[i];
+
+        entry->has_only_markers = has_only_markers(api, entry, deadline_us);
+        if (!entry->is_left)
+            lag_total_add(&lags->total, offsets_for_lag(entry));
+    }
+}
+
+int64_t partition_lag_age_ms(const struct api_env *api, const struct partition_lag *entry,
+                             int64_t deadline_us)
+{
+    int64_t lag = partition_lag_records(entry);
+    struct partition *partition;
+    struct next_record next;
+    int64_t now_ms;
+
+    if (lag <= 0)
+        return lag;
+    if (clock_monotonic_us(api->clock) >= deadline_us ||
+        registry_find(api->registry, entry->topic, entry->partition, &partition) != PST_OK)
+        return -1;
+    next = record_find_next(partition, consumer_first_unread(entry->offsets), entry->offsets.end);
+    partition_unref(partition);
+    if (next.timestamp_ms < 0)
+        return -1;
+    now_ms = clock_wall_ms(api->clock);
+    return now_ms > next.timestamp_ms ? now_ms - next.timestamp_ms : 0; /* a producer's clock may be ahead */
+}
+
+struct group_age group_lag_age(const struct api_env *api, const struct group_lag *lags, int64_t deadline_us)
+{
+    struct group_age age = {.oldest_ms = -1, .is_complete = true};
+
+    for (int32_t i = 0; i < lags->count; i++) {
+        int64_t age_ms;
+
+        if (lags->at[i].is_left || partition_lag_records(&lags->at[i]) <= 0)
+            continue;
+        age_ms = partition_lag_age_ms(api, &lags->at[i], deadline_us);
+        age.is_complete = age.is_complete && age_ms >= 0;
+        if (age_ms > age.oldest_ms)
+            age.oldest_ms = age_ms;
+    }
+    if (lags->total.records == 0 && lags->total.unknown == 0)
+        age.oldest_ms = 0;
+    return age;
+}

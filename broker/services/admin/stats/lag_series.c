@@ -1,0 +1,201 @@
+#include "broker/services/admin/stats/lag_series.h"
+
+#include "broker/services/admin/stats/lag_snapshot.h"
+#include "common/hashmap.h"
+#include "common/minmax.h"
+
+#include <math.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+#define MINUTE_STEPS (60 / SERIES_STEP_S)
+
+struct charted_group {
+    float history[SERIES_STEPS]; /* in records; a ring indexed by sample number */
+    uint64_t since;              /* the first sample that included the group */
+    uint64_t seen;               /* the latest such sample */
+    uint64_t moved;              /* the latest sample with a new commit or without lag */
+    uint64_t committed;          /* the sum of all committed offsets */
+};
+
+struct lag_series {
+    pthread_mutex_t lock;
+    struct hashmap *groups; /* maps a group id to struct charted_group */
+    uint64_t samples;
+};
+
+struct lag_series *lag_series_new(void)
+{
+    struct lag_series *history = calloc(1, sizeof *history);
+
+    if (history == NULL)
+        return NULL;
+    history->groups = hashmap_new();
+    if (history->groups == NULL) {
+        free(history);
+        return NULL;
+    }
+    pthread_mutex_init(&history->lock, NULL);
+    return history;
+}
+
+void lag_series_free(struct lag_series *history)
+{
+    size_t cursor = 0;
+    void *value;
+
+    if (history == NULL)
+        return;
+    while (hashmap_next(history->groups, &cursor, NULL, &value))
+        free(value);
+    hashmap_free(history->groups);
+    pthread_mutex_destroy(&history->lock);
+    free(history);
+}
+
+/* ---- sampling ---- */
+
+/* The caller holds the lock. Returns NULL if there are too many groups or memory runs out. */
+static struct charted_group *chart_group(struct lag_series *history, struct str id)
+{
+    struct charted_group *group = hashmap_get(history->groups, id);
+
+    if (group != NULL || hashmap_count(history->groups) >= GROUPS_CHARTED_MAX)
+        return group;
+    group = calloc(1, sizeof *group);
+    if (group != NULL && hashmap_put(history->groups, id, group) != PST_OK) {
+        free(group);
+        return NULL;
+    }
+    if (group != NULL)
+        group->since = history->samples;
+    return group;
+}
+
+/* The caller holds the lock. */
+static void sample_group(struct lag_series *history, const struct seen_group *seen)
+{
+    struct charted_group *group = seen->topic_count == 0 ? NULL : chart_group(history, seen->id);
+    uint64_t committed = 0;
+    int64_t lag = -1;
+
+    if (group == NULL)
+        return;
+    for (uint32_t i = 0; i < seen->topic_count; i++) {
+        const struct group_lag *lags = &seen->topics[i].lags;
+
+        if (lags->total.records >= 0)
+            lag = max_i64(lag, 0) + lags->total.records;
+        for (int32_t k = 0; k < lags->count; k++)
+            committed += (uint64_t)lags->at[k].offsets.committed;
+    }
+    /* a gap: its coordinator was loading */
+    while (group->seen >= group->since && group->seen + 1 < history->samples)
+        group->history[++group->seen % SERIES_STEPS] = NAN;
+    group->history[history->samples % SERIES_STEPS] = lag < 0 ? NAN : (float)lag;
+    group->seen = history->samples;
+    if (group->moved == 0 || group->committed != committed || lag <= 0)
+        group->moved = group->seen;
+    group->committed = committed;
+}
+
+/* Removes groups that were deleted or have had no offsets for a minute. */
+static void forget_groups(struct lag_series *history)
+{
+    bool found = true;
+
+    while (found) { /* the map must not change during an iteration */
+        size_t cursor = 0;
+        struct str id;
+        void *value;
+
+        found = false;
+        while (!found && hashmap_next(history->groups, &cursor, &id, &value))
+            found = ((struct charted_group *)value)->seen + MINUTE_STEPS < history->samples;
+        if (found)
+            free(hashmap_remove(history->groups, id));
+    }
+}
+
+void lag_series_sample(struct lag_series *history, const struct api_env *env)
+{
+    struct lag_snapshot *snapshot = lag_snapshot_new(env);
+
+    pthread_mutex_lock(&history->lock);
+    history->samples++;
+    for (const struct seen_group *seen = snapshot == NULL ? NULL : snapshot->first; seen != NULL;
+         seen = seen->next)
+        sample_group(history, seen);
+    forget_groups(history);
+    pthread_mutex_unlock(&history->lock);
+    lag_snapshot_free(snapshot);
+}
+
+/* ---- reading ---- */
+
+unsigned lag_series_read(struct lag_series *history, struct str id, unsigned steps, double to[SERIES_STEPS])
+{
+    const struct charted_group *group;
+    unsigned count = 0;
+
+    pthread_mutex_lock(&history->lock);
+    group = hashmap_get(history->groups, id);
+    if (group != NULL) {
+        uint64_t known = group->seen - group->since + 1;
+
+        count = steps > SERIES_STEPS ? SERIES_STEPS : steps;
+        count = count > known ? (unsigned)known : count;
+        for (unsigned i = 0; i < count; i++)
+            to[i] = (double)group->history[(group->seen - count + 1 + i) % SERIES_STEPS];
+    }
+    pthread_mutex_unlock(&history->lock);
+    return count;
+}
+
+struct lag_trend lag_series_trend(struct lag_series *history, struct str id)
+{
+    struct lag_trend course = {0};
+    const struct charted_group *group;
+
+    pthread_mutex_lock(&history->lock);
+    group = hashmap_get(history->groups, id);
+    if (group != NULL) {
+        uint64_t known = group->seen - group->since;
+        float now = group->history[group->seen % SERIES_STEPS];
+        float before =
+            group->history[(group->seen - (known < MINUTE_STEPS ? known : MINUTE_STEPS)) % SERIES_STEPS];
+
+        course.still_s = (int64_t)(group->seen - group->moved) * SERIES_STEP_S;
+        course.trend = (now > before) - (now < before);
+    }
+    pthread_mutex_unlock(&history->lock);
+    return course;
+}
+
+static bool is_behind(const struct charted_group *group)
+{
+    float before = group->history[(group->seen - MINUTE_STEPS) % SERIES_STEPS];
+
+    if (group->seen - group->since < MINUTE_STEPS || !(before > 0))
+        return false;
+    for (unsigned i = 0; i < MINUTE_STEPS; i++) {
+        if (!(group->history[(group->seen - i) % SERIES_STEPS] > 0))
+            return false;
+    }
+    return group->history[group->seen % SERIES_STEPS] >= before;
+}
+
+int64_t lag_series_count_behind(struct lag_series *history)
+{
+    size_t cursor = 0;
+    int64_t count = 0;
+    void *value;
+
+    pthread_mutex_lock(&history->lock);
+    while (hashmap_next(history->groups, &cursor, NULL, &value))
+        count += is_behind(value);
+    if (history->samples <= MINUTE_STEPS)
+        count = -1;
+    pthread_mutex_unlock(&history->lock);
+    return count;
+}

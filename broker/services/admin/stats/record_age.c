@@ -1,0 +1,82 @@
+#include "broker/services/admin/stats/record_age.h"
+
+#include "broker/core/partition/batch_reader.h"
+#include "common/bytes.h"
+#include "common/siphash.h"
+
+#include <pthread.h>
+#include <string.h>
+
+#define CACHE_SLOTS 8192u /* 256 KB */
+
+struct batch_facts {
+    int64_t timestamp_ms;
+    int64_t after_marker; /* the offset after the marker; 0 if the batch is not a marker */
+};
+
+/* The batch at an offset never changes, so an entry is never stale.  A new entry replaces the old one. */
+static struct cached_batch {
+    struct hash128 key;
+    struct batch_facts facts;
+} cache[CACHE_SLOTS];
+static pthread_mutex_t cache_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static struct hash128 hash_batch_position(const struct partition *partition, int64_t offset)
+{
+    static const uint64_t no_secret[2];
+    uint8_t key[sizeof partition->topic_id.bytes + 12];
+
+    memcpy(key, partition->topic_id.bytes, sizeof partition->topic_id.bytes);
+    store_be32(key + sizeof partition->topic_id.bytes, (uint32_t)partition->index);
+    store_be64(key + sizeof partition->topic_id.bytes + 4, (uint64_t)offset);
+    return siphash128(no_secret, str_of_bytes(key, sizeof key));
+}
+
+static bool read_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
+{
+    struct batch_reader reader =
+        BATCH_READER(.partition = partition, .may_block = true, .reads_headers = true, .offset = offset);
+    bool is_known = batch_reader_open(&reader, 1) == PST_OK && batch_reader_next(&reader) == PST_OK;
+
+    if (is_known) {
+        bool is_marker = (reader.batch.attributes & RECORD_BATCH_CONTROL) != 0;
+
+        *ret =
+            (struct batch_facts){reader.batch.max_timestamp_ms, is_marker ? reader.batch.last_offset + 1 : 0};
+    }
+    batch_reader_free(&reader);
+    return is_known;
+}
+
+static bool find_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
+{
+    struct hash128 key = hash_batch_position(partition, offset);
+    struct cached_batch *slot = &cache[key.low % CACHE_SLOTS];
+    bool known;
+
+    pthread_mutex_lock(&cache_lock);
+    known = slot->key.low == key.low && slot->key.high == key.high;
+    *ret = slot->facts;
+    pthread_mutex_unlock(&cache_lock);
+    if (known)
+        return true;
+    if (!read_batch_facts(partition, offset, ret))
+        return false;
+    pthread_mutex_lock(&cache_lock);
+    *slot = (struct cached_batch){key, *ret};
+    pthread_mutex_unlock(&cache_lock);
+    return true;
+}
+
+struct next_record record_find_next(struct partition *partition, int64_t offset, int64_t end)
+{
+    struct batch_facts facts;
+
+    for (int i = 0; i <= MARKERS_SKIPPED_MAX && offset < end && find_batch_facts(partition, offset, &facts);
+         i++) {
+        if (facts.after_marker == 0)
+            return (struct next_record){offset, facts.timestamp_ms};
+        offset = facts.after_marker;
+    }
+    return (struct next_record){offset < end ? offset : end, -1};
+}

@@ -1,0 +1,387 @@
+#include "broker/services/admin/stats/series.h"
+
+#include "broker/services/admin/stats/disks.h"
+#include "broker/services/admin/stats/lag_series.h"
+#include "broker/services/admin/stats/topic_facts.h"
+#include "broker/services/http/context.h"
+#include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/request/env.h"
+#include "broker/core/request/request_errors.h"
+#include "broker/core/request/session.h"
+#include "broker/core/server/socket_server.h"
+#include "common/os/ticker.h"
+#include "common/hashmap.h"
+#include "common/meter/histogram.h"
+#include "protocol/api.h"
+
+#include <math.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+#define STEPS_FOR_FORECAST 30u
+#define DAYS_MAX           1000
+
+static const char *const names[SERIES_COUNT] = {
+    [SERIES_WRITTEN_BYTES] = "written_bytes",
+    [SERIES_READ_BYTES] = "read_bytes",
+    [SERIES_RECORDS] = "records",
+    [SERIES_REQUESTS] = "requests",
+    [SERIES_ERRORS] = "errors",
+    [SERIES_BROKER_ERRORS] = "broker_errors",
+    [SERIES_PRODUCE_P50] = "produce_p50",
+    [SERIES_PRODUCE_P99] = "produce_p99",
+    [SERIES_FLUSH_P99] = "flush_p99",
+    [SERIES_BUSY] = "busy",
+    [SERIES_CONNECTIONS] = "connections",
+    [SERIES_FREE_BYTES] = "free_bytes",
+};
+
+struct seen_topic {
+    struct uuid id;
+    int64_t end_total;
+    double rate;
+};
+
+/* A snapshot of all topics. */
+struct seen_topics {
+    struct seen_topic *at;
+    size_t count;
+    size_t capacity;
+    struct hashmap *by_id;
+};
+
+struct series {
+    const struct admin *admin;
+    struct ticker ticker;
+    pthread_mutex_t lock;
+    int64_t started_ms;
+    struct lag_series *lags;
+
+    /* protected by `lock` */
+    double values[SERIES_COUNT][SERIES_STEPS]; /* a ring */
+    uint64_t steps;                            /* samples since startup */
+    int64_t latest_ms;                         /* the time of the latest sample */
+    struct seen_topics topics;
+
+    /* used only by the sampling thread */
+    int64_t due_us; /* of the current sample */
+    int64_t seen_us;
+    struct histogram flushes; /* totals at the previous sample */
+    struct loop_counts loops; /* likewise */
+    struct loop_traffic traffic;
+    struct duration_sums produces;
+    uint64_t errors;
+    uint64_t broker_errors;
+};
+
+/* ---- sampling ---- */
+
+static void forget_topics(struct seen_topics *topics)
+{
+    hashmap_free(topics->by_id);
+    free(topics->at);
+    *topics = (struct seen_topics){0};
+}
+
+static struct str id_key(const struct uuid *id)
+{
+    return str_of_bytes(id->bytes, sizeof id->bytes);
+}
+
+struct topic_sampler {
+    struct series *series;
+    struct seen_topics *to;
+    double seconds;
+    int64_t written; /* records written since the previous sample, without internal topics */
+};
+
+static bool sample_topic(void *arg, const struct metadata_topic *topic)
+{
+    struct topic_sampler *sampler = arg;
+    const struct hashmap *known = sampler->series->topics.by_id;
+    const struct seen_topic *before = known == NULL ? NULL : hashmap_get(known, id_key(&topic->id));
+    struct seen_topic *seen = &sampler->to->at[sampler->to->count];
+    int64_t grown;
+
+    if (sampler->to->count == sampler->to->capacity)
+        return false;
+    seen->id = topic->id;
+    seen->end_total = topic_facts(sampler->series->admin->api->registry, topic).end_total;
+    /* a new topic started empty, but the first sample has no baseline */
+    grown = seen->end_total - (before == NULL ? 0 : before->end_total);
+    grown = grown < 0 ? 0 : grown; /* a partition's directory has failed */
+    seen->rate = known == NULL || sampler->seconds <= 0 ? NAN : (double)grown / sampler->seconds;
+    if (!topic->internal)
+        sampler->written += grown;
+    if (hashmap_put(sampler->to->by_id, id_key(&topic->id), seen) == PST_OK)
+        sampler->to->count++;
+    return true;
+}
+
+/* Returns the records per second of all topics. */
+static double sample_topics(struct series *series, double seconds)
+{
+    const struct metadata_image *image = metadata_acquire(series->admin->api->metadata);
+    size_t count = metadata_topic_count(image);
+    struct seen_topics topics = {
+        .at = calloc(count + 1, sizeof *topics.at), .capacity = count, .by_id = hashmap_new()};
+    struct topic_sampler sampler = {.series = series, .to = &topics, .seconds = seconds};
+    bool first = series->topics.by_id == NULL;
+    struct seen_topics before;
+
+    if (topics.at == NULL || topics.by_id == NULL) {
+        metadata_release(image);
+        forget_topics(&topics);
+        return NAN;
+    }
+    metadata_topic_each(image, sample_topic, &sampler);
+    metadata_release(image);
+    pthread_mutex_lock(&series->lock);
+    before = series->topics;
+    series->topics = topics;
+    pthread_mutex_unlock(&series->lock);
+    forget_topics(&before);
+    return first || seconds <= 0 ? NAN : (double)sampler.written / seconds;
+}
+
+/* Returns the 99th percentile of the sync times since the previous sample, in seconds. */
+static double sample_flushes(struct series *series)
+{
+    const struct log_manager *logs = series->admin->api->logs;
+    struct histogram total = {0};
+    struct histogram recent;
+
+    for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
+        struct histogram one;
+
+        log_dir_syncs(log_manager_dir(logs, i), &one);
+        for (unsigned k = 0; k < HISTOGRAM_BUCKETS; k++)
+            total.buckets[k] += one.buckets[k];
+        total.count += one.count;
+        total.max_us = one.max_us > total.max_us ? one.max_us : total.max_us;
+    }
+    recent = total;
+    for (unsigned k = 0; k < HISTOGRAM_BUCKETS; k++)
+        recent.buckets[k] -= series->flushes.buckets[k];
+    recent.count -= series->flushes.count;
+    series->flushes = total;
+    return recent.count == 0 ? NAN : (double)histogram_percentile(&recent, 99) / 1e6;
+}
+
+/* Samples the client traffic and the load of the event loops since the previous sample. */
+static void sample_loops(struct series *series, double seconds, double values[SERIES_COUNT])
+{
+    struct socket_server *network = series->admin->network;
+    unsigned count = socket_server_loops(network);
+    struct loop_counts total = {0};
+    struct loop_traffic traffic = {0};
+    const struct loop_counts *before = &series->loops;
+
+    for (unsigned i = 0; i < count; i++) {
+        struct loop_counts one = loop_counts(network->loops[i]);
+
+        total.frames += one.frames;
+        total.busy_us += one.busy_us;
+    }
+    for (unsigned i = 0; i < network->listen.count; i++) {
+        struct loop_traffic one = socket_server_traffic(network, i);
+
+        traffic.received_bytes += one.received_bytes;
+        traffic.sent_bytes += one.sent_bytes;
+    }
+    values[SERIES_REQUESTS] = (double)(total.frames - before->frames) / seconds;
+    values[SERIES_WRITTEN_BYTES] =
+        (double)(traffic.received_bytes - series->traffic.received_bytes) / seconds;
+    values[SERIES_READ_BYTES] = (double)(traffic.sent_bytes - series->traffic.sent_bytes) / seconds;
+    values[SERIES_BUSY] = (double)(total.busy_us - before->busy_us) / 1e6 / seconds / count;
+    series->loops = total;
+    series->traffic = traffic;
+}
+
+static void sample_produces(struct series *series, double values[SERIES_COUNT])
+{
+    const struct admin *admin = series->admin;
+    struct duration_sums total =
+        api_loops_times(admin->api->loops, socket_server_loops(admin->network), API_PRODUCE);
+    struct duration_sums recent = total;
+
+    for (unsigned i = 0; i <= DURATION_BOUNDS; i++)
+        recent.counts[i] -= series->produces.counts[i];
+    recent.count -= series->produces.count;
+    series->produces = total;
+    values[SERIES_PRODUCE_P50] = duration_sums_quantile(&recent, 50);
+    values[SERIES_PRODUCE_P99] = duration_sums_quantile(&recent, 99);
+}
+
+static void sample_errors(struct series *series, double seconds, double values[SERIES_COUNT])
+{
+    uint64_t errors = request_errors_total(false);
+    uint64_t broker_errors = request_errors_total(true);
+
+    values[SERIES_ERRORS] = (double)(errors - series->errors) / seconds;
+    values[SERIES_BROKER_ERRORS] = (double)(broker_errors - series->broker_errors) / seconds;
+    series->errors = errors;
+    series->broker_errors = broker_errors;
+}
+
+/* The caller holds the lock. */
+static void push_step(struct series *series, const double values[SERIES_COUNT])
+{
+    for (unsigned i = 0; i < SERIES_COUNT; i++)
+        series->values[i][series->steps % SERIES_STEPS] = values == NULL ? NAN : values[i];
+    series->steps++;
+}
+
+static void sample_all_series(struct series *series)
+{
+    int64_t now_us = clock_monotonic_us(series->admin->api->clock);
+    double seconds = (double)(now_us - series->seen_us) / 1e6;
+    bool first = series->seen_us == 0;
+    double values[SERIES_COUNT];
+
+    for (unsigned i = 0; i < SERIES_COUNT; i++)
+        values[i] = NAN;
+    lag_series_sample(series->lags, series->admin->api);
+    values[SERIES_RECORDS] = sample_topics(series, seconds);
+    sample_loops(series, seconds, values);
+    sample_produces(series, values);
+    sample_errors(series, seconds, values);
+    values[SERIES_FLUSH_P99] = sample_flushes(series);
+    values[SERIES_FREE_BYTES] = (double)disks_of(series->admin->api->logs).free_bytes;
+    values[SERIES_CONNECTIONS] = socket_server_connections(series->admin->network);
+    series->seen_us = now_us;
+    if (first)
+        return; /* rates need two samples */
+    pthread_mutex_lock(&series->lock);
+    for (double missed = 1.5; missed * SERIES_STEP_S < seconds && missed < SERIES_STEPS; missed++)
+        push_step(series, NULL); /* the machine was suspended: a gap keeps the times right */
+    push_step(series, values);
+    series->latest_ms = clock_wall_ms(series->admin->api->clock);
+    pthread_mutex_unlock(&series->lock);
+}
+
+static int64_t tick_series(void *arg)
+{
+    struct series *series = arg;
+
+    sample_all_series(series);
+    series->due_us += SERIES_STEP_S * INT64_C(1000000);
+    return series->due_us;
+}
+
+/* ---- lifecycle ---- */
+
+struct series *series_start(const struct admin *admin)
+{
+    struct series *series = calloc(1, sizeof *series);
+
+    if (series == NULL)
+        return NULL;
+    series->admin = admin;
+    series->lags = lag_series_new();
+    series->started_ms = clock_wall_ms(admin->api->clock);
+    pthread_mutex_init(&series->lock, NULL);
+    series->due_us = clock_monotonic_us(&real_clock);
+    series->ticker = (struct ticker){.tick = tick_series, .arg = series};
+    if (series->lags != NULL && ticker_start(&series->ticker, "series"))
+        return series;
+    lag_series_free(series->lags);
+    pthread_mutex_destroy(&series->lock);
+    free(series);
+    return NULL;
+}
+
+void series_stop(struct series *series)
+{
+    if (series == NULL)
+        return;
+    ticker_stop(&series->ticker);
+    forget_topics(&series->topics);
+    lag_series_free(series->lags);
+    pthread_mutex_destroy(&series->lock);
+    free(series);
+}
+
+/* ---- reading ---- */
+
+int series_find(struct str name)
+{
+    for (int i = 0; i < SERIES_COUNT; i++) {
+        if (str_equal_text(name, names[i]))
+            return i;
+    }
+    return -1;
+}
+
+double series_latest(struct series *series, enum series_id id)
+{
+    double value = NAN;
+
+    if (series == NULL)
+        return NAN;
+    pthread_mutex_lock(&series->lock);
+    if (series->steps > 0)
+        value = series->values[id][(series->steps - 1) % SERIES_STEPS];
+    pthread_mutex_unlock(&series->lock);
+    return value;
+}
+
+double series_topic_rate(struct series *series, const struct uuid *topic)
+{
+    const struct seen_topic *seen = NULL;
+    double rate;
+
+    if (series == NULL)
+        return NAN;
+    pthread_mutex_lock(&series->lock);
+    if (series->topics.by_id != NULL)
+        seen = hashmap_get(series->topics.by_id, id_key(topic));
+    rate = seen == NULL ? NAN : seen->rate;
+    pthread_mutex_unlock(&series->lock);
+    return rate;
+}
+
+unsigned series_read(struct series *series, enum series_id id, unsigned steps, double to[SERIES_STEPS],
+                     int64_t *ret_from_ms)
+{
+    uint64_t first;
+
+    *ret_from_ms = 0;
+    if (series == NULL)
+        return 0;
+    pthread_mutex_lock(&series->lock);
+    steps = steps > SERIES_STEPS ? SERIES_STEPS : steps;
+    steps = steps > series->steps ? (unsigned)series->steps : steps;
+    first = series->steps - steps;
+    for (unsigned i = 0; i < steps; i++)
+        to[i] = series->values[id][(first + i) % SERIES_STEPS];
+    *ret_from_ms = series->latest_ms - (steps == 0 ? 0 : (int64_t)(steps - 1) * SERIES_STEP_S * 1000);
+    pthread_mutex_unlock(&series->lock);
+    return steps;
+}
+
+struct lag_series *series_lags(struct series *series)
+{
+    return series == NULL ? NULL : series->lags;
+}
+
+int64_t series_started_ms(const struct series *series)
+{
+    return series == NULL ? -1 : series->started_ms;
+}
+
+double series_full_in_days(struct series *series)
+{
+    double free_bytes[SERIES_STEPS];
+    int64_t from_ms;
+    unsigned count = series_read(series, SERIES_FREE_BYTES, SERIES_STEPS, free_bytes, &from_ms);
+    double used_a_second;
+    double days;
+
+    if (count < STEPS_FOR_FORECAST)
+        return NAN;
+    used_a_second = (free_bytes[0] - free_bytes[count - 1]) / ((count - 1) * SERIES_STEP_S);
+    days = free_bytes[count - 1] / used_a_second / 86400;
+    return used_a_second > 0 && days < DAYS_MAX ? days : NAN;
+}

@@ -1,0 +1,59 @@
+/* Time series of the last hour, for charts without Prometheus: one value every SERIES_STEP_S seconds, in
+ * bounded memory.
+ *
+ * A dedicated thread samples the broker. The functions may be called from any thread. */
+#ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_SERIES_H
+#define PENSTOCK_BROKER_SERVICES_ADMIN_STATS_SERIES_H
+
+#include "broker/services/admin/stats/series_steps.h"
+#include "common/buf.h"
+#include "common/uuid.h"
+
+#include <stdint.h>
+
+struct admin;
+struct lag_series;
+struct series;
+
+enum series_id {
+    SERIES_WRITTEN_BYTES, /* bytes received from clients; this and the next five are per second */
+    SERIES_READ_BYTES,    /* bytes sent to clients */
+    SERIES_RECORDS,
+    SERIES_REQUESTS,
+    SERIES_ERRORS,        /* responses with an error */
+    SERIES_BROKER_ERRORS, /* the same, without errors that clients caused */
+    SERIES_PRODUCE_P50,   /* this and the next two are in seconds */
+    SERIES_PRODUCE_P99,
+    SERIES_FLUSH_P99,
+    SERIES_BUSY, /* the busy share of the event loops' time */
+    SERIES_CONNECTIONS,
+    SERIES_FREE_BYTES, /* summed over the disks of all log directories */
+    SERIES_COUNT,
+};
+
+/* `admin` is borrowed until series_stop. Returns NULL if out of memory or threads. */
+struct series *series_start(const struct admin *admin);
+void series_stop(struct series *series); /* accepts NULL */
+
+/* Returns the enum series_id with this name, or -1 if there is none. */
+int series_find(struct str name);
+/* Returns the latest value, or NAN if it is unknown. */
+double series_latest(struct series *series, enum series_id id);
+/* Returns the records per second written to a topic, or NAN if that is not known yet. */
+double series_topic_rate(struct series *series, const struct uuid *topic);
+
+/* Returns the groups' lag series, which are sampled at the same times. Returns NULL if `series` is NULL. */
+struct lag_series *series_lags(struct series *series);
+
+/* Returns the time at which the broker started to serve. */
+int64_t series_started_ms(const struct series *series);
+/* Estimates the days until the disks are full at the current rate. Returns NAN if they are not filling or
+ * there are too few samples. */
+double series_full_in_days(struct series *series);
+
+/* Copies up to `steps` of the latest values, oldest first. Returns their number, and the time of the first
+ * in *ret_from_ms. */
+unsigned series_read(struct series *series, enum series_id id, unsigned steps, double to[SERIES_STEPS],
+                     int64_t *ret_from_ms);
+
+#endif

@@ -1,0 +1,27 @@
+/* The parts of the broker that a backup uses. Constant; any thread. */
+#ifndef PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_SETTINGS_H
+#define PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_SETTINGS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct broker_options;
+struct clock;
+struct metadata;
+struct registry;
+struct tier;
+
+/* Everything is borrowed, and outlives backup_stop. */
+struct backup_settings {
+    const struct broker_options *options;
+    const struct clock *clock;
+    struct tier *tier;
+    struct registry *registry;
+    struct metadata *metadata;
+    const char *skipped_topic; /* is not backed up */
+    const char *urgent_topic;  /* is copied soon after each change, because other records depend on it */
+    int32_t node_id;
+    bool has_authorizer;
+};
+
+#endif

@@ -1,0 +1,263 @@
+#include "broker/services/backup/copy_parts.h"
+
+#include "broker/core/log/files/segment_reader.h"
+#include "broker/services/tier/tier.h"
+#include "common/array.h"
+#include "common/crc32c.h"
+#include "common/minmax.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <sys/stat.h>
+
+#define PART_BUFFER_BYTES (128u << 10)
+#define SMALL_PART_BYTES                                                                                     \
+    (4 << 20) /* a smaller part may be uploaded again, together with the bytes after it */
+
+/* The segment that is being copied. */
+struct part_source {
+    const struct captured_segment *captured;
+    bool is_last;
+    uint64_t inode;
+    int32_t epoch_max;
+    size_t first_part; /* its index in the new list */
+};
+
+/* Returns an empty part after the segment's parts in the list. */
+static struct copy_part next_empty_part(const struct copy_upload *upload, const struct part_source *source)
+{
+    const struct copy_list *list = &upload->list;
+    int64_t base_offset = source->captured->base_offset;
+    struct copy_part part = {
+        .object = {.kind = BACKUP_PART, .version = upload->version, .base_offset = base_offset},
+        .next_offset = base_offset,
+        .inode = source->inode};
+
+    if (list->part_count > source->first_part) {
+        const struct copy_part *last = &list->parts[list->part_count - 1];
+
+        part.object.position = last->object.position + last->object.size_bytes;
+        part.next_offset = last->next_offset;
+    }
+    return part;
+}
+
+/* A batch's CRC covers neither its offset nor its epoch. */
+static bool is_batch_in_place(const struct part_source *source, const struct copy_part *part,
+                              const struct record_batch_info *batch)
+{
+    return batch->base_offset >= part->next_offset && batch->last_offset >= batch->base_offset &&
+           batch->last_offset < source->captured->end_offset && batch->leader_epoch <= source->epoch_max;
+}
+
+/* Extends the part by the verified batches up to end_position or the high watermark. */
+static enum pst_status scan_part(const struct part_source *source, int64_t end_position,
+                                 struct copy_part *part)
+{
+    struct segment_reader reader;
+    struct record_batch_info batch;
+    const uint8_t *bytes;
+    enum pst_status status = PST_OK;
+
+    segment_reader_init(&reader, PART_BUFFER_BYTES);
+    segment_reader_start(&reader, source->captured->segment, part->object.position, end_position);
+    while (!source->is_last || part->next_offset < source->captured->end_offset) {
+        status = segment_reader_next(&reader, &batch, &bytes);
+        if (status == PST_OK && !is_batch_in_place(source, part, &batch))
+            status = PST_CORRUPT;
+        if (status != PST_OK)
+            break;
+        part->last_position = reader.position - batch.size_bytes;
+        part->last_crc = crc32c(0, bytes, RECORD_BATCH_HEADER_BYTES);
+        part->next_offset = batch.last_offset + 1;
+        part->object.crc = crc32c(part->object.crc, bytes, batch.size_bytes);
+        part->object.size_bytes += batch.size_bytes;
+    }
+    segment_reader_free(&reader);
+    return status == PST_EOF ? PST_OK : status;
+}
+
+static enum pst_status add_copy_part(struct copy_list *list, const struct copy_part *part)
+{
+    if (!ARRAY_RESERVE(list->parts, list->part_capacity, list->part_count + 1))
+        return PST_NOMEM;
+    list->parts[list->part_count++] = *part;
+    return PST_OK;
+}
+
+/* ---- parts that the bucket has ---- */
+
+static bool has_last_header(const struct part_source *source, const struct copy_part *part)
+{
+    uint8_t header[RECORD_BATCH_HEADER_BYTES];
+
+    segment_note_read(source->captured->segment, part->last_position, sizeof header);
+    return file_read_exactly(source->captured->segment->fd, header, sizeof header, part->last_position) ==
+               PST_OK &&
+           crc32c(0, header, sizeof header) == part->last_crc;
+}
+
+/* Whether an earlier part has the segment's next bytes. Published bytes never change (invariant 1), so they
+ * are compared only if they were uploaded from another file. */
+static bool is_part_current(struct copy_upload *upload, const struct part_source *source,
+                            const struct copy_part *part)
+{
+    struct copy_part local = next_empty_part(upload, source);
+    int64_t end_position = part->object.position + part->object.size_bytes;
+
+    if (part->object.base_offset != local.object.base_offset ||
+        part->object.position != local.object.position)
+        return false;
+    if (end_position > source->captured->size_bytes || part->next_offset > source->captured->end_offset)
+        return false;
+    if (!backup_folder_has(upload->folder, &part->object) || !has_last_header(source, part))
+        return false;
+    if (upload->previous->version.node_id == upload->version.node_id && part->inode == source->inode)
+        return true;
+    upload->has_changes = true;
+    return scan_part(source, end_position, &local) == PST_OK && local.object.crc == part->object.crc;
+}
+
+static enum pst_status reuse_parts(struct copy_upload *upload, const struct part_source *source)
+{
+    const struct copy_list *previous = &upload->previous->list;
+    enum pst_status status = PST_OK;
+
+    for (; upload->next_previous < previous->part_count && status == PST_OK; upload->next_previous++) {
+        struct copy_part part = previous->parts[upload->next_previous];
+
+        if (part.object.base_offset > source->captured->base_offset)
+            break;
+        if (!is_part_current(upload, source, &part))
+            continue;
+        part.inode = source->inode;
+        status = add_copy_part(&upload->list, &part);
+    }
+    return status;
+}
+
+/* Finds the same bytes among the parts of attempts that did not get as far as their list. */
+static const struct backup_object *find_unlisted_part(const struct copy_upload *upload,
+                                                      const struct backup_object *part)
+{
+    for (size_t i = upload->folder->count; i > 0; i--) {
+        const struct backup_object *other = &upload->folder->objects[i - 1];
+
+        if (other->kind != BACKUP_PART ||
+            backup_version_compare(&other->version, &upload->previous->version) <= 0)
+            break;
+        if (other->base_offset == part->base_offset && other->position == part->position &&
+            other->size_bytes == part->size_bytes && other->crc == part->crc)
+            return other;
+    }
+    return NULL;
+}
+
+/* ---- new parts ---- */
+
+/* Drops the last parts that are no larger than what follows them. A slowly growing segment then has a
+ * logarithmic number of small parts, instead of one for each round. */
+static void drop_small_parts(struct copy_list *list, const struct part_source *source)
+{
+    for (; list->part_count > source->first_part; list->part_count--) {
+        const struct backup_object *last = &list->parts[list->part_count - 1].object;
+        int64_t following_bytes = source->captured->size_bytes - last->position - last->size_bytes;
+
+        if (last->size_bytes >= SMALL_PART_BYTES || last->size_bytes > following_bytes)
+            break;
+    }
+}
+
+static enum pst_status store_new_part(struct copy_upload *upload, const struct part_source *source,
+                                      struct copy_part *part)
+{
+    const struct backup_object *unlisted = find_unlisted_part(upload, &part->object);
+    enum pst_status status = PST_OK;
+
+    if (unlisted != NULL) {
+        part->object = *unlisted;
+    } else {
+        status = tier_check_owner(upload->tier, upload->folder->error);
+        if (status == PST_OK)
+            status = backup_folder_put_part(upload->folder, &part->object, source->captured->segment->fd);
+    }
+    upload->has_changes = true;
+    return status == PST_OK ? add_copy_part(&upload->list, part) : status;
+}
+
+static enum pst_status explain_unreadable(const struct copy_upload *upload, int64_t offset,
+                                          enum pst_status status)
+{
+    if (upload->partition->deleted)
+        return PST_AGAIN;
+    return store_fail(upload->folder->error, status,
+                      "the bucket keeps the last good copy; check the partition's files with penstock dump",
+                      "cannot read %s-%d at offset %" PRId64 ": %s", upload->partition->topic,
+                      upload->partition->index, offset, pst_status_text(status));
+}
+
+static enum pst_status upload_new_bytes(struct copy_upload *upload, const struct part_source *source)
+{
+    struct copy_part part = next_empty_part(upload, source);
+    enum pst_status status;
+
+    if (part.object.position == source->captured->size_bytes ||
+        part.next_offset >= source->captured->end_offset)
+        return PST_OK;
+    drop_small_parts(&upload->list, source);
+    part = next_empty_part(upload, source);
+    status = scan_part(source, source->captured->size_bytes, &part);
+    if (status != PST_OK)
+        return explain_unreadable(upload, part.next_offset, status);
+    return store_new_part(upload, source, &part);
+}
+
+static enum pst_status copy_captured_segment(struct copy_upload *upload, unsigned index)
+{
+    const struct log_capture *capture = upload->capture;
+    struct part_source source = {.captured = &capture->segments[index],
+                                 .is_last = index + 1 == capture->count,
+                                 .epoch_max = capture->last_epoch >= 0 ? capture->last_epoch : INT32_MAX,
+                                 .first_part = upload->list.part_count};
+    const struct segment *segment = source.captured->segment;
+    enum pst_status status = log_capture_open(capture, index);
+    struct stat file = {0};
+
+    if (status == PST_OK && fstat(segment->fd, &file) != 0)
+        status = PST_IO;
+    if (status == PST_OK && !source.is_last)
+        status = txn_index_find(segment->txns, 0, INT64_MAX, &upload->list.aborted);
+    if (status != PST_OK)
+        return explain_unreadable(upload, segment->base_offset, status);
+    source.inode = file.st_ino;
+    status = reuse_parts(upload, &source);
+    return status == PST_OK ? upload_new_bytes(upload, &source) : status;
+}
+
+enum pst_status copy_upload_parts(struct copy_upload *upload)
+{
+    struct log_capture *capture = upload->capture;
+    int64_t first_base = capture->segments[0].base_offset;
+    enum pst_status status = PST_OK;
+
+    upload->list = (struct copy_list){.start_offset = capture->offsets.start,
+                                      .local_start = max_i64(capture->offsets.local_start, first_base),
+                                      .end_offset = capture->offsets.high_watermark,
+                                      .cleaned_offset = capture->cleaned_offset,
+                                      .last_epoch = capture->last_epoch,
+                                      .first_base = first_base,
+                                      .last_base = capture->segments[capture->count - 1].base_offset,
+                                      .epochs = buf_view(&capture->epochs),
+                                      .producers_offset = capture->producers_offset,
+                                      .producers = buf_view(&capture->producers),
+                                      .aborted.count_max = UINT_MAX};
+    for (unsigned i = 0; i < capture->count && status == PST_OK; i++) {
+        if (capture->segments[i].size_bytes > 0)
+            status = copy_captured_segment(upload, i);
+        log_capture_release(capture, i);
+        if (upload->partition->deleted)
+            status = PST_AGAIN;
+    }
+    upload->has_changes |= upload->list.part_count != upload->previous->list.part_count;
+    return status;
+}

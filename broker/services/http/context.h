@@ -1,0 +1,23 @@
+/* The parts of a running broker that HTTP handlers use. broker.c fills them in. */
+#ifndef PENSTOCK_BROKER_SERVICES_HTTP_CONTEXT_H
+#define PENSTOCK_BROKER_SERVICES_HTTP_CONTEXT_H
+
+struct api_env;
+struct bookmarks;
+struct http_queues;
+struct proto_topics;
+struct schema_cache;
+struct socket_server;
+struct series;
+
+struct admin {
+    struct api_env *api;
+    struct proto_topics *proto_topics; /* NULL without penstock.protobuf.files */
+    struct socket_server *network;
+    struct bookmarks *bookmarks;
+    struct http_queues *queues;
+    struct schema_cache *schemas; /* NULL without a schema registry */
+    struct series *series;        /* if NULL, the charts are empty */
+};
+
+#endif

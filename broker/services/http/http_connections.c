@@ -1,0 +1,311 @@
+#include "broker/services/http/http_connections.h"
+
+#include "broker/core/net/listen_sockets.h"
+#include "common/bug.h"
+#include "common/hashmap.h"
+#include "common/list.h"
+#include "common/minmax.h"
+#include "common/os/clock.h"
+#include "common/os/logger.h"
+#include "common/os/memory.h"
+#include "common/os/peer_address.h"
+
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/event.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+
+#define PROBE_INPUT_BYTES   (8u << 10) /* always allowed, so that probes get through */
+#define SMALL_INPUT_BYTES   (2 * HTTP_HEADER_BYTES_MAX)
+#define INPUT_BYTES_MAX     (HTTP_BODY_BYTES_MAX + SMALL_INPUT_BYTES)
+#define ALL_INPUT_BYTES_MAX (64u << 20)
+#define ALL_SMALL_BYTES_MAX (96u << 20)  /* the same limit for requests of up to SMALL_INPUT_BYTES */
+#define MEMORY_BYTES_EACH   (512u << 10) /* of the machine, for each connection that is allowed */
+#define RESERVE_USERS_MAX   64u          /* see leave_descriptors_for_files */
+#define SWEEP_US            100000
+#define SECOND_US           INT64_C(1000000)
+
+struct http_connection {
+    struct list link; /* in all->open or all->unused */
+    struct http_connections *all;
+    struct bufferevent *socket; /* holds a reference; NULL if the slot is free */
+    enum http_phase phase;
+    int64_t since_us;   /* when the wait for a request began, or a complete request arrived */
+    int64_t input_us;   /* when the last byte arrived, or the wait began */
+    size_t input_bytes; /* received and not yet part of a complete request */
+};
+
+struct http_connections {
+    const struct clock *clock;
+    struct event *sweep; /* pending while count > 0 */
+    struct hashmap *by_socket;
+    struct list open;
+    struct list unused; /* slots that were open; the others have never been touched */
+    unsigned count;
+    unsigned count_max;
+    int descriptor_max;
+    size_t input_bytes; /* the sum over all connections */
+    struct http_connection at[];
+};
+
+static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *arg);
+
+static struct str key_of_socket(struct bufferevent *const *socket)
+{
+    return str_of_bytes(socket, sizeof(struct bufferevent *));
+}
+
+static void set_input_bytes(struct http_connection *connection, size_t bytes)
+{
+    connection->all->input_bytes += bytes - connection->input_bytes;
+    connection->input_bytes = bytes;
+}
+
+static void release_slot(struct http_connection *connection)
+{
+    set_input_bytes(connection, 0);
+    evbuffer_remove_cb(bufferevent_get_input(connection->socket), on_input, connection);
+    hashmap_remove(connection->all->by_socket, key_of_socket(&connection->socket));
+    list_remove(&connection->link);
+    list_push_front(&connection->all->unused, &connection->link);
+    bufferevent_decref(connection->socket);
+    connection->socket = NULL;
+    connection->all->count--;
+}
+
+/* Simulates a timeout, which makes libevent free the connection in the same turn of its loop. Logs nothing
+ * if `reason` is NULL. */
+static void close_slot(struct http_connection *connection, const char *reason)
+{
+    const struct linger reset = {.l_onoff = 1}; /* a client that is blocked in send notices only a reset */
+    int fd = bufferevent_getfd(connection->socket);
+
+    if (reason != NULL) {
+        struct sockaddr_storage address = {0};
+        socklen_t length = sizeof address;
+        char peer[PEER_TEXT_BYTES];
+
+        (void)getpeername(fd, (struct sockaddr *)&address, &length);
+        peer_text(&address, peer);
+        LOG_WARN("http.closed", "peer=%s reason=\"%s\"", peer, reason);
+        setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+    }
+    bufferevent_disable(connection->socket, EV_READ);
+    bufferevent_trigger_event(connection->socket, BEV_EVENT_READING | BEV_EVENT_TIMEOUT,
+                              BEV_TRIG_DEFER_CALLBACKS);
+    release_slot(connection);
+}
+
+static bool lacks_input_memory(const struct http_connection *connection)
+{
+    size_t all_max = connection->input_bytes > SMALL_INPUT_BYTES ? ALL_INPUT_BYTES_MAX : ALL_SMALL_BYTES_MAX;
+
+    return connection->input_bytes > PROBE_INPUT_BYTES && connection->all->input_bytes > all_max;
+}
+
+/* Limits the input, because libevent keeps reading while it writes, and buffers a chunk-size line of any
+ * length. */
+static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *arg)
+{
+    struct http_connection *connection = arg;
+
+    (void)input;
+    if (info->n_added == 0)
+        return;
+    connection->input_us = clock_monotonic_us(connection->all->clock);
+    set_input_bytes(connection, connection->input_bytes + info->n_added);
+    if (connection->input_bytes > INPUT_BYTES_MAX)
+        close_slot(connection, "the request is too large");
+    else if (lacks_input_memory(connection))
+        close_slot(connection, "too many large requests are being received at once");
+}
+
+/* libevent reports the end of a connection only by removing its callbacks. */
+static bool has_ended(const struct http_connection *connection)
+{
+    void *owner;
+
+    bufferevent_getcb(connection->socket, NULL, NULL, NULL, &owner);
+    return owner == NULL;
+}
+
+static void enforce_deadlines(struct http_connection *connection, int64_t now_us)
+{
+    int64_t age_us = now_us - connection->since_us;
+
+    if (connection->phase != HTTP_RECEIVING) {
+        if (age_us > HTTP_RESPONSE_SECONDS * SECOND_US)
+            close_slot(connection, "the client reads the response too slowly");
+    } else if (age_us > HTTP_REQUEST_SECONDS * SECOND_US) {
+        close_slot(connection, "the client sends the request too slowly");
+    } else if (now_us - connection->input_us > HTTP_SILENCE_SECONDS * SECOND_US) {
+        close_slot(connection, NULL);
+    }
+}
+
+static void sweep_slots(struct http_connections *connections)
+{
+    int64_t now_us = clock_monotonic_us(connections->clock);
+
+    LIST_FOR_EACH (link, &connections->open) {
+        struct http_connection *connection = CONTAINER_OF(link, struct http_connection, link);
+
+        if (has_ended(connection))
+            release_slot(connection);
+        else
+            enforce_deadlines(connection, now_us);
+    }
+}
+
+static void on_sweep(evutil_socket_t fd, short what, void *arg)
+{
+    struct http_connections *connections = arg;
+
+    (void)fd;
+    (void)what;
+    sweep_slots(connections);
+    if (connections->count == 0)
+        event_del(connections->sweep);
+}
+
+static struct http_connection *take_unused_slot(struct http_connections *connections)
+{
+    struct list *link = connections->unused.next;
+
+    if (list_is_empty(&connections->unused))
+        return &connections->at[connections->count];
+    list_remove(link);
+    return CONTAINER_OF(link, struct http_connection, link);
+}
+
+static void evict_oldest(struct http_connections *connections)
+{
+    struct http_connection *oldest = NULL;
+
+    LIST_FOR_EACH (link, &connections->open) {
+        struct http_connection *connection = CONTAINER_OF(link, struct http_connection, link);
+
+        if (connection->phase != HTTP_HANDLING && (oldest == NULL || connection->since_us < oldest->since_us))
+            oldest = connection;
+    }
+    BUG_ON(oldest == NULL);
+    close_slot(oldest, "too many connections are open, and this one has waited longest");
+}
+
+bool http_connections_uses_reserve(const struct http_connections *connections, struct bufferevent *socket)
+{
+    return bufferevent_getfd(socket) >= connections->descriptor_max;
+}
+
+/* A few connections may use the reserve, so that probes and operators get through. A new connection has no
+ * descriptor yet, so the one before it shows whether the others are used up. Returns true if it closed any.
+ */
+static bool leave_descriptors_for_files(struct http_connections *connections)
+{
+    struct list *link = connections->open.previous;
+    unsigned count = 0;
+
+    if (list_is_empty(&connections->open) ||
+        !http_connections_uses_reserve(connections, CONTAINER_OF(link, struct http_connection, link)->socket))
+        return false;
+    sweep_slots(connections);
+    for (link = connections->open.previous; link != &connections->open;) {
+        struct http_connection *connection = CONTAINER_OF(link, struct http_connection, link);
+
+        link = link->previous;
+        if (connection->phase == HTTP_HANDLING ||
+            !http_connections_uses_reserve(connections, connection->socket))
+            continue;
+        if (++count >= RESERVE_USERS_MAX)
+            close_slot(connection, "the broker is near its limit on open files");
+    }
+    return count >= RESERVE_USERS_MAX;
+}
+
+bool http_connections_add(struct http_connections *connections, struct bufferevent *socket)
+{
+    const struct timeval interval = {.tv_usec = SWEEP_US};
+    int64_t now_us = clock_monotonic_us(connections->clock);
+    struct http_connection *connection;
+    bool has_closed = leave_descriptors_for_files(connections);
+    bool is_full;
+
+    if (connections->count == connections->count_max)
+        sweep_slots(connections);
+    is_full = connections->count == connections->count_max;
+    if (is_full)
+        evict_oldest(connections);
+    connection = take_unused_slot(connections);
+    *connection = (struct http_connection){
+        .all = connections, .socket = socket, .since_us = now_us, .input_us = now_us};
+    list_push_back(&connections->open, &connection->link);
+    bufferevent_incref(socket);
+    if (connections->count++ == 0)
+        event_add(connections->sweep, &interval);
+    if (hashmap_put(connections->by_socket, key_of_socket(&socket), connection) != PST_OK ||
+        evbuffer_add_cb(bufferevent_get_input(socket), on_input, connection) == NULL)
+        close_slot(connection, "out of memory");
+    return is_full || has_closed;
+}
+
+void http_connections_set_phase(struct http_connections *connections, struct bufferevent *socket,
+                                enum http_phase phase)
+{
+    const struct timeval silence = {.tv_sec = HTTP_SILENCE_SECONDS};
+    struct http_connection *connection = hashmap_get(connections->by_socket, key_of_socket(&socket));
+
+    if (connection == NULL)
+        return;
+    if (connection->phase == HTTP_RECEIVING) {
+        set_input_bytes(connection, evbuffer_get_length(bufferevent_get_input(socket)));
+        bufferevent_set_timeouts(socket, NULL, &silence); /* a client that awaits a response sends nothing */
+    }
+    if (connection->phase == HTTP_RECEIVING || phase == HTTP_RECEIVING)
+        connection->since_us = connection->input_us = clock_monotonic_us(connections->clock);
+    connection->phase = phase;
+}
+
+unsigned http_connections_limit(void)
+{
+    size_t count = min_size(memory_size_bytes() / MEMORY_BYTES_EACH, HTTP_CONNECTIONS_MAX);
+    struct rlimit descriptors;
+
+    if (getrlimit(RLIMIT_NOFILE, &descriptors) == 0)
+        count = min_size(count, descriptors.rlim_cur / 4);
+    return count < HTTP_CONNECTIONS_MIN ? HTTP_CONNECTIONS_MIN : (unsigned)count;
+}
+
+struct http_connections *http_connections_new(struct event_base *base, const struct clock *clock,
+                                              unsigned count_max)
+{
+    struct http_connections *connections = malloc(sizeof *connections + count_max * sizeof *connections->at);
+
+    if (connections == NULL)
+        return NULL;
+    *connections = (struct http_connections){.clock = clock,
+                                             .by_socket = hashmap_new(),
+                                             .count_max = count_max,
+                                             .descriptor_max = socket_descriptor_max()};
+    list_init(&connections->open);
+    list_init(&connections->unused);
+    if (connections->by_socket != NULL)
+        connections->sweep = event_new(base, -1, EV_PERSIST, on_sweep, connections);
+    if (connections->sweep != NULL)
+        return connections;
+    hashmap_free(connections->by_socket);
+    free(connections);
+    return NULL;
+}
+
+void http_connections_free(struct http_connections *connections)
+{
+    if (connections == NULL)
+        return;
+    LIST_FOR_EACH (link, &connections->open)
+        release_slot(CONTAINER_OF(link, struct http_connection, link));
+    hashmap_free(connections->by_socket);
+    event_free(connections->sweep);
+    free(connections);
+}

@@ -1,0 +1,136 @@
+/* Declarations shared by the files of the HTTP server. */
+#ifndef PENSTOCK_BROKER_SERVICES_HTTP_HTTP_INTERNAL_H
+#define PENSTOCK_BROKER_SERVICES_HTTP_HTTP_INTERNAL_H
+
+#include "broker/services/http/http.h"
+#include "broker/services/http/http_call.h"
+#include "broker/services/http/http_connections.h"
+#include "broker/services/http/http_login.h"
+#include "broker/services/http/http_sessions.h"
+#include "broker/services/http/http_times.h"
+#include "broker/core/net/listen_sockets.h"
+#include "common/hashmap.h"
+#include "common/os/mailbox.h"
+#include "common/os/peer_address.h"
+#include "common/os/workers.h"
+
+#include <event2/http.h>
+#include <pthread.h>
+
+#define HTTP_HEADERS_MAX    8u
+#define HTTP_HELD_BYTES_MAX (256u << 20) /* see held_bytes_max */
+#define QUEUE_THREADS_MAX   8u
+#define HOST_BYTES          256u
+
+struct http_pool {
+    struct workers *workers;
+    unsigned requests_max;
+    unsigned threads;          /* used only by the server's thread */
+    _Atomic unsigned requests; /* queued or running; only the server's thread changes it */
+};
+
+struct http_exchange {
+    struct http_call call;
+    struct http_server *server;
+    struct evhttp_request *request; /* server's thread only; NULL once the client has disconnected */
+    int64_t begun_us;
+    struct worker_job job;
+    struct mail begin_mail;
+    struct mail end_mail;
+    struct http_pool *pool;               /* the pool that counts this request, or NULL */
+    const char *authorization;            /* the header, in the arena; NULL if absent */
+    const char *host;                     /* likewise */
+    const char *cookies;                  /* likewise */
+    struct http_certificate *certificate; /* the client's, not yet verified; may be NULL */
+    char peer[PEER_TEXT_BYTES];
+    bool proxied;
+    bool is_for_registry;
+    bool encrypted;   /* the client uses TLS, to the broker or to a proxy */
+    bool from_script; /* has X-Requested-With, which a page of another origin cannot send */
+    bool in_session;  /* a session cookie has authenticated the request */
+    bool head_only;   /* the method is HEAD */
+    bool counted;     /* the request is charged to quotas */
+    struct quota_client *quota_client;
+    int64_t charged_cpu_us;          /* the handler thread's CPU time at the last charge, or -1 */
+    size_t body_bytes;               /* size of the response before compression */
+    struct http_slot *response_slot; /* counts a large response until libevent takes it; may be NULL */
+    bool delayed;
+    struct event *delay_event;
+    struct list delayed_link; /* in the server's list of delayed responses */
+    bool takes_gzip;
+    bool streaming;
+    int status;
+    struct {
+        const char *name;
+        const char *value;
+    } headers[HTTP_HEADERS_MAX]; /* in the arena */
+    unsigned header_count;
+
+    /* for HTTP_ON_QUEUE and HTTP_ON_REGISTRY, which share one limit */
+    unsigned *user_requests; /* in server->queue_users; NULL until the request is counted there */
+    http_step next_step;
+    http_step on_input;        /* server's thread only */
+    struct event *input_event; /* likewise; NULL unless the client is watched */
+
+    /* protected by the server's lock */
+    size_t unsent_bytes; /* for a streamed response */
+    bool gone;
+};
+
+struct http_server {
+    struct http_settings settings;
+    char machine[HOST_BYTES]; /* this machine's host name */
+    char address[HOST_BYTES + 32];
+    struct mailbox *box; /* delivers to the server's thread */
+    pthread_mutex_t lock;
+    pthread_cond_t moved; /* signalled when a stream has sent data or must end */
+    const struct admin *admin;
+    bool shut;                         /* tells streams to end */
+    struct certificates *certificates; /* NULL without HTTPS */
+    struct http_login_rules login_rules;
+    struct http_sessions sessions;
+    struct http_pool pools[HTTP_POOLS];
+    unsigned connections_max;
+    pthread_mutex_t queue_lock;
+    pthread_cond_t queue_idle;        /* signalled when queue_requests becomes 0 */
+    struct hashmap *queue_users;      /* under queue_lock: the number of each user's HTTP_ON_QUEUE requests */
+    unsigned queue_requests;          /* under queue_lock: their sum */
+    _Atomic unsigned watched_clients; /* see http_watch_client */
+    struct http_delays *delays;
+    size_t held_bytes_max; /* of all large responses that are being sent */
+    struct http_times times;
+
+    /* used only by the server's thread once it runs */
+    struct event_base *base;
+    struct evhttp *http;
+    struct event *box_event;
+    struct http_connections *connections;
+    struct list delayed;     /* exchanges whose response is delayed */
+    struct event *tls_watch; /* a timer; NULL without HTTPS */
+    struct evhttp_bound_socket *bound[LISTEN_SOCKETS_MAX];
+    unsigned bound_count;
+    struct event *accept_again; /* a timer that resumes accepting in the loop's next turn */
+    bool running;
+    pthread_t thread;
+};
+
+/* Thread: the server's. */
+void http_exchange_free(struct http_exchange *exchange);
+/* Releases and frees an exchange's response_slot. Accepts NULL. */
+void http_response_slot_free(struct http_slot *slot);
+/* Serves a request that libevent has received; `arg` is the server.  Thread: the server's. */
+void http_on_request(struct evhttp_request *request, void *arg);
+/* Called when the handler has ended: frees the request body and the exchange's slot in its pool. Thread:
+ * the server's. */
+void http_exchange_handled(struct http_exchange *exchange);
+/* Sets each pool's requests_max, from connections_max. */
+void http_limit_pools(struct http_server *server);
+/* Counts an HTTP_ON_QUEUE request toward its user's share. Returns false, and ends the call, if that is used
+ * up. Thread: the handler's. */
+bool http_queue_request_begin(struct http_exchange *exchange);
+/* Does nothing for a request that was not counted. Thread: the server's. */
+void http_queue_request_end(struct http_exchange *exchange);
+/* Ends the watch of http_watch_client, if there is one, and calls its function. Thread: the server's. */
+void http_report_client_input(struct http_exchange *exchange);
+
+#endif

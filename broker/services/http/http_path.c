@@ -1,0 +1,119 @@
+#include "broker/services/http/http_path.h"
+
+#include "common/hex.h"
+
+/* Returns the byte of an escape such as "%41", or -1 if the escape is malformed. */
+static int escaped_byte(struct str text)
+{
+    int high = text.length < 3 ? -1 : hex_digit_value(text.at[1]);
+    int low = high < 0 ? -1 : hex_digit_value(text.at[2]);
+
+    return low < 0 ? -1 : high * 16 + low;
+}
+
+struct str http_decode(struct str text, bool in_query, struct arena *arena)
+{
+    char *to = arena_alloc(arena, text.length + 1);
+    size_t length = 0;
+
+    if (to == NULL)
+        return str_null();
+    for (size_t i = 0; i < text.length; i++) {
+        int c = (unsigned char)text.at[i];
+
+        if (c == '%') {
+            c = escaped_byte(str_of_bytes(text.at + i, text.length - i));
+            if (c < 0)
+                return str_null();
+            i += 2;
+        } else if (c == '+' && in_query) {
+            c = ' ';
+        }
+        to[length++] = (char)c;
+    }
+    to[length] = '\0';
+    return str_of_bytes(to, length);
+}
+
+/* Removes "/segment" from the front of the path. Returns false if no segment is left. */
+static bool next_segment(struct str *path, struct str *ret)
+{
+    const char *end;
+
+    if (path->length == 0 || path->at[0] != '/')
+        return false;
+    end = memchr(path->at + 1, '/', path->length - 1);
+    *ret = str_of_bytes(path->at + 1, end == NULL ? path->length - 1 : (size_t)(end - path->at) - 1);
+    *path = str_of_bytes(path->at + 1 + ret->length, path->length - 1 - ret->length);
+    return true;
+}
+
+bool http_path_matches(struct str path, const char *pattern, struct arena *arena, struct str *ret_values)
+{
+    struct str wanted = str_of(pattern);
+    struct str segment;
+    struct str expected;
+    unsigned count = 0;
+
+    while (next_segment(&wanted, &expected)) {
+        if (!next_segment(&path, &segment))
+            return false;
+        if (!str_equal_text(expected, "{}")) {
+            if (!str_equal(segment, expected))
+                return false;
+            continue;
+        }
+        ret_values[count] = http_decode(segment, false, arena);
+        if (ret_values[count].length == 0) /* empty or malformed */
+            return false;
+        count++;
+    }
+    return path.length == 0;
+}
+
+static struct str take_parameter(struct str *text, char end)
+{
+    const char *at = text->length == 0 ? NULL : memchr(text->at, end, text->length);
+    size_t length = at == NULL ? text->length : (size_t)(at - text->at);
+    struct str taken = str_of_bytes(text->at, length);
+    size_t used = at == NULL ? length : length + 1;
+
+    *text = str_of_bytes(text->at + used, text->length - used);
+    return taken;
+}
+
+bool http_query_parse(struct str text, struct arena *arena, struct http_query *ret)
+{
+    ret->count = 0;
+    while (text.length > 0) {
+        struct str part = take_parameter(&text, '&');
+        struct http_parameter *parameter = &ret->at[ret->count];
+
+        if (part.length == 0)
+            continue;
+        if (ret->count == HTTP_PARAMETERS_MAX)
+            return false;
+        parameter->name = http_decode(take_parameter(&part, '='), true, arena);
+        parameter->value = http_decode(part, true, arena);
+        if (str_is_null(parameter->name) || str_is_null(parameter->value))
+            return false;
+        ret->count++;
+    }
+    return true;
+}
+
+struct str http_query_find(const struct http_query *query, const char *name)
+{
+    for (unsigned i = 0; i < query->count; i++) {
+        if (str_equal_text(query->at[i].name, name))
+            return query->at[i].value;
+    }
+    return str_null();
+}
+
+bool http_query_flag(const struct http_query *query, const char *name)
+{
+    struct str text = http_query_find(query, name);
+
+    return str_equal_text(text, "1") || str_equal_text(text, "true");
+}

@@ -1,0 +1,588 @@
+/* Takes a request from libevent to a running handler: guards, routing and the thread pools. */
+#include "broker/services/http/context.h"
+#include "broker/services/http/http_guard.h"
+#include "broker/services/http/http_internal.h"
+#include "broker/services/http/http_quota.h"
+#include "broker/services/http/http_tls.h"
+#include "broker/core/request/call_access.h"
+#include "common/os/clock.h"
+
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/bufferevent_ssl.h>
+#include <event2/event.h>
+#include <event2/http_struct.h>
+#include <event2/keyvalq_struct.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define REASON_BYTES_MAX     1024
+#define RESPONSE_BYTES_MAX   (256u << 20) /* enough for the metrics of a million partitions */
+#define ARENA_BYTES_MAX      (64u << 20)
+
+#define API_REQUESTS_MAX     48u
+#define API_HANDLERS_MAX     8u /* the other API requests wait */
+#define LOGINS_MAX           8u /* of API requests, which may hash a password */
+#define QUEUE_HASHERS_MAX    2u /* of the threads for queue requests */
+#define SCRAPES_MAX          16u
+#define SEARCHES_MAX         32u
+#define FOLLOWERS_MAX        64u
+#define REGISTRY_THREADS_MAX 16u
+#define OTHER_CONNECTIONS    192u /* those that queue requests cannot take */
+#define QUEUE_BODY_BYTES_MAX (16u << 10)
+
+_Static_assert(API_REQUESTS_MAX + SCRAPES_MAX + SEARCHES_MAX + FOLLOWERS_MAX < OTHER_CONNECTIONS &&
+                   OTHER_CONNECTIONS < HTTP_CONNECTIONS_MIN,
+               "a health probe must find a connection that can be closed for it");
+
+/* Threads start on demand. A request's user is known only on its thread, so each request that counts towards
+ * a user's share gets a thread, and waits there. search_turns.h limits how many searches read at once. */
+static const struct {
+    unsigned threads_max;
+    unsigned requests_max;
+    const char *what;
+} pool_limits[HTTP_POOLS] = {
+    [HTTP_ON_WORKER] = {API_REQUESTS_MAX, API_REQUESTS_MAX, "API requests"},
+    [HTTP_ON_SCRAPER] = {2, SCRAPES_MAX, "requests for metrics"},
+    [HTTP_ON_SEARCHER] = {SEARCHES_MAX, SEARCHES_MAX, "searches"},
+    [HTTP_ON_FOLLOWER] = {FOLLOWERS_MAX, FOLLOWERS_MAX, "searches that follow a topic"},
+    [HTTP_ON_QUEUE] = {QUEUE_THREADS_MAX, .what = "queue requests"},
+    [HTTP_ON_REGISTRY] = {REGISTRY_THREADS_MAX, .what = "queue and registry requests"},
+};
+
+static bool runs_in_steps(ptrdiff_t executor)
+{
+    return executor == HTTP_ON_QUEUE || executor == HTTP_ON_REGISTRY;
+}
+
+static bool is_pool_full(const struct http_pool *pools, enum http_executor executor)
+{
+    if (runs_in_steps(executor))
+        return pools[HTTP_ON_QUEUE].requests + pools[HTTP_ON_REGISTRY].requests >=
+               pools[executor].requests_max;
+    return pools[executor].requests >= pools[executor].requests_max;
+}
+
+void http_limit_pools(struct http_server *server)
+{
+    for (unsigned i = 0; i < HTTP_POOLS; i++)
+        server->pools[i].requests_max = pool_limits[i].requests_max;
+    server->pools[HTTP_ON_QUEUE].requests_max = server->connections_max - OTHER_CONNECTIONS;
+    server->pools[HTTP_ON_REGISTRY].requests_max = server->pools[HTTP_ON_QUEUE].requests_max;
+}
+
+/* ---- the lifecycle of a request ---- */
+
+static void free_request_body(struct http_call *call)
+{
+    free((void *)(uintptr_t)call->body.at);
+    call->body = str_null();
+}
+
+void http_exchange_free(struct http_exchange *exchange)
+{
+    free_request_body(&exchange->call);
+    if (exchange->delay_event != NULL) {
+        event_free(exchange->delay_event);
+        list_remove(&exchange->delayed_link);
+    }
+    http_response_slot_free(exchange->response_slot);
+    http_certificate_free(exchange->certificate);
+    principal_unref(exchange->call.principal);
+    buf_free(&exchange->call.response_body);
+    arena_free(exchange->call.arena);
+    free(exchange);
+}
+
+static struct bufferevent *socket_of(struct evhttp_request *request)
+{
+    return evhttp_connection_get_bufferevent(evhttp_request_get_connection(request));
+}
+
+void http_exchange_handled(struct http_exchange *exchange)
+{
+    free_request_body(&exchange->call);
+    http_queue_request_end(exchange);
+    if (exchange->pool != NULL)
+        exchange->pool->requests--;
+    exchange->pool = NULL;
+    if (exchange->request != NULL)
+        http_connections_set_phase(exchange->server->connections, socket_of(exchange->request), HTTP_SENDING);
+}
+
+static void on_response_sent(struct evhttp_request *request, void *arg)
+{
+    const struct http_server *server = arg;
+
+    http_connections_set_phase(server->connections, socket_of(request), HTTP_RECEIVING);
+}
+
+static void on_client_left(struct evhttp_connection *connection, void *arg)
+{
+    struct http_exchange *exchange = arg;
+
+    (void)connection;
+    /* libevent detaches a request whose response is incomplete, and we must free it */
+    if (evhttp_request_get_connection(exchange->request) == NULL)
+        evhttp_request_free(exchange->request);
+    exchange->request = NULL;
+    pthread_mutex_lock(&exchange->server->lock);
+    exchange->gone = true;
+    pthread_cond_broadcast(&exchange->server->moved);
+    pthread_mutex_unlock(&exchange->server->lock);
+    http_report_client_input(exchange);
+}
+
+/* Refuses changes for every user while penstock.http.write is false. */
+static bool may_run(struct http_call *call)
+{
+    if (call->route->method == HTTP_GET || call->route->executor == HTTP_ON_REGISTRY ||
+        OPTION_NOW(call->options, http_write))
+        return true;
+    http_problem(call, 403, NULL, NULL, "changes over HTTP are disabled: penstock.http.write is false");
+    return false;
+}
+
+/* Rejects unknown parameters, because a misspelt filter would match every record. Names that start with
+ * "_" are allowed, since clients use them to bypass caches. */
+static bool check_parameters(struct http_call *call)
+{
+    struct str known = str_of(call->route->parameters);
+    struct str name = http_query_find(&call->query, "name");
+
+    if (str_is_null(known))
+        return true;
+    for (unsigned i = 0; i < call->query.count; i++) {
+        struct str given = call->query.at[i].name;
+
+        if (given.length == 0 || given.at[0] == '_' || str_list_has(known, given))
+            continue;
+        http_problem(call, 400, NULL, given.at, "unknown parameter '%.100s'; this route takes %s", given.at,
+                     known.length == 0 ? "none" : known.at);
+        return false;
+    }
+    if (str_is_null(name))
+        return true;
+    if (!str_equal_text(call->values[0], "-")) {
+        http_problem(call, 400, NULL, "name",
+                     "with the parameter 'name', the path must have '-' in place of the name");
+        return false;
+    }
+    call->values[0] = name;
+    return true;
+}
+
+/* Monitoring must work while the broker is behind. */
+static bool trusts_acls(struct http_call *call)
+{
+    if (call->route->audience == HTTP_FOR_SCRAPERS || !acls_lock_out(call->admin->api, call->principal))
+        return true;
+    http_header(call, "Retry-After", "5");
+    http_problem(call, 503, NULL, NULL, "this broker's ACLs may be out of date; use another broker");
+    return false;
+}
+
+static void run_in_turn(struct http_call *call, const char *kind, unsigned count_max)
+{
+    struct http_slot turn;
+
+    http_slot_await(call, kind, count_max, &turn);
+    call->route->handler(call);
+    http_slot_release(&turn);
+}
+
+/* A request may run for long, so each user gets only a part of a pool's threads. */
+static void run_in_slot(struct http_exchange *exchange)
+{
+    struct http_call *call = &exchange->call;
+    ptrdiff_t executor = exchange->pool - exchange->server->pools;
+    struct http_slot slot;
+
+    if (executor == HTTP_ON_SCRAPER) {
+        call->route->handler(call);
+        return;
+    }
+    if (runs_in_steps(executor)) {
+        if (http_queue_request_begin(exchange))
+            call->route->handler(call);
+        return;
+    }
+    if (!http_slot_take(call, pool_limits[executor].what, pool_limits[executor].requests_max, &slot))
+        return;
+    if (executor == HTTP_ON_WORKER)
+        run_in_turn(call, "API handlers", API_HANDLERS_MAX);
+    else
+        call->route->handler(call);
+    http_slot_release(&slot);
+}
+
+static bool log_in_in_turn(struct http_call *call)
+{
+    struct http_slot turn;
+    bool is_logged_in;
+
+    if (call->route->executor != HTTP_ON_WORKER)
+        return http_login(call);
+    http_slot_await(call, "logins", LOGINS_MAX, &turn);
+    is_logged_in = http_login(call);
+    http_slot_release(&turn);
+    return is_logged_in;
+}
+
+static void run_handler(struct worker_job *job)
+{
+    struct http_exchange *exchange = CONTAINER_OF(job, struct http_exchange, job);
+    struct http_call *call = &exchange->call;
+
+    if (call->route->audience == HTTP_FOR_LOGINS) {
+        if (check_parameters(call))
+            run_in_turn(call, "logins", LOGINS_MAX);
+        return;
+    }
+    if (log_in_in_turn(call) && trusts_acls(call) && may_run(call) && check_parameters(call) &&
+        http_quota_begin(call))
+        run_in_slot(exchange);
+}
+
+/* Any client can make the broker hash passwords, so those requests share a few ordering keys. */
+static void run_queue_handler(struct worker_job *job)
+{
+    struct http_exchange *exchange = CONTAINER_OF(job, struct http_exchange, job);
+    uint64_t key = 1 + (uint64_t)exchange->begun_us % QUEUE_HASHERS_MAX;
+
+    if (!http_login_may_hash(&exchange->call)) {
+        run_handler(job);
+        return;
+    }
+    *job = (struct worker_job){.run = run_handler, .ordering_key = key};
+    workers_submit(exchange->pool->workers, job);
+}
+
+bool http_admit_again(struct http_call *call)
+{
+    return http_login_again(call) && trusts_acls(call) && may_run(call) && http_quota_begin(call);
+}
+
+/* Submits under the lock, so that http_server_shut either waits for the job or prevents it. Returns false
+ * during startup and shutdown. */
+static bool submit(struct http_exchange *exchange, enum http_executor executor)
+{
+    struct http_server *server = exchange->server;
+    struct http_pool *pool = &server->pools[executor];
+    bool serves;
+
+    pthread_mutex_lock(&server->lock);
+    serves = server->admin != NULL;
+    if (serves && pool->workers == NULL) {
+        pool->threads = 1;
+        serves = workers_new("http-registry", 1, &pool->workers) == PST_OK;
+    }
+    if (serves) {
+        exchange->call.admin = server->admin;
+        exchange->call.series = server->admin->series;
+        exchange->pool = pool;
+        exchange->job.run = runs_in_steps(executor) ? run_queue_handler : run_handler;
+        if (++pool->requests > pool->threads && pool->threads < pool_limits[executor].threads_max &&
+            workers_resize(pool->workers, pool->threads + 1) == PST_OK)
+            pool->threads++;
+        http_connections_set_phase(server->connections, socket_of(exchange->request), HTTP_HANDLING);
+        workers_submit(pool->workers, &exchange->job);
+    }
+    pthread_mutex_unlock(&server->lock);
+    return serves;
+}
+
+/* Queue requests are too many for the reserve. The client's next connection may get a lower descriptor. */
+static void refuse_for_descriptors(struct http_call *call)
+{
+    http_header(call, "Connection", "close");
+    http_header(call, "Retry-After", "1");
+    http_problem(call, 429, NULL, NULL,
+                 "this broker is near its limit on open files; use another broker, or raise the limit");
+}
+
+static void run(struct http_exchange *exchange)
+{
+    struct http_call *call = &exchange->call;
+    const struct http_pool *pools = exchange->server->pools;
+    enum http_executor executor = call->route->executor;
+
+    if (executor == HTTP_ON_SEARCHER && http_query_flag(&call->query, "follow"))
+        executor = HTTP_ON_FOLLOWER;
+    if (executor == HTTP_ON_THREAD) {
+        call->route->handler(call);
+    } else if (executor == HTTP_ON_QUEUE && call->body.length > QUEUE_BODY_BYTES_MAX) {
+        http_problem(call, 413, NULL, NULL, "the body has more than %u bytes; send fewer receipts at a time",
+                     QUEUE_BODY_BYTES_MAX);
+    } else if (runs_in_steps(executor) &&
+               http_connections_uses_reserve(exchange->server->connections, socket_of(exchange->request))) {
+        refuse_for_descriptors(call);
+    } else if (executor == HTTP_ON_REGISTRY && call->body.length > QUEUE_BODY_BYTES_MAX &&
+               pools[executor].requests >= API_REQUESTS_MAX) {
+        http_header(call, "Retry-After", "1");
+        http_problem(call, 429, NULL, NULL, "the registry is too busy for a large request; try again");
+    } else if (is_pool_full(pools, executor)) {
+        http_header(call, "Retry-After", "5");
+        http_problem(call, 429, NULL, NULL, "%u %s are running; try again when one has ended",
+                     pools[executor].requests_max, pool_limits[executor].what);
+    } else if (!submit(exchange, executor)) {
+        http_header(call, "Retry-After", "1");
+        http_problem(call, 503, NULL, NULL,
+                     "the broker is starting or stopping; /health/ready shows its state");
+    }
+}
+
+/* ---- parsing libevent's request ---- */
+
+static enum http_method method_of(const struct evhttp_request *request)
+{
+    switch (evhttp_request_get_command(request)) {
+    case EVHTTP_REQ_GET:
+    case EVHTTP_REQ_HEAD:
+        return HTTP_GET;
+    case EVHTTP_REQ_POST:
+        return HTTP_POST;
+    case EVHTTP_REQ_PATCH:
+        return HTTP_PATCH;
+    case EVHTTP_REQ_DELETE:
+        return HTTP_DELETE;
+    case EVHTTP_REQ_PUT:
+        return HTTP_PUT;
+    default:
+        return 0;
+    }
+}
+
+/* Returns whether the path is the schema registry's, and then leaves only the part below its root, without a
+ * final slash. The console uses the root below /api/v1, because browsers send its cookie only there. */
+static bool take_registry_root(const struct http_settings *settings, struct str *path)
+{
+    struct str rest = *path;
+
+    if (!settings->is_registry_only) {
+        str_take_prefix(&rest, "/api/v1");
+        if (!str_take_prefix(&rest, HTTP_REGISTRY_PATH) || (rest.length > 0 && rest.at[0] != '/'))
+            return false;
+    }
+    if (str_ends_with(rest, "/"))
+        rest.length--;
+    *path = rest;
+    return true;
+}
+
+/* Returns the route for the path and method. If there is none, returns NULL with the methods that the path
+ * allows in *ret_methods. */
+static const struct http_route *find_route(struct http_exchange *exchange, struct str path,
+                                           enum http_method method, unsigned *ret_methods)
+{
+    const struct http_settings *settings = &exchange->server->settings;
+    const struct http_route *routes =
+        exchange->is_for_registry ? settings->registry_routes : settings->routes;
+    unsigned count = exchange->is_for_registry ? settings->registry_route_count : settings->route_count;
+    size_t root_length = exchange->is_for_registry ? strlen(HTTP_REGISTRY_PATH) : 0;
+
+    *ret_methods = 0;
+    for (unsigned i = 0; i < count; i++) {
+        const struct http_route *route = &routes[i];
+
+        if (!http_path_matches(path, route->path + root_length, exchange->call.arena, exchange->call.values))
+            continue;
+        *ret_methods |= route->method;
+        if (route->method == method)
+            return route;
+    }
+    return NULL;
+}
+
+static void refuse_method(struct http_call *call, unsigned methods)
+{
+    char allowed[64];
+
+    snprintf(allowed, sizeof allowed, "%s%s%s%s%s", (methods & HTTP_GET) != 0 ? "GET, HEAD, " : "",
+             (methods & HTTP_POST) != 0 ? "POST, " : "", (methods & HTTP_PATCH) != 0 ? "PATCH, " : "",
+             (methods & HTTP_PUT) != 0 ? "PUT, " : "", (methods & HTTP_DELETE) != 0 ? "DELETE, " : "");
+    allowed[strlen(allowed) - 2] = '\0';
+    http_header(call, "Allow", allowed);
+    http_problem(call, 405, NULL, NULL, "this path allows only %s", allowed);
+}
+
+static bool has_header(const struct evkeyvalq *headers, const char *name, const char *value)
+{
+    const char *found = evhttp_find_header(headers, name);
+
+    return found != NULL && strcasecmp(found, value) == 0;
+}
+
+/* A client can add these headers, but cannot remove those that a proxy adds. With only proxy_pass, nginx
+ * adds no header, but it sends HTTP/1.0 with "Connection: close", which browsers, curl and scrapers never
+ * do. */
+static bool is_proxied(struct evhttp_request *request)
+{
+    static const char *const proxy_headers[] = {"Forwarded",         "X-Forwarded-For", "X-Forwarded-Host",
+                                                "X-Forwarded-Proto", "X-Real-IP",       "Via"};
+    const struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
+
+    for (size_t i = 0; i < sizeof proxy_headers / sizeof proxy_headers[0]; i++) {
+        if (evhttp_find_header(headers, proxy_headers[i]) != NULL)
+            return true;
+    }
+    return request->major == 1 && request->minor == 0 && has_header(headers, "Connection", "close");
+}
+
+static struct http_head read_head(const struct http_exchange *exchange, bool has_body)
+{
+    struct evkeyvalq *headers = evhttp_request_get_input_headers(exchange->request);
+
+    return (struct http_head){.changes = method_of(exchange->request) != HTTP_GET,
+                              .encrypted = exchange->server->certificates != NULL ||
+                                           has_header(headers, "X-Forwarded-Proto", "https"),
+                              .has_body = has_body,
+                              .host = evhttp_find_header(headers, "Host"),
+                              .origin = evhttp_find_header(headers, "Origin"),
+                              .fetch_site = evhttp_find_header(headers, "Sec-Fetch-Site"),
+                              .content_type = evhttp_find_header(headers, "Content-Type")};
+}
+
+static bool copy_body(struct http_exchange *exchange)
+{
+    struct evbuffer *input = evhttp_request_get_input_buffer(exchange->request);
+    size_t length = evbuffer_get_length(input);
+    char *body;
+
+    if (exchange->call.route->method == HTTP_GET)
+        return true;
+    body = malloc(length + 1);
+    if (body == NULL)
+        return false;
+    exchange->call.body = str_of_bytes(body, length);
+    if (evbuffer_remove(input, body, length) != (ev_ssize_t)length)
+        return false;
+    body[length] = '\0';
+    return true;
+}
+
+static void put_common_headers(struct evhttp_request *request)
+{
+    static const struct {
+        const char *name;
+        const char *value;
+    } common[] = {
+        {"Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src "
+                                    "'self'; connect-src 'self'; base-uri "
+                                    "'none'; form-action 'none'; frame-ancestors 'none'; "
+                                    "require-trusted-types-for 'script'; trusted-types "
+                                    "'none'"},
+        {"X-Content-Type-Options", "nosniff"},
+        {"Referrer-Policy", "no-referrer"},
+        {"Cross-Origin-Resource-Policy", "same-origin"},
+        {"X-Frame-Options", "DENY"},
+        {"Cache-Control", "no-store"},
+    };
+
+    for (size_t i = 0; i < sizeof common / sizeof common[0]; i++)
+        evhttp_add_header(evhttp_request_get_output_headers(request), common[i].name, common[i].value);
+}
+
+/* Applies the guards, finds the route and runs its handler. */
+static void serve(struct http_exchange *exchange)
+{
+    struct http_call *call = &exchange->call;
+    struct evhttp_request *request = exchange->request;
+    struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
+    const char *encoding = evhttp_find_header(headers, "Accept-Encoding");
+    struct http_head head =
+        read_head(exchange, evbuffer_get_length(evhttp_request_get_input_buffer(request)) > 0);
+    struct str target = str_of(evhttp_request_get_uri(request));
+    const char *question_mark = memchr(target.at, '?', target.length);
+    struct str path =
+        question_mark == NULL ? target : str_of_bytes(target.at, (size_t)(question_mark - target.at));
+    unsigned methods;
+    struct buf detail;
+    int refused;
+
+    exchange->is_for_registry = take_registry_root(&exchange->server->settings, &path);
+    head.is_for_registry = exchange->is_for_registry;
+    call->takes_new_fields = has_header(headers, "Confluent-Accept-Unknown-Properties", "true");
+    exchange->takes_gzip = encoding != NULL && strstr(encoding, "gzip") != NULL;
+    exchange->authorization =
+        arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "Authorization")));
+    exchange->host = arena_str_dup(call->arena, str_of(head.host));
+    exchange->cookies = arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "Cookie")));
+    exchange->proxied = is_proxied(request);
+    /* a proxy may not say that it ends TLS, but the browser does */
+    exchange->encrypted = head.encrypted || (head.origin != NULL && strncmp(head.origin, "https://", 8) == 0);
+    exchange->from_script = evhttp_find_header(headers, "X-Requested-With") != NULL;
+    exchange->head_only = evhttp_request_get_command(request) == EVHTTP_REQ_HEAD;
+    call->if_none_match =
+        str_of(arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "If-None-Match"))));
+    buf_init(&detail, REASON_BYTES_MAX);
+    refused = http_guard(&head, exchange->server->settings.options->http_hosts, &detail);
+    if (refused != 0) {
+        http_problem(call, refused, NULL, NULL, "%.*s", STR_FORMAT(buf_view(&detail)));
+        buf_free(&detail);
+        return;
+    }
+    buf_free(&detail);
+    call->route = find_route(exchange, path, method_of(request), &methods);
+    if (call->route == NULL && methods != 0)
+        refuse_method(call, methods);
+    else if (call->route == NULL)
+        http_problem(call, 404, NULL, NULL,
+                     exchange->is_for_registry ? "HTTP 404 Not Found" : "path not found");
+    else if (question_mark != NULL && !http_query_parse(str_of(question_mark + 1), call->arena, &call->query))
+        http_problem(call, 400, NULL, NULL, "the query string is malformed, or has too many parameters");
+    else if (!copy_body(exchange))
+        http_problem(call, 500, NULL, NULL, "out of memory");
+    else
+        run(exchange);
+}
+
+/* `ret_host` gets the address in the form that ACLs use. */
+static void find_peer(struct bufferevent *socket, char ret_peer[PEER_TEXT_BYTES],
+                      char ret_host[PEER_HOST_BYTES])
+{
+    struct sockaddr_storage peer = {0};
+    socklen_t length = sizeof peer;
+
+    /* fails if the client is gone */
+    (void)getpeername(bufferevent_getfd(socket), (struct sockaddr *)&peer, &length);
+    peer_text(&peer, ret_peer);
+    peer_host(&peer, ret_host);
+}
+
+void http_on_request(struct evhttp_request *request, void *arg)
+{
+    struct http_server *server = arg;
+    struct evhttp_connection *connection = evhttp_request_get_connection(request);
+    const struct ssl_st *session = bufferevent_openssl_get_ssl(socket_of(request));
+    struct http_exchange *exchange = calloc(1, sizeof *exchange);
+    struct arena *arena = arena_new(ARENA_BYTES_MAX);
+    char peer[PEER_TEXT_BYTES], host[PEER_HOST_BYTES];
+
+    http_connections_set_phase(server->connections, socket_of(request), HTTP_SENDING);
+    evhttp_request_set_on_complete_cb(request, on_response_sent, server);
+    find_peer(socket_of(request), peer, host);
+    if (exchange != NULL)
+        exchange->call.principal = principal_new(STR_LITERAL("User"), STR_LITERAL("ANONYMOUS"), str_of(host));
+    if (exchange == NULL || arena == NULL || exchange->call.principal == NULL) {
+        arena_free(arena);
+        free(exchange);
+        evhttp_send_error(request, HTTP_INTERNAL, NULL);
+        return;
+    }
+    exchange->server = server;
+    exchange->begun_us = clock_monotonic_us(&real_clock);
+    exchange->request = request;
+    exchange->certificate = session == NULL ? NULL : http_certificate_of(session);
+    memcpy(exchange->peer, peer, sizeof peer);
+    exchange->call.arena = arena;
+    exchange->call.health = server->settings.health;
+    exchange->call.options = server->settings.options;
+    list_init(&exchange->delayed_link);
+    buf_init(&exchange->call.response_body, RESPONSE_BYTES_MAX);
+    evhttp_connection_set_closecb(connection, on_client_left, exchange);
+    put_common_headers(request);
+    serve(exchange);
+    evbuffer_drain(evhttp_request_get_input_buffer(request), SIZE_MAX); /* a body that was not copied */
+}

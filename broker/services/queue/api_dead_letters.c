@@ -1,0 +1,289 @@
+#include "broker/services/queue/api_dead_letters.h"
+
+#include "broker/services/admin/search/record_json.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
+#include "broker/services/http/http_quota.h"
+#include "broker/services/http/local_client.h"
+#include "broker/services/http/other_brokers.h"
+#include "broker/core/options/options.h"
+#include "broker/core/request/call.h"
+#include "common/minmax.h"
+#include "common/json/json_writer.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+#include "protocol/ops/redrive/redrive.h"
+
+#include "msg/fetch.h"
+#include "msg/produce.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define REDRIVES_MAX   8
+#define DURATION_MS    20000 /* less than the usual timeouts of proxies */
+#define ATTEMPT_MS     10000
+#define NAME_BYTES_MAX 1024
+#define PREVIEW_BYTES  256
+
+struct http_redrive {
+    struct http_call *call;
+    struct redrive_options options;
+    struct redrive_result result;
+    int64_t rows_left; /* of a list */
+};
+
+/* ---- the host of a redrive ---- */
+
+static void raise_throttle_time(int32_t *throttle_ms, int64_t at_least_ms)
+{
+    *throttle_ms = (int32_t)min_i64(max_i64(*throttle_ms, at_least_ms), INT32_MAX);
+}
+
+/* The other broker has charged this broker's user. */
+static void charge_forwarded_records(struct http_call *call, const struct redrive_exchange *exchange)
+{
+    if (exchange->api_key == API_PRODUCE) {
+        const struct produce_request *request = exchange->request;
+        struct produce_response *response = exchange->response;
+        size_t bytes = request->topic_data->partition_data->records.length;
+
+        raise_throttle_time(&response->throttle_time_ms, http_quota_write(call, (int64_t)bytes));
+    } else if (exchange->api_key == API_FETCH) {
+        struct fetch_response *response = exchange->response;
+        bool has_data = response->responses_count > 0 && response->responses->partitions_count > 0;
+        size_t bytes = has_data ? response->responses->partitions->records.length : 0;
+
+        raise_throttle_time(&response->throttle_time_ms, http_quota_read(call, (int64_t)bytes));
+    }
+}
+
+static int16_t error_of_unsent_request(const struct http_call *call, int16_t api_key, enum pst_status status)
+{
+    if (status == PST_DENIED)
+        return call->admin->api->find_row(api_key)->resource == ACL_GROUP ? KAFKA_GROUP_AUTHORIZATION_FAILED
+                                                                          : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    if (status == PST_TIMEOUT || status == PST_OFFLINE || status == PST_AGAIN)
+        return KAFKA_NETWORK_EXCEPTION;
+    return KAFKA_UNKNOWN_SERVER_ERROR;
+}
+
+static int16_t send_for_http_user(void *arg, const struct redrive_exchange *exchange)
+{
+    struct http_call *call = ((struct http_redrive *)arg)->call;
+    bool is_local = exchange->broker == REDRIVE_ANY_BROKER || exchange->broker == call->admin->api->node_id;
+    struct arena *call_arena = call->arena;
+    enum pst_status status;
+
+    call->arena = exchange->arena; /* the responses of a whole run would not fit in the call's */
+    if (is_local)
+        status = local_client_send_within(call, ATTEMPT_MS, exchange->api_key, exchange->version,
+                                          exchange->request, exchange->response);
+    else
+        status = other_broker_send(call, exchange->broker, ATTEMPT_MS, exchange->api_key, exchange->version,
+                                   exchange->request, exchange->response);
+    call->arena = call_arena;
+    call->silent_brokers = NULL;
+    if (is_local && status == PST_DENIED) /* the connection was closed, perhaps after an append */
+        return KAFKA_NETWORK_EXCEPTION;
+    if (status != PST_OK)
+        return error_of_unsent_request(call, exchange->api_key, status);
+    if (!is_local)
+        charge_forwarded_records(call, exchange);
+    return KAFKA_NONE;
+}
+
+static bool wait_while_connected(void *arg, int64_t wait_us)
+{
+    struct http_call *call = ((struct http_redrive *)arg)->call;
+
+    return http_stream_wait(call, max_i64(wait_us, min_i64(http_quota_work(call), 1000) * 1000));
+}
+
+static void put_record_preview(const struct redrive_item *item, struct buf *to)
+{
+    struct record record = *item->record;
+    const struct record_view view = {.partition =
+                                         item->origin.has_copy ? item->partition : item->origin.partition,
+                                     .batch = item->batch,
+                                     .record = &record,
+                                     .bytes_max = PREVIEW_BYTES};
+
+    record.raw_headers = STR_LITERAL(""); /* there may be a million */
+    json_open(to, "record", '{');
+    record_json_put(&view, to);
+    json_close(to, '}');
+}
+
+static bool put_dead_letter(void *arg, const struct redrive_item *item)
+{
+    struct http_redrive *redrive = arg;
+    struct buf *to = &redrive->call->response_body;
+    struct redrive_item shown = *item;
+
+    if (redrive->rows_left-- == 0)
+        return false;
+    shown.origin.group.length = min_size(shown.origin.group.length, NAME_BYTES_MAX);
+    shown.origin.message.length = min_size(shown.origin.message.length, NAME_BYTES_MAX);
+    json_open(to, NULL, '{');
+    redrive_item_put(&shown, to);
+    if (item->record != NULL)
+        put_record_preview(item, to);
+    else
+        json_put_null(to, "record");
+    json_close(to, '}');
+    return true;
+}
+
+/* ---- requests ---- */
+
+static void respond_with_redrive_failure(const struct http_redrive *redrive)
+{
+    static const struct {
+        const char *field;
+        const char *advice;
+    } remedies[] = {
+        [REMEDY_NONE] = {NULL, ""},
+        [REMEDY_SKIP_MISSING] = {"skip_missing", ": pass over it with skip_missing"},
+        [REMEDY_DOUBT] = {"in_doubt", ": set in_doubt to send or skip"},
+        [REMEDY_SHARE_GROUP] = {"progress_group",
+                                ": to choose the dead letters of a share group, use share_group"},
+    };
+    const struct redrive_result *result = &redrive->result;
+    char sent[64] = "", text[sizeof result->problem + 200];
+
+    if (result->sent > 0 && !redrive->options.is_dry_run)
+        snprintf(sent, sizeof sent, " (the request had sent %" PRId64 " back)", result->sent);
+    snprintf(text, sizeof text, "%s%s%s", result->problem, remedies[result->remedy].advice, sent);
+    if (result->error == KAFKA_NONE)
+        http_problem(redrive->call, 409, NULL, remedies[result->remedy].field, "%s", text);
+    else if (result->error == KAFKA_COORDINATOR_NOT_AVAILABLE)
+        http_problem(redrive->call, 503, kafka_error_name(result->error), NULL, "%s", text);
+    else
+        http_kafka_problem(redrive->call, result->error, str_of(text), NULL);
+}
+
+static bool check_redrive_request(struct http_call *call, const struct redrive_options *options)
+{
+    if (!api_require(call, ACL_READ, ACL_TOPIC, options->dead_letter_topic))
+        return false;
+    if (options->topic.length == 0 || options->topic.length > NAME_BYTES_MAX ||
+        str_equal(options->topic, options->dead_letter_topic)) {
+        http_problem(call, 400, NULL, "topic",
+                     "\"topic\" must name the topic that the dead letters came from");
+        return false;
+    }
+    if (options->progress_group.length > NAME_BYTES_MAX) {
+        http_problem(call, 400, NULL, "progress_group", "the name has more than %d bytes", NAME_BYTES_MAX);
+        return false;
+    }
+    return api_require(call, options->is_dry_run ? ACL_DESCRIBE : ACL_WRITE, ACL_TOPIC, options->topic);
+}
+
+/* Returns false, and ends the call, after a failure. */
+static bool run_http_redrive(struct http_redrive *redrive)
+{
+    struct http_call *call = redrive->call;
+    const struct redrive_host host = {call->admin->api->clock, send_for_http_user, wait_while_connected,
+                                      redrive->rows_left > 0 ? put_dead_letter : NULL, redrive};
+    struct http_slot slot;
+    bool is_ok;
+
+    redrive->options.dead_letter_topic = call->values[0];
+    redrive->options.duration_ms = DURATION_MS;
+    if (!check_redrive_request(call, &redrive->options) ||
+        !http_slot_take(call, "redrives", REDRIVES_MAX, &slot))
+        return false;
+    is_ok = redrive_run(&host, &redrive->options, &redrive->result);
+    http_slot_release(&slot);
+    if (!is_ok)
+        respond_with_redrive_failure(redrive);
+    return is_ok;
+}
+
+void handle_get_dead_letters(struct http_call *call)
+{
+    struct http_redrive redrive = {
+        .call = call,
+        .options = {.topic = http_query_find(&call->query, "topic"),
+                    .share_group = str_items(http_query_find(&call->query, "share_group")),
+                    .progress_group = str_items(http_query_find(&call->query, "progress_group")),
+                    .doubt = REDRIVE_DOUBT_SEND,
+                    .is_dry_run = true}};
+    struct buf *to = &call->response_body;
+
+    if (!OPTION_NOW(call->options, http_records)) {
+        http_problem(
+            call, 403, NULL, NULL,
+            "dead letters cannot be listed, because penstock.http.records=false hides their contents");
+        return;
+    }
+    if (!api_number(call, "limit", API_LIMIT, 1, API_LIMIT_MAX, &redrive.rows_left))
+        return;
+    json_open(to, NULL, '{');
+    json_open(to, "dead_letters", '[');
+    if (!run_http_redrive(&redrive))
+        return;
+    json_close(to, ']');
+    json_put_bool(to, "more", redrive.result.has_more);
+    json_close(to, '}');
+    api_respond(call);
+}
+
+static void read_redrive_limit(struct json_reader *reader, int64_t max, const char *problem, int64_t *ret)
+{
+    if (!json_take_null(reader) && json_number(reader, ret) && (*ret < 1 || *ret > max))
+        json_fail(reader, problem);
+}
+
+static void read_redrive_group(struct json_reader *reader, struct str *ret)
+{
+    if (!json_take_null(reader) && json_text(reader, ret) && ret->length == 0)
+        json_fail(reader, "a group's name must not be empty");
+}
+
+static void read_redrive_field(struct json_reader *reader, struct str name, struct redrive_options *options)
+{
+    struct str text;
+
+    if (str_equal_text(name, "topic"))
+        json_text(reader, &options->topic);
+    else if (str_equal_text(name, "share_group"))
+        read_redrive_group(reader, &options->share_group);
+    else if (str_equal_text(name, "progress_group"))
+        read_redrive_group(reader, &options->progress_group);
+    else if (str_equal_text(name, "count"))
+        read_redrive_limit(reader, INT64_MAX, "\"count\" must be at least 1", &options->count_max);
+    else if (str_equal_text(name, "rate"))
+        read_redrive_limit(reader, REDRIVE_RATE_MAX, "\"rate\" must be from 1 to 1000000", &options->rate);
+    else if (str_equal_text(name, "dry_run"))
+        json_bool(reader, &options->is_dry_run);
+    else if (str_equal_text(name, "skip_missing"))
+        json_bool(reader, &options->skips_missing);
+    else if (!str_equal_text(name, "in_doubt"))
+        api_body_unknown(reader);
+    else if (json_text(reader, &text) && !redrive_doubt_parse(text, &options->doubt))
+        json_fail(reader, "\"in_doubt\" must be stop, send or skip");
+}
+
+void handle_post_redrive(struct http_call *call)
+{
+    struct http_redrive redrive = {.call = call};
+    struct json_reader reader = api_body(call);
+    struct buf *to = &call->response_body;
+    struct str name;
+
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name))
+        read_redrive_field(&reader, name, &redrive.options);
+    if (!api_body_end(call, &reader) || !run_http_redrive(&redrive))
+        return;
+    json_open(to, NULL, '{');
+    json_put_number(to, "sent", redrive.result.sent);
+    json_put_number(to, "skipped", redrive.result.skipped);
+    json_put_number(to, "missing", redrive.result.missing);
+    json_put_bool(to, "more", redrive.result.has_more);
+    json_put_bool(to, "dry_run", redrive.options.is_dry_run);
+    json_close(to, '}');
+    api_respond(call);
+}

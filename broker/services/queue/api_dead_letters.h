@@ -1,0 +1,10 @@
+/* Lists dead letters and sends them back, with protocol/ops/redrive. Thread: a searcher. */
+#ifndef PENSTOCK_BROKER_SERVICES_QUEUE_API_DEAD_LETTERS_H
+#define PENSTOCK_BROKER_SERVICES_QUEUE_API_DEAD_LETTERS_H
+
+struct http_call;
+
+void handle_get_dead_letters(struct http_call *call);
+void handle_post_redrive(struct http_call *call);
+
+#endif

@@ -1,0 +1,138 @@
+#include "broker/services/queue/api_receive.h"
+
+#include "broker/services/queue/job_json.h"
+#include "broker/services/queue/queue_input.h"
+#include "broker/services/queue/receipt.h"
+#include "protocol/error_codes.h"
+
+#define RECEIVE_WAIT_MS_MAX 60000
+
+static bool require_job_topic(struct http_call *call, struct str topic)
+{
+    const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
+    bool exists = metadata_topic_find(image, topic) != NULL;
+
+    metadata_release(image);
+    if (!exists)
+        http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", "topic",
+                     "the topic does not exist; create it first");
+    return exists;
+}
+
+static bool may_receive_jobs(struct http_call *call, struct str topic)
+{
+    if (!OPTION_NOW(call->options, http_records)) {
+        http_problem(call, 403, NULL, NULL, "records are not sent over HTTP: penstock.http.records is false");
+        return false;
+    }
+    return queue_require_group(call) && api_require(call, ACL_READ, ACL_TOPIC, topic) &&
+           require_job_topic(call, topic);
+}
+
+static int status_of_receive_error(int16_t error)
+{
+    switch (error) {
+    case KAFKA_GROUP_ID_NOT_FOUND:
+    case KAFKA_GROUP_MAX_SIZE_REACHED:
+    case KAFKA_UNSUPPORTED_VERSION:
+        return 409;
+    case KAFKA_THROTTLING_QUOTA_EXCEEDED:
+        return 429;
+    default:
+        return 503;
+    }
+}
+
+static void refuse_receive(struct http_call *call, int16_t error)
+{
+    int status = status_of_receive_error(error);
+    bool is_stopping = call->admin->queues->stopped_ms != 0;
+
+    if (status != 409)
+        http_header(call, "Retry-After", "1");
+    http_problem(call, status, kafka_error_name(error), NULL, "%s",
+                 is_stopping ? "this broker is stopping; try again, or use another"
+                             : queue_error_text(error));
+}
+
+static bool has_only_gaps(const struct job_fetch *fetch)
+{
+    for (uint32_t i = 0; i < fetch->job_count; i++) {
+        if (fetch->jobs[i].outcome != JOB_ABSENT)
+            return false;
+    }
+    return true;
+}
+
+static void send_received_jobs(struct job_receive *receive)
+{
+    enum pst_status status = job_json_write(receive);
+    bool is_empty = has_only_gaps(receive->fetch);
+
+    job_fetch_free(receive->fetch); /* first, so that the worker's next receive finds the unsent jobs */
+    if (is_empty && job_receive_repeat(receive))
+        return;
+    if (status == PST_OK)
+        http_respond(receive->call, 200, API_JSON);
+    else
+        refuse_receive(receive->call, status == PST_IO ? KAFKA_KAFKA_STORAGE_ERROR : QUEUE_NO_MEMORY);
+}
+
+static void respond_to_receive(struct http_call *call)
+{
+    struct job_receive *receive = call->state;
+    struct job_fetch *fetch = receive->fetch;
+
+    if ((receive->has_waited && !http_admit_again(call)) || !may_receive_jobs(call, receive->topic)) {
+        job_fetch_free(fetch);
+    } else if (fetch != NULL) {
+        send_received_jobs(receive);
+    } else if (receive->error != KAFKA_NONE) {
+        refuse_receive(call, receive->error);
+    } else {
+        buf_append_text(&call->response_body, "{\"jobs\":[],\"unreadable\":[],\"lock_ms\":null}");
+        api_respond(call);
+    }
+}
+
+static bool read_receive_body(struct http_call *call, struct job_receive *receive)
+{
+    struct json_reader reader = api_body(call);
+    int64_t limit = 1;
+    int64_t wait_ms = 0;
+    struct str name;
+
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        if (str_equal_text(name, "topic"))
+            json_text(&reader, &receive->topic);
+        else if (str_equal_text(name, "limit"))
+            json_number(&reader, &limit);
+        else if (str_equal_text(name, "wait_ms"))
+            json_number(&reader, &wait_ms);
+        else
+            api_body_unknown(&reader);
+    }
+    if (reader.problem == NULL && receive->topic.length == 0)
+        json_fail(&reader, "the field topic is missing");
+    receive->jobs_max = (int32_t)limit;
+    receive->wait_ms = (int32_t)wait_ms;
+    return api_body_end(call, &reader) &&
+           queue_require_range(call, "limit", limit, 1, JOBS_PER_REQUEST_MAX) &&
+           queue_require_range(call, "wait_ms", wait_ms, 0, RECEIVE_WAIT_MS_MAX);
+}
+
+void handle_receive_jobs(struct http_call *call)
+{
+    struct job_receive *receive = arena_alloc(call->arena, sizeof *receive);
+
+    if (receive == NULL) {
+        api_no_memory(call);
+        return;
+    }
+    *receive = (struct job_receive){.call = call, .group = call->values[0], .done = respond_to_receive};
+    if (!read_receive_body(call, receive) || !may_receive_jobs(call, receive->topic))
+        return;
+    if (!job_receive_start(receive))
+        api_no_memory(call);
+}

@@ -1,0 +1,52 @@
+#include "broker/services/queue/http_queues.h"
+
+#include "broker/services/queue/queue_member.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define STOP_CHECK_US 500
+
+struct http_queues *http_queues_new(struct http_server *server, const struct admin *admin)
+{
+    struct http_queues *queues = malloc(sizeof *queues);
+
+    if (queues == NULL)
+        return NULL;
+    *queues = (struct http_queues){.server = server, .admin = admin, .members = hashmap_new()};
+    list_init(&queues->all_members);
+    if (queues->members != NULL)
+        return queues;
+    free(queues);
+    return NULL;
+}
+
+static void begin_queues_stop(struct mail *mail)
+{
+    struct http_queues *queues = CONTAINER_OF(mail, struct http_queues, stop);
+
+    queues->stopped_ms = queue_time_ms();
+    queue_members_wake(queues);
+    queues->under_way--;
+}
+
+void http_queues_stop(struct http_queues *queues)
+{
+    if (queues == NULL)
+        return;
+    queues->under_way++;
+    queues->stop.deliver = begin_queues_stop;
+    http_server_post(queues->server, &queues->stop);
+    while (queues->under_way > 0)
+        usleep(STOP_CHECK_US);
+    workers_free(queues->heartbeats);
+    queues->heartbeats = NULL;
+}
+
+void http_queues_free(struct http_queues *queues)
+{
+    if (queues == NULL)
+        return;
+    hashmap_free(queues->members);
+    free(queues);
+}

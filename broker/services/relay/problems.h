@@ -1,0 +1,23 @@
+/* The texts that say why records do not move. All are static. */
+#ifndef PENSTOCK_BROKER_SERVICES_RELAY_PROBLEMS_H
+#define PENSTOCK_BROKER_SERVICES_RELAY_PROBLEMS_H
+
+#include "common/status.h"
+
+#include <stdint.h>
+
+extern const char relay_cycle_problem[];
+extern const char relay_setting_problem[];
+extern const char relay_room_problem[];
+extern const char relay_epoch_problem[];
+extern const char relay_store_problem[];
+extern const char relay_offline_problem[];
+extern const char relay_partitions_warning[]; /* records move nevertheless */
+
+/* `error` is a Kafka error code. */
+const char *relay_target_problem(int16_t error);
+const char *relay_source_problem(int16_t error);
+const char *relay_progress_problem(int16_t error);
+const char *relay_read_problem(enum pst_status status);
+
+#endif

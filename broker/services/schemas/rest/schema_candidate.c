@@ -1,0 +1,300 @@
+#include "broker/services/schemas/rest/schema_candidate.h"
+
+#include "broker/services/schemas/rest/schema_settings.h"
+#include "broker/services/schemas/schema_resolve.h"
+#include "common/hashmap.h"
+#include "common/os/clock.h"
+
+#include <stdio.h>
+
+#define COMPARING_US_MAX 30000000 /* from the start of the request */
+
+/* ---- reading and parsing ---- */
+
+static void free_passed_versions(void *candidate)
+{
+    hashmap_free(((struct candidate *)candidate)->passed);
+}
+
+static enum pst_status fill_candidate(struct schema_call *call, struct candidate *candidate,
+                                      const char **ret_problem)
+{
+    enum pst_status status = schema_version_read(call->body, call->arena, &candidate->sent, ret_problem);
+
+    if (status != PST_OK)
+        return status;
+    candidate->sent.subject = call->subject;
+    candidate->sent.is_deleted = false;
+    candidate->sent.other_fields = str_null();
+    candidate->referenced_ids = arena_array(call->arena, candidate->sent.reference_count, sizeof(int32_t));
+    if (candidate->referenced_ids == NULL ||
+        arena_on_clear(call->arena, free_passed_versions, candidate) != PST_OK)
+        return PST_NOMEM;
+    candidate->passed = hashmap_new();
+    return candidate->passed == NULL ? PST_NOMEM : PST_OK;
+}
+
+struct candidate *candidate_read(struct schema_call *call)
+{
+    const char *problem = "";
+    struct candidate *candidate;
+    enum pst_status status;
+
+    if (call->candidate != NULL)
+        return call->candidate;
+    candidate = arena_alloc_zero(call->arena, sizeof *candidate);
+    status = candidate == NULL ? PST_NOMEM : fill_candidate(call, candidate, &problem);
+    if (status == PST_OK)
+        call->candidate = candidate;
+    else if (status == PST_INVALID)
+        schema_fail(call, SR_BAD_SCHEMA, "Invalid schema: %s.", problem);
+    else
+        schema_fail_for_memory(call);
+    return call->candidate;
+}
+
+static bool bind_candidate_reference(struct schema_call *call, struct schema_reference *reference,
+                                     int32_t *id)
+{
+    const struct schema_version *target;
+
+    reference->subject = schema_plain_subject(reference->subject);
+    if (!schema_require(call, ACL_DESCRIBE, reference->subject))
+        return false;
+    if (reference->version == -1)
+        target = version_list_latest(schemas_of_subject(call->state, reference->subject), false);
+    else
+        target = schema_state_find(call->state, reference->subject, reference->version);
+    /* between two runs, another schema may have taken the place of the one that was parsed */
+    if (target == NULL || target->is_deleted || (*id != 0 && *id != target->id))
+        return schema_fail(call, SR_BAD_SCHEMA,
+                           "Invalid schema: it refers to version %d of subject '%.*s', which does not exist. "
+                           "Register that first.",
+                           reference->version, STR_FORMAT(reference->subject));
+    reference->version = target->number;
+    *id = target->id;
+    return true;
+}
+
+static void free_candidate_arena(void *arena)
+{
+    arena_free(arena);
+}
+
+static bool refuse_invalid_candidate(struct schema_call *call)
+{
+    return schema_fail(call, SR_BAD_SCHEMA, "Invalid schema: %s", call->candidate->problem);
+}
+
+/* The budget is that of every later reader of the schema. */
+static bool parse_candidate_text(struct schema_call *call, struct candidate *candidate)
+{
+    enum schema_checks checks = schema_normalizes(call) ? SCHEMA_AS_NORMALIZED : SCHEMA_AS_NEW;
+    struct arena *arena = arena_new(SCHEMA_BYTES_MAX);
+    struct buf reason;
+    bool is_parsed;
+
+    if (arena == NULL || arena_on_clear(call->arena, free_candidate_arena, arena) != PST_OK) {
+        arena_free(arena);
+        return schema_fail_for_memory(call);
+    }
+    buf_init(&reason, SCHEMA_MESSAGE_BYTES);
+    is_parsed = schema_resolve(call->state, &candidate->sent, checks, arena, &candidate->parsed, &reason);
+    candidate->problem = is_parsed ? NULL : arena_str_dup(call->arena, buf_view(&reason));
+    buf_free(&reason);
+    if (is_parsed)
+        return true;
+    if (candidate->problem == NULL)
+        return schema_fail_for_memory(call);
+    arena_clear(arena);
+    return schema_resolve(call->state, &candidate->sent, SCHEMA_AS_STORED, arena, &candidate->parsed, NULL) ||
+           refuse_invalid_candidate(call);
+}
+
+static bool print_candidate_forms(struct schema_call *call, struct candidate *candidate)
+{
+    candidate->canonical = schema_text_in_form(&candidate->parsed, SCHEMA_CANONICAL, call->arena);
+    candidate->normal = schema_text_in_form(&candidate->parsed, SCHEMA_NORMAL, call->arena);
+    if (str_is_null(candidate->canonical) || str_is_null(candidate->normal))
+        return schema_fail(call, SR_TOO_LARGE, "The schema is too large. Move parts of it into references.");
+    if (candidate->canonical.length == 0 || candidate->normal.length == 0)
+        return schema_fail(call, SR_BAD_SCHEMA, "Invalid schema: it is empty.");
+    return schema_digest_of(candidate->normal, candidate->digest) || schema_fail_for_memory(call);
+}
+
+bool candidate_parse(struct schema_call *call)
+{
+    struct candidate *candidate = call->candidate;
+
+    for (size_t i = 0; i < candidate->sent.reference_count; i++) {
+        if (!bind_candidate_reference(call, &candidate->sent.references[i], &candidate->referenced_ids[i]))
+            return false;
+    }
+    if (str_is_null(candidate->normal) &&
+        !(parse_candidate_text(call, candidate) && print_candidate_forms(call, candidate)))
+        return false;
+    if (candidate->problem != NULL && candidate_find_in_subject(call, true) == NULL)
+        return refuse_invalid_candidate(call);
+    return true;
+}
+
+/* ---- equal schemas ---- */
+
+/* A request without metadata or rules means those of the stored version. */
+static bool could_be_candidate(const struct schema_version *sent, const struct schema_version *stored)
+{
+    if (!str_is_null(sent->metadata) && !schema_json_equal(sent->metadata, stored->metadata))
+        return false;
+    if (!str_is_null(sent->rules) && !schema_json_equal(sent->rules, stored->rules))
+        return false;
+    return schema_versions_share_references(sent, stored);
+}
+
+static bool has_candidate_text(const struct schema_call *call, struct schema_version *stored)
+{
+    return str_equal(stored->text, call->candidate->sent.text) ||
+           str_equal(stored->text, call->candidate->canonical);
+}
+
+static bool has_candidate_form(const struct schema_call *call, struct schema_version *stored)
+{
+    return schema_has_normal_form(call->state, stored, call->candidate->digest);
+}
+
+static const struct schema_version *find_candidate_by(const struct schema_call *call, bool with_deleted,
+                                                      bool (*matches)(const struct schema_call *,
+                                                                      struct schema_version *))
+{
+    const struct version_list *list = schemas_of_subject(call->state, call->subject);
+
+    for (size_t i = list->count; i > 0; i--) {
+        struct schema_version *stored = list->at[i - 1];
+
+        if ((with_deleted || !stored->is_deleted) && could_be_candidate(&call->candidate->sent, stored) &&
+            matches(call, stored))
+            return stored;
+    }
+    return NULL;
+}
+
+const struct schema_version *candidate_find_in_subject(const struct schema_call *call, bool with_deleted)
+{
+    const struct schema_version *found = find_candidate_by(call, with_deleted, has_candidate_text);
+
+    if (found != NULL || str_is_null(call->candidate->normal))
+        return found;
+    return find_candidate_by(call, with_deleted, has_candidate_form);
+}
+
+struct twin_search {
+    const struct schema_call *call;
+    const struct schema_version *version;
+    const struct schema_version *found;
+};
+
+static bool differs_only_in_text(const struct schema_version *a, const struct schema_version *b)
+{
+    return schema_versions_share_references(a, b) && schema_json_equal(a->metadata, b->metadata) &&
+           schema_json_equal(a->rules, b->rules);
+}
+
+static bool keep_lowest_twin(void *arg, void *same_id)
+{
+    struct twin_search *search = arg;
+    struct schema_version *stored = ((struct version_list *)same_id)->at[0];
+
+    if (search->found != NULL && search->found->id < stored->id)
+        return true;
+    if (differs_only_in_text(search->version, stored) && has_candidate_form(search->call, stored))
+        search->found = stored;
+    return true;
+}
+
+/* One Protobuf file has different canonical texts when it comes as text and as a descriptor. */
+const struct schema_version *candidate_find_twin(const struct schema_call *call,
+                                                 const struct schema_version *version)
+{
+    const struct version_list *list = schemas_with_guid(call->state, &version->guid);
+    struct twin_search search = {.call = call, .version = version};
+
+    for (size_t i = 0; i < list->count; i++) { /* MD5 has collisions */
+        if (str_equal(version->text, list->at[i]->text) && differs_only_in_text(version, list->at[i]))
+            return list->at[i];
+    }
+    if (version->kind == SCHEMA_PROTOBUF)
+        persistent_map_each(&call->state->lists[SCHEMAS_BY_ID], keep_lowest_twin, &search);
+    return search.found;
+}
+
+/* ---- compatibility ---- */
+
+static bool compare_with_parsed(const struct schema_call *call, const struct parsed_schema *old,
+                                int32_t number, struct buf *lines)
+{
+    const struct compatibility *level = schema_level_in_effect(call);
+    char name[32];
+    struct schema_reasons backward = {.lines = lines, .reader = "the new schema", .writer = name};
+    struct schema_reasons forward = {.lines = lines, .reader = name, .writer = "the new schema"};
+    bool fits = true;
+
+    snprintf(name, sizeof name, "version %d", number);
+    if (level->is_backward)
+        fits = schema_reads(&call->candidate->parsed, old, &backward);
+    if (level->is_forward)
+        fits &= schema_reads(old, &call->candidate->parsed, &forward);
+    return fits;
+}
+
+static bool compare_with_stored(const struct schema_call *call, const struct schema_version *old,
+                                struct buf *lines)
+{
+    struct arena *arena = arena_new(SCHEMA_BYTES_MAX);
+    struct parsed_schema parsed;
+    struct buf reason;
+    bool fits = false;
+
+    buf_init(&reason, SCHEMA_MESSAGE_BYTES);
+    if (arena != NULL && schema_resolve(call->state, old, SCHEMA_AS_STORED, arena, &parsed, &reason))
+        fits = compare_with_parsed(call, &parsed, old->number, lines);
+    else
+        buf_printf(lines, "INVALID_VERSION: version %d cannot be parsed: %.*s\n", old->number,
+                   STR_FORMAT(buf_view(&reason)));
+    buf_free(&reason);
+    arena_free(arena);
+    return fits;
+}
+
+bool candidate_fits_version(const struct schema_call *call, const struct schema_version *old,
+                            struct buf *lines)
+{
+    const struct compatibility *level = schema_level_in_effect(call);
+    struct str key = str_of_bytes(&old->guid, sizeof old->guid);
+    enum pst_status remembered;
+
+    if ((!level->is_backward && !level->is_forward) || hashmap_get(call->candidate->passed, key) == level)
+        return true;
+    if (!compare_with_stored(call, old, lines))
+        return false;
+    remembered = hashmap_put(call->candidate->passed, key, (void *)(uintptr_t)level);
+    (void)remembered; /* otherwise a later run compares again */
+    return true;
+}
+
+bool candidate_fits_subject(struct schema_call *call, struct buf *lines)
+{
+    const struct version_list *list = schemas_of_subject(call->state, call->subject);
+
+    for (size_t i = list->count; i > 0; i--) {
+        if (list->at[i - 1]->is_deleted)
+            continue;
+        if (!candidate_fits_version(call, list->at[i - 1], lines))
+            return false;
+        if (!schema_level_in_effect(call)->is_transitive)
+            break;
+        if (clock_monotonic_us(&real_clock) - call->begun_us > COMPARING_US_MAX)
+            return schema_fail(call, SR_TIMED_OUT,
+                               "Comparing with all versions takes too long. Delete old ones, or use a level "
+                               "that is not transitive.");
+    }
+    return true;
+}

@@ -1,0 +1,144 @@
+#include "broker/services/schemas/rest/schema_routes.h"
+
+#include "common/json/json_scan.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
+#include "broker/core/options/options.h"
+#include "broker/services/schemas/rest/schema_deletion.h"
+#include "broker/services/schemas/rest/schema_lookups.h"
+#include "broker/services/schemas/rest/schema_register.h"
+#include "broker/services/schemas/rest/schema_run.h"
+#include "broker/services/schemas/rest/schema_settings.h"
+#include "broker/core/request/env.h"
+#include "common/json/json_escape.h"
+
+#define LONG_WAIT_US 100000
+
+static void handle_schema_request(struct http_call *http);
+
+static const struct http_route routes[] = {
+#define ROUTE(method, path, ...)                                                                             \
+    {HTTP_##method,                                                                                          \
+     HTTP_REGISTRY_PATH path,                                                                                \
+     HTTP_ON_REGISTRY,                                                                                       \
+     HTTP_FOR_USERS,                                                                                         \
+     handle_schema_request,                                                                                  \
+     NULL,                                                                                                   \
+     HTTP_##method == HTTP_GET ? HTTP_NO_RECORDS : HTTP_WRITES_RECORDS},
+#include "broker/services/schemas/rest/schema_routes.def"
+#undef ROUTE
+};
+
+static const struct schema_operation operations[] = {
+#define ROUTE(method, path, ...) {__VA_ARGS__},
+#include "broker/services/schemas/rest/schema_routes.def"
+#undef ROUTE
+};
+
+#define ROUTE_COUNT (sizeof routes / sizeof routes[0])
+
+const struct http_route *schema_routes(unsigned *ret_count)
+{
+    *ret_count = ROUTE_COUNT;
+    return routes;
+}
+
+/* Other bytes would change on their way into the topic, and the GUID with them. */
+static bool is_utf8_body(struct str body)
+{
+    size_t length = 1;
+
+    for (size_t i = 0; i < body.length && length > 0; i += length)
+        length = utf8_length((const unsigned char *)body.at + i, body.length - i);
+    return length > 0;
+}
+
+static bool read_schema_body(struct schema_call *call)
+{
+    if ((call->http->route->method & (HTTP_POST | HTTP_PUT)) == 0)
+        return true;
+    call->body = json_checked(call->http->body);
+    if (json_kind(call->body) == '{' && is_utf8_body(call->body))
+        return true;
+    return schema_fail(call, SR_BAD_REQUEST, "The body must be a JSON object in UTF-8.");
+}
+
+static void serve_schema_request(struct http_call *http)
+{
+    struct schema_call *call = http->state;
+
+    /* the user's earlier requests may have used up the quota meanwhile */
+    if (clock_monotonic_us(http->admin->api->clock) - call->begun_us > LONG_WAIT_US &&
+        !http_admit_again(http))
+        return;
+    if (read_schema_body(call))
+        schema_run(call, &operations[http->route - routes]);
+    http_respond(http, schema_http_status(call->error), HTTP_REGISTRY_JSON);
+}
+
+/* What may parse a schema or wait for a leader runs on the user's share of the threads. */
+static void handle_schema_request(struct http_call *http)
+{
+    struct schema_call *call = arena_alloc(http->arena, sizeof *call);
+
+    if (!OPTION_NOW(http->options, registry_enable)) {
+        http_problem(http, 403, NULL, NULL,
+                     "the schema registry is disabled: penstock.registry.enable is false");
+        return;
+    }
+    if (call == NULL) {
+        api_no_memory(http);
+        return;
+    }
+    *call = (struct schema_call){.http = http,
+                                 .arena = http->arena,
+                                 .values = http->values,
+                                 .query = &http->query,
+                                 .begun_us = clock_monotonic_us(http->admin->api->clock),
+                                 .response = &http->response_body};
+    if (http_query_find(&http->query, "format").length == 0 &&
+        schema_run_from_memory(call, &operations[http->route - routes])) {
+        http_respond(http, 200, HTTP_REGISTRY_JSON);
+        return;
+    }
+    http->state = call;
+    http_suspend(http);
+    http_resume(http, serve_schema_request);
+}
+
+static const struct schema_operation *find_schema_getter(struct str path, struct arena *arena,
+                                                         struct str *ret_values)
+{
+    for (size_t i = 0; i < ROUTE_COUNT; i++) {
+        if (routes[i].method == HTTP_GET &&
+            http_path_matches(path, routes[i].path + strlen(HTTP_REGISTRY_PATH), arena, ret_values))
+            return &operations[i];
+    }
+    return NULL;
+}
+
+int schema_routes_get(struct http_call *http, const char *target, struct buf *body)
+{
+    struct str path = str_of_bytes(target, strcspn(target, "?"));
+    struct str query_text = str_of(target + path.length);
+    const struct schema_operation *operation = NULL;
+    struct str values[HTTP_VALUES_MAX];
+    struct http_query query;
+    struct schema_call call = {.http = http,
+                               .arena = arena_new(2 * SCHEMA_BYTES_MAX),
+                               .values = values,
+                               .query = &query,
+                               .begun_us = clock_monotonic_us(http->admin->api->clock),
+                               .response = body,
+                               .error = SR_NO_PATH};
+
+    if (call.arena == NULL)
+        return schema_http_status(SR_STORE_FAILED);
+    str_take_prefix(&query_text, "?");
+    if (http_query_parse(query_text, call.arena, &query))
+        operation = find_schema_getter(path, call.arena, values);
+    if (operation != NULL)
+        schema_run(&call, operation);
+    arena_free(call.arena);
+    return schema_http_status(call.error);
+}

@@ -1,0 +1,288 @@
+#include "broker/services/schemas/rest/schema_run.h"
+
+#include "broker/services/http/context.h"
+#include "broker/services/http/http_quota.h"
+#include "broker/core/options/options.h"
+#include "broker/services/schemas/schema_store.h"
+#include "broker/services/schemas/schema_topic.h"
+#include "broker/core/request/call_access.h"
+#include "broker/core/request/health.h"
+#include "broker/core/security/audit.h"
+#include "common/json/json_escape.h"
+#include "protocol/error_codes.h"
+
+#include <unistd.h>
+
+#define RETRIES_US        5000000 /* from the start of the request */
+#define RETRY_PAUSE_US    50000
+#define CONFLICT_PAUSE_US 500
+#define SUBJECT_BYTES_MAX 1024u
+
+static const struct api_env *env_of_schema_call(const struct schema_call *call)
+{
+    return call->http->admin->api;
+}
+
+static int64_t schema_call_now_us(const struct schema_call *call)
+{
+    return clock_monotonic_us(env_of_schema_call(call)->clock);
+}
+
+/* Takes over the state, which may be NULL. Returns whether the operation has succeeded. */
+static bool run_on_schema_state(struct schema_call *call, const struct schema_operation *operation,
+                                struct schema_state *state)
+{
+    schema_state_release(call->state);
+    call->state = state;
+    call->error = SR_OK;
+    call->event = NULL;
+    buf_reset(call->response);
+    schema_records_free(&call->records);
+    schema_records_init(&call->records, clock_wall_ms(env_of_schema_call(call)->clock));
+    return state != NULL && operation->run(call);
+}
+
+static bool has_schema_change(const struct schema_call *call)
+{
+    return call->error == SR_OK && (call->records.builder != NULL || call->records.status != PST_OK);
+}
+
+static void fail_for_schema_store(struct schema_call *call, int16_t error)
+{
+    const char *name = kafka_error_name(error);
+
+    if (error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE)
+        schema_fail(call, SR_TOO_LARGE,
+                    "The change is too large. Raise max.message.bytes of the topic _schemas.");
+    else if (error == KAFKA_INVALID_RECORD)
+        schema_fail(call, SR_STORE_FAILED,
+                    "The leader of _schemas has no built-in registry. Upgrade it, or move the partition.");
+    else if (error == KAFKA_KAFKA_STORAGE_ERROR)
+        schema_fail(call, SR_STORE_FAILED,
+                    "The topic _schemas is damaged, or its disk is full, stalled or offline. Run penstock "
+                    "cluster status.");
+    else if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+        schema_fail(call, SR_STORE_FAILED,
+                    "The topic _schemas cannot be created. It needs offsets.topic.replication.factor "
+                    "brokers; see the broker's log.");
+    else if (error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_REQUEST_TIMED_OUT)
+        schema_fail(call, SR_TIMED_OUT, "The change was not committed in time. Try again.");
+    else if (kafka_error_is_retriable(error))
+        schema_fail(call, SR_NO_LEADER,
+                    "The registry is not available (%s). Try again, or run penstock cluster status.", name);
+    else
+        schema_fail(call, SR_STORE_FAILED, "The broker cannot use the topic _schemas (%s).", name);
+}
+
+/* ---- changes; a function that returns KAFKA_NONE may have set the call's error ---- */
+
+static bool is_valid_new_subject(struct str subject)
+{
+    const unsigned char *at = (const unsigned char *)subject.at;
+    size_t length;
+
+    if (subject.length > SUBJECT_BYTES_MAX || str_starts_with(subject, ":."))
+        return false;
+    for (size_t i = 0; i < subject.length; i += length) {
+        length = utf8_length(at + i, subject.length - i);
+        if (length == 0 || !utf8_is_printable(at + i, length))
+            return false;
+    }
+    return true;
+}
+
+static bool allows_schema_change(struct schema_call *call)
+{
+    const char *flaw = schema_topic_flaw(env_of_schema_call(call));
+
+    if (!OPTION_NOW(call->http->options, http_write))
+        return schema_fail(call, SR_DENIED, "Changes over HTTP are disabled: penstock.http.write is false.");
+    if (call->http->route->method != HTTP_DELETE && !is_valid_new_subject(call->subject))
+        return schema_fail(call, SR_BAD_SUBJECT,
+                           "A subject has up to %u bytes of printable UTF-8, and no context (:.NAME:).",
+                           SUBJECT_BYTES_MAX);
+    if (acls_may_be_stale(env_of_schema_call(call)))
+        return schema_fail(call, SR_NO_LEADER,
+                           "This broker has lost contact with the controllers. Use another broker.");
+    if (schema_topic_is_foreign(env_of_schema_call(call)))
+        return schema_fail(call, SR_NOT_PERMITTED,
+                           "The topic _schemas may belong to another schema registry. Send changes to that "
+                           "one, or stop it and set flush.messages=1 on the topic.");
+    return flaw == NULL || schema_fail(call, SR_STORE_FAILED, "The topic _schemas %s.", flaw);
+}
+
+static int16_t admit_schema_change(struct schema_call *call)
+{
+    const struct api_env *api = env_of_schema_call(call);
+    bool is_owned;
+    int16_t error;
+
+    if (!allows_schema_change(call))
+        return KAFKA_NONE;
+    error = schema_topic_find_owner(api, call->arena, &is_owned);
+    if (error == KAFKA_NONE && is_owned)
+        schema_fail(call, SR_NOT_PERMITTED,
+                    "Another schema registry owns the topic _schemas: its group '%s' has members. Send "
+                    "changes to it, or stop it.",
+                    api->options->registry_other_group);
+    return error;
+}
+
+/* After most errors the records may be in the log, and a second deletion could take another version. */
+static int16_t append_schema_change(struct schema_call *call, struct schema_store *store)
+{
+    int16_t error = schema_log_append(&store->log, call->state, &call->records);
+    struct audit_text subject;
+
+    if (error == KAFKA_OFFSET_OUT_OF_RANGE)
+        return error;
+    if (error != KAFKA_NOT_ENOUGH_REPLICAS)
+        audit_change(
+            call->http->principal, call->event, "subject=\"%s\" %s%s%s",
+            audit_escape(call->subject, &subject), call->details,
+            error == KAFKA_NONE ? "" : " unconfirmed=", error == KAFKA_NONE ? "" : kafka_error_name(error));
+    if (error == KAFKA_NONE)
+        (void)http_quota_write(call->http, (int64_t)record_batch_builder_size(call->records.builder));
+    else if (call->http->route->method == HTTP_DELETE)
+        fail_for_schema_store(call, error);
+    return call->error == SR_OK ? error : KAFKA_NONE;
+}
+
+/* The first run has done the slow work, so a second one holds up the other changes only briefly. */
+static int16_t commit_in_turn(struct schema_call *call, const struct schema_operation *operation,
+                              struct schema_store *store)
+{
+    struct schema_state *state;
+    int16_t error = schema_store_read(store, schema_call_now_us(call), &state);
+
+    if (error == KAFKA_NONE && state != call->state)
+        run_on_schema_state(call, operation, schema_state_hold(state));
+    schema_state_release(state);
+    if (error != KAFKA_NONE || !has_schema_change(call))
+        return error;
+    if (uuid_is_zero(&call->state->leader.topic_id)) {
+        error = schema_topic_create(env_of_schema_call(call));
+        return error != KAFKA_NONE ? error : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    return allows_schema_change(call) ? append_schema_change(call, store) : KAFKA_NONE;
+}
+
+static int16_t commit_schema_change(struct schema_call *call, const struct schema_operation *operation,
+                                    struct schema_store *store)
+{
+    int16_t error = admit_schema_change(call);
+    struct schema_state *state = NULL;
+
+    if (error != KAFKA_NONE || call->error != SR_OK)
+        return error;
+    if (!schema_store_begin_change(store))
+        return KAFKA_REQUEST_TIMED_OUT;
+    error = commit_in_turn(call, operation, store);
+    schema_store_end_change(store);
+    if (error != KAFKA_NONE)
+        return error;
+    /* so that lookups by id at this broker see the change at once */
+    (void)schema_store_read(store, schema_call_now_us(call), &state);
+    schema_state_release(state);
+    schema_last_id_await_files(&store->last_id);
+    return KAFKA_NONE;
+}
+
+/* ---- attempts ---- */
+
+static bool names_fixed_version(const struct schema_call *call, const struct schema_operation *operation)
+{
+    int64_t number;
+
+    return (operation->flags & BY_NUMBER) != 0 && str_parse_i64(call->values[1], &number) && number > 0;
+}
+
+/* Requests queue for the threads, so their waits for a stalled disk would add up. One that has no time left
+ * therefore shares the timeout of another. */
+static int16_t commit_unless_overdue(struct schema_call *call, const struct schema_operation *operation,
+                                     struct schema_store *store)
+{
+    int16_t error;
+
+    if (store->timed_out_us - call->begun_us > RETRIES_US)
+        return KAFKA_REQUEST_TIMED_OUT;
+    error = commit_schema_change(call, operation, store);
+    if (error == KAFKA_REQUEST_TIMED_OUT)
+        store->timed_out_us = schema_call_now_us(call);
+    return error;
+}
+
+static int16_t attempt_schema_operation(struct schema_call *call, const struct schema_operation *operation,
+                                        int64_t since_us)
+{
+    struct schema_store *store = env_of_schema_call(call)->schema_store;
+    struct schema_state *state;
+    int16_t error = schema_store_read(store, since_us, &state);
+
+    if (error != KAFKA_NONE && !names_fixed_version(call, operation)) {
+        schema_state_release(state);
+        return error;
+    }
+    if (!run_on_schema_state(call, operation, state))
+        return error;
+    return has_schema_change(call) ? commit_unless_overdue(call, operation, store) : KAFKA_NONE;
+}
+
+static bool pause_for_schema_retry(const struct schema_call *call, int16_t error)
+{
+    bool is_conflict = error == KAFKA_OFFSET_OUT_OF_RANGE;
+
+    if (!is_conflict && (!kafka_error_is_retriable(error) || error == KAFKA_KAFKA_STORAGE_ERROR))
+        return false;
+    if (schema_call_now_us(call) - call->begun_us > RETRIES_US || call->http->health->state != HEALTH_SERVING)
+        return false;
+    usleep(is_conflict ? CONFLICT_PAUSE_US : RETRY_PAUSE_US);
+    return true;
+}
+
+static void run_on_current_schemas(struct schema_call *call, const struct schema_operation *operation)
+{
+    int16_t error = attempt_schema_operation(call, operation, call->begun_us);
+
+    while (error != KAFKA_NONE && pause_for_schema_retry(call, error))
+        error = attempt_schema_operation(call, operation, schema_call_now_us(call));
+    if (error != KAFKA_NONE)
+        fail_for_schema_store(call, error);
+}
+
+static bool admit_schema_operation(struct schema_call *call, const struct schema_operation *operation)
+{
+    bool has_subject = (operation->flags & OF_SUBJECT) != 0;
+
+    call->subject = has_subject ? schema_plain_subject(call->values[0]) : GLOBAL_SUBJECT;
+    if (has_subject && call->subject.length == 0)
+        return schema_fail(call, SR_BAD_SUBJECT, "The subject is empty.");
+    return operation->permission == ACL_NOTHING || schema_require(call, operation->permission, call->subject);
+}
+
+static void end_schema_run(struct schema_call *call)
+{
+    schema_records_free(&call->records);
+    call->records = (struct schema_records){0};
+    schema_state_release(call->state);
+    call->state = NULL;
+}
+
+bool schema_run_from_memory(struct schema_call *call, const struct schema_operation *operation)
+{
+    bool is_found;
+
+    if ((operation->flags & BY_ID) == 0 || schema_flag(call, "fetchMaxId"))
+        return false;
+    is_found =
+        run_on_schema_state(call, operation, schema_store_recent(env_of_schema_call(call)->schema_store));
+    end_schema_run(call);
+    return is_found;
+}
+
+void schema_run(struct schema_call *call, const struct schema_operation *operation)
+{
+    if (!schema_run_from_memory(call, operation) && admit_schema_operation(call, operation))
+        run_on_current_schemas(call, operation);
+    end_schema_run(call);
+}

@@ -1,0 +1,364 @@
+#include "broker/services/schemas/schema_log.h"
+
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/append_error.h"
+#include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/services/schemas/schema_replay.h"
+#include "broker/services/schemas/schema_wait.h"
+#include "broker/core/request/leader_fetch.h"
+#include "broker/core/request/leader_offsets.h"
+#include "common/os/logger.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/produce.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define SLICE_BYTES     (1u << 20)
+#define COMMIT_MS       5000
+#define PRODUCE_VERSION 13                 /* names the topic by its id */
+#define NEVER_OFFSET    (INT64_C(1) << 62) /* a condition that always fails, and so only syncs the log */
+
+static bool leads_schemas_here(const struct api_env *api, const struct schema_leader *leader)
+{
+    return leader->broker_id == api->node_id;
+}
+
+/* ---- appending ---- */
+
+/* The batch is treated like a duplicate of what is in the log, so the response waits for those records. */
+static void fail_append_condition(struct log_append *append, const struct log_offsets *offsets)
+{
+    append->outcome = APPEND_DUPLICATE;
+    append->base_offset = offsets->end;
+    append->end_offset = offsets->end;
+    append->log_start_offset = offsets->start;
+    append->wait_for_replicas = true;
+}
+
+/* The epoch is checked before the offsets are read, and again by the append, so no truncation is in between.
+ */
+static void append_if_log_ends_at(struct partition *partition, struct log_append *append, int64_t end)
+{
+    struct log_offsets offsets;
+
+    if (partition_check_leader(partition, append->leader_epoch) != KAFKA_NONE)
+        append->outcome = APPEND_STALE_LEADER;
+    else if (!partition_offsets(partition, &offsets))
+        append->outcome = APPEND_OFFLINE;
+    else if (offsets.end != end)
+        fail_append_condition(append, &offsets);
+    else
+        partition_append_blocking(partition, append);
+}
+
+void schema_log_accept(struct schema_log *log, struct partition *partition, struct log_append *append)
+{
+    struct record_batch_info batch;
+    bool has_condition = record_batch_read_header(append->bytes, append->size_bytes, &batch) == PST_OK &&
+                         batch.base_offset > 0;
+
+    pthread_mutex_lock(&log->append_lock);
+    if (has_condition) {
+        append->leader_epoch = batch.leader_epoch;
+        append->base_offset = -1;
+        append->append_time_ms = -1;
+        append->log_start_offset = -1;
+        record_batch_set_offsets(append->bytes, 0, -1);
+        append_if_log_ends_at(partition, append, batch.base_offset - 1);
+        record_batch_set_offsets(append->bytes, batch.base_offset, batch.leader_epoch);
+        append->wait_for_flush = true;
+    } else {
+        partition_append_blocking(partition, append);
+    }
+    pthread_mutex_unlock(&log->append_lock);
+    if (has_condition && append->outcome == APPEND_DUPLICATE && batch.base_offset < NEVER_OFFSET)
+        log->contended_us = clock_monotonic_us(log->api->clock);
+}
+
+struct conditional_batch {
+    const struct schema_leader *leader;
+    uint8_t *bytes;
+    uint32_t size_bytes;
+    bool is_replicated; /* as with acks=all */
+    int64_t found_end;  /* out: where the log ended */
+};
+
+/* A worker appends, because a write to a stalled disk cannot be given up. */
+struct local_commit {
+    struct schema_wait wait;
+    struct worker_job job;
+    struct schema_log *log;
+    struct partition *partition; /* a reference */
+    bool is_replicated;
+    struct log_append append;
+    struct pending_ack ack;
+    uint8_t bytes[];
+};
+
+static void end_local_commit(struct pending_ack *ack, int16_t error)
+{
+    struct local_commit *commit = CONTAINER_OF(ack, struct local_commit, ack);
+
+    partition_unref(commit->partition);
+    schema_wait_end(&commit->wait, error, commit->append.base_offset);
+}
+
+static void run_local_commit(struct worker_job *job)
+{
+    struct local_commit *commit = CONTAINER_OF(job, struct local_commit, job);
+    int16_t error;
+
+    schema_log_accept(commit->log, commit->partition, &commit->append);
+    free(commit->append.bad);
+    error = error_of_append(commit->append.outcome);
+    if (error != KAFKA_NONE) {
+        end_local_commit(&commit->ack, error);
+        return;
+    }
+    commit->ack = pending_ack_of(&commit->append);
+    commit->ack.replicated &= commit->is_replicated;
+    commit->ack.deadline_us = clock_monotonic_us(commit->log->api->clock) + COMMIT_MS * 1000;
+    commit->ack.done = end_local_commit;
+    partition_await_ack(commit->partition, &commit->ack);
+}
+
+static int16_t commit_to_partition(struct schema_log *log, struct partition *partition,
+                                   struct conditional_batch *batch)
+{
+    struct local_commit *commit = schema_wait_new(sizeof *commit + batch->size_bytes);
+
+    if (commit == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    memcpy(commit->bytes, batch->bytes, batch->size_bytes);
+    commit->job = (struct worker_job){.run = run_local_commit, .ordering_key = (uintptr_t)log};
+    commit->log = log;
+    commit->partition = partition_ref(partition);
+    commit->is_replicated = batch->is_replicated;
+    commit->append = (struct log_append){
+        .bytes = commit->bytes, .size_bytes = batch->size_bytes, .origin = APPEND_FROM_CLIENT};
+    workers_submit(log->api->workers, &commit->job);
+    return schema_wait_for(&commit->wait, log->api, &batch->found_end);
+}
+
+static int16_t commit_schemas_here(struct schema_log *log, struct conditional_batch *batch)
+{
+    struct partition *partition;
+    int16_t error;
+
+    if (registry_find_by_id(log->api->registry, &batch->leader->topic_id, 0, &partition) != PST_OK)
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    error = partition_check_write(partition, batch->is_replicated);
+    if (error == KAFKA_NONE && partition_is_stalled(partition))
+        error = KAFKA_KAFKA_STORAGE_ERROR;
+    if (error == KAFKA_NONE)
+        error = commit_to_partition(log, partition, batch);
+    partition_unref(partition);
+    return error;
+}
+
+static int16_t commit_schemas_elsewhere(const struct api_env *api, struct conditional_batch *batch)
+{
+    struct produce_request_partition_produce_data data = {
+        .records = {.at = batch->bytes, .length = batch->size_bytes}};
+    struct produce_request_topic_produce_data topic = {.name = STR_LITERAL(SCHEMAS_TOPIC),
+                                                       .topic_id = batch->leader->topic_id,
+                                                       .partition_data = &data,
+                                                       .partition_data_count = 1};
+    struct produce_request request = {.acks = batch->is_replicated ? -1 : 1,
+                                      .timeout_ms = COMMIT_MS,
+                                      .topic_data = &topic,
+                                      .topic_data_count = 1};
+    struct produce_response response = {0};
+    struct peer_call call = {batch->leader->broker_id, API_PRODUCE, PRODUCE_VERSION, &request,
+                             .response = &response};
+    struct peer_calls calls = {.api = api, .at = &call, .count = 1, .timeout_ms = COMMIT_MS + PEER_CALL_MS};
+    struct arena *arena = arena_new(SLICE_BYTES);
+    int16_t error = KAFKA_NETWORK_EXCEPTION;
+
+    if (arena == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    peer_calls_run(&calls, arena);
+    if (call.status == PST_OK && response.responses_count == 1 &&
+        response.responses[0].partition_responses_count == 1) {
+        error = response.responses[0].partition_responses[0].error_code;
+        batch->found_end = response.responses[0].partition_responses[0].base_offset;
+    }
+    arena_free(arena);
+    return error;
+}
+
+static int16_t commit_schemas_at(struct schema_log *log, const struct schema_leader *leader, int64_t end,
+                                 struct schema_records *records)
+{
+    struct conditional_batch batch = {.leader = leader, .is_replicated = end != NEVER_OFFSET};
+    struct str bytes;
+    int16_t error;
+
+    if (records->status != PST_OK || record_batch_builder_finish(records->builder, &bytes) != PST_OK)
+        return records->status == PST_FULL ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_UNKNOWN_SERVER_ERROR;
+    batch.bytes = (uint8_t *)(uintptr_t)bytes.at;
+    batch.size_bytes = (uint32_t)bytes.length;
+    record_batch_set_offsets(batch.bytes, end + 1, leader->epoch);
+    error = leads_schemas_here(log->api, leader) ? commit_schemas_here(log, &batch)
+                                                 : commit_schemas_elsewhere(log->api, &batch);
+    return error == KAFKA_NONE && batch.found_end != end ? KAFKA_OFFSET_OUT_OF_RANGE : error;
+}
+
+int16_t schema_log_append(struct schema_log *log, const struct schema_state *state,
+                          struct schema_records *records)
+{
+    return commit_schemas_at(log, &state->leader, state->end_offset, records);
+}
+
+/* A leader without followers shows records before it has synced them. A client that learned an id from such a
+ * record could see it go to another schema after a power loss. */
+static int16_t sync_schema_log(struct schema_log *log, const struct schema_state *state)
+{
+    struct schema_records records;
+    int16_t error;
+
+    schema_records_init(&records, clock_wall_ms(log->api->clock));
+    schema_records_put_last_id(&records, state->last_id);
+    error = commit_schemas_at(log, &state->leader, NEVER_OFFSET, &records);
+    schema_records_free(&records);
+    /* a leader that knows no conditions takes none of our changes either */
+    return error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_INVALID_RECORD ? KAFKA_NONE : error;
+}
+
+/* ---- reading ---- */
+
+static int16_t find_schema_range_here(const struct api_env *api, struct schema_log_range *range)
+{
+    struct partition *partition;
+    struct log_offsets offsets;
+    enum pst_status status;
+
+    if (registry_find_by_id(api->registry, &range->leader.topic_id, 0, &partition) != PST_OK)
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    range->leader.epoch = partition_leader_epoch(partition);
+    status = partition_leader_offsets(partition, &offsets);
+    partition_unref(partition);
+    if (status != PST_OK)
+        return status == PST_AGAIN ? KAFKA_LEADER_NOT_AVAILABLE : KAFKA_KAFKA_STORAGE_ERROR;
+    range->start = offsets.start;
+    range->end = offsets.last_stable;
+    return KAFKA_NONE;
+}
+
+static int16_t find_schema_range_elsewhere(const struct api_env *api, struct schema_log_range *range)
+{
+    struct leader_offsets offsets;
+
+    range->start = -1;
+    range->end = -1;
+    leader_offsets_begin(&offsets, api, NULL);
+    offsets.reads_committed = true;
+    leader_offsets_want(&offsets, STR_LITERAL(SCHEMAS_TOPIC), 0, TIME_EARLIEST, &range->start);
+    leader_offsets_want(&offsets, STR_LITERAL(SCHEMAS_TOPIC), 0, TIME_LATEST, &range->end);
+    leader_offsets_end(&offsets);
+    return range->start < 0 || range->end < range->start ? KAFKA_LEADER_NOT_AVAILABLE : KAFKA_NONE;
+}
+
+int16_t schema_log_find_range(const struct schema_log *log, struct schema_log_range *ret)
+{
+    const struct api_env *api = log->api;
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    const struct metadata_topic *topic = metadata_topic_find(image, STR_LITERAL(SCHEMAS_TOPIC));
+
+    *ret = (struct schema_log_range){0};
+    if (topic != NULL && topic->partition_count > 0) {
+        ret->leader.topic_id = topic->id;
+        ret->leader.broker_id = api->peers == NULL ? api->node_id : topic->partitions[0]->leader;
+        ret->leader.epoch = topic->partitions[0]->leader_epoch;
+    }
+    metadata_release(image);
+    if (uuid_is_zero(&ret->leader.topic_id))
+        return KAFKA_NONE;
+    return leads_schemas_here(api, &ret->leader) ? find_schema_range_here(api, ret)
+                                                 : find_schema_range_elsewhere(api, ret);
+}
+
+static enum pst_status replay_schema_slice(struct batch_reader *reader, struct schema_state *state,
+                                           int64_t *count)
+{
+    struct arena *scratch = arena_new(INT32_MAX);
+    enum pst_status status = scratch == NULL ? PST_NOMEM : PST_OK;
+
+    while (status == PST_OK && (status = batch_reader_committed_record(reader)) == PST_OK) {
+        const char *problem;
+
+        status = schema_replay(state, &reader->record, scratch, &problem);
+        if (status == PST_INVALID) {
+            LOG_WARN("registry.skipped", "offset=%" PRId64 " reason=\"%s\"", reader->record.offset, problem);
+            status = PST_OK;
+        }
+        reader->offset = reader->record.offset + 1;
+        ++*count;
+        arena_clear(scratch);
+    }
+    arena_free(scratch);
+    return status == PST_EOF ? PST_OK : status;
+}
+
+/* A log ends with a gap once an operator has given up its last batch. Only the leader can tell, because a
+ * Fetch response is also empty under a quota or from a stalled disk. */
+static bool is_in_final_gap(const struct batch_reader *reader)
+{
+    const struct log_fetch *fetch = &reader->read.fetch;
+
+    return reader->partition != NULL && fetch->slice.length_bytes == 0 &&
+           fetch->end_offset >= reader->end_offset;
+}
+
+static enum pst_status replay_schema_slices(const struct api_env *api, struct batch_reader *reader,
+                                            struct schema_state *state, int64_t *count)
+{
+    const struct leader_fetch fetch = {.topic = STR_LITERAL(SCHEMAS_TOPIC), .length_max = SLICE_BYTES};
+    enum pst_status status = PST_OK;
+
+    while (status == PST_OK && reader->offset < reader->end_offset) {
+        int64_t before = reader->offset;
+
+        status = reader->partition != NULL ? batch_reader_open(reader, SLICE_BYTES)
+                                           : leader_fetch(api, &fetch, reader);
+        if (status == PST_OK && is_in_final_gap(reader))
+            break;
+        if (status == PST_OK)
+            status = replay_schema_slice(reader, state, count);
+        if (status == PST_OK &&
+            reader->offset == before) /* compaction keeps the last batch, so it must come */
+            status = PST_AGAIN;
+    }
+    return status;
+}
+
+int16_t schema_log_replay(struct schema_log *log, struct schema_state *state, int64_t end, int64_t *ret_count)
+{
+    struct batch_reader reader = BATCH_READER(.view = VIEW_LAST_STABLE, .shows_expired = true,
+                                              .may_block = true, .offset = state->end_offset);
+    enum pst_status status = PST_OK;
+
+    *ret_count = 0;
+    if (state->end_offset == end)
+        return KAFKA_NONE;
+    reader.end_offset = end;
+    if (leads_schemas_here(log->api, &state->leader))
+        status = registry_find_by_id(log->api->registry, &state->leader.topic_id, 0, &reader.partition);
+    if (status == PST_OK)
+        status = replay_schema_slices(log->api, &reader, state, ret_count);
+    batch_reader_free(&reader);
+    partition_unref(reader.partition);
+    state->end_offset = end;
+    if (status == PST_OK)
+        return sync_schema_log(log, state);
+    LOG_WARN("registry.unreadable", "offset=%" PRId64 " reason=\"%s\"", reader.offset,
+             pst_status_text(status));
+    if (status == PST_CORRUPT || status == PST_IO)
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    return status == PST_NOMEM || status == PST_FULL ? KAFKA_UNKNOWN_SERVER_ERROR
+                                                     : KAFKA_LEADER_NOT_AVAILABLE;
+}

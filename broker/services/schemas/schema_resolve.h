@@ -1,0 +1,27 @@
+/* Parses versions together with what they refer to. Thread: any but an event loop. */
+#ifndef PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_RESOLVE_H
+#define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_RESOLVE_H
+
+#include "broker/services/schemas/schema_state.h"
+
+enum schema_checks {
+    SCHEMA_AS_STORED,     /* accepts whatever has a clear meaning */
+    SCHEMA_AS_NEW,        /* applies the format's rules, but accepts any Avro default, as Confluent does */
+    SCHEMA_AS_NORMALIZED, /* applies all of them */
+};
+
+/* The result lives in the arena. Returns false after appending to `reason`, which may be NULL. */
+MUST_CHECK bool schema_resolve(const struct schema_state *state, const struct schema_version *version,
+                               enum schema_checks checks, struct arena *arena, struct parsed_schema *ret,
+                               struct buf *reason);
+/* Returns the text in the arena, or a null string if it does not fit. */
+struct str schema_text_in_form(const struct parsed_schema *schema, enum schema_form form,
+                               struct arena *arena);
+
+/* Hashes a text in normal form. Returns false if out of memory. */
+MUST_CHECK bool schema_digest_of(struct str text, uint8_t ret[SCHEMA_DIGEST_BYTES]);
+/* Whether a version of the state has this normal form. Only the first call for a version parses it. */
+bool schema_has_normal_form(const struct schema_state *state, struct schema_version *version,
+                            const uint8_t digest[SCHEMA_DIGEST_BYTES]);
+
+#endif

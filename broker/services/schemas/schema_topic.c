@@ -1,0 +1,164 @@
+#include "broker/services/schemas/schema_topic.h"
+
+#include "broker/core/coordinator/coordinator.h"
+#include "broker/core/group/core/group.h"
+#include "broker/core/group/core/table.h"
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/own_topics.h"
+#include "broker/core/options/options.h"
+#include "broker/services/schemas/schema_state.h"
+#include "broker/services/schemas/schema_wait.h"
+#include "broker/core/request/peer_calls.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/describe_groups.h"
+
+#define DESCRIBE_GROUPS_VERSION 5 /* the last in which an unknown group is no error */
+
+static void end_schema_topic_creation(void *wait)
+{
+    schema_wait_end(wait, KAFKA_NONE, 0);
+}
+
+int16_t schema_topic_create(const struct api_env *api)
+{
+    struct schema_wait *wait = schema_wait_new(sizeof *wait);
+    const struct own_topic wanted = {.kind = OWN_TOPIC_SCHEMAS,
+                                     .name = STR_LITERAL(SCHEMAS_TOPIC),
+                                     .metadata = api->metadata,
+                                     .options = api->options,
+                                     .control = api->control,
+                                     .done = end_schema_topic_creation,
+                                     .arg = wait};
+
+    if (wait == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    if (!own_topic_create(&wanted))
+        schema_wait_end(wait, KAFKA_UNKNOWN_SERVER_ERROR, 0);
+    return schema_wait_for(wait, api, NULL);
+}
+
+bool schema_topic_exists(const struct api_env *api)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    bool exists = metadata_topic_find(image, STR_LITERAL(SCHEMAS_TOPIC)) != NULL;
+
+    metadata_release(image);
+    return exists;
+}
+
+static const char *find_schema_topic_flaw(const struct metadata_image *image, struct str name)
+{
+    const struct metadata_topic *topic = metadata_topic_find(image, name);
+    const struct metadata_configs *own = metadata_configs_find(image, METADATA_RESOURCE_TOPIC, name);
+
+    if (topic == NULL)
+        return NULL;
+    if (topic->partition_count > 1)
+        return "has more than one partition; create it again with one";
+    if (!str_equal_text(config_own_value(TOPIC_CLEANUP_POLICY, own), "compact"))
+        return "could lose schemas to retention; set its cleanup.policy to compact";
+    if (extra_config_number(image, EXTRA_TOPIC_TTL_MS, name) > 0)
+        return "hides old schemas; remove its penstock.ttl.ms";
+    return NULL;
+}
+
+const char *schema_topic_flaw(const struct api_env *api)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    const char *flaw = find_schema_topic_flaw(image, STR_LITERAL(SCHEMAS_TOPIC));
+
+    metadata_release(image);
+    return flaw;
+}
+
+/* ---- another registry ---- */
+
+/* Its group is no proof: it is empty while that registry restarts, and may have any name. Without the
+ * setting, followers do not sync, and one that leads after a power loss could give out an id again. */
+bool schema_topic_is_foreign(const struct api_env *api)
+{
+    const struct str name = STR_LITERAL(SCHEMAS_TOPIC);
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    const struct metadata_configs *own = metadata_configs_find(image, METADATA_RESOURCE_TOPIC, name);
+    bool is_foreign = metadata_topic_find(image, name) != NULL &&
+                      !str_equal_text(config_own_value(TOPIC_FLUSH_MESSAGES, own), "1");
+
+    metadata_release(image);
+    return is_foreign;
+}
+
+struct owner_query {
+    struct schema_wait wait;
+    struct shard_request request;
+    struct str group; /* points into the options */
+    bool has_members;
+};
+
+static void run_owner_query(struct shard *shard, struct shard_request *request)
+{
+    struct owner_query *query = CONTAINER_OF(request, struct owner_query, request);
+    const struct group *group = hashmap_get(group_table(shard)->groups, query->group);
+
+    query->has_members = group != NULL && group->protocol->member_count(group) > 0;
+    request->sent(request, KAFKA_NONE);
+}
+
+static void end_owner_query(struct shard_request *request, int16_t error)
+{
+    struct owner_query *query = CONTAINER_OF(request, struct owner_query, request);
+
+    schema_wait_end(&query->wait, error, query->has_members);
+}
+
+/* group_snapshot_named would take a partition that is still loading for an empty one. */
+static int16_t find_registry_owner_here(const struct api_env *api, struct str group, bool *ret)
+{
+    struct owner_query *query = schema_wait_new(sizeof *query);
+    int64_t has_members;
+    int16_t error;
+
+    if (query == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    query->request = (struct shard_request){.run = run_owner_query, .sent = end_owner_query};
+    query->group = group;
+    error = coordinator_submit(api->groups, coordinator_partition_of(api->groups, group), &query->request);
+    if (error != KAFKA_NONE)
+        end_owner_query(&query->request, error);
+    error = schema_wait_for(&query->wait, api, &has_members);
+    *ret = has_members != 0;
+    return error;
+}
+
+static int16_t find_registry_owner_at(const struct api_env *api, int32_t broker_id, struct str group,
+                                      struct arena *arena, bool *ret)
+{
+    const struct describe_groups_request request = {.groups = &group, .groups_count = 1};
+    struct describe_groups_response response = {0};
+    struct peer_call call = {broker_id, API_DESCRIBE_GROUPS, DESCRIBE_GROUPS_VERSION, &request,
+                             .response = &response};
+    struct peer_calls calls = {.api = api, .at = &call, .count = 1, .timeout_ms = PEER_CALL_MS};
+
+    peer_calls_run(&calls, arena);
+    if (call.status != PST_OK || response.groups_count != 1)
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    *ret = response.groups[0].members_count > 0;
+    return response.groups[0].error_code;
+}
+
+int16_t schema_topic_find_owner(const struct api_env *api, struct arena *arena, bool *ret_is_owned)
+{
+    struct str group = str_of(api->options->registry_other_group);
+    int32_t broker_id;
+
+    *ret_is_owned = false;
+    if (group.length == 0 || coordinator_partition_count(api->groups) == 0)
+        return KAFKA_NONE;
+    broker_id = coordinator_broker_of(api->metadata, "__consumer_offsets", group);
+    if (api->peers == NULL || broker_id == api->node_id)
+        return find_registry_owner_here(api, group, ret_is_owned);
+    if (broker_id == METADATA_NO_LEADER)
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    return find_registry_owner_at(api, broker_id, group, arena, ret_is_owned);
+}

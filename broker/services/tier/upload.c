@@ -1,0 +1,152 @@
+/* Uploads one segment of a partition. The next one joins the end of the queue, so partitions take turns. */
+#include "broker/services/tier/tier_internal.h"
+
+#include "common/minmax.h"
+#include "common/os/logger.h"
+
+#include <inttypes.h>
+#include <sched.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define UPLOAD_NICENESS 10 /* under SCHED_IDLE, a busy broker would never upload, and fill its disk */
+#define UPLOAD_RETRY_US 1000000
+
+/* A thread under SCHED_BATCH does not preempt others when it wakes. A refusal only costs latency. */
+void tier_lower_priority(void)
+{
+    static _Thread_local bool is_lowered;
+
+    if (is_lowered)
+        return;
+    is_lowered = true;
+    if (sched_getscheduler(0) == SCHED_OTHER)
+        (void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
+    (void)setpriority(PRIO_PROCESS, (id_t)gettid(),
+                      getpriority(PRIO_PROCESS, (id_t)gettid()) + UPLOAD_NICENESS);
+}
+
+static void note_running_upload(struct tier_task *task, bool is_running)
+{
+    pthread_mutex_lock(&task->tier->lock);
+    if (is_running)
+        list_push_back(&task->tier->uploading, &task->uploading_link);
+    else
+        list_remove(&task->uploading_link);
+    pthread_mutex_unlock(&task->tier->lock);
+}
+
+bool tier_is_uploading(struct tier *tier, const struct uuid *topic_id)
+{
+    bool is_uploading = false;
+
+    pthread_mutex_lock(&tier->lock);
+    LIST_FOR_EACH (link, &tier->uploading) {
+        const struct tier_task *task = CONTAINER_OF(link, struct tier_task, uploading_link);
+
+        is_uploading |= uuid_equal(&task->partition->topic_id, topic_id);
+    }
+    pthread_mutex_unlock(&tier->lock);
+    return is_uploading;
+}
+
+static enum pst_status put_segment_object(struct tier_task *task, const struct log_upload *upload,
+                                          struct store_error *error)
+{
+    const struct store_body body = {.fd = upload->fd,
+                                    .file_bytes = upload->object.log_bytes,
+                                    .tail = buf_view(&upload->encoded_tail),
+                                    .has_crc = true,
+                                    .crc = upload->crc};
+    struct tier_key key = remote_log_key(&task->remote, &upload->object);
+    enum pst_status status = tier_check_owner(task->tier, error);
+
+    if (status == PST_OK)
+        status = store_put(task->tier->env.store, key.text, &body, error);
+    if (status != PST_OK)
+        return status;
+    task->uploaded = upload->object;
+    LOG_DEBUG("tier.uploaded", "key=%s", key.text);
+    return PST_OK;
+}
+
+/* Returns PST_CLOSED if there is nothing to do. */
+static enum pst_status upload_next_segment(struct tier_task *task, struct store_error *error)
+{
+    struct partition *partition = task->partition;
+    struct log_upload upload;
+    enum pst_status status = task->tier->is_stopping ? PST_CLOSED : PST_OK;
+
+    if (status == PST_OK && task->upload_failed_us != 0) /* while the store is down, spare the disk */
+        status = tier_check_owner(task->tier, error);
+    if (status != PST_OK)
+        return status;
+    status = partition_prepare_upload(partition, task->upload_from, task->tier->env.options->tier_chunk_bytes,
+                                      &upload);
+    if (status == PST_OK) {
+        status = put_segment_object(task, &upload, error);
+    } else if (status == PST_NOT_FOUND) {
+        task->held_offset = task->upload_from;
+        status = PST_CLOSED;
+    } else {
+        store_fail(error, status,
+                   "run penstock status; the uploads continue once the log is readable or repaired",
+                   "cannot upload %s-%d from offset %" PRId64 ": %s", partition->topic, partition->index,
+                   task->upload_from, pst_status_text(status));
+    }
+    log_upload_free(&upload);
+    return status;
+}
+
+static void run_segment_upload(struct worker_job *job)
+{
+    struct tier_task *task = CONTAINER_OF(job, struct tier_task, upload);
+    struct store_error error = {0};
+    enum pst_status status;
+
+    tier_lower_priority();
+    note_running_upload(task, true);
+    status = upload_next_segment(task, &error);
+    note_running_upload(task, false);
+    tier_note_outcome(task->tier, &task->upload_failed_us, status, &error);
+    if (status != PST_OK && status != PST_CLOSED)
+        task->upload_retry_us = tier_now_us() + min_i64(UPLOAD_RETRY_US, task->tier->interval_us);
+    task->upload_state = status == PST_OK ? UPLOAD_DONE : UPLOAD_IDLE;
+    if (status == PST_OK)
+        (void)tier_queue_round(task);
+    partition_unref(task->partition);
+}
+
+void tier_collect_upload(struct tier_round *round)
+{
+    struct tier_task *task = round->task;
+    bool fits;
+
+    if (task->upload_state != UPLOAD_DONE)
+        return;
+    fits = partition_object_fits(round->partition, &task->uploaded, false);
+    if (!remote_log_add(&task->remote, &task->uploaded, fits ? ENTRY_COUNTS : ENTRY_UNDECIDED))
+        return;
+    if (!fits)
+        task->upload_retry_us = tier_now_us() + min_i64(UPLOAD_RETRY_US, round->tier->interval_us);
+    task->upload_state = UPLOAD_IDLE;
+}
+
+void tier_begin_upload(struct tier_round *round)
+{
+    struct tier_task *task = round->task;
+    int64_t offset = catalog_covered_end(round->objects, round->offsets.local_start);
+
+    if (!partition_uploads_segments(round->partition, &round->config) || task->upload_state != UPLOAD_IDLE)
+        return;
+    if (offset >= partition_upload_backlog(round->partition, offset).active_offset) {
+        task->upload_failed_us = 0;
+        return;
+    }
+    if (tier_now_us() < task->upload_retry_us)
+        return;
+    task->upload_from = offset;
+    task->upload.run = run_segment_upload;
+    task->upload_state = UPLOAD_BUSY;
+    (void)tier_submit_for(task, round->tier->uploads, &task->upload);
+}

@@ -1,0 +1,158 @@
+#include "broker/tools/data_dir.h"
+
+#include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/incarnation.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/options/cluster_options.h"
+#include "broker/tools/file_tree.h"
+#include "common/minmax.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+static const char *const data_checkpoint_files[DATA_CHECKPOINT_COUNT] = {
+    [DATA_RECOVERY_POINT] = CHECKPOINT_RECOVERY_POINT_FILE,
+    [DATA_LOG_START] = CHECKPOINT_LOG_START_FILE,
+    [DATA_CLEANED] = CHECKPOINT_CLEANER_FILE,
+    [DATA_HIGH_WATERMARK] = CHECKPOINT_HIGH_WATERMARK_FILE,
+};
+
+static bool exclude_broker(const struct cli *cli, struct data_dir *dir, bool locks)
+{
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    char path[PATH_MAX];
+
+    dir->lock_fd =
+        open(tree_path(dir->path, ".lock", path), (locks ? O_RDWR | O_CREAT : O_RDONLY) | O_CLOEXEC, 0644);
+    if (dir->lock_fd < 0 && locks) {
+        cli_error(cli, "%s: %s", path, strerror(errno));
+        return false;
+    }
+    if (locks ? fcntl(dir->lock_fd, F_OFD_SETLK, &whole) == 0
+              : dir->lock_fd < 0 || fcntl(dir->lock_fd, F_GETLK, &whole) != 0 || whole.l_type == F_UNLCK)
+        return true;
+    cli_error(cli, "%s: in use by a running broker; stop it first", dir->path);
+    return false;
+}
+
+static void read_data_dir(struct data_dir *dir)
+{
+    char path[PATH_MAX];
+    const char *reason;
+
+    dir->clean = clean_shutdown_exists(dir->path);
+    dir->is_member = incarnation_was_here(tree_path(dir->path, METADATA_DIR_NAME, path)) ||
+                     (data_dir_has(dir, CONTROLLER_DIR_NAME) && !data_dir_has(dir, METADATA_DIR_NAME));
+    dir->meta_status = meta_properties_load(dir->path, &dir->meta, &reason);
+    for (int i = 0; i < DATA_CHECKPOINT_COUNT; i++) {
+        enum pst_status status =
+            offset_checkpoint_load(dir->path, data_checkpoint_files[i], &dir->checkpoints[i], &reason);
+
+        if (status != PST_OK && status != PST_NOT_FOUND)
+            dir->bad_checkpoint = data_checkpoint_files[i];
+    }
+    dir->partition_count = data_dir_has(dir, METADATA_DIR_NAME);
+    for (int i = 0; i < dir->entry_count; i++)
+        dir->partition_count += data_is_partition(dir->entries[i]->d_name);
+}
+
+static int is_folder_entry(const struct dirent *entry)
+{
+    return entry->d_type != DT_REG && entry->d_name[0] != '.';
+}
+
+bool data_dir_open(const struct cli *cli, const char *path, enum data_access access, struct data_dir *ret)
+{
+    *ret = (struct data_dir){.path = realpath(path, NULL), .lock_fd = -1};
+    if (ret->path != NULL && access != DATA_READ_LIVE && !exclude_broker(cli, ret, access == DATA_WRITE))
+        return false;
+    if (ret->path == NULL ||
+        (ret->entry_count = scandir(ret->path, &ret->entries, is_folder_entry, alphasort)) < 0) {
+        cli_error(cli, "%s: %s", path, strerror(errno));
+        return false;
+    }
+    read_data_dir(ret);
+    return true;
+}
+
+void data_dir_close(struct data_dir *dir)
+{
+    if (dir->path == NULL)
+        return;
+    if (dir->lock_fd >= 0)
+        close(dir->lock_fd);
+    for (int i = 0; i < DATA_CHECKPOINT_COUNT; i++)
+        offset_checkpoint_free(dir->checkpoints[i]);
+    for (int i = 0; i < dir->entry_count; i++)
+        free(dir->entries[i]);
+    free(dir->entries);
+    free(dir->path);
+    dir->path = NULL;
+}
+
+bool data_is_partition(const char *name)
+{
+    struct str topic;
+    int32_t partition;
+
+    return strcmp(name, METADATA_DIR_NAME) != 0 && log_dir_name_parse(str_of(name), &topic, &partition);
+}
+
+bool data_dir_has(const struct data_dir *dir, const char *name)
+{
+    char path[PATH_MAX];
+
+    return access(tree_path(dir->path, name, path), F_OK) == 0;
+}
+
+static int64_t checkpointed_offset(const struct data_dir *dir, enum data_checkpoint kind, const char *name)
+{
+    struct str topic;
+    int32_t partition;
+
+    if (dir->checkpoints[kind] == NULL || !log_dir_name_parse(str_of(name), &topic, &partition))
+        return -1;
+    return offset_checkpoint_find(dir->checkpoints[kind], topic, partition);
+}
+
+struct log_opening data_dir_opening(const struct data_dir *dir, const char *name)
+{
+    return (struct log_opening){
+        .clean = dir->clean,
+        .recovery_point = max_i64(checkpointed_offset(dir, DATA_RECOVERY_POINT, name), 0),
+        .log_start_checkpoint = checkpointed_offset(dir, DATA_LOG_START, name),
+        .cleaner_checkpoint = checkpointed_offset(dir, DATA_CLEANED, name),
+        .high_watermark_checkpoint = checkpointed_offset(dir, DATA_HIGH_WATERMARK, name)};
+}
+
+enum pst_status data_dir_set_offset(struct data_dir *dir, enum data_checkpoint kind, const char *name,
+                                    int64_t offset)
+{
+    struct offset_checkpoint *old = dir->checkpoints[kind];
+    struct offset_checkpoint *changed;
+    enum pst_status status;
+    struct str topic;
+    int32_t partition;
+
+    if (checkpointed_offset(dir, kind, name) == offset ||
+        !log_dir_name_parse(str_of(name), &topic, &partition))
+        return PST_OK;
+    changed = offset_checkpoint_new();
+    if (changed == NULL)
+        return PST_NOMEM;
+    status = offset < 0 ? PST_OK : offset_checkpoint_add(changed, topic, partition, offset);
+    for (unsigned i = 0; old != NULL && i < offset_checkpoint_count(old) && status == PST_OK; i++) {
+        struct offset_checkpoint_entry entry = offset_checkpoint_entry(old, i);
+
+        if (entry.partition != partition || !str_equal(entry.topic, topic))
+            status = offset_checkpoint_add(changed, entry.topic, entry.partition, entry.offset);
+    }
+    offset_checkpoint_sort(changed);
+    if (status == PST_OK)
+        status = offset_checkpoint_save(changed, &posix_files, dir->path, data_checkpoint_files[kind]);
+    dir->checkpoints[kind] = status == PST_OK ? changed : old;
+    offset_checkpoint_free(status == PST_OK ? old : changed);
+    return status;
+}

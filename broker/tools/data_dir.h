@@ -1,0 +1,55 @@
+/* A data directory, or a backup of one, as the commands that run without a broker see it. Main thread only.
+ */
+#ifndef PENSTOCK_BROKER_TOOLS_DATA_DIR_H
+#define PENSTOCK_BROKER_TOOLS_DATA_DIR_H
+
+#include "broker/core/log/files/checkpoint.h"
+#include "broker/core/log/files/meta_properties.h"
+#include "broker/core/log/log.h"
+#include "client/cli/core/cli.h"
+
+#include <dirent.h>
+#include <limits.h>
+
+enum data_checkpoint {
+    DATA_RECOVERY_POINT,
+    DATA_LOG_START,
+    DATA_CLEANED,
+    DATA_HIGH_WATERMARK,
+    DATA_CHECKPOINT_COUNT
+};
+
+struct data_dir {
+    char *path; /* absolute; NULL: the directory is not open */
+    int lock_fd;
+    bool clean;
+    bool is_member;              /* it shows that its broker belongs to a cluster */
+    enum pst_status meta_status; /* of loading `meta` */
+    struct meta_properties meta;
+    struct offset_checkpoint *checkpoints[DATA_CHECKPOINT_COUNT]; /* NULL: missing or damaged */
+    const char *bad_checkpoint;                                   /* the name of a damaged one, or NULL */
+    struct dirent **entries;                                      /* sorted by name */
+    int entry_count;
+    unsigned partition_count; /* of folders, with that of the metadata */
+};
+
+enum data_access {
+    DATA_READ_LIVE, /* a broker may be running */
+    DATA_READ,
+    DATA_WRITE, /* takes the broker's lock */
+};
+
+/* Returns false after printing an error. The caller closes *ret in either case. */
+bool data_dir_open(const struct cli *cli, const char *path, enum data_access access, struct data_dir *ret);
+void data_dir_close(struct data_dir *dir);
+
+/* Whether `name` is that of a topic's partition, such as orders-0. */
+bool data_is_partition(const char *name);
+bool data_dir_has(const struct data_dir *dir, const char *name);
+/* Returns what a start would know about that partition, without its path. */
+struct log_opening data_dir_opening(const struct data_dir *dir, const char *name);
+/* Durably changes the partition's entry in a checkpoint; -1 removes it. */
+MUST_CHECK enum pst_status data_dir_set_offset(struct data_dir *dir, enum data_checkpoint kind,
+                                               const char *name, int64_t offset);
+
+#endif

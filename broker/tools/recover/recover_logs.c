@@ -1,0 +1,434 @@
+/* penstock recover: the partitions. Each is examined on a mirror, and its real files are opened only if
+ * there is something to repair. */
+#include "broker/tools/recover/recover.h"
+
+#include "broker/core/log/files/listing.h"
+#include "broker/core/log/files/partition_metadata.h"
+#include "broker/core/log/log_manifest.h"
+#include "broker/core/log/repair/salvage.h"
+#include "broker/core/metadata/metadata.h"
+#include "common/minmax.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+struct partition_check {
+    struct recover *recover;
+    struct data_dir *dir;
+    const char *name;
+    struct log_config config;
+    struct uuid topic_id; /* zero: unknown */
+    const struct data_dir *backup_dir;
+    struct mirror backup;
+    bool needs_repair;
+    int64_t end_offset; /* of the log, with what the backup adds */
+};
+
+/* Without a single node's metadata, the log is opened as a replica, whose end never moves past its records.
+ */
+static bool opens_as_replica(const struct recover *recover)
+{
+    return recover->metadata.image == NULL;
+}
+
+enum pst_status recover_open_log(const struct recover *recover, const char *name,
+                                 const struct log_opening *opening, struct log **ret)
+{
+    struct log_env env = {.clock = &real_clock,
+                          .files = &posix_files,
+                          .workers = recover->workers,
+                          .syncers = recover->workers,
+                          .replicated = opens_as_replica(recover)};
+    struct log_config config = recover_config_of(recover, name);
+    char *text;
+    enum pst_status status = log_open(&env, NULL, opening, &config, ret, &text);
+
+    if (text != NULL)
+        cli_error(&recover->cli, "%s", text);
+    free(text);
+    return status;
+}
+
+/* Returns false if the backup has the partition but cannot be read, because nothing may be given up then. */
+static bool open_partition_backup(struct partition_check *check)
+{
+    struct recover *recover = check->recover;
+
+    for (unsigned i = 0; i < recover->backups.count && check->backup_dir == NULL; i++) {
+        const struct data_dir *dir = &recover->backups.at[i];
+
+        if (data_dir_has(dir, check->name) && !recover_is_other_topic(dir, check->name, &check->topic_id))
+            check->backup_dir = dir;
+    }
+    check->backup =
+        (struct mirror){.workers = recover->workers, .config = &check->config, .reads_txns = true};
+    if (check->backup_dir == NULL ||
+        (mirror_open(&check->backup, check->backup_dir, check->name) && check->backup.log != NULL))
+        return true;
+    recover_report(recover, RECOVER_BLOCKED, check->name, NULL, "its backup cannot be read: %s",
+                   check->backup.reason);
+    return false;
+}
+
+/* ---- records ---- */
+
+static const char *effect_of_loss(const struct partition_check *check)
+{
+    if (text_starts_with(check->name, "__consumer_offsets-"))
+        return "; without them, groups may go back to earlier offsets or lose theirs";
+    if (text_starts_with(check->name, "__transaction_state-"))
+        return "; without them, the broker may forget transactions";
+    if (check->config.compact || data_dir_opening(check->dir, check->name).cleaner_checkpoint > 0)
+        return "; without them, their keys have an older value or none";
+    return "";
+}
+
+static void print_salvage(void *arg, const struct salvage_finding *finding)
+{
+    struct partition_check *check = arg;
+    struct recover *recover = check->recover;
+    const struct log_gap *gap = &finding->gap;
+    enum recover_outcome repair = finding->is_done ? RECOVER_REPAIRED : RECOVER_REPAIRABLE;
+    char offsets[64];
+
+    snprintf(offsets, sizeof offsets, "offsets %lld to %lld", (long long)gap->first, (long long)gap->end - 1);
+    switch (finding->kind) {
+    case SALVAGE_LOST:
+        if (finding->is_done)
+            recover_report(recover, RECOVER_GIVEN_UP, check->name, gap, "gave up %s", offsets);
+        else
+            recover_report(recover, RECOVER_DAMAGED, check->name, gap, "%s are missing or damaged%s%s",
+                           offsets, recover->backups.count > 0 ? ", and the backup cannot supply them" : "",
+                           effect_of_loss(check));
+        break;
+    case SALVAGE_IN_BACKUP:
+        check->end_offset = max_i64(check->end_offset, gap->end);
+        if (finding->is_done)
+            recover_report(recover, repair, check->name, gap, "restored %s from the backup", offsets);
+        else if (recover->execute)
+            recover_report(
+                recover, RECOVER_NOTE, check->name, gap,
+                "the backup has %s, which --accept-loss restores when it gives up their neighbours", offsets);
+        else
+            recover_report(recover, repair, check->name, gap, "%s can be restored from the backup", offsets);
+        break;
+    case SALVAGE_HARMLESS:
+        recover_report(recover, repair, check->name, NULL,
+                       "%s a wrong index or surplus bytes before offset %lld; all records are there",
+                       finding->is_done ? "repaired" : "has", (long long)gap->end);
+        break;
+    case SALVAGE_OUTDATED:
+    case SALVAGE_DIVERGED:
+        recover_report(recover, RECOVER_NOTE, check->name, gap,
+                       "the backup's %s are not used, because %s; penstock dump --export %s/%s prints them",
+                       offsets,
+                       finding->kind == SALVAGE_OUTDATED
+                           ? "they are from before a compaction and could bring back deleted keys"
+                           : "the log has given those offsets to other records",
+                       check->backup_dir->path, check->name);
+        break;
+    }
+}
+
+static void note_salvage(void *arg, const struct salvage_finding *finding)
+{
+    struct partition_check *check = arg;
+
+    (void)finding;
+    check->needs_repair = true;
+}
+
+/* Recovery is about to cut the log at end_offset. It would not keep the bad bytes, and on a replica nothing
+ * after them either. */
+static enum pst_status keep_cut_segments(const struct partition_check *check)
+{
+    struct segment_listing listing;
+    char folder[PATH_MAX];
+    enum pst_status status = listing_read(tree_path(check->dir->path, check->name, folder), &listing);
+
+    if (status != PST_OK)
+        return status;
+    for (unsigned i = listing.count; i > 0 && status == PST_OK; i--) {
+        int64_t base_offset = listing.segments[i - 1].base_offset;
+        char *path = segment_file_path(folder, base_offset, ".log");
+        char *kept = segment_kept_path(folder, base_offset);
+
+        status = path == NULL || kept == NULL ? PST_NOMEM : tree_copy(path, kept);
+        if (status != PST_OK && kept != NULL)
+            tree_remove(kept);
+        free(path);
+        free(kept);
+        if (base_offset <= check->end_offset)
+            break;
+    }
+    free(listing.segments);
+    return status == PST_OK ? file_sync_dir(&posix_files, folder) : status;
+}
+
+static enum pst_status repair_real_log(struct partition_check *check)
+{
+    struct salvage salvage = {.backup = check->backup.log,
+                              .execute = true,
+                              .accepts_loss = check->recover->accepts_loss,
+                              .report = print_salvage,
+                              .arg = check};
+    struct log_opening opening = data_dir_opening(check->dir, check->name);
+    enum pst_status status, closed;
+    char path[PATH_MAX];
+    struct log *log;
+
+    opening.path = tree_path(check->dir->path, check->name, path);
+    status = recover_open_log(check->recover, check->name, &opening, &log);
+    if (status != PST_OK)
+        return status;
+    status = log_salvage(log, &salvage);
+    closed = log_close(log);
+    return status != PST_OK ? status : closed;
+}
+
+/* A start goes on without these records, so they need no command. */
+static void report_short_end(const struct partition_check *check, const struct mirror *mirror,
+                             bool lacks_segments)
+{
+    struct log_opening opening = data_dir_opening(check->dir, check->name);
+    struct log_gap gap = {check->end_offset,
+                          max_i64(opening.recovery_point, opening.high_watermark_checkpoint)};
+    struct recover *recover = check->recover;
+    const char *advice =
+        recover->is_member ? "The broker copies what the leader has"
+        : recover->backups.count > 0
+            ? "The broker goes on without them"
+            : "The broker goes on without them; if a backup has them, use --from before you start it";
+
+    if (recover->cli.json && recover->accepts_loss) /* scripts take each range for one that was given up */
+        return;
+    if (mirror->truncated_bytes > 0)
+        recover_report(
+            recover, RECOVER_NOTE, check->name, NULL,
+            "the last %lld bytes begin with an unfinished or bad batch, and recovery cuts them off%s",
+            (long long)mirror->truncated_bytes,
+            recover->is_member ? "" : "; it sets any later batches aside");
+    if (gap.first < gap.end)
+        recover_report(recover, RECOVER_NOTE, check->name, &gap,
+                       "the newest records, offsets %lld to %lld, are gone, as after a power cut. %s",
+                       (long long)gap.first, (long long)gap.end - 1, advice);
+    else if (lacks_segments)
+        recover_report(recover, RECOVER_NOTE, check->name, NULL,
+                       "any records from offset %lld on are gone with the last segment. %s",
+                       (long long)gap.first, advice);
+}
+
+static void check_records(struct partition_check *check)
+{
+    struct recover *recover = check->recover;
+    struct salvage salvage = {
+        .backup = check->backup.log, .report = recover->execute ? note_salvage : print_salvage, .arg = check};
+    struct mirror mirror = {.workers = recover->workers,
+                            .config = &check->config,
+                            .is_replica = opens_as_replica(recover),
+                            .ignores_topic_id = !opens_as_replica(recover)};
+
+    if (!mirror_open(&mirror, check->dir, check->name)) {
+        recover_report(recover, RECOVER_BLOCKED, check->name, NULL, "%s", mirror.reason);
+    } else if (mirror.log == NULL) {
+        recover_report(recover, RECOVER_BLOCKED, check->name, NULL,
+                       "the log cannot be opened: %s. Correct that, or go on without this copy of its "
+                       "records: `penstock recover --set-aside %s/%s`",
+                       mirror.reason, check->dir->path, check->name);
+    } else {
+        bool lacks_segments = log_lost_last_segments(mirror.log);
+        enum pst_status status;
+
+        check->end_offset = log_offsets(mirror.log).end;
+        recover->read_bytes += (uint64_t)log_size_bytes(mirror.log);
+        status = log_salvage(mirror.log, &salvage);
+        mirror_close(&mirror);
+        check->needs_repair |= recover->cuts_tails && mirror.truncated_bytes > 0;
+        if (status == PST_OK && check->needs_repair && mirror.truncated_bytes > 0)
+            status = keep_cut_segments(check);
+        if (status == PST_OK && check->needs_repair)
+            status = repair_real_log(check);
+        if (recover_check(recover, status, check->name))
+            report_short_end(check, &mirror, lacks_segments);
+    }
+    mirror_close(&mirror);
+}
+
+/* ---- whole folders ---- */
+
+/* Whether the folder is missing, or as a start creates it for a lost partition. */
+static bool is_blank_partition(const struct partition_check *check)
+{
+    char path[PATH_MAX];
+
+    return !data_dir_has(check->dir, check->name) ||
+           (data_dir_opening(check->dir, check->name).recovery_point == 0 &&
+            listing_is_blank(tree_path(check->dir->path, check->name, path)));
+}
+
+/* Returns whether the folder is there now. */
+static bool restore_folder(const struct partition_check *check)
+{
+    struct recover *recover = check->recover;
+    struct log_opening opening = data_dir_opening(check->backup_dir, check->name);
+    char path[PATH_MAX];
+
+    opening.path = tree_path(check->backup_dir->path, check->name, path);
+    opening.topic_id = check->topic_id;
+    /* Records that were deleted since the backup stay deleted. */
+    opening.log_start_checkpoint =
+        max_i64(opening.log_start_checkpoint, data_dir_opening(check->dir, check->name).log_start_checkpoint);
+    if (recover->execute &&
+        !recover_check(recover, recover_install_folder(recover, check->dir, check->name, opening),
+                       check->name))
+        return false;
+    recover_report(recover, recover->execute ? RECOVER_REPAIRED : RECOVER_REPAIRABLE, check->name, NULL,
+                   "%s from the backup, which ends before offset %lld; any later records are lost",
+                   recover->execute ? "restored the partition" : "the partition can be restored",
+                   (long long)log_offsets(check->backup.log).end);
+    return recover->execute;
+}
+
+static void give_up_folder(const struct partition_check *check)
+{
+    struct recover *recover = check->recover;
+    enum pst_status status = PST_OK;
+    char path[PATH_MAX];
+
+    if (!recover->accepts_loss) {
+        recover_report(recover, RECOVER_DAMAGED, check->name, NULL,
+                       "its folder is missing, with all its records%s", effect_of_loss(check));
+        return;
+    }
+    if (mkdir(tree_path(check->dir->path, check->name, path), 0755) != 0)
+        status = pst_status_of_errno(errno);
+    if (status == PST_OK)
+        status = file_sync_dir(&posix_files, check->dir->path);
+    if (recover_check(recover, status, path))
+        recover_report(recover, RECOVER_GIVEN_UP, check->name, NULL,
+                       "gave up all records; the partition starts empty in %s", check->dir->path);
+}
+
+/* Finds the topic's id. A start writes a missing partition.metadata again. Returns false after an error. */
+static bool check_topic_id(struct partition_check *check)
+{
+    struct recover *recover = check->recover;
+    const struct metadata_topic *topic = recover_topic_of(recover, check->name);
+    char folder[PATH_MAX], path[PATH_MAX], kept[PATH_MAX];
+    const char *reason;
+    enum pst_status status =
+        partition_metadata_load(tree_path(check->dir->path, check->name, folder), &check->topic_id, &reason);
+
+    if (topic != NULL)
+        check->topic_id = topic->id;
+    if (status != PST_CORRUPT || topic == NULL)
+        return true;
+    if (recover->execute &&
+        !recover_check(recover, tree_set_aside(tree_path(folder, PARTITION_METADATA_FILE, path), kept), path))
+        return false;
+    recover_report(recover, recover->execute ? RECOVER_REPAIRED : RECOVER_REPAIRABLE, check->name, NULL, "%s",
+                   recover->execute
+                       ? "set aside its unreadable " PARTITION_METADATA_FILE ", which the broker writes again"
+                       : PARTITION_METADATA_FILE " is unreadable, but the metadata has its content");
+    return true;
+}
+
+void recover_partition(struct recover *recover, struct data_dir *dir, const char *name)
+{
+    struct partition_check check = {
+        .recover = recover, .dir = dir, .name = name, .config = recover_config_of(recover, name)};
+    bool exists = data_dir_has(dir, name);
+
+    if (recover_is_stray(recover, dir, name)) {
+        recover_report(recover, RECOVER_NOTE, name, NULL,
+                       "the metadata does not know this folder, so a start renames it to *-stray");
+        return;
+    }
+    if (check_topic_id(&check) && open_partition_backup(&check)) {
+        if (check.backup.log != NULL && !opens_as_replica(recover) &&
+            (!exists || log_offsets(check.backup.log).end > 0) && is_blank_partition(&check))
+            exists = restore_folder(&check);
+        else if (!exists)
+            give_up_folder(&check);
+        if (exists)
+            check_records(&check);
+    }
+    mirror_close(&check.backup);
+}
+
+/* ---- all partitions ---- */
+
+struct folder_search {
+    struct recover *recover;
+    const struct data_dir *home; /* of the metadata */
+    bool has_absent_disk;
+};
+
+/* Returns the directory with this id. Otherwise returns the one that has most likely taken its place. A
+ * directory with nothing but the metadata may not belong to log.dirs. */
+static struct data_dir *dir_for_lost_folder(struct folder_search *search, const struct uuid *id)
+{
+    const struct recover_dirs *dirs = &search->recover->dirs;
+    struct data_dir *best = recover_dir_of_id(dirs, id);
+
+    if (best != NULL)
+        return best;
+    for (unsigned i = 0; i < dirs->count; i++) {
+        struct data_dir *dir = &dirs->at[i];
+
+        if ((dir != search->home || dir->partition_count > 1) &&
+            (best == NULL || dir->partition_count < best->partition_count))
+            best = dir;
+    }
+    if (!search->has_absent_disk && !search->recover->execute)
+        recover_report(search->recover, RECOVER_NOTE, "log.dirs", NULL,
+                       "some partitions were on a disk that is not here. If it still exists, mount it and "
+                       "name its directory too; nothing is lost then");
+    search->has_absent_disk = true;
+    return best != NULL ? best : dirs->at;
+}
+
+static bool find_lost_folders(void *arg, const struct metadata_topic *topic)
+{
+    struct folder_search *search = arg;
+    int32_t node_id = search->home->meta.node_id;
+
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        const struct metadata_partition *partition = topic->partitions[i];
+        struct uuid id = metadata_replica_directory(partition, node_id);
+        char name[2 * NAME_MAX];
+
+        snprintf(name, sizeof name, "%s-%d", topic->name, i);
+        if (metadata_ids_have(partition->replicas, partition->replica_count, node_id) &&
+            recover_dir_with(&search->recover->dirs, name) == NULL)
+            recover_partition(search->recover, dir_for_lost_folder(search, &id), name);
+    }
+    return true;
+}
+
+void recover_partitions(struct recover *recover)
+{
+    struct folder_search search = {.recover = recover, .home = recover_metadata_dir(&recover->dirs)};
+    unsigned total = 0, done = 0;
+
+    for (unsigned i = 0; i < recover->dirs.count; i++)
+        total += recover->dirs.at[i].partition_count;
+    for (struct data_dir *dir = recover->dirs.at; dir < recover->dirs.at + recover->dirs.count; dir++) {
+        for (int i = 0; i < dir->entry_count; i++) {
+            const char *name = dir->entries[i]->d_name;
+
+            if (text_ends_with(name, "-stray") && !recover->execute)
+                recover_report(recover, RECOVER_NOTE, name, NULL, "was set aside, and is not served");
+            if (!data_is_partition(name))
+                continue;
+            recover_partition(recover, dir, name);
+            done++;
+            cli_progress_show(&recover->progress, done, recover->read_bytes, done, total);
+        }
+    }
+    if (search.home == NULL)
+        search.home = recover->dirs.at;
+    if (recover->metadata.image != NULL)
+        metadata_topic_each(recover->metadata.image, find_lost_folders, &search);
+    cli_progress_end(&recover->progress);
+}

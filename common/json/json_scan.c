@@ -1,0 +1,290 @@
+#include "common/json/json_scan.h"
+
+#include "common/hex.h"
+#include "common/json/json_escape.h"
+#include "common/json/json_reader.h"
+
+#define ESCAPED_NAME_BYTES_MAX 1024u /* a longer name with escapes equals no name in a path */
+
+struct json_walk {
+    const char *end;
+    const struct json_path *path;
+    json_select_fn fn;
+    void *arg;
+    bool is_ended;          /* by fn */
+    const char *non_finite; /* the last NaN or Infinity */
+};
+
+/* The scan_json functions return the end of what starts at `at`, or NULL if it is invalid. */
+
+static inline const char *scan_json_space(const char *at, const char *end)
+{
+    while (at < end && (*at == ' ' || *at == '\n' || *at == '\t' || *at == '\r'))
+        at++;
+    return at;
+}
+
+static const char *scan_json_string(const char *at, const char *end)
+{
+    for (at++; at < end && *at != '"'; at++) {
+        if ((unsigned char)*at < ' ')
+            return NULL;
+        if (*at != '\\')
+            continue;
+        if (++at == end || memchr("\"\\/bfnrtu", *at, 9) == NULL)
+            return NULL;
+        for (int digits = *at == 'u' ? 4 : 0; digits > 0; digits--) {
+            if (++at == end || hex_digit_value(*at) < 0)
+                return NULL;
+        }
+    }
+    return at < end ? at + 1 : NULL;
+}
+
+static const char *scan_json_digits(const char *at, const char *end)
+{
+    const char *first = at;
+
+    while (at < end && *at >= '0' && *at <= '9')
+        at++;
+    return at > first ? at : NULL;
+}
+
+static const char *scan_json_scalar(const char *at, const char *end)
+{
+    if (*at == '"')
+        return scan_json_string(at, end);
+    if (*at == 't' || *at == 'f' || *at == 'n') {
+        struct str word = str_of(*at == 't' ? "true" : *at == 'f' ? "false" : "null");
+
+        return (size_t)(end - at) >= word.length && memcmp(at, word.at, word.length) == 0 ? at + word.length
+                                                                                          : NULL;
+    }
+    at += *at == '-';
+    at = at < end && *at == '0' ? at + 1 : scan_json_digits(at, end);
+    if (at != NULL && at < end && *at == '.')
+        at = scan_json_digits(at + 1, end);
+    if (at != NULL && at < end && (*at == 'e' || *at == 'E'))
+        at = scan_json_digits(at + 1 + (at + 1 < end && (at[1] == '+' || at[1] == '-')), end);
+    return at;
+}
+
+/* These are not JSON, but Python and Jackson write them. */
+static const char *scan_non_finite(struct json_walk *walk, const char *at)
+{
+    static const char *const words[] = {"NaN", "Infinity", "-Infinity"};
+
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        size_t length = strlen(words[i]);
+
+        if ((size_t)(walk->end - at) >= length && memcmp(at, words[i], length) == 0) {
+            walk->non_finite = at;
+            return at + length;
+        }
+    }
+    return NULL;
+}
+
+static bool has_escapes(struct str quoted)
+{
+    return memchr(quoted.at, '\\', quoted.length) != NULL;
+}
+
+static struct str inside_quotes(struct str quoted)
+{
+    return str_of_bytes(quoted.at + 1, quoted.length - 2);
+}
+
+/* `copy` has room for the string with its quotes. A string with half a surrogate pair keeps its escapes. */
+static struct str unescape_into(struct str quoted, char *copy)
+{
+    struct json_reader reader = json_reader_of(memcpy(copy, quoted.at, quoted.length), quoted.length);
+    struct str text;
+
+    return json_text(&reader, &text) ? text : inside_quotes(quoted);
+}
+
+static __attribute__((noinline)) uint64_t states_of_member(const struct json_path *path, uint64_t states,
+                                                           struct str quoted)
+{
+    char copy[ESCAPED_NAME_BYTES_MAX];
+    bool is_escaped = quoted.length <= sizeof copy && has_escapes(quoted);
+
+    return json_path_child_states(path, states,
+                                  is_escaped ? unescape_into(quoted, copy) : inside_quotes(quoted), -1);
+}
+
+static const char *scan_json_value(struct json_walk *walk, const char *at, uint64_t states, unsigned depth);
+
+static const char *scan_json_container(struct json_walk *walk, const char *at, uint64_t states,
+                                       unsigned depth)
+{
+    const char *end = walk->end;
+    char close = *at == '{' ? '}' : ']';
+
+    at = scan_json_space(at + 1, end);
+    if (at < end && *at == close)
+        return at + 1;
+    for (int64_t index = 0;; index++) {
+        uint64_t next = 0;
+
+        if (close == '}') {
+            const char *name = at;
+
+            at = at < end && *at == '"' ? scan_json_string(at, end) : NULL;
+            if (at == NULL)
+                return NULL;
+            if (states != 0)
+                next = states_of_member(walk->path, states, str_of_bytes(name, (size_t)(at - name)));
+            at = scan_json_space(at, end);
+            if (at == end || *at != ':')
+                return NULL;
+            at = scan_json_space(at + 1, end);
+        } else if (states != 0) {
+            next = json_path_child_states(walk->path, states, str_null(), index);
+        }
+        at = scan_json_value(walk, at, next, depth + 1);
+        at = at == NULL ? end : scan_json_space(at, end);
+        if (at == end || *at != ',')
+            return at < end && *at == close ? at + 1 : NULL;
+        at = scan_json_space(at + 1, end);
+    }
+}
+
+/* Also returns NULL once the callback has ended the walk. */
+static const char *scan_json_value(struct json_walk *walk, const char *at, uint64_t states, unsigned depth)
+{
+    uint64_t selected = states == 0 ? 0 : states & UINT64_C(1) << walk->path->count;
+    const char *after;
+
+    if (at == walk->end || depth > JSON_PATH_DEPTH_MAX)
+        return NULL;
+    after = *at == '{' || *at == '[' ? scan_json_container(walk, at, states & ~selected, depth)
+                                     : scan_json_scalar(at, walk->end);
+    if (after == NULL && walk->fn != NULL)
+        after = scan_non_finite(walk, at);
+    /* "12 apples" is not the number 12 */
+    if (after != NULL && depth == 0 && scan_json_space(after, walk->end) != walk->end)
+        return NULL;
+    if (after != NULL && selected != 0 && (walk->non_finite == NULL || walk->non_finite < at))
+        walk->is_ended = walk->fn(walk->arg, str_of_bytes(at, (size_t)(after - at)));
+    return walk->is_ended ? NULL : after;
+}
+
+enum pst_status json_select(struct str document, const struct json_path *path, json_select_fn fn, void *arg)
+{
+    struct json_walk walk = {.path = path, .fn = fn, .arg = arg};
+
+    if (document.length == 0)
+        return PST_INVALID;
+    walk.end = document.at + document.length;
+    if (scan_json_value(&walk, scan_json_space(document.at, walk.end), 1, 0) != NULL)
+        return walk.non_finite == NULL ? PST_NOT_FOUND : PST_INVALID;
+    return walk.is_ended ? PST_OK : PST_INVALID;
+}
+
+static struct str first_json_value(const char *at, const char *end, unsigned depth)
+{
+    struct json_walk walk = {.end = end};
+    const char *after;
+
+    at = scan_json_space(at, end);
+    after = scan_json_value(&walk, at, 0, depth);
+    return after == NULL ? str_null() : str_of_bytes(at, (size_t)(after - at));
+}
+
+struct str json_checked(struct str document)
+{
+    return document.length == 0 ? str_null()
+                                : first_json_value(document.at, document.at + document.length, 0);
+}
+
+struct str json_first_value(struct str text)
+{
+    return first_json_value(text.at, text.at + text.length, 1);
+}
+
+bool decode_is_text(struct str bytes)
+{
+    const unsigned char *at = (const unsigned char *)bytes.at;
+
+    for (size_t done = 0, length; done < bytes.length; done += length) {
+        length = at[done] < 0x80 ? 1 : utf8_length(at + done, bytes.length - done);
+        if (length == 0 || (at[done] < ' ' && at[done] != '\t' && at[done] != '\n' && at[done] != '\r'))
+            return false;
+    }
+    return true;
+}
+
+bool json_next_item(struct str *rest, struct str *ret_name, struct str *ret_value)
+{
+    const char *at, *end;
+
+    if (json_kind(*rest) != '{' && json_kind(*rest) != '[' && json_kind(*rest) != ',')
+        return false;
+    end = rest->at + rest->length;
+    *ret_value = first_json_value(rest->at + 1, end, 1);
+    if (ret_name != NULL)
+        *ret_name = str_null();
+    if (str_is_null(*ret_value))
+        return false;
+    at = scan_json_space(ret_value->at + ret_value->length, end);
+    if (*at == ':') {
+        if (ret_name != NULL)
+            *ret_name = *ret_value;
+        *ret_value = first_json_value(at + 1, end, 1);
+        at = scan_json_space(ret_value->at + ret_value->length, end);
+    }
+    *rest = str_of_bytes(at, (size_t)(end - at));
+    return true;
+}
+
+void json_find_members(struct str object, const char *const *names, size_t count, struct str *ret_values)
+{
+    struct str name, value;
+
+    for (size_t i = 0; i < count; i++)
+        ret_values[i] = str_null();
+    while (json_next_item(&object, &name, &value) && !str_is_null(name)) {
+        for (size_t i = 0; i < count; i++) {
+            if (str_equal_text(inside_quotes(name), names[i]))
+                ret_values[i] = value;
+        }
+    }
+}
+
+struct str json_unquote(struct str value, struct arena *arena)
+{
+    char *copy;
+
+    if (json_kind(value) != '"')
+        return str_null();
+    if (!has_escapes(value))
+        return inside_quotes(value);
+    copy = arena_alloc(arena, value.length);
+    return copy == NULL ? str_null() : unescape_into(value, copy);
+}
+
+struct str json_unquote_into(struct str value, struct buf *scratch)
+{
+    char *copy;
+
+    if (json_kind(value) != '"')
+        return str_null();
+    if (!has_escapes(value))
+        return inside_quotes(value);
+    buf_reset(scratch);
+    copy = (char *)buf_reserve(scratch, value.length);
+    return copy == NULL ? str_null() : unescape_into(value, copy);
+}
+
+void json_append_one_line(struct buf *to, struct str value)
+{
+    size_t from = to->length;
+
+    buf_append_str(to, value);
+    for (size_t i = from; i < to->length; i++) {
+        if (to->at[i] == '\n' || to->at[i] == '\r')
+            to->at[i] = ' ';
+    }
+}

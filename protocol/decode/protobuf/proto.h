@@ -1,0 +1,43 @@
+/* Protocol Buffers: parses, prints and compares schemas, and converts messages to and from JSON.
+ *
+ * Thread: any. A parsed schema is immutable. */
+#ifndef PENSTOCK_PROTOCOL_DECODE_PROTOBUF_PROTO_H
+#define PENSTOCK_PROTOCOL_DECODE_PROTOBUF_PROTO_H
+
+#include "protocol/decode/base/schema.h"
+
+struct proto_schema;
+struct proto_node; /* a declaration; here always a message, which lives as long as its schema */
+
+/* These four have the contracts of schema_parse, schema_print, schema_reads and schema_encode. Google's and
+ * Confluent's well-known files are built in. proto_parse returns NULL on failure. */
+const struct proto_schema *proto_parse(const struct schema_source *source, struct arena *arena,
+                                       struct buf *reason);
+void proto_print(const struct proto_schema *schema, enum schema_form form, struct buf *to);
+bool proto_reads(const struct proto_schema *reader, const struct proto_schema *writer,
+                 struct schema_reasons *reasons);
+MUST_CHECK bool proto_from_json(const struct proto_schema *schema, struct str message, struct str json,
+                                struct buf *to, struct buf *reason);
+
+/* Reads a comma-separated list of .proto files, directories with such files, and descriptor sets. Blocks. The
+ * schema lives in the arena. Returns NULL, and appends to `reason`, on failure. */
+const struct proto_schema *proto_load_files(struct str paths, struct arena *arena, struct buf *reason);
+
+/* Finds a message by its full name, or by an end of it that only one message has. Returns NULL, and appends
+ * to `reason`, on failure. */
+const struct proto_node *proto_choose_message(const struct proto_schema *schema, struct str name,
+                                              struct buf *reason);
+/* Takes Confluent's message indexes from the start of `bytes`, and returns the message that they name.
+ * Returns NULL if they are malformed or the file has no such message. */
+const struct proto_node *proto_take_indexes(const struct proto_schema *schema, struct str *bytes);
+/* Returns NULL if the file has no message. */
+const struct proto_node *proto_first_message(const struct proto_schema *schema);
+struct str proto_name(const struct proto_node *message);
+
+/* Appends the message as JSON. If `message` is NULL, the fields are named by their numbers, and their types
+ * are guessed. `scratch` holds the fields meanwhile, and its maximum length limits them. Returns NULL, or
+ * what is wrong, in a text that lives as long as the schema. */
+const char *proto_to_json(const struct proto_node *message, struct str bytes, struct buf *scratch,
+                          struct buf *to);
+
+#endif

@@ -1,0 +1,60 @@
+/* Topics, their settings, ACLs and quotas as one sorted list: what a file declares, or what a cluster has.
+ * Thread: the owner's. */
+#ifndef PENSTOCK_PROTOCOL_OPS_APPLY_ITEMS_H
+#define PENSTOCK_PROTOCOL_OPS_APPLY_ITEMS_H
+
+#include "common/arena.h"
+#include "common/buf.h"
+#include "protocol/acl.h"
+
+#define APPLY_ITEMS_MAX   500000u
+#define APPLY_ARENA_BYTES (512u << 20)
+#define APPLY_TEXT_BYTES  (1u << 20) /* for a buffer with messages */
+#define APPLY_WORD_BYTES  32
+
+/* Bits, so that they form sets. */
+enum apply_kind { APPLY_TOPIC = 1, APPLY_SETTING = 2, APPLY_ACL = 4, APPLY_QUOTA = 8, APPLY_ALL = 15 };
+
+#define APPLY_ENTITY_PARTS 3
+extern const char *const apply_entity_types[APPLY_ENTITY_PARTS]; /* user, client-id, ip */
+
+/* The fields of other kinds are zero. */
+struct apply_item {
+    enum apply_kind kind;
+    unsigned line;                /* in the file */
+    struct str topic;             /* also of a setting */
+    int32_t partitions, replicas; /* -1: the broker's default */
+    struct str key;               /* of a setting or a quota */
+    struct str value;             /* of a setting */
+    bool is_text;                 /* the broker keeps the spelling of that value */
+    struct acl acl;
+    struct str entity[APPLY_ENTITY_PARTS]; /* of a quota; null: no such part; "*": the default */
+    double rate;
+};
+
+/* Zeroed, it is empty.  Once sorted, each topic is followed by its settings; ACLs and quotas come last. */
+struct apply_items {
+    struct apply_item *at;
+    size_t count, capacity;
+    unsigned kinds;      /* that the list covers, even if it has no such item */
+    struct arena *arena; /* owns the strings */
+};
+
+/* Copies the item and its strings.  Returns false, with a text in `problem`, if there is no room. */
+MUST_CHECK bool apply_items_add(struct apply_items *items, struct apply_item item, struct buf *problem);
+void apply_items_sort(struct apply_items *items);
+void apply_items_free(struct apply_items *items);
+/* Orders by what the items name, and ignores their values. */
+int apply_item_compare(const struct apply_item *a, const struct apply_item *b);
+/* These two search a sorted list, and return NULL if it has no such item. */
+const struct apply_item *apply_items_find(const struct apply_items *items, const struct apply_item *like);
+const struct apply_item *apply_items_find_topic(const struct apply_items *items, struct str name);
+/* Returns whether the item belongs to the brokers: a topic that begins with "__", or a throttle of a move. */
+bool apply_item_is_internal(const struct apply_item *item);
+
+/* Appends what the item names, such as "setting retention.ms of orders".  Names are not escaped. */
+void apply_item_describe(const struct apply_item *item, struct buf *to);
+/* Returns `word`, filled with the file's spelling of an ACL's code, such as "describe-configs". */
+const char *apply_acl_word(enum acl_field field, int code, char word[APPLY_WORD_BYTES]);
+
+#endif

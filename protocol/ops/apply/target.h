@@ -1,0 +1,34 @@
+/* The cluster that a file is applied to.  It is read and changed with Kafka's requests, so that permissions,
+ * validation and the audit log apply.  Thread: one that may block. */
+#ifndef PENSTOCK_PROTOCOL_OPS_APPLY_TARGET_H
+#define PENSTOCK_PROTOCOL_OPS_APPLY_TARGET_H
+
+#include "protocol/ops/apply/plan.h"
+
+#define APPLY_TOPIC_RESOURCE 2 /* Kafka's resource type in requests about settings */
+
+struct apply_target {
+    /* Sends a request to a broker, and waits.  The response's data lives in `arena`.  Returns false, with a
+     * text in `problem`, if there is no response. */
+    bool (*send)(struct apply_target *target, int16_t api_key, int16_t version, void *request,
+                 void *ret_response);
+    /* Reports a change that was made, if `error` is 0, or has failed for the reason in `problem`. */
+    void (*report)(struct apply_target *target, const struct apply_change *change, int16_t error);
+    int32_t timeout_ms;  /* that a request gives the controller */
+    struct arena *arena; /* the caller's; cleared between requests */
+    struct buf problem;  /* the caller's */
+};
+
+/* Fills and sorts an empty list with what the cluster has of `kinds`.  If `wanted` is not NULL, only its
+ * topics get their settings.  Returns false with a text in `problem`.  The caller frees the list anyway. */
+MUST_CHECK bool apply_target_read(struct apply_target *target, unsigned kinds,
+                                  const struct apply_items *wanted, struct apply_items *ret);
+/* Makes and reports the changes in order, except for conflicts, and returns whether all have succeeded.  It
+ * ends at a failed ACL, a failure to add partitions or a missing response, and deletes no topic, ACL or quota
+ * after any failure. */
+MUST_CHECK bool apply_target_change(struct apply_target *target, const struct apply_plan *plan);
+
+/* Returns `error`.  Unless that is 0, appends the broker's message, which may be null, to `problem`. */
+int16_t apply_target_note_error(struct apply_target *target, int16_t error, struct str message);
+
+#endif

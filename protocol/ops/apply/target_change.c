@@ -1,0 +1,229 @@
+/* Each function that sends a request returns Kafka's error code, and leaves its text in target->problem. */
+#include "protocol/ops/apply/target.h"
+
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+#include "protocol/message_array.h"
+
+#include "msg/alter_client_quotas.h"
+#include "msg/create_acls.h"
+#include "msg/create_partitions.h"
+#include "msg/create_topics.h"
+#include "msg/delete_acls.h"
+#include "msg/delete_topics.h"
+#include "msg/incremental_alter_configs.h"
+
+#include <poll.h>
+
+#define NO_RESPONSE   KAFKA_NETWORK_EXCEPTION
+#define LINK_ATTEMPTS 20
+#define LINK_PAUSE_MS 100
+
+enum { OPERATION_SET, OPERATION_DELETE }; /* Kafka's ConfigOperation */
+
+/* The error of a response's only result. */
+#define ERROR_OF_RESULT(target, results)                                                                     \
+    (results##_count == 1                                                                                    \
+         ? apply_target_note_error(target, (results)->error_code, (results)->error_message)                  \
+         : apply_target_note_error(target, NO_RESPONSE, str_of("the response has no result")))
+
+/* The changes are the topic and then its settings.  Requests about topics have versions that a quota delays
+ * and never refuses. */
+static int16_t send_topic_creation(struct apply_target *target, const struct apply_change *changes,
+                                   size_t count)
+{
+    const struct apply_item *item = changes[0].item;
+    struct create_topics_request_creatable_topic topic = {.name = item->topic,
+                                                          .num_partitions = item->partitions,
+                                                          .replication_factor = (int16_t)item->replicas};
+    struct create_topics_request request = {
+        .topics = &topic, .topics_count = 1, .timeout_ms = target->timeout_ms};
+    struct create_topics_response response;
+
+    if (!MESSAGE_ARRAY(target->arena, topic.configs, count - 1))
+        return apply_target_note_error(target, NO_RESPONSE, str_of("out of memory"));
+    for (size_t i = 1; i < count; i++) {
+        topic.configs[i - 1].name = changes[i].item->key;
+        topic.configs[i - 1].value = changes[i].item->value;
+    }
+    if (!target->send(target, API_CREATE_TOPICS, 5, &request, &response))
+        return NO_RESPONSE;
+    return ERROR_OF_RESULT(target, response.topics);
+}
+
+static int16_t send_topic_growth(struct apply_target *target, const struct apply_item *item)
+{
+    struct create_partitions_request_topic topic = {
+        .name = item->topic, .count = item->partitions, .assignments_count = -1};
+    struct create_partitions_request request = {
+        .topics = &topic, .topics_count = 1, .timeout_ms = target->timeout_ms};
+    struct create_partitions_response response;
+
+    if (!target->send(target, API_CREATE_PARTITIONS, 2, &request, &response))
+        return NO_RESPONSE;
+    return ERROR_OF_RESULT(target, response.results);
+}
+
+static int16_t send_topic_deletion(struct apply_target *target, struct str name)
+{
+    struct delete_topics_request request = {
+        .topic_names = &name, .topic_names_count = 1, .timeout_ms = target->timeout_ms};
+    struct delete_topics_response response;
+
+    if (!target->send(target, API_DELETE_TOPICS, 4, &request, &response))
+        return NO_RESPONSE;
+    return ERROR_OF_RESULT(target, response.responses);
+}
+
+static int16_t send_setting_changes(struct apply_target *target, const struct apply_change *changes,
+                                    size_t count)
+{
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = APPLY_TOPIC_RESOURCE, .resource_name = changes[0].item->topic};
+    struct incremental_alter_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct incremental_alter_configs_response response;
+
+    if (!MESSAGE_ARRAY(target->arena, resource.configs, count))
+        return apply_target_note_error(target, NO_RESPONSE, str_of("out of memory"));
+    for (size_t i = 0; i < count; i++) {
+        bool is_deletion = changes[i].action == APPLY_DELETE;
+
+        resource.configs[i].name = changes[i].item->key;
+        resource.configs[i].config_operation = is_deletion ? OPERATION_DELETE : OPERATION_SET;
+        resource.configs[i].value = is_deletion ? str_null() : changes[i].item->value;
+    }
+    if (!target->send(target, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
+        return NO_RESPONSE;
+    return ERROR_OF_RESULT(target, response.responses);
+}
+
+static int16_t send_acl_creation(struct apply_target *target, const struct acl *acl)
+{
+    struct create_acls_request_acl_creation creation = {.resource_type = acl->resource,
+                                                        .resource_name = acl->name,
+                                                        .resource_pattern_type = acl->pattern,
+                                                        .principal = acl->principal,
+                                                        .host = acl->host,
+                                                        .operation = acl->operation,
+                                                        .permission_type = acl->permission};
+    struct create_acls_request request = {.creations = &creation, .creations_count = 1};
+    struct create_acls_response response;
+
+    if (!target->send(target, API_CREATE_ACLS, 2, &request, &response))
+        return NO_RESPONSE;
+    return ERROR_OF_RESULT(target, response.results);
+}
+
+static int16_t send_acl_deletion(struct apply_target *target, const struct acl *acl)
+{
+    struct delete_acls_request_filter filter = {.resource_type_filter = acl->resource,
+                                                .resource_name_filter = acl->name,
+                                                .pattern_type_filter = acl->pattern,
+                                                .principal_filter = acl->principal,
+                                                .host_filter = acl->host,
+                                                .operation = acl->operation,
+                                                .permission_type = acl->permission};
+    struct delete_acls_request request = {.filters = &filter, .filters_count = 1};
+    struct delete_acls_response response;
+    int16_t error;
+
+    if (!target->send(target, API_DELETE_ACLS, 2, &request, &response))
+        return NO_RESPONSE;
+    error = ERROR_OF_RESULT(target, response.filter_results);
+    if (error != KAFKA_NONE || response.filter_results->matching_acls_count == 0)
+        return error;
+    return ERROR_OF_RESULT(target, response.filter_results->matching_acls);
+}
+
+static int16_t send_quota_change(struct apply_target *target, const struct apply_item *item, bool is_deletion)
+{
+    struct alter_client_quotas_request_entity_data parts[APPLY_ENTITY_PARTS];
+    struct alter_client_quotas_request_op_data op = {
+        .key = item->key, .value = item->rate, .remove = is_deletion};
+    struct alter_client_quotas_request_entry_data entry = {.entity = parts, .ops = &op, .ops_count = 1};
+    struct alter_client_quotas_request request = {.entries = &entry, .entries_count = 1};
+    struct alter_client_quotas_response response;
+
+    for (size_t i = 0; i < APPLY_ENTITY_PARTS; i++)
+        if (!str_is_null(item->entity[i]))
+            parts[entry.entity_count++] = (struct alter_client_quotas_request_entity_data){
+                .entity_type = str_of(apply_entity_types[i]),
+                .entity_name = str_equal_text(item->entity[i], "*") ? str_null() : item->entity[i]};
+    if (!target->send(target, API_ALTER_CLIENT_QUOTAS, 0, &request, &response))
+        return NO_RESPONSE;
+    return ERROR_OF_RESULT(target, response.entries);
+}
+
+static int16_t send_planned_changes(struct apply_target *target, const struct apply_change *changes,
+                                    size_t count)
+{
+    const struct apply_item *item = changes[0].item;
+    bool is_deletion = changes[0].action == APPLY_DELETE;
+
+    arena_clear(target->arena);
+    buf_reset(&target->problem);
+    if (item->kind == APPLY_SETTING)
+        return send_setting_changes(target, changes, count);
+    if (item->kind == APPLY_ACL)
+        return is_deletion ? send_acl_deletion(target, &item->acl) : send_acl_creation(target, &item->acl);
+    if (item->kind == APPLY_QUOTA)
+        return send_quota_change(target, item, is_deletion);
+    if (changes[0].action == APPLY_CREATE)
+        return send_topic_creation(target, changes, count);
+    return is_deletion ? send_topic_deletion(target, item->topic) : send_topic_growth(target, item);
+}
+
+/* A broker refuses a link to a topic that is so new that it has not heard of it. */
+static int16_t send_until_linked(struct apply_target *target, const struct apply_change *changes,
+                                 size_t count)
+{
+    int16_t error = send_planned_changes(target, changes, count);
+
+    for (int i = 1; i < LINK_ATTEMPTS && changes[0].link_depth > 0 && error == KAFKA_INVALID_CONFIG; i++) {
+        poll(NULL, 0, LINK_PAUSE_MS);
+        error = send_planned_changes(target, changes, count);
+    }
+    return error;
+}
+
+/* Returns how many of the `left` changes go into the next request. */
+static size_t count_joint_changes(const struct apply_change *changes, size_t left)
+{
+    size_t count = 1;
+
+    if (changes[0].item->kind == APPLY_TOPIC && changes[0].action != APPLY_CREATE)
+        return 1;
+    while (count < left && changes[count].item->kind == APPLY_SETTING &&
+           str_equal(changes[count].item->topic, changes[0].item->topic))
+        count++;
+    return count;
+}
+
+/* An allow must not come without its deny, and a source must not grow without its derived topic. */
+static bool guards_later_changes(const struct apply_change *change)
+{
+    return change->item->kind == APPLY_ACL ||
+           (change->item->kind == APPLY_TOPIC && change->action == APPLY_CHANGE);
+}
+
+bool apply_target_change(struct apply_target *target, const struct apply_plan *plan)
+{
+    bool has_failed = false;
+
+    for (size_t next = plan->conflict_count; next < plan->count;) {
+        const struct apply_change *changes = &plan->changes[next];
+        size_t count = count_joint_changes(changes, plan->count - next);
+        int16_t error;
+
+        if (has_failed && changes[0].action == APPLY_DELETE && changes[0].item->kind != APPLY_SETTING)
+            return false;
+        error = send_until_linked(target, changes, count);
+        for (size_t i = 0; i < (error == KAFKA_NONE ? count : 1); i++)
+            target->report(target, &changes[i], error);
+        if (error == NO_RESPONSE || (error != KAFKA_NONE && guards_later_changes(changes)))
+            return false;
+        has_failed |= error != KAFKA_NONE;
+        next += count;
+    }
+    return !has_failed;
+}

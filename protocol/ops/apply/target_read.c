@@ -1,0 +1,180 @@
+#include "protocol/ops/apply/target.h"
+
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/describe_acls.h"
+#include "msg/describe_client_quotas.h"
+#include "msg/describe_configs.h"
+#include "msg/metadata.h"
+
+#define TOPICS_PER_REQUEST 100
+#define SOURCE_IS_TOPIC    1 /* Kafka's ConfigSource */
+#define TYPE_IS_STRING     2 /* Kafka's ConfigType */
+
+int16_t apply_target_note_error(struct apply_target *target, int16_t error, struct str message)
+{
+    if (message.length == 0)
+        message = str_of(kafka_error_text(error));
+    if (error != KAFKA_NONE)
+        buf_printf(&target->problem, "%.*s (%s)", STR_FORMAT(message), kafka_error_name(error));
+    return error;
+}
+
+static bool was_readable(struct apply_target *target, struct str what, int16_t error, struct str message)
+{
+    if (error != KAFKA_NONE)
+        buf_printf(&target->problem, "cannot describe %.*s: ", STR_FORMAT(what));
+    return apply_target_note_error(target, error, message) == KAFKA_NONE;
+}
+
+static bool read_target_topics(struct apply_target *target, struct apply_items *items)
+{
+    struct metadata_request request = {.topics_count = -1};
+    struct metadata_response response;
+
+    if (!target->send(target, API_METADATA, 9, &request, &response))
+        return false;
+    for (int32_t i = 0; i < response.topics_count; i++) {
+        const struct metadata_response_topic *topic = &response.topics[i];
+        struct apply_item item = {APPLY_TOPIC, .topic = topic->name, .partitions = topic->partitions_count};
+
+        for (int32_t k = 0; k < topic->partitions_count; k++) /* a partition that moves has more replicas */
+            if (k == 0 || topic->partitions[k].replica_nodes_count < item.replicas)
+                item.replicas = topic->partitions[k].replica_nodes_count;
+        if (!was_readable(target, topic->name, topic->error_code, str_null()) ||
+            !apply_items_add(items, item, &target->problem))
+            return false;
+    }
+    return true;
+}
+
+static bool add_own_settings(struct apply_target *target,
+                             const struct describe_configs_response_result *result, struct apply_items *items)
+{
+    for (int32_t i = 0; i < result->configs_count; i++) {
+        const struct describe_configs_response_resource_result *config = &result->configs[i];
+        struct apply_item item = {APPLY_SETTING, .topic = result->resource_name, .key = config->name,
+                                  .value = config->value, .is_text = config->config_type == TYPE_IS_STRING};
+
+        if (config->config_source == SOURCE_IS_TOPIC && !str_is_null(item.value) &&
+            !apply_items_add(items, item, &target->problem))
+            return false;
+    }
+    return was_readable(target, result->resource_name, result->error_code, result->error_message);
+}
+
+/* `items` has only topics so far. */
+static bool read_target_settings(struct apply_target *target, const struct apply_items *wanted,
+                                 struct apply_items *items)
+{
+    for (size_t next = 0, topic_count = items->count; next < topic_count;) {
+        struct describe_configs_request_resource resources[TOPICS_PER_REQUEST];
+        struct describe_configs_request request = {.resources = resources};
+        struct describe_configs_response response = {0};
+
+        for (; next < topic_count && request.resources_count < TOPICS_PER_REQUEST; next++) {
+            const struct apply_item *topic = &items->at[next];
+
+            if (wanted != NULL ? apply_items_find(wanted, topic) != NULL : !apply_item_is_internal(topic))
+                resources[request.resources_count++] =
+                    (struct describe_configs_request_resource){.resource_type = APPLY_TOPIC_RESOURCE,
+                                                               .resource_name = topic->topic,
+                                                               .configuration_keys_count = -1};
+        }
+        arena_clear(target->arena);
+        if (request.resources_count > 0 &&
+            !target->send(target, API_DESCRIBE_CONFIGS, 3, &request, &response))
+            return false;
+        for (int32_t i = 0; i < response.results_count; i++)
+            if (!add_own_settings(target, &response.results[i], items))
+                return false;
+    }
+    return true;
+}
+
+static bool read_target_acls(struct apply_target *target, struct apply_items *items)
+{
+    struct describe_acls_request request = {.resource_type_filter = ACL_ANY,
+                                            .pattern_type_filter = ACL_ANY,
+                                            .operation = ACL_ANY,
+                                            .permission_type = ACL_ANY};
+    struct describe_acls_response response;
+
+    if (!target->send(target, API_DESCRIBE_ACLS, 2, &request, &response))
+        return false;
+    if (response.error_code == KAFKA_SECURITY_DISABLED) {
+        items->kinds &= ~(unsigned)APPLY_ACL;
+        return true;
+    }
+    for (int32_t i = 0; i < response.resources_count; i++) {
+        const struct describe_acls_response_resource *resource = &response.resources[i];
+
+        for (int32_t k = 0; k < resource->acls_count; k++) {
+            const struct describe_acls_response_acl_description *entry = &resource->acls[k];
+            const struct acl acl = {
+                resource->resource_type, resource->pattern_type, entry->operation, entry->permission_type,
+                resource->resource_name, entry->principal,       entry->host};
+
+            if (!apply_items_add(items, (struct apply_item){APPLY_ACL, .acl = acl}, &target->problem))
+                return false;
+        }
+    }
+    return was_readable(target, str_of("the ACLs"), response.error_code, response.error_message);
+}
+
+/* Skips an entity whose name is a star, because the file would turn it into the default. */
+static bool add_entity_quotas(struct apply_target *target,
+                              const struct describe_client_quotas_response_entry_data *entry,
+                              struct apply_items *items)
+{
+    struct apply_item item = {APPLY_QUOTA};
+
+    for (int32_t i = 0; i < entry->entity_count; i++) {
+        struct str name = entry->entity[i].entity_name;
+
+        if (str_equal_text(name, "*"))
+            return true;
+        for (size_t k = 0; k < APPLY_ENTITY_PARTS; k++)
+            if (str_equal_text(entry->entity[i].entity_type, apply_entity_types[k]))
+                item.entity[k] = str_is_null(name) ? STR_LITERAL("*") : name;
+    }
+    for (int32_t i = 0; i < entry->values_count; i++) {
+        item.key = entry->values[i].key;
+        item.rate = entry->values[i].value;
+        if (!apply_items_add(items, item, &target->problem))
+            return false;
+    }
+    return true;
+}
+
+static bool read_target_quotas(struct apply_target *target, struct apply_items *items)
+{
+    struct describe_client_quotas_request request = {0};
+    struct describe_client_quotas_response response;
+
+    if (!target->send(target, API_DESCRIBE_CLIENT_QUOTAS, 0, &request, &response))
+        return false;
+    for (int32_t i = 0; i < response.entries_count; i++)
+        if (!add_entity_quotas(target, &response.entries[i], items))
+            return false;
+    return was_readable(target, str_of("the quotas"), response.error_code, response.error_message);
+}
+
+bool apply_target_read(struct apply_target *target, unsigned kinds, const struct apply_items *wanted,
+                       struct apply_items *ret)
+{
+    ret->kinds = kinds;
+    buf_reset(&target->problem);
+    arena_clear(target->arena);
+    if ((kinds & APPLY_TOPIC) != 0 && !read_target_topics(target, ret))
+        return false;
+    if ((kinds & APPLY_SETTING) != 0 && !read_target_settings(target, wanted, ret))
+        return false;
+    if ((kinds & APPLY_ACL) != 0 && !read_target_acls(target, ret))
+        return false;
+    if ((kinds & APPLY_QUOTA) != 0 && !read_target_quotas(target, ret))
+        return false;
+    apply_items_sort(ret);
+    return true;
+}

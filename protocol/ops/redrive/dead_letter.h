@@ -1,0 +1,40 @@
+/* The record headers of a dead letter (KIP-1191). Their values are text. Thread: any. */
+#ifndef PENSTOCK_PROTOCOL_OPS_REDRIVE_DEAD_LETTER_H
+#define PENSTOCK_PROTOCOL_OPS_REDRIVE_DEAD_LETTER_H
+
+#include "common/uuid.h"
+#include "protocol/record_batch.h"
+
+#define DEAD_LETTER_PREFIX    "__dlq.errors."
+#define DEAD_LETTER_TOPIC     DEAD_LETTER_PREFIX "topic"
+#define DEAD_LETTER_TOPIC_ID  DEAD_LETTER_PREFIX "topic.id" /* Penstock's own; older dead letters lack it */
+#define DEAD_LETTER_PARTITION DEAD_LETTER_PREFIX "partition"
+#define DEAD_LETTER_OFFSET    DEAD_LETTER_PREFIX "offset"
+#define DEAD_LETTER_GROUP     DEAD_LETTER_PREFIX "group"
+#define DEAD_LETTER_COUNT     DEAD_LETTER_PREFIX "delivery.count"
+#define DEAD_LETTER_MESSAGE   DEAD_LETTER_PREFIX "message"
+
+/* The consumer groups in which redrives store their progress by default. Their offsets never expire. */
+#define REDRIVE_GROUP_PREFIX  "penstock-redrive:"
+
+/* Where a dead letter came from. The strings point into its record. */
+struct dead_letter {
+    struct str topic;
+    struct uuid topic_id; /* zero: unknown */
+    int32_t partition;
+    int64_t offset;
+    struct str group; /* empty: unknown */
+    struct str message;
+    int32_t delivery_count; /* -1: unknown */
+    bool has_copy;          /* it has a key or a value */
+};
+
+/* Returns false if the record names no topic, partition or offset. The last header of a name counts. */
+bool dead_letter_read(const struct record *record, struct dead_letter *ret);
+
+static inline bool is_dead_letter_header(struct str key)
+{
+    return str_starts_with(key, DEAD_LETTER_PREFIX);
+}
+
+#endif

@@ -1,0 +1,454 @@
+#include "protocol/ops/redrive/redrive.h"
+
+#include "common/minmax.h"
+#include "common/json/json_writer.h"
+#include "protocol/error_codes.h"
+#include "protocol/ops/redrive/progress_group.h"
+#include "protocol/ops/redrive/selection.h"
+
+#include <inttypes.h>
+
+#define BATCH_BYTES        (256u << 10)
+#define BATCH_RECORDS      100 /* a share group may give a whole batch to one member */
+#define BATCHES_PER_SECOND 10  /* under a rate limit */
+#define FETCH_BYTES        (1 << 20)
+
+/* A function that returns false ends the run: with a failure, or with has_more in the result. */
+struct redrive {
+    const struct redrive_options *options;
+    struct redrive_result *result;
+    struct redrive_client client;
+    struct redrive_topic source; /* the dead letter topic */
+    struct redrive_target target;
+    struct selection selection;
+    int64_t group;
+    int64_t deadline_us;   /* 0: the first item is still to come */
+    int64_t next_batch_us; /* by the rate limit */
+
+    int32_t partition; /* of the source */
+    struct redrive_progress progress;
+
+    struct record_batch_builder *builder;
+    struct memory_claim claim; /* for the builder's first record, which may be large */
+    size_t claimed_bytes;
+    int32_t batch_records_max;
+    bool needs_compression; /* the next record alone was too large */
+};
+
+static bool store_redrive_progress(struct redrive *run)
+{
+    return progress_store(&run->client, run->source.name, run->partition, &run->progress);
+}
+
+static bool end_pending_batch(struct redrive *run, bool is_dealt_with)
+{
+    if (is_dealt_with)
+        progress_advance(&run->progress, run->progress.pending.group, run->progress.pending.end);
+    run->progress.pending = (struct pending_batch){0};
+    return store_redrive_progress(run);
+}
+
+static bool fail_at_missing_original(struct redrive *run, const struct dead_letter *origin)
+{
+    run->result->remedy = REMEDY_SKIP_MISSING;
+    return redrive_fail(&run->client, KAFKA_NONE,
+                        "%.*s %d no longer has offset %" PRId64
+                        ", and its dead letter is not a copy. If penstock.ttl.ms hides the record, raise "
+                        "that setting. If it is deleted",
+                        STR_FORMAT(origin->topic), origin->partition, origin->offset);
+}
+
+static bool fail_to_send_back(struct redrive *run, const struct pending_batch *batch, int16_t error)
+{
+    return redrive_fail(&run->client, error, "cannot send offset %" PRId64 " of %.*s %d back to %.*s %d",
+                        progress_position(&run->progress, batch->group), STR_FORMAT(run->source.name),
+                        run->partition, STR_FORMAT(run->target.topic.name), (int)batch->partition);
+}
+
+/* ---- building batches ---- */
+
+/* The topic may have been created again with fewer partitions. */
+static int32_t target_partition_of(const struct redrive *run, const struct redrive_item *item)
+{
+    return item->origin.partition % run->target.topic.partition_count;
+}
+
+static bool begin_redriven_batch(struct redrive *run, const struct redrive_item *first, size_t size_max)
+{
+    const struct record *record = first->record;
+    size_t bytes = record->key.length + record->value.length + record->raw_headers.length;
+    struct record_batch_settings settings = {
+        .codec = (enum compress_codec)(first->batch->attributes & RECORD_BATCH_CODEC_MASK),
+        .compress_level = COMPRESS_LEVEL_DEFAULT,
+        .leader_epoch = -1,
+        .size_max = size_max};
+
+    if (run->needs_compression) {
+        settings.codec = COMPRESS_GZIP; /* every client reads it */
+    } else if (run->options->has_codec) {
+        settings.codec = run->options->codec;
+        settings.compress_level = run->options->compress_level;
+    }
+    if (bytes > run->claimed_bytes && memory_claim_set(&run->claim, &run->claimed_bytes, bytes) != PST_OK)
+        return redrive_out_of_memory(&run->client);
+    record_batch_builder_reset(run->builder, &settings);
+    return true;
+}
+
+/* Returns PST_FULL if the batch is full, and PST_CLOSED after a failure. */
+static enum pst_status add_redriven_record(struct redrive *run, const struct redrive_item *item)
+{
+    const struct header_changes changes = {.is_dropped = is_dead_letter_header};
+    struct record record = *item->record;
+    enum pst_status status;
+
+    record.timestamp_ms = clock_wall_ms(run->client.host->clock);
+    status = record_batch_builder_copy(run->builder, &record, &changes);
+    if (status == PST_OK)
+        return selection_pass(&run->selection, item) ? PST_OK : PST_CLOSED;
+    if (status == PST_FULL && record_batch_builder_count(run->builder) > 0)
+        return PST_FULL;
+    redrive_out_of_memory(&run->client);
+    return PST_CLOSED;
+}
+
+static int64_t records_allowed_in_batch(const struct redrive *run)
+{
+    int64_t count = run->batch_records_max;
+
+    if (run->options->rate > 0)
+        count = min_i64(count, max_i64(run->options->rate / BATCHES_PER_SECOND, 1));
+    if (run->options->count_max > 0)
+        count = min_i64(count, run->options->count_max - run->result->sent);
+    return count;
+}
+
+/* A skipped item ends the batch, so a later run can build it again without knowing the duplicates. */
+static bool fill_redriven_batch(struct redrive *run, struct redrive_item item, struct pending_batch *ret)
+{
+    enum pst_status status;
+
+    *ret = (struct pending_batch){.group = run->group, .partition = target_partition_of(run, &item)};
+    if (!begin_redriven_batch(run, &item, BATCH_BYTES))
+        return false;
+    while ((status = add_redriven_record(run, &item)) == PST_OK) {
+        ret->end = item.offset + 1;
+        if (record_batch_builder_count(run->builder) >= records_allowed_in_batch(run))
+            break;
+        status = selection_peek(&run->selection, &item);
+        if (status != PST_OK || item.state != REDRIVE_READY ||
+            target_partition_of(run, &item) != ret->partition)
+            break;
+    }
+    return status != PST_CLOSED;
+}
+
+/* ---- the batch of an interrupted run ---- */
+
+static bool rebuild_pending_batch(struct redrive *run, int32_t *ret_count)
+{
+    const struct pending_batch *batch = &run->progress.pending;
+    struct redrive_item item;
+    enum pst_status status;
+
+    *ret_count = 0;
+    selection_begin(&run->selection, run->partition, batch->group, batch->end);
+    while ((status = selection_peek(&run->selection, &item)) == PST_OK) {
+        if (item.state == REDRIVE_READY) {
+            if ((*ret_count)++ == 0 && !begin_redriven_batch(run, &item, 2 * (size_t)BATCH_BYTES))
+                return false;
+            if (add_redriven_record(run, &item) != PST_OK)
+                return redrive_out_of_memory(&run->client);
+        } else if (!run->options->skips_missing) {
+            return fail_at_missing_original(run, &item.origin);
+        } else if (!selection_pass(&run->selection, &item)) {
+            return false;
+        }
+    }
+    return status == PST_EOF;
+}
+
+/* The batch keeps its producer id and sequence, because the earlier run's request may still be on its way. */
+static bool resend_pending_batch(struct redrive *run, enum batch_arrival *ret)
+{
+    const struct pending_batch *batch = &run->progress.pending;
+    struct append_outcome outcome = {0};
+    int32_t count;
+
+    if (!rebuild_pending_batch(run, &count))
+        return false;
+    if (count > 0)
+        outcome = target_append(&run->target, batch, run->builder);
+    if (outcome.error == KAFKA_NONE) {
+        run->result->sent += count;
+        *ret = ARRIVAL_FOUND;
+        return true;
+    }
+    if (!outcome.is_refused ||
+        outcome.error == KAFKA_TOPIC_AUTHORIZATION_FAILED) /* the other user may be allowed */
+        return fail_to_send_back(run, batch, outcome.error);
+    return target_search_batch(&run->target, batch, ret);
+}
+
+static bool settle_pending_batch(struct redrive *run)
+{
+    const struct pending_batch *batch = &run->progress.pending;
+    enum batch_arrival arrival;
+
+    if (!target_search_batch(&run->target, batch, &arrival))
+        return false;
+    if (arrival == ARRIVAL_ABSENT && !run->options->is_dry_run && !resend_pending_batch(run, &arrival))
+        return false;
+    if (arrival != ARRIVAL_UNKNOWN)
+        return end_pending_batch(run, arrival == ARRIVAL_FOUND);
+    if (run->options->doubt != REDRIVE_DOUBT_STOP)
+        return end_pending_batch(run, run->options->doubt == REDRIVE_DOUBT_SKIP);
+    run->result->remedy = REMEDY_DOUBT;
+    return redrive_fail(&run->client, KAFKA_NONE,
+                        "an interrupted redrive was sending offsets %" PRId64 " to %" PRId64
+                        " of %.*s %d, and %.*s no longer shows whether they arrived",
+                        progress_position(&run->progress, batch->group), batch->end - 1,
+                        STR_FORMAT(run->source.name), run->partition, STR_FORMAT(run->target.topic.name));
+}
+
+/* ---- new batches ---- */
+
+/* Goes back to try fewer records, or one with compression. Returns false if that cannot help. */
+static bool shrink_redriven_batch(struct redrive *run, int32_t count, int16_t error)
+{
+    struct fetch_cursor *cursor = &run->selection.cursor;
+    bool is_too_large = error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE;
+
+    if (count > 1 && (is_too_large || error == KAFKA_INVALID_RECORD))
+        run->batch_records_max = count / 2;
+    else if (is_too_large && !run->needs_compression)
+        run->needs_compression = true;
+    else
+        return false;
+    fetch_cursor_seek(cursor, run->partition, progress_position(&run->progress, run->group), cursor->end);
+    return true;
+}
+
+static bool await_redrive_rate(struct redrive *run, int32_t count)
+{
+    int64_t now_us = redrive_now_us(&run->client);
+    int64_t due_us = max_i64(run->next_batch_us, now_us);
+
+    if (run->options->rate > 0)
+        run->next_batch_us = due_us + count * INT64_C(1000000) / run->options->rate;
+    return progress_group_wait(&run->client, due_us - now_us);
+}
+
+static bool send_redriven_batch(struct redrive *run, const struct redrive_item *first)
+{
+    struct append_outcome outcome;
+    struct pending_batch batch;
+    int32_t count;
+
+    if (!fill_redriven_batch(run, *first, &batch))
+        return false;
+    count = record_batch_builder_count(run->builder);
+    if (!await_redrive_rate(run, count) || !target_identify_batch(&run->target, count, &batch))
+        return false;
+    run->progress.pending = batch;
+    if (!store_redrive_progress(run))
+        return false;
+    outcome = target_append(&run->target, &batch, run->builder);
+    if (outcome.error == KAFKA_NONE) {
+        run->result->sent += count;
+        run->needs_compression = false;
+        run->next_batch_us =
+            max_i64(run->next_batch_us, redrive_now_us(&run->client) + outcome.throttle_ms * INT64_C(1000));
+        return end_pending_batch(run, true);
+    }
+    if (!outcome.is_refused || outcome.was_retried) /* the next run finds out whether it has arrived */
+        return fail_to_send_back(run, &batch, outcome.error);
+    if (!end_pending_batch(run, false))
+        return false;
+    return shrink_redriven_batch(run, count, outcome.error) || fail_to_send_back(run, &batch, outcome.error);
+}
+
+/* ---- partitions ---- */
+
+static bool has_reached_redrive_limit(struct redrive *run)
+{
+    const struct redrive_options *options = run->options;
+    int64_t now_us = redrive_now_us(&run->client);
+
+    if (run->deadline_us == 0)
+        run->deadline_us = options->duration_ms > 0 ? now_us + options->duration_ms * 1000 : INT64_MAX;
+    return max_i64(now_us, run->next_batch_us) > run->deadline_us ||
+           (options->count_max > 0 && run->result->sent >= options->count_max);
+}
+
+static bool handle_redrive_item(struct redrive *run, const struct redrive_item *item)
+{
+    const struct redrive_host *host = run->client.host;
+    bool is_dry_run = run->options->is_dry_run;
+
+    progress_advance(&run->progress, run->group, item->offset);
+    if (has_reached_redrive_limit(run) ||
+        (is_dry_run && host->show != NULL && !host->show(host->arg, item))) {
+        run->result->has_more = store_redrive_progress(run);
+        return false;
+    }
+    if (is_dry_run)
+        run->result->sent += item->state == REDRIVE_READY;
+    else if (item->state == REDRIVE_READY)
+        return send_redriven_batch(run, item);
+    else if (item->state == REDRIVE_MISSING && !run->options->skips_missing)
+        return store_redrive_progress(run) && fail_at_missing_original(run, &item->origin);
+    return selection_pass(&run->selection, item);
+}
+
+static bool resume_redrive_partition(struct redrive *run, int64_t end)
+{
+    struct redrive_client *client = &run->client;
+    int64_t furthest;
+
+    if (!progress_load(client, &run->source, run->partition, &run->progress))
+        return false;
+    furthest = max_i64(progress_furthest(&run->progress), run->progress.pending.end);
+    if (furthest > end &&
+        !redrive_find_bound(client, &run->source, run->partition, BOUND_HIGH_WATERMARK, &end))
+        return false;
+    if (furthest > end)
+        return redrive_fail(client, KAFKA_NONE,
+                            "the progress lies beyond the end of %.*s %d: reset the offset of the group %.*s "
+                            "there to the first dead letter that is not sent back",
+                            STR_FORMAT(run->source.name), run->partition, STR_FORMAT(client->group));
+    if (run->progress.pending.end > 0 && !settle_pending_batch(run))
+        return false;
+    return progress_has_room(&run->progress, run->group) ||
+           redrive_fail(client, KAFKA_NONE,
+                        "%d share groups already have a progress of their own: redrive all groups once",
+                        PROGRESS_GROUPS_MAX);
+}
+
+static bool redrive_partition(struct redrive *run, int64_t end)
+{
+    struct redrive_item item;
+    enum pst_status status;
+
+    if (!resume_redrive_partition(run, end))
+        return false;
+    selection_begin(&run->selection, run->partition, run->group, end);
+    if (!selection_recall(&run->selection))
+        return false;
+    while ((status = selection_peek(&run->selection, &item)) == PST_OK) {
+        if (!handle_redrive_item(run, &item))
+            return false;
+    }
+    if (status != PST_EOF)
+        return false;
+    progress_advance(&run->progress, run->group, end);
+    /* also if it is unchanged: an earlier release's commit would expire */
+    return store_redrive_progress(run);
+}
+
+/* Takes all ends first, so that a record that fails again during the run is not sent again. */
+static bool redrive_partitions(struct redrive *run)
+{
+    int32_t count = run->source.partition_count;
+    int64_t *ends = arena_array(run->client.arena, (size_t)count, sizeof *ends);
+
+    if (ends == NULL)
+        return redrive_out_of_memory(&run->client);
+    for (int32_t i = 0; i < count; i++) {
+        if (!redrive_find_bound(&run->client, &run->source, i, BOUND_LAST_STABLE, &ends[i]))
+            return false;
+    }
+    if (!target_open(&run->target, &run->client,
+                     run->options->topic)) /* it has every partition that they name */
+        return false;
+    if (!run->options->is_dry_run && !progress_group_join(&run->client))
+        return false;
+    for (run->partition = 0; run->partition < count; run->partition++) {
+        if (!redrive_partition(run, ends[run->partition]))
+            return false;
+    }
+    return true;
+}
+
+static bool open_redrive(struct redrive *run)
+{
+    const struct redrive_options *options = run->options;
+    struct redrive_client *client = &run->client;
+
+    client->arena = arena_new(REDRIVE_ARENA_BYTES);
+    client->scratch = arena_new(REDRIVE_ARENA_BYTES);
+    run->builder = record_batch_builder_new();
+    if (client->arena == NULL || client->scratch == NULL || run->builder == NULL)
+        return redrive_out_of_memory(client);
+    client->group = options->progress_group;
+    if (str_is_null(client->group))
+        client->group =
+            str_of(arena_printf(client->arena, REDRIVE_GROUP_PREFIX "%.*s:%.*s",
+                                STR_FORMAT(options->dead_letter_topic), STR_FORMAT(options->topic)));
+    if (str_is_null(client->group))
+        return redrive_out_of_memory(client);
+    run->group = str_is_null(options->share_group) ? ALL_SHARE_GROUPS : progress_key_of(options->share_group);
+    run->selection = (struct selection){.cursor = {.client = client,
+                                                   .topic = &run->source,
+                                                   .reads_committed = true,
+                                                   .fetch_bytes = FETCH_BYTES},
+                                        .target = &run->target,
+                                        .progress = &run->progress};
+    return redrive_topic_open(client, options->dead_letter_topic, &run->source);
+}
+
+bool redrive_run(const struct redrive_host *host, const struct redrive_options *options,
+                 struct redrive_result *ret)
+{
+    struct redrive run = {.options = options,
+                          .result = ret,
+                          .client = {.host = host, .result = ret, .coordinator = -1},
+                          .batch_records_max = BATCH_RECORDS};
+    bool is_complete;
+
+    *ret = (struct redrive_result){0};
+    is_complete = open_redrive(&run) && redrive_partitions(&run);
+    progress_group_leave(&run.client);
+    selection_free(&run.selection);
+    fetch_cursor_free(&run.target.cursor);
+    record_batch_builder_free(run.builder);
+    memory_claim_drop(&run.claim, &run.claimed_bytes);
+    arena_free(run.client.scratch);
+    arena_free(run.client.arena);
+    return is_complete || ret->has_more;
+}
+
+bool redrive_doubt_parse(struct str text, enum redrive_doubt *ret)
+{
+    static const char *const names[] = {
+        [REDRIVE_DOUBT_STOP] = "stop", [REDRIVE_DOUBT_SEND] = "send", [REDRIVE_DOUBT_SKIP] = "skip"};
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (str_equal_text(text, names[i])) {
+            *ret = (enum redrive_doubt)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *redrive_state_name(enum redrive_state state)
+{
+    static const char *const names[] = {
+        [REDRIVE_READY] = "ready", [REDRIVE_DUPLICATE] = "duplicate", [REDRIVE_MISSING] = "missing"};
+
+    return names[state];
+}
+
+void redrive_item_put(const struct redrive_item *item, struct buf *to)
+{
+    json_put_number(to, "partition", item->partition);
+    json_put_number(to, "offset", item->offset);
+    json_put_known(to, "time_ms", item->time_ms);
+    json_put_text(to, "state", str_of(redrive_state_name(item->state)));
+    json_put_text(to, "share_group", item->origin.group);
+    json_put_number(to, "original_partition", item->origin.partition);
+    json_put_number(to, "original_offset", item->origin.offset);
+    json_put_known(to, "deliveries", item->origin.delivery_count);
+    json_put_text(to, "reason", item->origin.message);
+}

@@ -1,0 +1,18 @@
+/* Sends dead letters back to their topic, for `penstock redrive` and the JSON API; see README.md.
+ * Thread: any that may block. */
+#ifndef PENSTOCK_PROTOCOL_OPS_REDRIVE_REDRIVE_H
+#define PENSTOCK_PROTOCOL_OPS_REDRIVE_REDRIVE_H
+
+#include "protocol/ops/redrive/redrive_types.h"
+
+/* Returns false after a failure. The counts in *ret are valid in any case. */
+bool redrive_run(const struct redrive_host *host, const struct redrive_options *options,
+                 struct redrive_result *ret);
+
+/* Parses "stop", "send" or "skip". */
+bool redrive_doubt_parse(struct str text, enum redrive_doubt *ret);
+const char *redrive_state_name(enum redrive_state state);
+/* Writes the fields of an item into an open JSON object. */
+void redrive_item_put(const struct redrive_item *item, struct buf *to);
+
+#endif

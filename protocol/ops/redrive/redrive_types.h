@@ -1,0 +1,90 @@
+/* The input and the output of a redrive. */
+#ifndef PENSTOCK_PROTOCOL_OPS_REDRIVE_REDRIVE_TYPES_H
+#define PENSTOCK_PROTOCOL_OPS_REDRIVE_REDRIVE_TYPES_H
+
+#include "common/arena.h"
+#include "common/codec/compress.h"
+#include "common/os/clock.h"
+#include "protocol/ops/redrive/dead_letter.h"
+
+#define REDRIVE_ANY_BROKER (-1)
+#define REDRIVE_TIMEOUT_MS 30000 /* for one request, with its retries */
+#define REDRIVE_RATE_MAX   1000000
+
+/* What to do with an interrupted batch if its topic no longer shows whether it has arrived. */
+enum redrive_doubt { REDRIVE_DOUBT_STOP, REDRIVE_DOUBT_SEND, REDRIVE_DOUBT_SKIP };
+
+/* The strings are borrowed. */
+struct redrive_options {
+    struct str dead_letter_topic;
+    struct str topic;
+    struct str share_group;    /* null: the dead letters of all groups */
+    struct str progress_group; /* null: the default */
+    int64_t count_max;         /* of records to send; 0: no limit */
+    int64_t rate;              /* records per second; 0: no limit */
+    int64_t duration_ms;       /* no batch but the first begins later; 0: no limit */
+    enum redrive_doubt doubt;
+    enum compress_codec codec;
+    int compress_level;
+    bool has_codec; /* false: a batch gets the codec that its first record had */
+    bool skips_missing;
+    bool is_dry_run; /* changes nothing, and goes on after a missing original */
+};
+
+enum redrive_state {
+    REDRIVE_READY,
+    REDRIVE_DUPLICATE, /* another dead letter of the same record is sent, or was sent */
+    REDRIVE_MISSING,   /* there is neither a copy nor an original */
+};
+
+/* A dead letter that a run has come to. */
+struct redrive_item {
+    int32_t partition; /* this and the next two describe it in the dead letter topic */
+    int64_t offset;
+    int64_t time_ms;
+    struct dead_letter origin;
+    enum redrive_state state;
+    const struct record *record; /* the copy or the original; NULL unless the state is REDRIVE_READY */
+    const struct record_batch_info *batch; /* of that record */
+};
+
+struct redrive_exchange {
+    int32_t broker; /* or REDRIVE_ANY_BROKER */
+    int16_t api_key;
+    int16_t version;
+    void *request;
+    void *response;      /* room for the API's response struct */
+    struct arena *arena; /* the response's data must live until this is cleared */
+};
+
+/* The program in which a redrive runs. The functions may block. */
+struct redrive_host {
+    const struct clock *clock;
+    /* Sends a request as the user, at most once. Returns 0 if there is a response, and otherwise a Kafka
+     * error code. */
+    int16_t (*send)(void *arg, const struct redrive_exchange *exchange);
+    /* Waits for at most a second. Returns false if the run must stop. */
+    bool (*wait)(void *arg, int64_t wait_us);
+    /* Gets the items of a dry run, which are valid during the call. Returns false for the first one that it
+     * does not want, which ends the run. May be NULL. */
+    bool (*show)(void *arg, const struct redrive_item *item);
+    void *arg;
+};
+
+/* The option that gets a user past a failure. The command line and the JSON API spell them differently. */
+enum redrive_remedy { REMEDY_NONE, REMEDY_SKIP_MISSING, REMEDY_DOUBT, REMEDY_SHARE_GROUP };
+
+struct redrive_result {
+    int64_t sent;
+    int64_t skipped; /* duplicates, missing originals, and records of other topics or groups */
+    int64_t missing;
+    bool has_more; /* a limit or the host has ended the run early */
+
+    /* after a failure */
+    int16_t
+        error; /* Kafka's code; 0 if no request has failed, but the state of a topic or group is in the way */
+    enum redrive_remedy remedy;
+    char problem[900];
+};
+
+#endif

@@ -1,0 +1,180 @@
+#include "protocol/ops/redrive/selection.h"
+
+#include "common/hashmap.h"
+#include "common/minmax.h"
+
+#define SEEN_MAX (2 * (size_t)DUPLICATE_DISTANCE)
+
+/* The key of `seen`. Its value is the dead letter's offset plus one. */
+struct original_key {
+    struct uuid topic_id;
+    int64_t offset;
+    int32_t partition;
+    int32_t has_copy;
+};
+
+static void forget_originals(struct selection *selection)
+{
+    for (size_t i = 0; i < 2; i++) {
+        hashmap_free(selection->seen[i]);
+        selection->seen[i] = NULL;
+    }
+}
+
+static void *seen_value_of(const struct redrive_item *item)
+{
+    return (void *)((uintptr_t)item->offset + 1);
+}
+
+static bool remember_original(struct selection *selection, const struct redrive_item *item)
+{
+    const struct dead_letter *origin = &item->origin;
+    const struct original_key key = {origin->topic_id, origin->offset, origin->partition, origin->has_copy};
+    struct hashmap **seen = selection->seen;
+
+    if (!selection->finds_duplicates ||
+        uuid_is_zero(&origin->topic_id)) /* an offset alone identifies nothing */
+        return true;
+    if (seen[0] == NULL || hashmap_count(seen[0]) == SEEN_MAX) {
+        hashmap_free(seen[1]);
+        seen[1] = seen[0];
+        seen[0] = hashmap_new();
+    }
+    if (seen[0] == NULL ||
+        hashmap_put(seen[0], str_of_bytes(&key, sizeof key), seen_value_of(item)) != PST_OK)
+        return redrive_out_of_memory(selection->cursor.client);
+    return true;
+}
+
+/* Returns whether another dead letter of the same record, with or without a copy, was dealt with. */
+static bool has_other_dead_letter(const struct selection *selection, const struct redrive_item *item,
+                                  bool has_copy)
+{
+    const struct original_key key = {item->origin.topic_id, item->origin.offset, item->origin.partition,
+                                     has_copy};
+
+    for (size_t i = 0; i < 2 && selection->seen[i] != NULL; i++) {
+        const void *value = hashmap_get(selection->seen[i], str_of_bytes(&key, sizeof key));
+
+        if (value != NULL && value != seen_value_of(item))
+            return true;
+    }
+    return false;
+}
+
+/* Returns false if the cursor's record is not a dead letter of the target. */
+static bool read_redrive_item(const struct selection *selection, struct redrive_item *ret)
+{
+    const struct record *record = &selection->cursor.record;
+
+    *ret = (struct redrive_item){
+        .partition = selection->partition, .offset = record->offset, .time_ms = record->timestamp_ms};
+    return dead_letter_read(record, &ret->origin) &&
+           str_equal(ret->origin.topic, selection->target->topic.name);
+}
+
+static bool is_dealt_with(const struct selection *selection, const struct redrive_item *item)
+{
+    return item->offset < progress_position(selection->progress, progress_key_of(item->origin.group));
+}
+
+void selection_begin(struct selection *selection, int32_t partition, int64_t group, int64_t end)
+{
+    forget_originals(selection);
+    selection->partition = partition;
+    selection->group = group;
+    selection->counted_end = 0;
+    selection->finds_duplicates = false;
+    fetch_cursor_seek(&selection->cursor, partition, progress_position(selection->progress, group), end);
+}
+
+bool selection_recall(struct selection *selection)
+{
+    struct fetch_cursor *cursor = &selection->cursor;
+    int64_t position = cursor->offset, end = cursor->end;
+    struct redrive_item item;
+    enum pst_status status;
+
+    selection->finds_duplicates = true;
+    if (position >= end)
+        return true;
+    fetch_cursor_seek(cursor, selection->partition, max_i64(position - DUPLICATE_DISTANCE, 0),
+                      min_i64(progress_furthest(selection->progress), position + DUPLICATE_DISTANCE));
+    for (; (status = fetch_cursor_record(cursor)) == PST_OK; cursor->offset++) {
+        if (read_redrive_item(selection, &item) && is_dealt_with(selection, &item) &&
+            !remember_original(selection, &item))
+            return false;
+    }
+    fetch_cursor_seek(cursor, selection->partition, position, end);
+    return status == PST_EOF;
+}
+
+static enum pst_status decide_item_state(struct selection *selection, struct redrive_item *item)
+{
+    bool has_copy = item->origin.has_copy;
+    bool follows_reference = has_other_dead_letter(selection, item, false);
+    const struct fetch_cursor *source = has_copy ? &selection->cursor : &selection->target->cursor;
+    enum pst_status original = PST_EOF;
+
+    item->state = REDRIVE_DUPLICATE;
+    if (has_other_dead_letter(selection, item, true) || (follows_reference && !has_copy))
+        return PST_OK;
+    if (!has_copy || follows_reference)
+        original = target_read_original(selection->target, item);
+    if (original != PST_OK && original != PST_EOF)
+        return original;
+    if (follows_reference &&
+        original == PST_OK) /* otherwise the other one may have been skipped as missing */
+        return PST_OK;
+    item->state = has_copy || original == PST_OK ? REDRIVE_READY : REDRIVE_MISSING;
+    if (item->state == REDRIVE_READY) {
+        item->record = &source->record;
+        item->batch = &source->batch;
+    }
+    return PST_OK;
+}
+
+static void count_skipped_record(struct selection *selection, bool is_missing)
+{
+    struct redrive_result *result = selection->cursor.client->result;
+
+    if (selection->cursor.offset < selection->counted_end)
+        return;
+    selection->counted_end = selection->cursor.offset + 1;
+    result->skipped++;
+    result->missing += is_missing;
+}
+
+enum pst_status selection_peek(struct selection *selection, struct redrive_item *ret)
+{
+    enum pst_status status;
+
+    for (; (status = fetch_cursor_record(&selection->cursor)) == PST_OK; selection->cursor.offset++) {
+        bool is_of_target = read_redrive_item(selection, ret);
+
+        if (is_of_target && is_dealt_with(selection, ret)) {
+            if (!remember_original(selection, ret))
+                return PST_CLOSED;
+        } else if (is_of_target && (selection->group == ALL_SHARE_GROUPS ||
+                                    selection->group == progress_key_of(ret->origin.group))) {
+            return decide_item_state(selection, ret);
+        } else {
+            count_skipped_record(selection, false);
+        }
+    }
+    return status;
+}
+
+bool selection_pass(struct selection *selection, const struct redrive_item *item)
+{
+    if (item->state != REDRIVE_READY)
+        count_skipped_record(selection, item->state == REDRIVE_MISSING);
+    selection->cursor.offset++;
+    return item->state != REDRIVE_READY || remember_original(selection, item);
+}
+
+void selection_free(struct selection *selection)
+{
+    forget_originals(selection);
+    fetch_cursor_free(&selection->cursor);
+}

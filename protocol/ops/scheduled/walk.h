@@ -1,0 +1,65 @@
+/* Lists, finds, cancels and reschedules the records of a waiting topic, one partition after the other. The
+ * command line and the JSON API share this, and each supplies its way to reach a leader.
+ * Thread: the owner; the functions block. */
+#ifndef PENSTOCK_PROTOCOL_OPS_SCHEDULED_WALK_H
+#define PENSTOCK_PROTOCOL_OPS_SCHEDULED_WALK_H
+
+#include "protocol/record_batch.h"
+#include "protocol/ops/scheduled/messages.h"
+
+#define SCHEDULED_PLACE_BYTES 160
+#define SCHEDULED_CANCEL      (-1) /* instead of a due time */
+
+struct scheduled_walk;
+
+/* Each concerns walk->partition. The first two return a Kafka error code. */
+struct scheduled_transport {
+    /* The data of *ret stays valid until the next call. */
+    int16_t (*ask)(struct scheduled_walk *walk, struct list_offsets_request *request,
+                   struct list_offsets_response *ret);
+    /* Produces a record without a key and a value, with acks=all. */
+    int16_t (*send)(struct scheduled_walk *walk, struct record_header *headers, int32_t count,
+                    int64_t *ret_offset);
+    void (*show)(struct scheduled_walk *walk, const scheduled_record *record);
+};
+
+/* The caller sets the fields "in", and zeroes the rest. The strings are borrowed. */
+struct scheduled_walk {
+    /* in */
+    const struct scheduled_transport *transport;
+    struct str topic;
+    int32_t first_partition;
+    int32_t end_partition; /* exclusive */
+    struct str id;         /* of the one record that is wanted, or null */
+    int64_t offset;        /* of that record, or -1 */
+
+    /* out */
+    int32_t partition;  /* after an error, where it has happened */
+    int64_t count;      /* of the records that were shown */
+    bool is_incomplete; /* a leader has not read its newest records, or the result of a change is unknown */
+    bool is_too_late;   /* a record has left before the change reached it */
+
+    /* private */
+    enum scheduled_mode mode; /* 0: the walk has not begun */
+    bool has_found;
+    int64_t cursor[CURSOR_LENGTH];
+    int64_t waited_us;
+};
+
+/* Shows the undelivered records, or the one that is wanted in any state. Stops after `limit` records, or soon
+ * after `duration_us`. Returns a Kafka error code. */
+MUST_CHECK int16_t scheduled_walk_read(struct scheduled_walk *walk, int64_t limit, int64_t duration_us);
+/* Says where the read has stopped. Returns `text`, or NULL at the end. */
+const char *scheduled_walk_place(const struct scheduled_walk *walk, char text[SCHEDULED_PLACE_BYTES]);
+/* Makes a new walk continue at such a place. Returns false if the text is not from a walk like this one. */
+MUST_CHECK bool scheduled_walk_resume(struct scheduled_walk *walk, struct str place);
+
+/* Cancels the wanted record or gives it another due time, in each partition where it waits, and shows the
+ * result. Returns the first Kafka error code; the other partitions are changed nevertheless. */
+MUST_CHECK int16_t scheduled_walk_change(struct scheduled_walk *walk, int64_t due_ms);
+
+const char *scheduled_state_name(int8_t state);
+/* Returns a static text that explains an error of a walk. */
+const char *scheduled_error_text(int16_t error);
+
+#endif

@@ -1,0 +1,182 @@
+/* The aborted transactions and readable bytes that log_fetch returns with a slice. */
+#include "broker/core/log/log_fetch.h"
+#include "broker/core/log/log_tier.h"
+#include "common/bytes.h"
+#include "common/crc32c.h"
+#include "common/os/delay_point.h"
+#include "tests/support/log_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define PRODUCER 11
+#define MANY     (LOG_FETCH_ABORTED_MAX + 500) /* more than one response may list */
+
+enum { DATA = 1, ABORT = 2 };
+
+/* Appends transactions of one record each at every other offset, with their markers in between. `parts`
+ * selects the records, the markers or both. */
+static void append_aborted(struct log_fixture *fixture, unsigned count, unsigned parts)
+{
+    struct batch_spec spec = {.count = 1, .timestamp_ms = FIXTURE_NOW_MS, .producer_id = PRODUCER};
+    uint32_t size;
+    uint8_t *bytes = batch_make(&spec, &size);
+    uint32_t marker_size;
+    uint8_t *marker = marker_make(PRODUCER, 0, false, &marker_size);
+
+    bytes[RECORD_BATCH_ATTRIBUTES_AT + 1] |= RECORD_BATCH_TRANSACTIONAL;
+    for (unsigned i = 0; i < count; i++) {
+        struct log_append data = {.bytes = bytes, .size_bytes = size, .txn_verified = true};
+        struct log_append end = {
+            .bytes = marker, .size_bytes = marker_size, .origin = APPEND_FROM_COORDINATOR};
+
+        store_be64(bytes, 0); /* undo the offset that the log assigned */
+        store_be32(bytes + 53, i);
+        store_be32(bytes + 17, crc32c(0, bytes + 21, size - 21));
+        if (parts & DATA) {
+            log_append(fixture->log, &data, 1);
+            assert_int_equal(data.outcome, APPEND_OK);
+        }
+        if (parts & ABORT) {
+            log_append(fixture->log, &end, 1);
+            assert_int_equal(end.outcome, APPEND_OK);
+        }
+    }
+    free(bytes);
+    free(marker);
+}
+
+/* Fetches at `offset`, and checks that the listed transactions are those from there on. */
+static void read_at(struct log_fixture *fixture, int64_t offset, uint32_t length_max, uint32_t *ret_length,
+                    unsigned *ret_named)
+{
+    struct log_fetch fetch = {.offset = offset,
+                              .end_offset = log_offsets(fixture->log).last_stable,
+                              .length_max = length_max,
+                              .first_whole = true,
+                              .names_aborted = true};
+    enum pst_status status;
+
+    while ((status = log_fetch(fixture->log, &fetch)) == PST_AGAIN)
+        log_read_warm(fixture->log, offset, fetch.end_offset);
+    assert_int_equal(status, PST_OK);
+    for (unsigned i = 0; i < fetch.aborted_count; i++)
+        assert_int_equal(fetch.aborted[i].first_offset, offset + 2 * (int64_t)i);
+    *ret_length = fetch.slice.length_bytes;
+    *ret_named = fetch.aborted_count;
+    segment_unref(fetch.slice.segment);
+    free(fetch.aborted);
+}
+
+static void a_fetch_lists_the_aborted_transactions_of_its_own_records(void **state)
+{
+    struct log_fixture fixture;
+    uint32_t pair_bytes;
+    uint32_t length;
+    unsigned named;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    append_aborted(&fixture, MANY, DATA | ABORT);
+    pair_bytes = (uint32_t)(log_size_bytes(fixture.log) / MANY);
+    for (int64_t offset = 0; offset < 20000; offset += 2 * (int64_t)(length / pair_bytes)) {
+        read_at(&fixture, offset, 65536, &length, &named);
+        assert_in_range(length, 32768, 65536);
+        assert_in_range(named, length / pair_bytes, length / pair_bytes + 100); /* as exact as the index */
+    }
+    read_at(&fixture, 0, UINT32_MAX, &length, &named); /* lists the maximum and does not fail */
+    assert_in_range(length, 1 << 20, log_size_bytes(fixture.log) - 1);
+    assert_in_range(named, length / pair_bytes, LOG_FETCH_ABORTED_MAX);
+    log_fixture_free(&fixture);
+}
+
+/* Segments have three or two records each. */
+static void append_segments(struct log_fixture *fixture, int count)
+{
+    static const struct batch_spec spec = {.count = 1, .value_bytes = 200, .timestamp_ms = FIXTURE_NOW_MS};
+
+    for (int i = 0; i < 3 * count; i++)
+        log_fixture_append(fixture, &spec);
+}
+
+static unsigned named_at(struct log_fixture *fixture, int64_t offset)
+{
+    uint32_t length;
+    unsigned named;
+
+    read_at(fixture, offset, UINT32_MAX, &length, &named);
+    assert_int_not_equal(length, 0);
+    return named;
+}
+
+/* A search caches the range without aborts for later readers. */
+static void a_new_abort_is_found_after_a_search_that_found_none(void **state)
+{
+    struct log_fixture fixture;
+    int64_t begin;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    fixture.config.segment_bytes = 900;
+    log_fixture_open(&fixture, true, 0);
+    append_segments(&fixture, 5);
+    begin = log_offsets(fixture.log).end;
+    append_aborted(&fixture, 1, DATA);
+    append_segments(&fixture, 5);
+    for (int64_t offset = 0; offset < begin; offset++)
+        assert_int_equal(named_at(&fixture, offset), 0);
+    append_aborted(&fixture, 1, ABORT);
+    append_segments(&fixture, 5);
+    assert_int_equal(named_at(&fixture, begin), 1);
+    assert_int_equal(named_at(&fixture, 0), 0);
+    assert_int_equal(named_at(&fixture, begin), 1);
+    assert_int_equal(named_at(&fixture, log_offsets(fixture.log).end - 1), 0);
+    log_fixture_free(&fixture);
+}
+
+static struct log *racing_log;
+
+static void delete_all_segments(enum delay_point point)
+{
+    int64_t start;
+
+    assert_int_equal(point, DELAY_ABORTS);
+    assert_int_equal(log_raise_start(racing_log, log_offsets(racing_log).end, &start), PST_OK);
+    log_retain(racing_log);
+}
+
+static void records_are_not_returned_if_retention_has_taken_their_aborts(void **state)
+{
+    struct log_fetch fetch = {.end_offset = 2, .first_whole = true, .names_aborted = true};
+    struct log_fixture fixture;
+    enum pst_status status;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    append_aborted(&fixture, 1, DATA | ABORT);
+    assert_int_equal(log_roll_below(fixture.log, 2), PST_OK);
+    racing_log = fixture.log;
+    delay_point_hook = delete_all_segments;
+    while ((status = log_fetch(fixture.log, &fetch)) == PST_AGAIN)
+        log_read_warm(fixture.log, 0, fetch.end_offset);
+    delay_point_hook = NULL;
+    assert_int_equal(status, PST_OUT_OF_RANGE);
+    log_fixture_free(&fixture);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_fetch_lists_the_aborted_transactions_of_its_own_records),
+        cmocka_unit_test(a_new_abort_is_found_after_a_search_that_found_none),
+        cmocka_unit_test(records_are_not_returned_if_retention_has_taken_their_aborts),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,132 @@
+/* Options from environment variables, as Kafka's container images read them. */
+#include "broker/core/options/environment.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define MESSAGES_BYTES_MAX 65536
+
+struct fixture {
+    struct broker_options options;
+    struct buf messages;
+};
+
+static int setup(void **state)
+{
+    static struct fixture fixture;
+
+    assert_int_equal(options_init(&fixture.options), PST_OK);
+    buf_init(&fixture.messages, MESSAGES_BYTES_MAX);
+    *state = &fixture;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *fixture = *state;
+
+    options_free(&fixture->options);
+    buf_free(&fixture->messages);
+    return 0;
+}
+
+static enum pst_status read_all(struct fixture *fixture, char *const *variables)
+{
+    struct environment *environment = environment_new(variables, &fixture->options, &fixture->messages);
+    enum pst_status status;
+
+    assert_non_null(environment);
+    status = environment_read(environment);
+    environment_free(environment);
+    return status;
+}
+
+/* Returns the messages, which are valid until the next call. */
+static const char *read_one(struct fixture *fixture, const char *variable, enum pst_status expected)
+{
+    char *const variables[] = {(char *)variable, NULL};
+
+    buf_reset(&fixture->messages);
+    assert_int_equal(read_all(fixture, variables), expected);
+    buf_put_u8(&fixture->messages, 0);
+    return (const char *)fixture->messages.at;
+}
+
+static void a_name_becomes_a_key_by_kafkas_rule(void **state)
+{
+    struct fixture *fixture = *state;
+
+    assert_string_equal(read_one(fixture, "KAFKA_LOG_RETENTION_MS=1234", PST_OK), "");
+    assert_int_equal(fixture->options.log_retention_ms, 1234);
+    assert_string_equal(read_one(fixture, "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1", PST_OK), "");
+    assert_string_equal(fixture->options.advertised_listeners, "PLAINTEXT://a:1");
+    /* Bitnami's prefix */
+    assert_string_equal(read_one(fixture, "KAFKA_CFG_LISTENERS=SASL_SSL://:1", PST_OK), "");
+    assert_string_equal(fixture->options.listeners, "SASL_SSL://:1");
+    /* no option has these characters, so the warning shows the key that was derived */
+    assert_non_null(strstr(read_one(fixture, "KAFKA_A__B_C___D____E=1", PST_OK), "a_b.c-d-.e"));
+}
+
+static void single_underscores_find_the_listener_and_the_mechanism(void **state)
+{
+    static const char *const keys[] = {
+        "listener.name.sasl_ssl.ssl.client.auth", "listener.name.my.ssl.client.auth",
+        "listener.name.my_ssl.ssl.keystore.type", "listener.name.my_ssl.scram-sha-512.sasl.jaas.config"};
+    struct fixture *fixture = *state;
+    char *const variables[] = {"KAFKA_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required",
+                               "KAFKA_LISTENER_NAME_MY_SSL_CLIENT_AUTH=required",
+                               "KAFKA_CFG_LISTENER_NAME_MY_SSL_SSL_KEYSTORE_TYPE=PEM",
+                               "KAFKA_LISTENER_NAME_MY_SSL_SCRAM_SHA_512_SASL_JAAS_CONFIG=x",
+                               "KAFKA_LISTENERS=MY://:1,MY_SSL://:2",
+                               NULL};
+
+    assert_int_equal(read_all(fixture, variables), PST_OK);
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+        assert_non_null(options_find_listener_setting(&fixture->options, str_of(keys[i])));
+}
+
+static void unrelated_variables_are_ignored(void **state)
+{
+    static const char *const names[] = {
+        "HOME=/",
+        "PENSTOCK_LOG_RETENTION_MS=1",
+        "KAFKA_PORT=tcp://10.0.0.1:9092",
+        "KAFKA_PORT_9092_TCP_ADDR=10.0.0.1",
+        "KAFKA_UI_SERVICE_HOST=10.0.0.2",
+        "KAFKA_WITHOUT_VALUE",
+    };
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        assert_string_equal(read_one(*state, names[i], PST_OK), "");
+}
+
+static void every_bad_value_is_named_by_its_variable(void **state)
+{
+    struct fixture *fixture = *state;
+    char *const variables[] = {"KAFKA_NUM_PARTITIONS=many", "KAFKA_NODE_ID=7", "KAFKA_LOG_RETENTION_MS=long",
+                               NULL};
+    const char *text;
+
+    assert_int_equal(read_all(fixture, variables), PST_INVALID);
+    buf_put_u8(&fixture->messages, 0);
+    text = (const char *)fixture->messages.at;
+    assert_non_null(strstr(text, "KAFKA_NUM_PARTITIONS"));
+    assert_non_null(strstr(text, "KAFKA_LOG_RETENTION_MS"));
+    assert_int_equal(fixture->options.node_id, 7);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(a_name_becomes_a_key_by_kafkas_rule),
+        TEST(single_underscores_find_the_listener_and_the_mechanism),
+        TEST(unrelated_variables_are_ignored),
+        TEST(every_bad_value_is_named_by_its_variable),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

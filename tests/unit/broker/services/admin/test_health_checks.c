@@ -1,0 +1,98 @@
+/* The health checks that depend on a time series. A real series needs five minutes for a forecast, so the
+ * test includes the module's source and stores the samples itself. */
+#include "broker/services/admin/stats/series.c"
+
+#include "broker/services/admin/stats/health_checks.h"
+#include "broker/broker_internal.h"
+#include "tests/support/temp_dir.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define BYTES_A_SECOND 1e6
+
+static struct broker_options test_options;
+static struct broker *test_broker;
+static char *test_dir;
+
+static int start_test_broker(void **state)
+{
+    struct buf messages;
+
+    (void)state;
+    test_dir = temp_dir_make();
+    buf_init(&messages, 4096);
+    assert_int_equal(options_init(&test_options), PST_OK);
+    assert_int_equal(options_set(&test_options, "listeners", "PLAINTEXT://127.0.0.1:0", "test", &messages),
+                     PST_OK);
+    assert_int_equal(options_set(&test_options, "penstock.http.listener", "", "test", &messages), PST_OK);
+    assert_int_equal(options_set(&test_options, "log.dirs", test_dir, "test", &messages), PST_OK);
+    assert_int_equal(broker_start(&test_options, &test_broker, &messages), PST_OK);
+    buf_free(&messages);
+    return 0;
+}
+
+static int stop_test_broker(void **state)
+{
+    (void)state;
+    assert_int_equal(broker_stop(test_broker), PST_OK);
+    options_free(&test_options);
+    temp_dir_remove(test_dir);
+    return 0;
+}
+
+/* Returns the count of CHECK_DISK_FILLING after `samples` samples in which `rate` bytes a second were used.
+ * The last sample has room for `hours` at BYTES_A_SECOND. */
+static int64_t count_filling(unsigned samples, double rate, double hours)
+{
+    struct series *series = calloc(1, sizeof *series);
+    struct health_report report;
+
+    assert_non_null(series);
+    pthread_mutex_init(&series->lock, NULL);
+    for (unsigned left = samples; left > 0; left--) {
+        double values[SERIES_COUNT] = {0};
+
+        values[SERIES_FREE_BYTES] = hours * 3600 * BYTES_A_SECOND + rate * SERIES_STEP_S * (left - 1);
+        push_step(series, values);
+    }
+    report = health_checks_run(&test_broker->api, series);
+    pthread_mutex_destroy(&series->lock);
+    free(series);
+    return report.counts[CHECK_DISK_FILLING];
+}
+
+static void a_disk_that_is_full_within_a_day_is_reported(void **state)
+{
+    (void)state;
+    assert_int_equal(count_filling(STEPS_FOR_FORECAST, BYTES_A_SECOND, 1), 1);
+    assert_int_equal(count_filling(STEPS_FOR_FORECAST, BYTES_A_SECOND, 23.9), 1);
+    assert_int_equal(count_filling(SERIES_STEPS + 7, BYTES_A_SECOND, 23.9), 1); /* the ring has wrapped */
+}
+
+static void a_disk_that_lasts_longer_is_not_reported(void **state)
+{
+    (void)state;
+    assert_int_equal(count_filling(STEPS_FOR_FORECAST, BYTES_A_SECOND, 24.1), 0);
+    assert_int_equal(count_filling(STEPS_FOR_FORECAST, 0, 1), 0);
+    assert_int_equal(count_filling(STEPS_FOR_FORECAST, -BYTES_A_SECOND, 1), 0);
+}
+
+static void too_few_samples_give_no_forecast(void **state)
+{
+    (void)state;
+    assert_int_equal(count_filling(STEPS_FOR_FORECAST - 1, BYTES_A_SECOND, 1), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_disk_that_is_full_within_a_day_is_reported),
+        cmocka_unit_test(a_disk_that_lasts_longer_is_not_reported),
+        cmocka_unit_test(too_few_samples_give_no_forecast),
+    };
+
+    return cmocka_run_group_tests(tests, start_test_broker, stop_test_broker);
+}
