@@ -166,7 +166,7 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
 
     bound_open_files(options);
     if (status == PST_OK)
-        status = tiered_storage_check_dirs(dirs.at, dirs.count, messages);
+        status = kafka_remote_logs_check_dirs(dirs.at, dirs.count, messages);
     if (status == PST_OK) {
         settings.dirs = dirs.at;
         settings.dir_count = dirs.count;
@@ -277,7 +277,7 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
     if (status == PST_OK)
         status = workers_new("control", 1, &broker->api.control);
     if (status == PST_OK)
-        status = registry_new(&broker->api.registry);
+        status = partition_table_new(&broker->api.partition_table);
     if (status == PST_OK)
         status = schema_store_new(&broker->api, &broker->api.schema_store);
     if (status == PST_OK)
@@ -428,11 +428,11 @@ static void finish_work(const struct api_env *api)
 
 #define SHUTDOWN_TICK_US 250000
 
-/* Takes over registry_tick from the main thread, which is busy with the shutdown. Without it, writes that
+/* Takes over partition_table_tick from the main thread, which is busy with the shutdown. Without it, writes that
  * wait for a lost follower would never time out, and neither would the threads that wait for those writes. */
-static int64_t tick_during_shutdown(void *registry)
+static int64_t tick_during_shutdown(void *partition_table)
 {
-    registry_tick(registry);
+    partition_table_tick(partition_table);
     return clock_monotonic_us(&real_clock) + SHUTDOWN_TICK_US;
 }
 
@@ -445,12 +445,12 @@ enum pst_status broker_stop(struct broker *broker)
 {
     enum pst_status status = PST_OK;
     bool served = broker->health.state == HEALTH_SERVING;
-    struct ticker ticker = {.tick = tick_during_shutdown, .arg = broker->api.registry};
+    struct ticker ticker = {.tick = tick_during_shutdown, .arg = broker->api.partition_table};
 
     /* 1. Hand over the leaderships while everything still runs, so that clients are served until then. */
     broker->health.state = HEALTH_STOPPING;
     start_apply_free(broker->start_apply);
-    if (broker->api.peers != NULL && broker->api.registry != NULL)
+    if (broker->api.peers != NULL && broker->api.partition_table != NULL)
         (void)ticker_start(&ticker, "shutdown"); /* the shutdown goes on without it */
     if (broker->api.peers != NULL && broker->api.metadata != NULL) {
         backup_begin_handover(broker->api.backup);
@@ -491,11 +491,11 @@ enum pst_status broker_stop(struct broker *broker)
      * writes finish.  No follower fetches any more, so acks that wait for the ISR must fail.  This takes two
      * rounds, because an ack that was waiting for a sync begins to wait for the ISR during finish_work. */
     coordinator_stop(broker->api.groups);
-    if (broker->api.registry != NULL)
-        registry_each(broker->api.registry, fail_pending_acks, NULL);
+    if (broker->api.partition_table != NULL)
+        partition_table_each(broker->api.partition_table, fail_pending_acks, NULL);
     finish_work(&broker->api);
-    if (broker->api.registry != NULL)
-        registry_each(broker->api.registry, fail_pending_acks, NULL);
+    if (broker->api.partition_table != NULL)
+        partition_table_each(broker->api.partition_table, fail_pending_acks, NULL);
 
     /* Nothing writes to the logs any more. The reads that waited for the store may continue on workers. */
     if (served)
@@ -515,8 +515,8 @@ enum pst_status broker_stop(struct broker *broker)
 
     /* 6. No request can use a log now.  Close the logs, which writes the clean shutdown markers, and then
      * the metadata, which uses the peers' reactor until it is closed. */
-    if (broker->api.registry != NULL)
-        registry_each(broker->api.registry, forget_partition, NULL);
+    if (broker->api.partition_table != NULL)
+        partition_table_each(broker->api.partition_table, forget_partition, NULL);
     if (broker->api.logs != NULL)
         status = log_manager_close(broker->api.logs);
     metadata_close(broker->api.metadata);
@@ -528,7 +528,7 @@ enum pst_status broker_stop(struct broker *broker)
     user_workers_free(broker->api.user_workers);
     workers_free(broker->api.workers);
     workers_free(broker->api.syncers);
-    registry_free(broker->api.registry);
+    partition_table_free(broker->api.partition_table);
     shares_free(broker->api.shares);
     fetch_sessions_free(broker->api.fetch_sessions);
     acl_authorizer_free(broker->authorizer);
@@ -561,7 +561,7 @@ int64_t broker_tick(struct broker *broker)
     replica_manager_tick(&broker->replicas);
     if (broker->api.peers != NULL) {
         broker_note_failed_dirs(broker);
-        registry_tick(broker->api.registry);
+        partition_table_tick(broker->api.partition_table);
     }
     readiness_update(&broker->api, &broker->health);
     key_indexer_tick(&broker->key_indexer, &broker->api);

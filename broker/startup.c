@@ -98,7 +98,7 @@ static void report_dirs_again(void *dirs)
 
 static enum pst_status start_moves(struct broker *broker)
 {
-    struct dir_moves_settings settings = {.registry = broker->api.registry,
+    struct dir_moves_settings settings = {.partition_table = broker->api.partition_table,
                                           .logs = broker->api.logs,
                                           .move_failed = report_dirs_again,
                                           .arg = &broker->replicas.dirs,
@@ -125,7 +125,7 @@ static enum pst_status start_coordinator(struct broker *broker, const struct sha
                                             .context = context,
                                             .clock = broker->log_env.clock,
                                             .options = broker->options,
-                                            .registry = broker->api.registry,
+                                            .partition_table = broker->api.partition_table,
                                             .workers = broker->api.workers,
                                             .thread_count = (unsigned)thread_count,
                                             .is_clustered = broker->api.peers != NULL};
@@ -143,7 +143,7 @@ static enum pst_status start_shares(struct api_env *api)
     struct shares_settings settings = {.clock = api->clock,
                                        .options = api->options,
                                        .metadata = api->metadata,
-                                       .registry = api->registry,
+                                       .partition_table = api->partition_table,
                                        .peers = api->peers,
                                        .workers = api->workers,
                                        .control = api->control,
@@ -166,7 +166,7 @@ static enum pst_status follow_metadata(struct broker *broker, metadata_subscribe
 static enum pst_status start_relay(struct broker *broker)
 {
     struct api_env *api = &broker->api;
-    const struct internal_producer env = {api->clock, api->metadata, api->registry, api->peers, api->node_id};
+    const struct internal_producer env = {api->clock, api->metadata, api->partition_table, api->peers, api->node_id};
 
     api->relay = relay_new(&env, &broker->log_env, api->quotas, api->authorizer);
     return api->relay == NULL ? PST_NOMEM : follow_metadata(broker, relay_follow, api->relay);
@@ -177,7 +177,7 @@ static enum pst_status start_backup(struct api_env *api)
     const struct backup_settings settings = {.options = api->options,
                                              .clock = api->clock,
                                              .tier = api->tier,
-                                             .registry = api->registry,
+                                             .partition_table = api->partition_table,
                                              .metadata = api->metadata,
                                              .skipped_topic = TXN_TOPIC,
                                              .urgent_topic = SCHEMAS_TOPIC,
@@ -206,7 +206,7 @@ static enum pst_status start_coordinators(struct broker *broker)
     if (status != PST_OK)
         return status;
     broker->marker_router = (struct marker_router){.clock = broker->log_env.clock,
-                                                   .registry = broker->api.registry,
+                                                   .partition_table = broker->api.partition_table,
                                                    .peers = broker->api.peers,
                                                    .node_id = broker->api.node_id,
                                                    .producer_ids = broker->api.producer_ids,
@@ -419,9 +419,9 @@ static void broker_registered(struct metadata_op *op)
         broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
     }
     if (status == PST_OK)
-        status = logged_producers_read(broker->api.registry, &broker->logged_producers);
+        status = logged_producers_read(broker->api.partition_table, &broker->logged_producers);
     if (status == PST_OK)
-        status = txn_watch_doubt_all(broker->api.registry);
+        status = txn_watch_doubt_all(broker->api.partition_table);
     if (status == PST_OK)
         metadata_skip_producer_ids(broker->api.metadata,
                                    logged_producers_highest_id(broker->logged_producers));
@@ -446,7 +446,7 @@ static void broker_registered(struct metadata_op *op)
         return;
     }
     if (status == PST_OK) {
-        leader_epochs_settle(broker->api.registry, broker->api.metadata,
+        leader_epochs_settle(broker->api.partition_table, broker->api.metadata,
                              broker->options->tier_url[0] != '\0' ? broker->log_env.clock : NULL,
                              epochs_settled, start);
         return;

@@ -223,12 +223,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     copy_limits_init(&limits, &fixture.clock.clock, &options);
     fetching.workers = workers;
     partition = partition_new(&env, STR_LITERAL("t"), &topic_id, 0, fixture.log);
-    BUG_ON(partition == NULL || registry_new(&fetching.registry) != PST_OK ||
-           registry_add(fetching.registry, partition) != PST_OK);
+    BUG_ON(partition == NULL || partition_table_new(&fetching.partition_table) != PST_OK ||
+           partition_table_add(fetching.partition_table, partition) != PST_OK);
 
     follow(&fetching, &fixture, partition, wire_reader_of(data, size));
 
-    registry_free(fetching.registry);
+    partition_table_free(fetching.partition_table);
     copy_limits_free(&limits);
     heap_free(&reactor.timers);
     end_offset = log_offsets(fixture.log).end;

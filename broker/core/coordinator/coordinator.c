@@ -131,7 +131,7 @@ struct image_update {
     struct mail mail;
     struct shard_thread *thread;
     const struct metadata_image *image; /* a reference */
-    bool is_applied;                    /* the registry has applied the image, so slots may be assigned */
+    bool is_applied;                    /* the partition table has applied the image, so slots may be assigned */
     uint32_t deleted_count;
     struct str deleted[]; /* topic names, stored in the same allocation */
 };

@@ -15,14 +15,14 @@
 struct coordinator;
 struct metadata;
 struct metadata_delta;
-struct registry;
+struct partition_table;
 
 /* Other work that runs on the thread of a coordinator with one thread, so that it reaches the shards without
  * waking another thread. */
 struct coordinator_hooks {
     /* Called in each turn, after the shards. Returns the monotonic time in ms at which to call it again. */
     int64_t (*serve)(void *arg, int64_t now_ms);
-    /* Called when the registry has applied a new metadata image. */
+    /* Called when the partition table has applied a new metadata image. */
     void (*image_changed)(void *arg);
     void *arg;
 };
@@ -32,7 +32,7 @@ struct coordinator_settings { /* all pointers must outlive the coordinator */
     const void *context; /* passed to the shard kind */
     const struct clock *clock;
     const struct broker_options *options;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct workers *workers;
     unsigned thread_count;
     bool is_clustered; /* false on a standalone broker, which leads every partition */
@@ -62,7 +62,7 @@ void coordinator_post(struct coordinator *coordinator, struct mail *mail);
  * deleted topics before any request that was checked against that image. */
 void coordinator_image_coming(void *arg, const struct metadata_image *image,
                               const struct metadata_delta *delta);
-/* Loads and unloads shards according to the image. The control thread calls it after the registry has
+/* Loads and unloads shards according to the image. The control thread calls it after the partition table has
  * applied the change. With a NULL delta, everything is new. */
 void coordinator_image_changed(struct coordinator *coordinator, const struct metadata_image *image,
                                const struct metadata_delta *delta);

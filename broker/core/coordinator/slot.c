@@ -25,7 +25,7 @@ static enum pst_status load_slot(struct slot *slot)
     enum pst_status status = shard_new(&coordinator->env, slot->partition, &slot->fresh);
 
     if (status == PST_OK)
-        status = registry_find(coordinator->settings.registry, internal_topic(coordinator), slot->partition,
+        status = partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator), slot->partition,
                                &partition);
     if (status != PST_OK)
         return status;

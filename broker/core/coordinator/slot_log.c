@@ -46,7 +46,7 @@ static int16_t append_to_slot(struct slot *slot, struct shard *shard, struct log
     struct partition *partition;
     int16_t error;
 
-    if (registry_find(coordinator->settings.registry, internal_topic(coordinator), slot->partition,
+    if (partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator), slot->partition,
                       &partition) != PST_OK)
         return KAFKA_NOT_COORDINATOR;
     append->origin = APPEND_FROM_COORDINATOR;
@@ -74,7 +74,7 @@ bool slot_is_writable(void *arg, const struct shard *shard)
     bool is_writable;
 
     if (!coordinator->settings.is_clustered ||
-        registry_find(coordinator->settings.registry, internal_topic(coordinator), shard->partition,
+        partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator), shard->partition,
                       &partition) != PST_OK)
         return true; /* standalone, or the write itself will report the error */
     is_writable = partition_check_write(partition, true) != KAFKA_NOT_ENOUGH_REPLICAS;
@@ -156,7 +156,7 @@ void slot_await_commit(struct slot *slot)
         shard_fail_responses(slot->shard, shard_flushed_turn(slot->shard), KAFKA_COORDINATOR_NOT_AVAILABLE);
     if (commit->is_open)
         return;
-    if (registry_find(coordinator->settings.registry, internal_topic(coordinator), slot->partition,
+    if (partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator), slot->partition,
                       &commit->partition) != PST_OK) {
         slot_fail(slot, KAFKA_NOT_COORDINATOR);
         return;
@@ -183,7 +183,7 @@ void slot_cancel_commit(struct slot *slot)
     struct coordinator *coordinator = slot->coordinator;
     struct partition *partition;
 
-    if (!slot->commit.is_open || registry_find(coordinator->settings.registry, internal_topic(coordinator),
+    if (!slot->commit.is_open || partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator),
                                                slot->partition, &partition) != PST_OK)
         return; /* a deleted partition fails its pending acks itself */
     partition_cancel_ack(partition, &slot->commit.ack);

@@ -45,7 +45,7 @@ struct dir_moves {
     _Atomic bool stopping;
     struct worker_job checkpointing;
     _Atomic bool checkpoint_due; /* `checkpointing` is queued */
-    pthread_mutex_t mutex;       /* guards `list`; taken before the registry's lock */
+    pthread_mutex_t mutex;       /* guards `list`; taken before the partition table's lock */
     struct list list;            /* struct move */
     struct pace pace;            /* limits all copies together; guarded by the mutex */
 };
@@ -149,7 +149,7 @@ static void on_directory_assigned(struct metadata_op *op)
 
     if (op->error != KAFKA_NONE) {
         report_move_failure(move, op->error_text);
-    } else if (registry_find_by_id(settings->registry, &move->topic_id, move->partition, &partition) ==
+    } else if (partition_table_find_by_id(settings->partition_table, &move->topic_id, move->partition, &partition) ==
                PST_OK) {
         if (!move->is_cancelled && !move->moves->stopping)
             switch_over(move, partition);
@@ -167,7 +167,7 @@ static bool has_lost_records(const struct move *move)
     struct partition *partition;
     bool lost;
 
-    if (registry_find_by_id(move->moves->settings.registry, &move->topic_id, move->partition, &partition) !=
+    if (partition_table_find_by_id(move->moves->settings.partition_table, &move->topic_id, move->partition, &partition) !=
         PST_OK)
         return false;
     lost = (atomic_load(&partition->faults) & (PARTITION_INCOMPLETE | PARTITION_HAS_GAPS)) != 0;
@@ -320,7 +320,7 @@ static int16_t begin_of(struct dir_moves *moves, struct str topic, int32_t index
     struct partition *partition;
     int16_t error;
 
-    if (registry_find(moves->settings.registry, topic, index, &partition) != PST_OK)
+    if (partition_table_find(moves->settings.partition_table, topic, index, &partition) != PST_OK)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     error = begin_to(moves, partition, dir);
     partition_unref(partition);
@@ -360,7 +360,7 @@ void dir_moves_list(struct dir_moves *moves, void (*partition_fn)(struct partiti
                     void (*move_fn)(const struct dir_move_state *state, void *arg), void *arg)
 {
     pthread_mutex_lock(&moves->mutex);
-    registry_each(moves->settings.registry, partition_fn, arg);
+    partition_table_each(moves->settings.partition_table, partition_fn, arg);
     LIST_FOR_EACH (link, &moves->list) {
         const struct move *move = CONTAINER_OF(link, struct move, link);
         struct dir_move_state state = {

@@ -13,14 +13,14 @@
 struct broker_options;
 struct clock;
 struct dir_moves;
-struct registry;
+struct partition_table;
 struct log_manager;
 struct log_dir;
 struct metadata;
 struct partition;
 
 struct dir_moves_settings {
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct log_manager *logs;
     struct metadata *metadata;
     /* Called on the control thread when the metadata names a directory that the replica did not move to. */
@@ -55,9 +55,9 @@ struct dir_move_state {
     int64_t copied_offset;
 };
 
-/* Reports every partition of the registry and then every move, as one consistent snapshot. A partition
+/* Reports every partition of the partition table and then every move, as one consistent snapshot. A partition
  * that is switching directories may be missing from the partitions. Any thread. The callbacks must not
- * block or call the registry. */
+ * block or call the partition table. */
 void dir_moves_list(struct dir_moves *moves, void (*partition_fn)(struct partition *partition, void *arg),
                     void (*move_fn)(const struct dir_move_state *state, void *arg), void *arg);
 

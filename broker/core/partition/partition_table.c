@@ -16,7 +16,7 @@ struct topic {
     size_t capacity;
 };
 
-struct registry {
+struct partition_table {
     pthread_rwlock_t lock;
     struct hashmap *by_name;
     struct hashmap *by_id;
@@ -27,20 +27,20 @@ static struct str topic_id_key(const struct uuid *id)
     return str_of_bytes(id->bytes, sizeof id->bytes);
 }
 
-enum pst_status registry_new(struct registry **ret)
+enum pst_status partition_table_new(struct partition_table **ret)
 {
-    struct registry *registry = calloc(1, sizeof *registry);
+    struct partition_table *table = calloc(1, sizeof *table);
 
-    if (registry == NULL)
+    if (table == NULL)
         return PST_NOMEM;
-    pthread_rwlock_init(&registry->lock, NULL);
-    registry->by_name = hashmap_new();
-    registry->by_id = hashmap_new();
-    if (registry->by_name == NULL || registry->by_id == NULL) {
-        registry_free(registry);
+    pthread_rwlock_init(&table->lock, NULL);
+    table->by_name = hashmap_new();
+    table->by_id = hashmap_new();
+    if (table->by_name == NULL || table->by_id == NULL) {
+        partition_table_free(table);
         return PST_NOMEM;
     }
-    *ret = registry;
+    *ret = table;
     return PST_OK;
 }
 
@@ -51,7 +51,7 @@ static void release_partition(struct partition *partition)
     partition_unref(partition);
 }
 
-static void registry_topic_free(struct topic *topic)
+static void partition_table_topic_free(struct topic *topic)
 {
     for (int32_t i = 0; i < topic->count; i++)
         release_partition(topic->partitions[i]);
@@ -60,19 +60,19 @@ static void registry_topic_free(struct topic *topic)
     free(topic);
 }
 
-void registry_free(struct registry *registry)
+void partition_table_free(struct partition_table *table)
 {
     size_t cursor = 0;
     void *value;
 
-    if (registry == NULL)
+    if (table == NULL)
         return;
-    while (registry->by_name != NULL && hashmap_next(registry->by_name, &cursor, NULL, &value))
-        registry_topic_free(value);
-    hashmap_free(registry->by_name);
-    hashmap_free(registry->by_id);
-    pthread_rwlock_destroy(&registry->lock);
-    free(registry);
+    while (table->by_name != NULL && hashmap_next(table->by_name, &cursor, NULL, &value))
+        partition_table_topic_free(value);
+    hashmap_free(table->by_name);
+    hashmap_free(table->by_id);
+    pthread_rwlock_destroy(&table->lock);
+    free(table);
 }
 
 static enum pst_status take_partition(const struct topic *topic, int32_t index, struct partition **ret)
@@ -83,31 +83,31 @@ static enum pst_status take_partition(const struct topic *topic, int32_t index, 
     return PST_OK;
 }
 
-enum pst_status registry_find(struct registry *registry, struct str name, int32_t index,
+enum pst_status partition_table_find(struct partition_table *table, struct str name, int32_t index,
                               struct partition **ret)
 {
     enum pst_status status = PST_NOT_FOUND;
     const struct topic *topic;
 
-    pthread_rwlock_rdlock(&registry->lock);
-    topic = hashmap_get(registry->by_name, name);
+    pthread_rwlock_rdlock(&table->lock);
+    topic = hashmap_get(table->by_name, name);
     if (topic != NULL && take_partition(topic, index, ret) == PST_OK)
         status = PST_OK;
-    pthread_rwlock_unlock(&registry->lock);
+    pthread_rwlock_unlock(&table->lock);
     return status;
 }
 
-enum pst_status registry_find_by_id(struct registry *registry, const struct uuid *topic_id, int32_t index,
+enum pst_status partition_table_find_by_id(struct partition_table *table, const struct uuid *topic_id, int32_t index,
                                     struct partition **ret)
 {
     enum pst_status status = PST_NOT_FOUND;
     const struct topic *topic;
 
-    pthread_rwlock_rdlock(&registry->lock);
-    topic = hashmap_get(registry->by_id, topic_id_key(topic_id));
+    pthread_rwlock_rdlock(&table->lock);
+    topic = hashmap_get(table->by_id, topic_id_key(topic_id));
     if (topic != NULL)
         status = take_partition(topic, index, ret);
-    pthread_rwlock_unlock(&registry->lock);
+    pthread_rwlock_unlock(&table->lock);
     return status;
 }
 
@@ -128,14 +128,14 @@ static struct topic *topic_new(const struct partition *partition)
     return topic;
 }
 
-static enum pst_status registry_put_topic(struct registry *registry, struct topic *topic)
+static enum pst_status partition_table_put_topic(struct partition_table *table, struct topic *topic)
 {
     struct str name = str_of_bytes(topic->name, topic->name_length);
 
-    if (hashmap_put(registry->by_name, name, topic) != PST_OK)
+    if (hashmap_put(table->by_name, name, topic) != PST_OK)
         return PST_NOMEM;
-    if (hashmap_put(registry->by_id, topic_id_key(&topic->id), topic) != PST_OK) {
-        hashmap_remove(registry->by_name, name);
+    if (hashmap_put(table->by_id, topic_id_key(&topic->id), topic) != PST_OK) {
+        hashmap_remove(table->by_name, name);
         return PST_NOMEM;
     }
     return PST_OK;
@@ -152,43 +152,43 @@ static enum pst_status topic_add_partition(struct topic *topic, struct partition
     return PST_OK;
 }
 
-enum pst_status registry_add(struct registry *registry, struct partition *partition)
+enum pst_status partition_table_add(struct partition_table *table, struct partition *partition)
 {
     enum pst_status status = PST_OK;
     struct topic *topic;
 
-    pthread_rwlock_wrlock(&registry->lock);
-    topic = hashmap_get(registry->by_name, partition_topic(partition));
+    pthread_rwlock_wrlock(&table->lock);
+    topic = hashmap_get(table->by_name, partition_topic(partition));
     if (topic == NULL) {
         topic = topic_new(partition);
-        status = topic == NULL ? PST_NOMEM : registry_put_topic(registry, topic);
+        status = topic == NULL ? PST_NOMEM : partition_table_put_topic(table, topic);
         if (status != PST_OK && topic != NULL)
-            registry_topic_free(topic);
+            partition_table_topic_free(topic);
     }
     if (status == PST_OK)
         status = topic_add_partition(topic, partition);
-    pthread_rwlock_unlock(&registry->lock);
+    pthread_rwlock_unlock(&table->lock);
     return status;
 }
 
 /* The caller holds the write lock. */
-static struct topic *take_topic(struct registry *registry, const struct uuid *topic_id)
+static struct topic *take_topic(struct partition_table *table, const struct uuid *topic_id)
 {
-    struct topic *topic = hashmap_remove(registry->by_id, topic_id_key(topic_id));
+    struct topic *topic = hashmap_remove(table->by_id, topic_id_key(topic_id));
 
     if (topic != NULL)
-        hashmap_remove(registry->by_name, str_of_bytes(topic->name, topic->name_length));
+        hashmap_remove(table->by_name, str_of_bytes(topic->name, topic->name_length));
     return topic;
 }
 
-void registry_remove(struct registry *registry, const struct uuid *topic_id,
+void partition_table_remove(struct partition_table *table, const struct uuid *topic_id,
                      void (*fn)(struct partition *partition, void *arg), void *arg)
 {
     struct topic *topic;
 
-    pthread_rwlock_wrlock(&registry->lock);
-    topic = take_topic(registry, topic_id);
-    pthread_rwlock_unlock(&registry->lock);
+    pthread_rwlock_wrlock(&table->lock);
+    topic = take_topic(table, topic_id);
+    pthread_rwlock_unlock(&table->lock);
     if (topic == NULL)
         return;
     for (int32_t i = 0; i < topic->count; i++) {
@@ -196,35 +196,35 @@ void registry_remove(struct registry *registry, const struct uuid *topic_id,
             fn(topic->partitions[i], arg);
     }
     topic->count = 0;
-    registry_topic_free(topic);
+    partition_table_topic_free(topic);
 }
 
-struct partition *registry_take(struct registry *registry, const struct uuid *topic_id, int32_t index)
+struct partition *partition_table_take(struct partition_table *table, const struct uuid *topic_id, int32_t index)
 {
     struct partition *partition = NULL;
     struct topic *topic;
 
-    pthread_rwlock_wrlock(&registry->lock);
-    topic = hashmap_get(registry->by_id, topic_id_key(topic_id));
+    pthread_rwlock_wrlock(&table->lock);
+    topic = hashmap_get(table->by_id, topic_id_key(topic_id));
     if (topic != NULL && index >= 0 && index < topic->count) {
         partition = topic->partitions[index];
         topic->partitions[index] = NULL;
         while (topic->count > 0 && topic->partitions[topic->count - 1] == NULL)
             topic->count--;
         if (topic->count == 0)
-            registry_topic_free(take_topic(registry, topic_id));
+            partition_table_topic_free(take_topic(table, topic_id));
     }
-    pthread_rwlock_unlock(&registry->lock);
+    pthread_rwlock_unlock(&table->lock);
     return partition;
 }
 
-void registry_each(struct registry *registry, void (*fn)(struct partition *partition, void *arg), void *arg)
+void partition_table_each(struct partition_table *table, void (*fn)(struct partition *partition, void *arg), void *arg)
 {
     size_t cursor = 0;
     void *value;
 
-    pthread_rwlock_rdlock(&registry->lock);
-    while (hashmap_next(registry->by_name, &cursor, NULL, &value)) {
+    pthread_rwlock_rdlock(&table->lock);
+    while (hashmap_next(table->by_name, &cursor, NULL, &value)) {
         const struct topic *topic = value;
 
         for (int32_t i = 0; i < topic->count; i++) {
@@ -232,7 +232,7 @@ void registry_each(struct registry *registry, void (*fn)(struct partition *parti
                 fn(topic->partitions[i], arg);
         }
     }
-    pthread_rwlock_unlock(&registry->lock);
+    pthread_rwlock_unlock(&table->lock);
 }
 
 static void tick_partition(struct partition *partition, void *arg)
@@ -241,7 +241,7 @@ static void tick_partition(struct partition *partition, void *arg)
     partition_tick(partition);
 }
 
-void registry_tick(struct registry *registry)
+void partition_table_tick(struct partition_table *table)
 {
-    registry_each(registry, tick_partition, NULL);
+    partition_table_each(table, tick_partition, NULL);
 }

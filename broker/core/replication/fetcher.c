@@ -129,7 +129,7 @@ static bool find_position(const struct fetcher *fetcher, const struct followed *
     bool follows;
 
     *ret = (struct follow_position){.deferred = false};
-    if (registry_find_by_id(fetcher->fetching->registry, &followed->topic_id, followed->index, &partition) !=
+    if (partition_table_find_by_id(fetcher->fetching->partition_table, &followed->topic_id, followed->index, &partition) !=
         PST_OK)
         return false;
     follows = partition_follow_position(partition, ret) && ret->leader == fetcher->leader &&
@@ -508,7 +508,7 @@ static void take_fetched(struct fetcher *fetcher, struct fetched *fetched)
 
     if (followed == NULL || (fetcher->request_kind == RECORDS && !followed->in_session))
         return; /* not requested */
-    if (registry_find_by_id(fetcher->fetching->registry, &fetched->topic_id, fetched->index, &partition) !=
+    if (partition_table_find_by_id(fetcher->fetching->partition_table, &fetched->topic_id, fetched->index, &partition) !=
         PST_OK) {
         followed_drop(&fetcher->set, followed);
         return;

@@ -22,13 +22,13 @@ struct copy_limits;
 struct fetcher;
 struct metadata;
 struct peers;
-struct registry;
+struct partition_table;
 
 /* The context that all fetchers share; it outlives them. */
 struct fetcher_env {
     struct peers *peers;
     struct copy_limits *limits;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct workers *workers;
     struct metadata *metadata;
     const struct clock *clock;

@@ -115,7 +115,7 @@ void internal_produce(const struct internal_producer *producer, struct internal_
         produce->done(produce, KAFKA_LEADER_NOT_AVAILABLE);
     else if (producer->peers != NULL && leader != producer->node_id)
         produce_remotely(producer->peers, leader, produce);
-    else if (registry_find_by_id(producer->registry, &produce->topic_id, produce->partition,
+    else if (partition_table_find_by_id(producer->partition_table, &produce->topic_id, produce->partition,
                                  &produce->local) == PST_OK)
         produce_locally(producer, produce);
     else

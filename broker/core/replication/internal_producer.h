@@ -13,13 +13,13 @@
 #include "msg/produce.h"
 
 struct metadata;
-struct registry;
+struct partition_table;
 
 /* The fields of struct api_env with the same names. */
 struct internal_producer {
     const struct clock *clock;
     struct metadata *metadata;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct peers *peers; /* NULL on a standalone broker */
     int32_t node_id;
 };

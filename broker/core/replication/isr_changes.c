@@ -80,7 +80,7 @@ static bool get_proposal(const struct isr_changes *changes, struct proposed *pro
     struct partition *partition;
     bool wants;
 
-    if (registry_find_by_id(changes->fetching->registry, &proposed->topic_id, proposed->index, &partition) !=
+    if (partition_table_find_by_id(changes->fetching->partition_table, &proposed->topic_id, proposed->index, &partition) !=
         PST_OK)
         return false;
     wants = partition_isr_proposal(partition, &proposed->proposal);
@@ -173,7 +173,7 @@ static void take_proposed(struct isr_changes *changes, const struct proposed *pr
         want(changes, &proposed->topic_id, proposed->index);
         return;
     }
-    if (registry_find_by_id(changes->fetching->registry, &proposed->topic_id, proposed->index, &partition) !=
+    if (partition_table_find_by_id(changes->fetching->partition_table, &proposed->topic_id, proposed->index, &partition) !=
         PST_OK)
         return;
     partition_handle_isr_response(partition, &proposed->proposal, proposed->error, &proposed->committed);

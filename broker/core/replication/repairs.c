@@ -156,7 +156,7 @@ static bool pin_repaired_replica(const struct repairs *repairs, struct repaired_
 {
     const struct repair_task *task = repairs->task;
 
-    if (registry_find_by_id(repairs->fetching->registry, &task->topic_id, task->index, &ret->partition) !=
+    if (partition_table_find_by_id(repairs->fetching->partition_table, &task->topic_id, task->index, &ret->partition) !=
         PST_OK)
         return false;
     ret->log = partition_pin_log(ret->partition, &ret->pin);
@@ -402,7 +402,7 @@ static void run_repairs(struct worker_job *job)
         return;
     lost_starts_apply(&repairs->lost_starts);
     if (log_damage_is_reported())
-        registry_each(repairs->fetching->registry, collect_damage_reports, repairs);
+        partition_table_each(repairs->fetching->partition_table, collect_damage_reports, repairs);
     while (!*stopping && (repairs->task = next_due_task(repairs)) != NULL)
         if (continue_repair(repairs, begin_repair(repairs)))
             return;

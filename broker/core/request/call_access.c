@@ -81,7 +81,7 @@ int16_t call_partition(const struct call *call, enum acl_operation operation, st
     int16_t error = call_authorize(call, operation, ACL_TOPIC, topic);
     const struct metadata_image *image;
 
-    if (error != KAFKA_NONE || registry_find(call->env->registry, topic, index, ret) == PST_OK)
+    if (error != KAFKA_NONE || partition_table_find(call->env->partition_table, topic, index, ret) == PST_OK)
         return error;
     image = metadata_acquire(call->env->metadata);
     error = metadata_has_partition(image, topic, index) ? KAFKA_NOT_LEADER_OR_FOLLOWER
@@ -98,7 +98,7 @@ int16_t call_partition_by_id(const struct call *call, enum acl_operation operati
     struct partition *partition;
     int16_t error;
 
-    if (registry_find_by_id(call->env->registry, topic_id, index, &partition) == PST_OK) {
+    if (partition_table_find_by_id(call->env->partition_table, topic_id, index, &partition) == PST_OK) {
         error = call_authorize(call, operation, ACL_TOPIC, partition_topic(partition));
         if (error == KAFKA_NONE)
             *ret = partition;

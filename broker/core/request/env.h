@@ -12,7 +12,7 @@ struct api_row;
 struct authorizer;
 struct certificates;
 struct copy_limits;
-struct registry;
+struct partition_table;
 struct log_manager;
 struct metadata;
 struct broker_options;
@@ -50,7 +50,7 @@ struct api_env {
     struct logins *logins;
     struct quotas *quotas;
     const struct authorizer *authorizer; /* NULL: every request is allowed */
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct log_manager *logs;
     struct dir_moves *moves;
     const struct topic_creation_progress *creation;

@@ -172,7 +172,7 @@ void store_health_read(const struct api_env *api, struct store_health *ret)
                                             {CHECK_UPLOAD_BEHIND},
                                             {CHECK_BACKUP_BEHIND},
                                             {CHECK_STRAY_OBJECTS}}};
-    registry_each(api->registry, check_tiered_partition, &(struct store_scan){api, ret});
+    partition_table_each(api->partition_table, check_tiered_partition, &(struct store_scan){api, ret});
     if (api->tier != NULL) {
         check_store_calls(api, ret);
         count_store_calls(tier_store(api->tier), ret);

@@ -119,7 +119,7 @@ enum pst_status cluster_begin(struct cluster *cluster, const struct api_env *api
 {
     cluster->fetching = (struct fetcher_env){.peers = cluster->peers,
                                              .limits = &cluster->limits,
-                                             .registry = api->registry,
+                                             .partition_table = api->partition_table,
                                              .workers = api->workers,
                                              .metadata = api->metadata,
                                              .clock = api->clock,

@@ -153,7 +153,7 @@ static void run_follow_up(struct worker_job *job)
     bool has_changed = atomic_exchange(&watch->has_changed, false);
 
     log_watch_events(watch);
-    registry_each(watch->settings.api->registry, has_changed ? resume_partition : wake_stalled_partition,
+    partition_table_each(watch->settings.api->partition_table, has_changed ? resume_partition : wake_stalled_partition,
                   NULL);
     atomic_store(&watch->is_following_up, false);
 }
@@ -365,7 +365,7 @@ static void resume_after_stop(void *arg)
 {
     const struct disk_watch *watch = arg;
 
-    registry_each(watch->settings.api->registry, resume_partition, NULL);
+    partition_table_each(watch->settings.api->partition_table, resume_partition, NULL);
 }
 
 void disk_watch_stop(struct disk_watch *watch)

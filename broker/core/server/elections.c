@@ -35,7 +35,7 @@ static int64_t election_now_us(const struct elections *elections)
     return clock_monotonic_us(elections->env->clock);
 }
 
-/* Returns NULL if this broker has no replica. The reference of the registry keeps the partition valid on the
+/* Returns NULL if this broker has no replica. The reference of the partition table keeps the partition valid on the
  * control thread. */
 static struct partition *find_own_replica(const struct elections *elections,
                                           const struct metadata_topic *topic,
@@ -43,7 +43,7 @@ static struct partition *find_own_replica(const struct elections *elections,
 {
     struct partition *partition;
 
-    if (registry_find_by_id(elections->env->registry, &topic->id, known->index, &partition) != PST_OK)
+    if (partition_table_find_by_id(elections->env->partition_table, &topic->id, known->index, &partition) != PST_OK)
         return NULL;
     partition_unref(partition);
     return partition;

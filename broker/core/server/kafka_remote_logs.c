@@ -69,7 +69,7 @@ static bool has_remote_records(const char *dir, const char *cache, struct buf *m
     return found;
 }
 
-enum pst_status tiered_storage_check_dirs(const char *const *dirs, unsigned count, struct buf *messages)
+enum pst_status kafka_remote_logs_check_dirs(const char *const *dirs, unsigned count, struct buf *messages)
 {
     char cache[PATH_MAX];
 
@@ -87,7 +87,7 @@ static bool has_kafka_tiering(const struct metadata_image *image)
 }
 
 /* A single node without a store still serves the local records: its logs know what they lack. */
-bool tiered_storage_is_foreign(const struct api_env *env, const struct metadata_image *image,
+bool kafka_remote_logs_are_used(const struct api_env *env, const struct metadata_image *image,
                                struct str topic)
 {
     if (!tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE,
@@ -96,12 +96,12 @@ bool tiered_storage_is_foreign(const struct api_env *env, const struct metadata_
     return has_kafka_tiering(image) || (env->peers != NULL && env->options->tier_url[0] == '\0');
 }
 
-bool tiered_storage_refuses(const struct api_env *env, const struct metadata_image *image, struct str topic)
+bool kafka_remote_logs_refuse(const struct api_env *env, const struct metadata_image *image, struct str topic)
 {
     const char *reason = "this broker has no store";
     const char *help = "set penstock.tier.url as on the other brokers";
 
-    if (!tiered_storage_is_foreign(env, image, topic))
+    if (!kafka_remote_logs_are_used(env, image, topic))
         return false;
     if (has_kafka_tiering(image)) {
         reason = "this cluster uses Apache Kafka's tiered storage, which Penstock cannot read";

@@ -16,7 +16,7 @@
 
 struct epoch_repair {
     struct metadata_op op;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct metadata *metadata;
     void (*settled)(void *arg);
     void *arg;
@@ -43,14 +43,14 @@ static void find_newer_log_epoch(struct partition *partition, void *arg)
 }
 
 /* Returns the latest epoch of the source from which the derived topic may have records, or -1. */
-static int32_t find_copied_epoch(struct registry *registry, const struct metadata_topic *derived,
+static int32_t find_copied_epoch(struct partition_table *partition_table, const struct metadata_topic *derived,
                                  struct partition *source)
 {
     struct copy_source place = {source->topic_id, source->index};
     struct partition *partition = NULL;
     struct copy_position last;
 
-    if (registry_find_by_id(registry, &derived->id, source->index % derived->partition_count, &partition) !=
+    if (partition_table_find_by_id(partition_table, &derived->id, source->index % derived->partition_count, &partition) !=
             PST_OK ||
         copy_position_read(partition, &place, INT32_MAX, &last) != PST_OK)
         last.leader_epoch = partition_latest_epoch(source);
@@ -65,9 +65,9 @@ static void find_copied_partitions(struct epoch_repair *repair, const struct met
         struct partition *partition;
         int32_t copied;
 
-        if (registry_find_by_id(repair->registry, &source->id, i, &partition) != PST_OK)
+        if (partition_table_find_by_id(repair->partition_table, &source->id, i, &partition) != PST_OK)
             continue;
-        copied = find_copied_epoch(repair->registry, derived, partition);
+        copied = find_copied_epoch(repair->partition_table, derived, partition);
         if (copied >= source->partitions[i]->leader_epoch && copied < INT32_MAX)
             repair->at[repair->count++] = (struct metadata_leader_epoch){source->id, i, copied + 1};
         partition_unref(partition);
@@ -136,9 +136,9 @@ static void end_settling(struct epoch_repair *repair)
 static void settle_next(struct epoch_repair *repair)
 {
     repair->count = 0;
-    registry_each(repair->registry, find_newer_log_epoch, repair);
+    partition_table_each(repair->partition_table, find_newer_log_epoch, repair);
     if (repair->count == 0 && repair->first_image != NULL)
-        registry_each(repair->registry, find_epoch_of_last_run, repair);
+        partition_table_each(repair->partition_table, find_epoch_of_last_run, repair);
     if (repair->count == 0)
         find_copied_sources(repair);
     if (repair->count > 0)
@@ -159,7 +159,7 @@ static void epochs_raised(struct metadata_op *op)
     end_settling(repair);
 }
 
-void leader_epochs_settle(struct registry *registry, struct metadata *metadata, const struct clock *clock,
+void leader_epochs_settle(struct partition_table *partition_table, struct metadata *metadata, const struct clock *clock,
                           void (*settled)(void *arg), void *arg)
 {
     struct epoch_repair *repair = malloc(sizeof *repair);
@@ -170,7 +170,7 @@ void leader_epochs_settle(struct registry *registry, struct metadata *metadata, 
         return;
     }
     repair->op.done = epochs_raised;
-    repair->registry = registry;
+    repair->partition_table = partition_table;
     repair->metadata = metadata;
     repair->settled = settled;
     repair->arg = arg;

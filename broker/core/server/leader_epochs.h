@@ -3,7 +3,7 @@
 #define PENSTOCK_BROKER_CORE_SERVER_LEADER_EPOCHS_H
 
 struct clock;
-struct registry;
+struct partition_table;
 struct metadata;
 
 /* Begins a new leader epoch in two kinds of partitions:
@@ -16,7 +16,7 @@ struct metadata;
  * Then calls settled(arg), even after a failure, which is logged.
  *
  * Thread: control. */
-void leader_epochs_settle(struct registry *registry, struct metadata *metadata, const struct clock *clock,
+void leader_epochs_settle(struct partition_table *partition_table, struct metadata *metadata, const struct clock *clock,
                           void (*settled)(void *arg), void *arg);
 
 #endif

@@ -21,7 +21,7 @@ static bool replica_is_offline(const struct api_env *api, const struct metadata_
     struct partition *partition;
     bool offline;
 
-    if (registry_find_by_id(api->registry, &topic->id, index, &partition) != PST_OK)
+    if (partition_table_find_by_id(api->partition_table, &topic->id, index, &partition) != PST_OK)
         return false;
     offline = partition_status(partition) == PST_OFFLINE;
     partition_unref(partition);

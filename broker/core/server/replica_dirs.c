@@ -212,7 +212,7 @@ static void run_dirs_pass(struct replica_dirs *dirs)
     dirs->count = 0;
     pass.image = metadata_acquire(env->metadata);
     if (metadata_feature_level(pass.image, STR_LITERAL("metadata.version")) >= DIRECTORIES_SINCE)
-        registry_each(env->registry, check_replica_dir, &pass);
+        partition_table_each(env->partition_table, check_replica_dir, &pass);
     metadata_release(pass.image);
     for (unsigned i = 0; i < pass.gaps_count && dirs->settled == NULL; i++)
         dirs->copy_again(dirs, &pass.with_gaps[i].topic_id, pass.with_gaps[i].partition);

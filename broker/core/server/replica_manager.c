@@ -90,7 +90,7 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
     }
     ret->may_be_restored = is_restored_broker(replicas->env) && !ret->compact && !must_stay_local(topic, ret);
     if (ret->uploads &&
-        (must_stay_local(topic, ret) || tiered_storage_is_foreign(replicas->env, image, topic))) {
+        (must_stay_local(topic, ret) || kafka_remote_logs_are_used(replicas->env, image, topic))) {
         ret->uploads = false;
         ret->is_tiered = false;
     }
@@ -244,7 +244,7 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
     note_throttled(replicas, image, partition);
     partition->has_schema_checks = schema_gate_applies(image, partition_topic(partition));
     note_eligibility(replicas, partition, topic->partitions[index]);
-    if (registry_add(replicas->env->registry, partition) == PST_OK)
+    if (partition_table_add(replicas->env->partition_table, partition) == PST_OK)
         return;
 
 fail:
@@ -325,7 +325,7 @@ static bool is_registered(const struct replica_manager *replicas, const struct m
 {
     struct partition *partition;
 
-    if (registry_find_by_id(replicas->env->registry, &topic->id, index, &partition) != PST_OK)
+    if (partition_table_find_by_id(replicas->env->partition_table, &topic->id, index, &partition) != PST_OK)
         return false;
     partition_unref(partition);
     return true;
@@ -371,7 +371,7 @@ static unsigned add_range(struct replica_manager *replicas, const struct metadat
             continue;
         if (added++ == 0) {
             resolve_topic(replicas, image, name, &config, &min_in_sync);
-            if (!tiered_storage_refuses(replicas->env, image, name))
+            if (!kafka_remote_logs_refuse(replicas->env, image, name))
                 open_missing_logs(replicas, topic, range, before, &config, replicas->serving);
         }
         add_replica(replicas, image, topic, i, min_in_sync, log_manager_find(replicas->env->logs, name, i),
@@ -483,7 +483,7 @@ static bool open_missing_of(void *arg, const struct metadata_topic *topic)
     struct log_config config;
     int32_t min_in_sync;
 
-    if (tiered_storage_is_foreign(replicas->env, loading->image, name))
+    if (kafka_remote_logs_are_used(replicas->env, loading->image, name))
         return true;
     resolve_topic(replicas, loading->image, name, &config, &min_in_sync);
     open_missing_logs(replicas, topic, (struct part_range){0, topic->partition_count}, NULL, &config, false);
@@ -492,7 +492,7 @@ static bool open_missing_of(void *arg, const struct metadata_topic *topic)
         struct partition *partition;
         bool missing;
 
-        if (log == NULL || registry_find(replicas->env->registry, name, i, &partition) != PST_OK)
+        if (log == NULL || partition_table_find(replicas->env->partition_table, name, i, &partition) != PST_OK)
             continue;
         missing = partition_log(partition) == NULL;
         partition_unref(partition);
@@ -571,7 +571,7 @@ static void create_successor(const struct dropped_partition *dropped)
         create_replica_range(replicas, image, topic, (struct part_range){index, index + 1});
     metadata_release(image);
     if (dropped->is_copied_again &&
-        registry_find_by_id(replicas->env->registry, &dropped->partition->topic_id, index, &successor) ==
+        partition_table_find_by_id(replicas->env->partition_table, &dropped->partition->topic_id, index, &successor) ==
             PST_OK) {
         atomic_store(&successor->faults, PARTITION_INCOMPLETE);
         partition_unref(successor);
@@ -631,7 +631,7 @@ static void drop_partition(struct partition *partition, void *arg)
 static bool save_replica(const struct replica_manager *replicas, const struct uuid *topic_id, int32_t index)
 {
     struct partition *partition;
-    enum pst_status status = registry_find_by_id(replicas->env->registry, topic_id, index, &partition);
+    enum pst_status status = partition_table_find_by_id(replicas->env->partition_table, topic_id, index, &partition);
 
     if (status != PST_OK)
         return false;
@@ -647,7 +647,7 @@ static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *top
 
     if (!save_replica(replicas, topic_id, index))
         return;
-    partition = registry_take(replicas->env->registry, topic_id, index);
+    partition = partition_table_take(replicas->env->partition_table, topic_id, index);
     LOG_WARN("partition.recopy",
              "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is set aside "
              "and copied from the leader\"",
@@ -688,11 +688,11 @@ static void reconfigure_topic(struct replica_manager *replicas, const struct met
     bool is_refused = false;
 
     for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
-        if (registry_find_by_id(replicas->env->registry, &topic->id, i, &partition) != PST_OK)
+        if (partition_table_find_by_id(replicas->env->partition_table, &topic->id, i, &partition) != PST_OK)
             continue;
         /* an open log has all its records and stays in use */
         if (!is_refused && partition_log(partition) != NULL)
-            is_refused = tiered_storage_refuses(replicas->env, image, name);
+            is_refused = kafka_remote_logs_refuse(replicas->env, image, name);
         reconfigure_partition(partition, &r);
         partition_unref(partition);
     }
@@ -712,7 +712,7 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
         struct partition *partition;
 
         if (now == before->partitions[i] || !has_replica(replicas, before->partitions[i]) ||
-            registry_find_by_id(replicas->env->registry, &topic->id, i, &partition) != PST_OK)
+            partition_table_find_by_id(replicas->env->partition_table, &topic->id, i, &partition) != PST_OK)
             continue;
         if (!resolved)
             resolve_topic(replicas, image, metadata_topic_name(topic), &config, &min_in_sync);
@@ -728,7 +728,7 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
         partition_unref(partition);
         if (has_replica(replicas, now))
             continue;
-        drop_partition(registry_take(replicas->env->registry, &topic->id, i), replicas);
+        drop_partition(partition_table_take(replicas->env->partition_table, &topic->id, i), replicas);
         left++;
     }
     return left;
@@ -805,7 +805,7 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
         const struct metadata_topic_change *change = &delta->topics[i];
 
         if (change->after == NULL) {
-            registry_remove(replicas->env->registry, &change->before->id, drop_partition, replicas);
+            partition_table_remove(replicas->env->partition_table, &change->before->id, drop_partition, replicas);
             dropped++;
         } else {
             dropped += update_replicas(replicas, image, change->before, change->after);
@@ -839,7 +839,7 @@ static enum log_resolution resolve_log(void *arg, const struct log_identity *ide
         loading->stray_count++;
         return LOG_STRAY;
     }
-    if (tiered_storage_is_foreign(loading->replicas->env, loading->image, identity->topic))
+    if (kafka_remote_logs_are_used(loading->replicas->env, loading->image, identity->topic))
         return LOG_UNKNOWN;
     if (topic != loading->topic)
         resolve_topic(loading->replicas, loading->image, identity->topic, &loading->config, &min_in_sync);
@@ -905,7 +905,7 @@ void replica_manager_reconfigure(struct replica_manager *replicas, const struct 
 {
     struct reconfiguring r = {replicas, image};
 
-    registry_each(replicas->env->registry, reconfigure_partition, &r);
+    partition_table_each(replicas->env->partition_table, reconfigure_partition, &r);
 }
 
 enum pst_status replica_manager_load(struct replica_manager *replicas)

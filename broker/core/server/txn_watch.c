@@ -59,11 +59,11 @@ static void doubt_partition_txns(struct partition *partition, void *arg)
     free(open);
 }
 
-enum pst_status txn_watch_doubt_all(struct registry *registry)
+enum pst_status txn_watch_doubt_all(struct partition_table *partition_table)
 {
     enum pst_status status = PST_OK;
 
-    registry_each(registry, doubt_partition_txns, &status);
+    partition_table_each(partition_table, doubt_partition_txns, &status);
     return status;
 }
 
@@ -319,7 +319,7 @@ static int64_t run_txn_pass(void *arg)
 
     if (pass.is_full)
         watch->full_pass_ms = now_ms + OLD_TXN_MS;
-    registry_each(watch->api->registry, note_unstable_partition, &pass);
+    partition_table_each(watch->api->partition_table, note_unstable_partition, &pass);
     for (size_t i = 0; i < pass.partition_count; i++)
         collect_open_txns(&pass, pass.partitions[i]);
     pass.arena = pass.count == 0 ? NULL : arena_new(PASS_BYTES_MAX);

@@ -8,7 +8,7 @@
 #include "common/status.h"
 
 struct api_env;
-struct registry;
+struct partition_table;
 
 /* The owner embeds it, zeroed. It belongs to the ticker's thread while that runs. */
 struct txn_watch {
@@ -24,7 +24,7 @@ struct txn_watch {
 
 /* Puts all open transactions in doubt. Call it before a coordinator can write a marker. Fails with PST_NOMEM.
  */
-MUST_CHECK enum pst_status txn_watch_doubt_all(struct registry *registry);
+MUST_CHECK enum pst_status txn_watch_doubt_all(struct partition_table *partition_table);
 /* The coordinators must run from the start to the stop. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status txn_watch_start(struct txn_watch *watch, const struct api_env *api);
 /* Waits until no transaction is in doubt, for about two seconds at most. Call it once or never. */

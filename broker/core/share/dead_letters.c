@@ -350,7 +350,7 @@ static void produce_dead_letters(struct mail *mail)
     const struct shares_settings *settings = &shares_of(batch->share)->settings;
     struct internal_producer producer = {.clock = settings->clock,
                                          .metadata = settings->metadata,
-                                         .registry = settings->registry,
+                                         .partition_table = settings->partition_table,
                                          .peers = settings->peers,
                                          .node_id = settings->node_id};
 

@@ -66,7 +66,7 @@ struct partition *share_partition_source(const struct share_partition *share)
 {
     struct partition *source;
 
-    if (registry_find_by_id(shares_of(share)->settings.registry, &share->key.topic_id, share->key.index,
+    if (partition_table_find_by_id(shares_of(share)->settings.partition_table, &share->key.topic_id, share->key.index,
                             &source) != PST_OK)
         return NULL;
     if (partition_is_led(source) && partition_leader_epoch(source) == share->leader_epoch)

@@ -21,7 +21,7 @@ struct shares_settings { /* the fields of struct api_env with the same names; an
     const struct clock *clock;
     const struct broker_options *options;
     struct metadata *metadata;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct peers *peers; /* NULL on a standalone broker */
     struct workers *workers;
     struct workers *control;

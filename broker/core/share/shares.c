@@ -79,10 +79,10 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
 {
     struct shares *shares = calloc(1, sizeof *shares);
     struct coordinator_settings coordinator = {.kind = &share_shard_kind,
-                                               .context = settings->registry,
+                                               .context = settings->partition_table,
                                                .clock = settings->clock,
                                                .options = settings->options,
-                                               .registry = settings->registry,
+                                               .partition_table = settings->partition_table,
                                                .workers = settings->workers,
                                                .thread_count = 1,
                                                .is_clustered = settings->peers != NULL};

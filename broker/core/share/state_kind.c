@@ -201,7 +201,7 @@ static void share_topics_deleted(struct shard *shard, const struct str *topics, 
 
 struct prune_task {
     struct shard_task task;
-    struct registry *registry;
+    struct partition_table *partition_table;
     int32_t partition;
     int64_t offset;
 };
@@ -212,7 +212,7 @@ static void prune_state_log(struct shard_task *task)
     struct partition *partition;
     int64_t start;
 
-    if (registry_find(prune->registry, STR_LITERAL(SHARE_STATE_TOPIC), prune->partition, &partition) !=
+    if (partition_table_find(prune->partition_table, STR_LITERAL(SHARE_STATE_TOPIC), prune->partition, &partition) !=
         PST_OK)
         return;
     if (partition_is_led(partition)) /* after a failure, the next round deletes these records too */
@@ -238,7 +238,7 @@ static void prune_after_round(struct shard *shard)
     if (prune == NULL)
         return;
     *prune = (struct prune_task){.task = {.run = prune_state_log, .done = free_prune_task},
-                                 .registry = (struct registry *)(uintptr_t)shard->env->context,
+                                 .partition_table = (struct partition_table *)(uintptr_t)shard->env->context,
                                  .partition = shard->partition,
                                  .offset = table->earlier_offset};
     shard->env->start_task(shard->env->arg, shard->partition, &prune->task);

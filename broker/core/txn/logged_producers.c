@@ -54,7 +54,7 @@ static void read_logged_producers(struct partition *partition, void *arg)
     free(producers);
 }
 
-enum pst_status logged_producers_read(struct registry *registry, struct logged_producers **ret)
+enum pst_status logged_producers_read(struct partition_table *partition_table, struct logged_producers **ret)
 {
     struct logged_producers *logged = calloc(1, sizeof *logged);
 
@@ -63,7 +63,7 @@ enum pst_status logged_producers_read(struct registry *registry, struct logged_p
     logged->highest_id = -1;
     logged->epochs = hashmap_new();
     logged->status = logged->epochs == NULL ? PST_NOMEM : PST_OK;
-    registry_each(registry, read_logged_producers, logged);
+    partition_table_each(partition_table, read_logged_producers, logged);
     if (logged->status != PST_OK) {
         logged_producers_free(logged);
         return PST_NOMEM;

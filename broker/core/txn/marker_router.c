@@ -207,7 +207,7 @@ static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct 
     if (leader == PARTITION_IS_GONE)
         return TXN_MARKED;
     /* Standalone, the partition was deleted. In a cluster it may not have been created here yet. */
-    if (leader == router->node_id && registry_find(router->registry, topic, index, &partition) != PST_OK)
+    if (leader == router->node_id && partition_table_find(router->partition_table, topic, index, &partition) != PST_OK)
         return router->peers == NULL ? TXN_MARKED : TXN_MARK_FAILED;
     if (partition != NULL &&
         (marker->sync == MARKER_SYNC_ONLY || !str_equal_text(topic, router->groups_topic))) {

@@ -17,7 +17,7 @@
 
 struct marker_router { /* all pointers are borrowed */
     const struct clock *clock;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct peers *peers; /* NULL on a standalone broker */
     int32_t node_id;
     int64_t power_restored_ms; /* as in struct txn_context */

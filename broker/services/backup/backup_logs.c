@@ -346,7 +346,7 @@ void backup_logs_pass(struct backup_logs *logs, struct backup_pass *pass)
 
     logs->pass = pass;
     logs->informed_ms = pass->now_ms - quorum_state_of(logs->settings->metadata).silence_us / 1000;
-    registry_each(logs->settings->registry, note_registered, logs);
+    partition_table_each(logs->settings->partition_table, note_registered, logs);
     metadata_release(logs->earlier);
     logs->earlier = image;
     logs->earlier_ms = logs->informed_ms;

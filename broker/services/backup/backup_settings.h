@@ -8,7 +8,7 @@
 struct broker_options;
 struct clock;
 struct metadata;
-struct registry;
+struct partition_table;
 struct tier;
 
 /* Everything is borrowed, and outlives backup_stop. */
@@ -16,7 +16,7 @@ struct backup_settings {
     const struct broker_options *options;
     const struct clock *clock;
     struct tier *tier;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct metadata *metadata;
     const char *skipped_topic; /* is not backed up */
     const char *urgent_topic;  /* is copied soon after each change, because other records depend on it */

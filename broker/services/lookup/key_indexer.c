@@ -36,7 +36,7 @@ static bool index_partition(struct key_indexer *indexer, const struct uuid *id, 
     struct partition *partition;
     bool has_more;
 
-    if (registry_find_by_id(indexer->api->registry, id, index, &partition) != PST_OK)
+    if (partition_table_find_by_id(indexer->api->partition_table, id, index, &partition) != PST_OK)
         return false;
     has_more = partition_index_step(partition, fields);
     partition_unref(partition);

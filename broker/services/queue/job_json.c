@@ -35,10 +35,10 @@ static void close_job_batches(struct job_writer *writer)
 static void open_local_job_batches(struct job_writer *writer)
 {
     const struct job_batches *batches = writer->batches;
-    struct registry *registry = writer->receive->call->admin->api->registry;
+    struct partition_table *partition_table = writer->receive->call->admin->api->partition_table;
     struct partition *source;
 
-    if (registry_find_by_id(registry, &writer->receive->fetch->topic_id, batches->partition, &source) ==
+    if (partition_table_find_by_id(partition_table, &writer->receive->fetch->topic_id, batches->partition, &source) ==
         PST_OK) {
         atomic_fetch_add_explicit(&source->read_bytes, batches->slice->length_bytes, memory_order_relaxed);
         writer->reader.partition = source; /* it learns of damage */

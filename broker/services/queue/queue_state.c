@@ -25,7 +25,7 @@ int16_t queue_find_partition(struct share_request *request, const struct partiti
                              struct partition **ret)
 {
     enum pst_status status =
-        registry_find_by_id(request->shares->settings.registry, &key->topic_id, key->index, ret);
+        partition_table_find_by_id(request->shares->settings.partition_table, &key->topic_id, key->index, ret);
 
     return status == PST_OK ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }

@@ -344,7 +344,7 @@ static int64_t read_copy_source(struct topic_copy *copy)
         return copy_local_source(copy);
     relay_watch_set(&task->source, NULL);
     leader = find_copy_source(copy, &leader_epoch);
-    if (leader == env->node_id && registry_find_by_id(env->registry, &task->route.other_id,
+    if (leader == env->node_id && partition_table_find_by_id(env->partition_table, &task->route.other_id,
                                                       task->route.other_partition, &source) == PST_OK) {
         relay_watch_set(&task->source, source);
         if (partition_is_led(source))

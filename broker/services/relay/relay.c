@@ -140,7 +140,7 @@ static struct relay_task *start_relay_task(struct relay *relay, const struct tas
     struct partition *partition;
     int32_t leader_epoch;
 
-    if (registry_find_by_id(relay->context.env.registry, &key->topic_id, key->partition, &partition) !=
+    if (partition_table_find_by_id(relay->context.env.partition_table, &key->topic_id, key->partition, &partition) !=
         PST_OK)
         return NULL;
     leader_epoch = partition_leader_epoch(partition);

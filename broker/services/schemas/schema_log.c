@@ -149,7 +149,7 @@ static int16_t commit_schemas_here(struct schema_log *log, struct conditional_ba
     struct partition *partition;
     int16_t error;
 
-    if (registry_find_by_id(log->api->registry, &batch->leader->topic_id, 0, &partition) != PST_OK)
+    if (partition_table_find_by_id(log->api->partition_table, &batch->leader->topic_id, 0, &partition) != PST_OK)
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     error = partition_check_write(partition, batch->is_replicated);
     if (error == KAFKA_NONE && partition_is_stalled(partition))
@@ -237,7 +237,7 @@ static int16_t find_schema_range_here(const struct api_env *api, struct schema_l
     struct log_offsets offsets;
     enum pst_status status;
 
-    if (registry_find_by_id(api->registry, &range->leader.topic_id, 0, &partition) != PST_OK)
+    if (partition_table_find_by_id(api->partition_table, &range->leader.topic_id, 0, &partition) != PST_OK)
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     range->leader.epoch = partition_leader_epoch(partition);
     status = partition_leader_offsets(partition, &offsets);
@@ -347,7 +347,7 @@ int16_t schema_log_replay(struct schema_log *log, struct schema_state *state, in
         return KAFKA_NONE;
     reader.end_offset = end;
     if (leads_schemas_here(log->api, &state->leader))
-        status = registry_find_by_id(log->api->registry, &state->leader.topic_id, 0, &reader.partition);
+        status = partition_table_find_by_id(log->api->partition_table, &state->leader.topic_id, 0, &reader.partition);
     if (status == PST_OK)
         status = replay_schema_slices(log->api, &reader, state, ret_count);
     batch_reader_free(&reader);

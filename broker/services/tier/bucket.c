@@ -72,7 +72,7 @@ static enum pst_status claim_bucket(struct tier *tier, bool has_earlier_owner, b
             error, PST_INVALID, "set penstock.tier.url to the URL that penstock restore was given",
             "this broker was restored from another store: %s lacks %s, and earlier brokers may still use it",
             store_url(tier->env.store), own.text);
-    registry_each(tier->env.registry, note_remote_part, &has_remote_part);
+    partition_table_each(tier->env.partition_table, note_remote_part, &has_remote_part);
     if (!has_remote_part && was_owner)
         return store_fail(
             error, PST_INVALID, "mount the store, or restart the broker to upload everything again",

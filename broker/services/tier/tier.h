@@ -15,7 +15,7 @@ struct clock;
 struct file_ops;
 struct metadata;
 struct metadata_topic;
-struct registry;
+struct partition_table;
 struct store;
 struct store_error;
 
@@ -28,7 +28,7 @@ struct tier_settings {
     const struct file_ops *files;
     struct store *store;
     struct chunk_cache *cache;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct metadata *metadata; /* must be current */
     struct workers *control;
     const char *cluster_id;

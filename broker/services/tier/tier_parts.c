@@ -22,11 +22,11 @@ static enum pst_status open_tier_store(struct tier_parts *parts, const struct br
     return status;
 }
 
-static void wake_chunk_readers(void *registry, const struct uuid *topic_id, int32_t index)
+static void wake_chunk_readers(void *partition_table, const struct uuid *topic_id, int32_t index)
 {
     struct partition *partition;
 
-    if (registry_find_by_id(registry, topic_id, index, &partition) != PST_OK)
+    if (partition_table_find_by_id(partition_table, topic_id, index, &partition) != PST_OK)
         return;
     partition_notify(partition);
     partition_unref(partition);
@@ -38,7 +38,7 @@ enum pst_status tier_parts_open(struct tier_parts *parts, struct api_env *api, c
     struct tier_settings settings = {.options = api->options,
                                      .clock = api->clock,
                                      .files = files,
-                                     .registry = api->registry,
+                                     .partition_table = api->partition_table,
                                      .metadata = api->metadata,
                                      .control = api->control,
                                      .cluster_id = log_manager_cluster_id(api->logs),
@@ -53,7 +53,7 @@ enum pst_status tier_parts_open(struct tier_parts *parts, struct api_env *api, c
     settings.store = parts->store;
     status = chunk_cache_new(api->options, files, parts->store, metadata_dir, &parts->cache);
     if (status == PST_OK) {
-        chunk_cache_set_waker(parts->cache, wake_chunk_readers, api->registry);
+        chunk_cache_set_waker(parts->cache, wake_chunk_readers, api->partition_table);
         settings.cache = parts->cache;
         status = tier_new(&settings, &parts->tier);
     }

@@ -218,7 +218,7 @@ static void collect_watched_task(struct partition *partition, void *arg)
 static void watch_partitions(struct tier *tier, bool must_roll, struct watched_tasks *ret)
 {
     *ret = (struct watched_tasks){0};
-    registry_each(tier->env.registry, collect_watched_task, ret);
+    partition_table_each(tier->env.partition_table, collect_watched_task, ret);
     for (size_t i = 0; i < ret->count; i++) {
         pthread_mutex_lock(&tier->watch_lock);
         ret->is_incomplete |= !watch_partition(&ret->at[i], must_roll);

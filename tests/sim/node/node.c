@@ -83,7 +83,7 @@ void node_open(void)
     node.env = (struct internal_producer){
         .clock = &node.disk.clock.clock, .peers = network_open(), .node_id = NODE_ID};
     assert_int_equal(options_init(&node.options), PST_OK);
-    assert_int_equal(registry_new(&node.env.registry), PST_OK);
+    assert_int_equal(partition_table_new(&node.env.partition_table), PST_OK);
     assert_int_equal(log_dir_open(node.disk.env.files, node.disk.root, &node.dir, &text), PST_OK);
     node_metadata_open();
 }
@@ -98,13 +98,13 @@ void node_stop(void)
 {
     network_stop();
     workers_drain(node.disk.workers);
-    registry_each(node.env.registry, cancel_acks_of, NULL);
+    partition_table_each(node.env.partition_table, cancel_acks_of, NULL);
 }
 
 void node_close(void)
 {
     workers_drain(node.disk.workers);
-    registry_free(node.env.registry);
+    partition_table_free(node.env.partition_table);
     node_metadata_close();
     network_close();
     log_dir_close(node.dir);
@@ -146,7 +146,7 @@ struct partition *node_partition(const char *topic, int32_t index)
 {
     struct partition *partition = NULL;
 
-    assert_int_equal(registry_find(node.env.registry, str_of(topic), index, &partition), PST_OK);
+    assert_int_equal(partition_table_find(node.env.partition_table, str_of(topic), index, &partition), PST_OK);
     partition_unref(partition);
     return partition;
 }
@@ -173,7 +173,7 @@ void node_replicate(const char *topic, int32_t index, int32_t follower)
 struct fetcher_env node_fetcher_env(void)
 {
     return (struct fetcher_env){.peers = node.env.peers,
-                                .registry = node.env.registry,
+                                .partition_table = node.env.partition_table,
                                 .workers = node.disk.workers,
                                 .metadata = node.env.metadata,
                                 .clock = node.env.clock,

@@ -111,7 +111,7 @@ static struct partition *open_node_replica(const struct metadata_topic *topic, i
 
     assert_int_equal(log_open(&node.disk.env, node.dir, &opening, config, &log, &text), PST_OK);
     partition = partition_new(&node.partitions, metadata_topic_name(topic), &topic->id, index, log);
-    assert_int_equal(registry_add(node.env.registry, partition), PST_OK);
+    assert_int_equal(partition_table_add(node.env.partition_table, partition), PST_OK);
     assert_true(cluster.replica_count < LOCAL_REPLICAS_MAX);
     cluster.replicas[cluster.replica_count++] = partition_ref(partition);
     return partition;
@@ -135,7 +135,7 @@ static bool apply_node_topic(void *arg, const struct metadata_topic *topic)
         const struct metadata_partition *assigned = topic->partitions[i];
         struct partition *partition;
 
-        if (registry_find_by_id(node.env.registry, &topic->id, i, &partition) == PST_OK)
+        if (partition_table_find_by_id(node.env.partition_table, &topic->id, i, &partition) == PST_OK)
             partition_unref(partition);
         else if (metadata_ids_have(assigned->replicas, assigned->replica_count, NODE_ID))
             partition = open_node_replica(topic, i, &config);
@@ -245,7 +245,7 @@ void node_delete_topic(const char *topic)
 {
     struct uuid id = node_topic_id(topic);
 
-    registry_remove(node.env.registry, &id, delete_node_replica, NULL);
+    partition_table_remove(node.env.partition_table, &id, delete_node_replica, NULL);
     publish_node_change(change_remove_topic(&cluster.change, &id));
 }
 

@@ -21,7 +21,7 @@ static int16_t find_shared_partition(struct share_request *request, const struct
                                      struct partition **ret)
 {
     (void)request;
-    return registry_find_by_id(node.env.registry, &key->topic_id, key->index, ret) == PST_OK
+    return partition_table_find_by_id(node.env.partition_table, &key->topic_id, key->index, ret) == PST_OK
                ? KAFKA_NONE
                : KAFKA_UNKNOWN_TOPIC_ID;
 }
@@ -71,7 +71,7 @@ void sharing_open(void)
     struct shares_settings settings = {.clock = node.env.clock,
                                        .options = &node.options,
                                        .metadata = node.env.metadata,
-                                       .registry = node.env.registry,
+                                       .partition_table = node.env.partition_table,
                                        .peers = node.env.peers,
                                        .workers = node.disk.workers,
                                        .control = node.disk.workers,

@@ -165,7 +165,7 @@ static void start_tier_service(void)
                                        .clock = node.env.clock,
                                        .files = node.disk.env.files,
                                        .store = open_bucket(),
-                                       .registry = node.env.registry,
+                                       .partition_table = node.env.partition_table,
                                        .metadata = node.env.metadata,
                                        .control = node.disk.workers,
                                        .cluster_id = "c",
@@ -175,7 +175,7 @@ static void start_tier_service(void)
         chunk_cache_new(&node.options, settings->files, settings->store, settings->dir, &settings->cache),
         PST_OK);
     assert_int_equal(tier_new(settings, &tiering.tier), PST_OK);
-    registry_each(node.env.registry, attach_anew, NULL);
+    partition_table_each(node.env.partition_table, attach_anew, NULL);
 }
 
 static void stop_tier_service(void)
@@ -265,7 +265,7 @@ void tiering_tick(unsigned count)
         node_pass_ms(TICK_MS);
         tier_tick(tiering.tier);
         node_settle();
-        registry_each(node.env.registry, retain_replica, NULL);
+        partition_table_each(node.env.partition_table, retain_replica, NULL);
     }
 }
 

@@ -138,7 +138,7 @@ struct stage {
     struct broker_options options;
     struct copy_limits limits;
     struct workers *workers;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct fetcher *fetcher;
     struct dice dice;
 };
@@ -168,10 +168,10 @@ static int open_stage(void **state)
     assert_int_equal(options_init(&stage->options), PST_OK);
     copy_limits_init(&stage->limits, &clock_of_test.clock, &stage->options);
     assert_int_equal(workers_new("worker", 1, &stage->workers), PST_OK);
-    assert_int_equal(registry_new(&stage->registry), PST_OK);
-    assert_int_equal(registry_add(stage->registry, partition), PST_OK);
+    assert_int_equal(partition_table_new(&stage->partition_table), PST_OK);
+    assert_int_equal(partition_table_add(stage->partition_table, partition), PST_OK);
     stage->fetching = (struct fetcher_env){.limits = &stage->limits,
-                                           .registry = stage->registry,
+                                           .partition_table = stage->partition_table,
                                            .workers = stage->workers,
                                            .clock = &clock_of_test.clock,
                                            .options = &stage->options,
@@ -190,7 +190,7 @@ static int close_stage(void **state)
     struct stage *stage = *state;
 
     fetcher_free(stage->fetcher);
-    registry_free(stage->registry);
+    partition_table_free(stage->partition_table);
     workers_free(stage->workers);
     copy_limits_free(&stage->limits);
     options_free(&stage->options);
@@ -394,7 +394,7 @@ static void a_new_partition_is_fetched_at_once(void **state)
     struct stage *stage = *state;
 
     assert_int_equal(connection_count, 1);
-    assert_int_equal(registry_add(stage->registry, partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
+    assert_int_equal(partition_table_add(stage->partition_table, partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
                      PST_OK);
     assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 1), PST_OK);
     run_jobs(stage);
@@ -451,7 +451,7 @@ static void only_a_lagging_replica_is_throttled(void **state)
     struct partition *partition;
 
     stage->options.follower_replication_throttled_rate = 1000;
-    assert_int_equal(registry_find_by_id(stage->registry, &topic_id, 0, &partition), PST_OK);
+    assert_int_equal(partition_table_find_by_id(stage->partition_table, &topic_id, 0, &partition), PST_OK);
     partition->throttled = 1 << THROTTLED_AS_FOLLOWER;
     partition_unref(partition);
     send_records(stage, 40, position.offset);
@@ -465,7 +465,7 @@ static void partitions_take_turns_without_a_session(void **state)
 {
     struct stage *stage = *state;
 
-    assert_int_equal(registry_add(stage->registry, partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
+    assert_int_equal(partition_table_add(stage->partition_table, partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
                      PST_OK);
     assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 1), PST_OK);
     run_jobs(stage);

@@ -216,7 +216,7 @@ static bool fill_broker_health(const struct call *call, struct describe_log_dirs
 {
     struct replica_problems found = {.arena = call->arena};
 
-    replica_problems_find(&found, call->env->registry, call->env->node_id);
+    replica_problems_find(&found, call->env->partition_table, call->env->node_id);
     response->replica_problems = arena_array(call->arena, found.count, sizeof *response->replica_problems);
     if (found.is_incomplete || response->replica_problems == NULL)
         return false;

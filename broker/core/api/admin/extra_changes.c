@@ -338,7 +338,7 @@ static bool has_records_only_in_store(const struct api_env *env, struct str name
         struct partition *partition;
         struct log_offsets offsets;
 
-        if (registry_find(env->registry, name, i, &partition) != PST_OK)
+        if (partition_table_find(env->partition_table, name, i, &partition) != PST_OK)
             continue;
         is_found = partition_offsets(partition, &offsets) && offsets.start < offsets.local_start;
         partition_unref(partition);

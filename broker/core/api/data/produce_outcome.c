@@ -130,7 +130,7 @@ bool produce_has_other_log(const struct call *call, struct str topic, const stru
     struct partition *partition;
     bool is_other;
 
-    if (registry_find(call->env->registry, topic, index, &partition) != PST_OK)
+    if (partition_table_find(call->env->partition_table, topic, index, &partition) != PST_OK)
         return false;
     is_other = !uuid_equal(&partition->topic_id, topic_id);
     partition_unref(partition);

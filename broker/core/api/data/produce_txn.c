@@ -136,7 +136,7 @@ static void take_verified(struct produce *produce, const struct txn_partitions_w
         int16_t own = error != KAFKA_NONE ? error : wanted->partitions[at].error;
 
         next = d->next;
-        if (registry_find_by_id(produce->call->env->registry, &d->topic_id, d->index, &d->partition) !=
+        if (partition_table_find_by_id(produce->call->env->partition_table, &d->topic_id, d->index, &d->partition) !=
             PST_OK) { /* deleted, or moved away */
             bool is_replaced =
                 produce->call->version >= PRODUCE_BY_ID_FROM &&

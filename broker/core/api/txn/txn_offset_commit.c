@@ -237,7 +237,7 @@ static void verify_commit(struct txn_commit *commit)
         commit_txn_offsets(commit);
         return;
     }
-    if (registry_find(call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition, &partition) ==
+    if (partition_table_find(call->env->partition_table, STR_LITERAL(OFFSETS_TOPIC), commit->partition, &partition) ==
         PST_OK) {
         is_stalled = partition_appends_hang(partition); /* begin_guard would block the event loop */
         if (!is_stalled)

@@ -43,7 +43,7 @@ static void snapshot_one_partition(const struct api_env *api, struct seen_partit
     struct partition *partition;
     struct log_summary log;
 
-    if (registry_find(api->registry, metadata_topic_name(seen->topic), seen->index, &partition) != PST_OK)
+    if (partition_table_find(api->partition_table, metadata_topic_name(seen->topic), seen->index, &partition) != PST_OK)
         return;
     seen->written_bytes = (int64_t)atomic_load_explicit(&partition->written_bytes, memory_order_relaxed);
     seen->read_bytes = (int64_t)atomic_load_explicit(&partition->read_bytes, memory_order_relaxed);

@@ -167,7 +167,7 @@ void metrics_write_replicas(const struct api_env *api, struct buf *to)
 
     counts.lags = calloc(metadata_broker_count(image) + 1, sizeof *counts.lags);
     metadata_topic_each(image, count_replicas, &counts);
-    registry_each(api->registry, count_progress, &counts);
+    partition_table_each(api->partition_table, count_progress, &counts);
     write_brokers(image, to);
     write_partition_counts(&counts, to);
     write_isr_counts(to);

@@ -107,7 +107,7 @@ static int64_t own_bytes(const struct api_env *api)
 {
     int64_t bytes = 0;
 
-    registry_each(api->registry, add_log_bytes, &bytes);
+    partition_table_each(api->partition_table, add_log_bytes, &bytes);
     return bytes;
 }
 

@@ -36,7 +36,7 @@ static bool add_topic_there(void *arg, const struct metadata_topic *topic)
     struct dir_contents *contents = arg;
 
     contents->topic_bytes = 0;
-    topic_each_log(contents->call->admin->api->registry, topic, add_log_there, contents);
+    topic_each_log(contents->call->admin->api->partition_table, topic, add_log_there, contents);
     contents->bytes += contents->topic_bytes;
     if (contents->topic_bytes > 0 &&
         api_may(contents->call, ACL_DESCRIBE, ACL_TOPIC, metadata_topic_name(topic)))

@@ -247,7 +247,7 @@ static void measure_reset(const struct http_call *call, struct reset *reset)
         reset->targets[i] = NO_RESPONSE;
         if (leader_offsets_want(&offsets, entry->topic, entry->partition, time_ms, &reset->targets[i]))
             continue;
-        reset->targets[i] = topic_offset_at(api->registry, entry->topic, entry->partition, time_ms,
+        reset->targets[i] = topic_offset_at(api->partition_table, entry->topic, entry->partition, time_ms,
                                             entry->offsets.end, &wait_us);
         if (reset->targets[i] < 0)
             reset->targets[i] = SEARCH_FAILED;

@@ -40,7 +40,7 @@ static bool add_topic(void *arg, const struct metadata_topic *topic)
 
     if (!api_may(sums->call, ACL_DESCRIBE, ACL_TOPIC, metadata_topic_name(topic)))
         return true;
-    facts = topic_facts(sums->call->admin->api->registry, topic);
+    facts = topic_facts(sums->call->admin->api->partition_table, topic);
     sums->topics += !topic->internal;
     sums->partitions += topic->internal ? 0 : topic->partition_count;
     sums->offline += facts.offline;

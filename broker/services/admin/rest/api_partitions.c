@@ -97,7 +97,7 @@ static void put_partition_facts(struct http_call *call, const struct metadata_im
 
     json_open(&call->response_body, NULL, '{');
     json_put_number(&call->response_body, "partition", index);
-    if (registry_find(call->admin->api->registry, metadata_topic_name(topic), index, &partition) == PST_OK &&
+    if (partition_table_find(call->admin->api->partition_table, metadata_topic_name(topic), index, &partition) == PST_OK &&
         partition_summarize_log(partition, &log)) {
         put_log(&call->response_body, partition, &log, clock_wall_ms(call->admin->api->clock),
                 api_may_cluster(call, ACL_DESCRIBE));

@@ -74,7 +74,7 @@ void put_replicas(struct http_call *call, const struct metadata_image *image,
     struct partition *served;
 
     if (partition->leader == api->node_id &&
-        registry_find(api->registry, metadata_topic_name(topic), index, &served) == PST_OK) {
+        partition_table_find(api->partition_table, metadata_topic_name(topic), index, &served) == PST_OK) {
         partition_get_progress(served, &progress);
         partition_unref(served);
     }

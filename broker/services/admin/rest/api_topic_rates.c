@@ -32,7 +32,7 @@ static int64_t offset_for_rate(const struct api_env *env, const struct partition
                                int64_t *wait_us)
 {
     int64_t offset =
-        topic_offset_at(env->registry, range->topic, range->partition, time_ms, range->offsets.end, wait_us);
+        topic_offset_at(env->partition_table, range->topic, range->partition, time_ms, range->offsets.end, wait_us);
 
     return offset < 0 ? UNKNOWN_OFFSET : offset;
 }

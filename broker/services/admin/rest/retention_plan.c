@@ -67,11 +67,11 @@ static void add_expired(void *arg, struct partition *partition, const struct log
     plan->reaches_bucket |= log->offsets.start < log->offsets.local_start && keeps_less(&config, &current);
 }
 
-static void measure_expired(struct registry *registry, const struct metadata_topic *topic,
+static void measure_expired(struct partition_table *partition_table, const struct metadata_topic *topic,
                             struct retention_plan *plan)
 {
     if (topic != NULL)
-        topic_each_log(registry, topic, add_expired, plan);
+        topic_each_log(partition_table, topic, add_expired, plan);
 }
 
 static struct str unless_own(const struct metadata_configs *own, const char *setting, struct str value)
@@ -79,7 +79,7 @@ static struct str unless_own(const struct metadata_configs *own, const char *set
     return str_is_null(metadata_config_get(own, str_of(setting))) ? value : str_null();
 }
 
-static void measure_all_expired(struct registry *registry, const struct metadata_image *image,
+static void measure_all_expired(struct partition_table *partition_table, const struct metadata_image *image,
                                 struct retention_plan *plan)
 {
     size_t count = 0;
@@ -93,7 +93,7 @@ static void measure_all_expired(struct registry *registry, const struct metadata
             .retention_bytes = unless_own(own, "retention.bytes", plan->retention_bytes),
             .cleanup_policy = unless_own(own, "cleanup.policy", plan->cleanup_policy)};
 
-        measure_expired(registry, topics[i], &inherited);
+        measure_expired(partition_table, topics[i], &inherited);
         plan->bytes += inherited.bytes;
         plan->reaches_bucket |= inherited.reaches_bucket;
     }
@@ -102,13 +102,13 @@ static void measure_all_expired(struct registry *registry, const struct metadata
 
 void retention_plan_measure(struct http_call *call, struct str topic, struct retention_plan *plan)
 {
-    struct registry *registry = call->admin->api->registry;
+    struct partition_table *partition_table = call->admin->api->partition_table;
     const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
 
     if (str_is_null(topic))
-        measure_all_expired(registry, image, plan);
+        measure_all_expired(partition_table, image, plan);
     else
-        measure_expired(registry, metadata_topic_find(image, topic), plan);
+        measure_expired(partition_table, metadata_topic_find(image, topic), plan);
     metadata_release(image);
 }
 

@@ -15,7 +15,7 @@ static bool read_local_range(const struct api_env *api, struct str topic, struct
     struct log_offsets offsets;
     bool is_usable;
 
-    if (registry_find(api->registry, topic, range->partition, &partition) != PST_OK)
+    if (partition_table_find(api->partition_table, topic, range->partition, &partition) != PST_OK)
         return false;
     is_usable = partition_offsets(partition, &offsets);
     if (is_usable) {
@@ -70,7 +70,7 @@ int64_t readable_offset_at(const struct api_env *api, const struct principal *us
     struct leader_offsets offsets;
 
     if (read_local_range(api, topic, &local))
-        return topic_offset_at(api->registry, topic, partition, time_ms, end_offset, store_wait_us);
+        return topic_offset_at(api->partition_table, topic, partition, time_ms, end_offset, store_wait_us);
     leader_offsets_begin(&offsets, api, user);
     /* negative timestamps are special in ListOffsets */
     leader_offsets_want(&offsets, topic, partition, time_ms < 0 ? 0 : time_ms, &offset);

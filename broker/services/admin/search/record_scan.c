@@ -57,7 +57,7 @@ bool record_scan_open(struct record_scan *scan, const struct api_env *api, const
     metadata_release(image);
     if (!exists)
         return false;
-    if (registry_find(api->registry, topic, index, &partition) != PST_OK) {
+    if (partition_table_find(api->partition_table, topic, index, &partition) != PST_OK) {
         partition = NULL;
     } else if (!partition_is_led(partition) &&
                (source == SCAN_LEADER || partition_status(partition) != PST_OK)) {

@@ -68,7 +68,7 @@ static void measure_partition_range(struct partition_lag *entry, struct leader_o
         leader_offsets_want(offsets, entry->topic, entry->partition, TIME_EARLIEST, &entry->offsets.start) &&
         leader_offsets_want(offsets, entry->topic, entry->partition, TIME_LATEST, &entry->offsets.end);
     if (is_remote ||
-        registry_find(offsets->api->registry, entry->topic, entry->partition, &partition) != PST_OK)
+        partition_table_find(offsets->api->partition_table, entry->topic, entry->partition, &partition) != PST_OK)
         return;
     if (partition_summarize_log(partition, &log)) {
         entry->offsets.start = log.offsets.start;
@@ -93,7 +93,7 @@ static bool has_only_markers(const struct api_env *api, const struct partition_l
 
     if (entry->has_share_lag || lag <= 0 || lag > MARKERS_SKIPPED_MAX ||
         clock_monotonic_us(api->clock) >= deadline_us ||
-        registry_find(api->registry, entry->topic, entry->partition, &partition) != PST_OK)
+        partition_table_find(api->partition_table, entry->topic, entry->partition, &partition) != PST_OK)
         return false;
     next = record_find_next(partition, consumer_first_unread(entry->offsets), entry->offsets.end);
     partition_unref(partition);
@@ -142,7 +142,7 @@ int64_t partition_lag_age_ms(const struct api_env *api, const struct partition_l
     if (lag <= 0)
         return lag;
     if (clock_monotonic_us(api->clock) >= deadline_us ||
-        registry_find(api->registry, entry->topic, entry->partition, &partition) != PST_OK)
+        partition_table_find(api->partition_table, entry->topic, entry->partition, &partition) != PST_OK)
         return -1;
     next = record_find_next(partition, consumer_first_unread(entry->offsets), entry->offsets.end);
     partition_unref(partition);

@@ -44,7 +44,7 @@ static void check_own_broker(struct health_scan *scan)
     }
     scan->report.counts[CHECK_CLEANUP_PAUSED] += OPTION_NOW(scan->api->options, log_cleanup_paused);
     scan->report.counts[CHECK_NOT_VOTING] += scan->api->health->voters.is_not_voting;
-    replica_problems_find(&scan->problems, scan->api->registry, scan->api->node_id);
+    replica_problems_find(&scan->problems, scan->api->partition_table, scan->api->node_id);
     if (scan->problems.is_incomplete)
         return;
     scan->own_damaged = 0;
@@ -138,7 +138,7 @@ static void check_led_partition(const struct health_scan *scan, struct str topic
     struct partition_progress progress;
     struct partition *partition;
 
-    if (registry_find(scan->api->registry, topic, index, &partition) != PST_OK) {
+    if (partition_table_find(scan->api->partition_table, topic, index, &partition) != PST_OK) {
         facts->has_leader = false;
         return;
     }

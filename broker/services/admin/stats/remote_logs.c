@@ -150,7 +150,7 @@ static bool read_own_bucket_sizes(const struct api_env *api, struct arena *arena
         struct partition *partition;
 
         if (topic->partitions[i]->leader == api->node_id &&
-            registry_find(api->registry, metadata_topic_name(topic), i, &partition) == PST_OK) {
+            partition_table_find(api->partition_table, metadata_topic_name(topic), i, &partition) == PST_OK) {
             remote->bucket[i] = bucket_sizes_of(api, partition);
             partition_unref(partition);
         } else if (api->tier != NULL) {
@@ -209,7 +209,7 @@ bool remote_logs_read(const struct api_env *api, const struct principal *user, s
 
 struct topic_facts remote_topic_facts(const struct api_env *api, const struct remote_topic *remote)
 {
-    struct topic_facts facts = topic_facts(api->registry, remote->topic);
+    struct topic_facts facts = topic_facts(api->partition_table, remote->topic);
 
     for (int32_t i = 0; remote->logs != NULL && i < remote->topic->partition_count; i++) {
         const struct reported_log *log = &remote->logs[i];
@@ -228,7 +228,7 @@ struct topic_facts remote_topic_facts(const struct api_env *api, const struct re
 
 int64_t remote_topic_written_ms(const struct api_env *api, const struct remote_topic *remote)
 {
-    int64_t latest_ms = topic_written_ms(api->registry, remote->topic);
+    int64_t latest_ms = topic_written_ms(api->partition_table, remote->topic);
 
     for (int32_t i = 0; remote->logs != NULL && i < remote->topic->partition_count; i++) {
         if (remote->logs[i].is_remote && remote->logs[i].newest_ms > latest_ms)
@@ -259,7 +259,7 @@ bool remote_topic_config(const struct api_env *api, const struct remote_topic *r
 {
     struct config_lookup lookup = {.api = api, .topic = metadata_topic_name(remote->topic), .config = ret};
 
-    if (topic_log_config(api->registry, remote->topic, ret))
+    if (topic_log_config(api->partition_table, remote->topic, ret))
         return true;
     if (remote->logs == NULL)
         return false;

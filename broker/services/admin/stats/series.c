@@ -107,7 +107,7 @@ static bool sample_topic(void *arg, const struct metadata_topic *topic)
     if (sampler->to->count == sampler->to->capacity)
         return false;
     seen->id = topic->id;
-    seen->end_total = topic_facts(sampler->series->admin->api->registry, topic).end_total;
+    seen->end_total = topic_facts(sampler->series->admin->api->partition_table, topic).end_total;
     /* a new topic started empty, but the first sample has no baseline */
     grown = seen->end_total - (before == NULL ? 0 : before->end_total);
     grown = grown < 0 ? 0 : grown; /* a partition's directory has failed */

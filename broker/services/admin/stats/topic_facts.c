@@ -4,7 +4,7 @@
 #include "broker/core/partition/partition_table.h"
 #include "common/minmax.h"
 
-int32_t topic_each_log(struct registry *registry, const struct metadata_topic *topic,
+int32_t topic_each_log(struct partition_table *partition_table, const struct metadata_topic *topic,
                        void (*fn)(void *arg, struct partition *partition, const struct log_summary *log),
                        void *arg)
 {
@@ -14,7 +14,7 @@ int32_t topic_each_log(struct registry *registry, const struct metadata_topic *t
         struct partition *partition;
         struct log_summary log;
 
-        if (registry_find(registry, metadata_topic_name(topic), i, &partition) != PST_OK) {
+        if (partition_table_find(partition_table, metadata_topic_name(topic), i, &partition) != PST_OK) {
             if (topic->partitions[i]->leader == METADATA_NO_LEADER) /* otherwise another broker has it */
                 missing++;
             continue;
@@ -39,11 +39,11 @@ static void add_facts(void *arg, struct partition *partition, const struct log_s
     facts->offline += log->is_offline;
 }
 
-struct topic_facts topic_facts(struct registry *registry, const struct metadata_topic *topic)
+struct topic_facts topic_facts(struct partition_table *partition_table, const struct metadata_topic *topic)
 {
     struct topic_facts facts = {0};
 
-    facts.offline += topic_each_log(registry, topic, add_facts, &facts);
+    facts.offline += topic_each_log(partition_table, topic, add_facts, &facts);
     return facts;
 }
 
@@ -55,11 +55,11 @@ static void keep_latest(void *arg, struct partition *partition, const struct log
     *latest_ms = max_i64(*latest_ms, partition_newest_time(partition));
 }
 
-int64_t topic_written_ms(struct registry *registry, const struct metadata_topic *topic)
+int64_t topic_written_ms(struct partition_table *partition_table, const struct metadata_topic *topic)
 {
     int64_t latest_ms = -1;
 
-    topic_each_log(registry, topic, keep_latest, &latest_ms);
+    topic_each_log(partition_table, topic, keep_latest, &latest_ms);
     return latest_ms;
 }
 
@@ -77,22 +77,22 @@ static void take_config(void *arg, struct partition *partition, const struct log
         found->found = partition_log_config(partition, found->config);
 }
 
-bool topic_log_config(struct registry *registry, const struct metadata_topic *topic, struct log_config *ret)
+bool topic_log_config(struct partition_table *partition_table, const struct metadata_topic *topic, struct log_config *ret)
 {
     struct found_config found = {.config = ret};
 
-    topic_each_log(registry, topic, take_config, &found);
+    topic_each_log(partition_table, topic, take_config, &found);
     return found.found;
 }
 
-int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t index, int64_t time_ms,
+int64_t topic_offset_at(struct partition_table *partition_table, struct str topic, int32_t index, int64_t time_ms,
                         int64_t end_offset, int64_t *wait_us)
 {
     struct partition *partition;
     enum pst_status status;
     struct listed_offset found;
 
-    if (registry_find(registry, topic, index, &partition) != PST_OK)
+    if (partition_table_find(partition_table, topic, index, &partition) != PST_OK)
         return end_offset;
     do
         status = partition_find_time(partition, time_ms, end_offset, &found);

@@ -28,7 +28,7 @@ static int set_up(void **state)
     node_open();
     env = (struct api_env){.clock = node.env.clock,
                            .syncers = node.disk.workers,
-                           .registry = node.env.registry,
+                           .partition_table = node.env.partition_table,
                            .metadata = node.env.metadata,
                            .node_id = NODE_ID};
     assert_int_equal(mkdir(path_in(node.disk.root, METADATA_DIR_NAME), 0700), 0);

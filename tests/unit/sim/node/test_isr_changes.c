@@ -125,10 +125,10 @@ static void a_lagging_follower_holds_the_high_watermark_until_it_is_removed(void
     node_produce("a", 0, "x");
     before = isr_counts();
     node_pass_ms(NODE_LAG_MAX_MS);
-    registry_tick(node.env.registry);
+    partition_table_tick(node.env.partition_table);
     node_pass_ms(1);
     assert_int_equal(network_pending(), 0);
-    registry_tick(node.env.registry);
+    partition_table_tick(node.env.partition_table);
     node_settle();
     assert_int_equal(node_offsets("a", 0).high_watermark, 0);
     respond(KAFKA_NONE, KAFKA_NONE);

@@ -403,7 +403,7 @@ static size_t count_problems(enum health_check check)
     struct replica_problems problems = {.arena = node.arena};
     size_t count = 0;
 
-    replica_problems_find(&problems, node.env.registry, NODE_ID);
+    replica_problems_find(&problems, node.env.partition_table, NODE_ID);
     assert_false(problems.is_incomplete);
     for (size_t i = 0; i < problems.count; i++)
         count += problems.at[i].check == check && problems.at[i].topic.length == 1;
@@ -430,7 +430,7 @@ static void a_failed_directory_is_reported_for_each_partition_that_the_broker_le
 static enum pst_status find_replica(const struct uuid *id, int32_t index)
 {
     struct partition *found = NULL;
-    enum pst_status status = registry_find_by_id(node.env.registry, id, index, &found);
+    enum pst_status status = partition_table_find_by_id(node.env.partition_table, id, index, &found);
 
     partition_unref(found);
     return status;
@@ -445,18 +445,18 @@ static void the_registry_knows_a_topic_until_its_last_replica_is_taken(void **st
     node_assign("t", 2, "1", "1");
     for (int32_t absent = -1; absent <= 3; absent += 2) {
         assert_int_equal(find_replica(id, absent), PST_INVALID);
-        assert_null(registry_take(node.env.registry, id, absent));
+        assert_null(partition_table_take(node.env.partition_table, id, absent));
     }
-    taken = registry_take(node.env.registry, id, 0);
+    taken = partition_table_take(node.env.partition_table, id, 0);
     assert_ptr_equal(taken, partition);
     partition_unref(taken);
     assert_int_equal(find_replica(id, 0), PST_INVALID);
     assert_int_equal(find_replica(id, 2), PST_OK);
     assert_int_equal(write_to(0, "a")->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    partition_unref(registry_take(node.env.registry, id, 2));
+    partition_unref(partition_table_take(node.env.partition_table, id, 2));
     assert_int_equal(find_replica(id, 2), PST_NOT_FOUND);
-    assert_int_equal(registry_find(node.env.registry, STR_LITERAL("t"), 2, &taken), PST_NOT_FOUND);
-    assert_null(registry_take(node.env.registry, id, 2));
+    assert_int_equal(partition_table_find(node.env.partition_table, STR_LITERAL("t"), 2, &taken), PST_NOT_FOUND);
+    assert_null(partition_table_take(node.env.partition_table, id, 2));
 }
 
 static void a_follower_that_falls_behind_before_it_joins_stops_delaying_consumers(void **state)
@@ -539,13 +539,13 @@ static void an_append_that_meets_a_deletion_does_not_wait_for_a_stalled_disk(voi
 
 static void create_registry(void)
 {
-    struct registry *registry = NULL;
+    struct partition_table *partition_table = NULL;
     enum pst_status status;
 
     faults_allow(true);
-    status = registry_new(&registry);
+    status = partition_table_new(&partition_table);
     assert_int_equal(status, faults_struck() == NULL ? PST_OK : PST_NOMEM);
-    registry_free(registry);
+    partition_table_free(partition_table);
 }
 
 static void a_registry_that_could_not_be_created_can_be_freed(void **state)

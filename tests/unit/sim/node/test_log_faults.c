@@ -667,7 +667,7 @@ static void a_stopped_move_does_not_wait_for_its_turn(void **state)
 
 static void a_repeated_request_for_a_move_learns_that_the_source_has_failed(void **state)
 {
-    struct dir_moves_settings settings = {.registry = node.env.registry,
+    struct dir_moves_settings settings = {.partition_table = node.env.partition_table,
                                           .logs = manager,
                                           .metadata = node.env.metadata,
                                           .control = node.disk.workers,
@@ -676,7 +676,7 @@ static void a_repeated_request_for_a_move_learns_that_the_source_has_failed(void
     struct dir_moves *moves;
 
     (void)state;
-    assert_int_equal(registry_add(node.env.registry, partition_new(NULL, TOPIC, &topic_id, 0, stored)),
+    assert_int_equal(partition_table_add(node.env.partition_table, partition_new(NULL, TOPIC, &topic_id, 0, stored)),
                      PST_OK);
     assert_int_equal(dir_moves_start(&settings, &moves), PST_OK);
     assert_int_equal(dir_moves_begin(moves, TOPIC, 0, str_of(dirs[1])), KAFKA_NONE);
@@ -685,7 +685,7 @@ static void a_repeated_request_for_a_move_learns_that_the_source_has_failed(void
     dir_moves_stop(moves);
     node_settle();
     dir_moves_free(moves);
-    partition_unref(registry_take(node.env.registry, &topic_id, 0));
+    partition_unref(partition_table_take(node.env.partition_table, &topic_id, 0));
 }
 
 /* ---- plans ---- */

@@ -170,7 +170,7 @@ static int set_up(void **state)
     node.options.transaction_max_timeout_ms = TIMEOUT_MS;
     router = (struct marker_router){.peers = node.env.peers, .node_id = NODE_ID, .groups_topic = "offsets"};
     settings.clock = router.clock = node.env.clock;
-    settings.registry = router.registry = node.env.registry;
+    settings.partition_table = router.partition_table = node.env.partition_table;
     settings.workers = node.disk.workers;
     next_id = 99;
     marker_router_init(&router);
@@ -227,7 +227,7 @@ static void restore_backup_with_epoch(int16_t epoch)
         records_with((struct record_batch_settings){.producer_id = producer.id, .producer_epoch = epoch},
                      "x"));
     logged_producers_free(logged);
-    assert_int_equal(logged_producers_read(node.env.registry, &logged), PST_OK);
+    assert_int_equal(logged_producers_read(node.env.partition_table, &logged), PST_OK);
     router.logged = logged;
 }
 
@@ -289,13 +289,13 @@ static void a_marker_follows_the_leader_of_its_partition(void **state)
 static void a_marker_waits_for_a_replica_that_is_not_created_yet(void **state)
 {
     struct uuid id = node_topic_id("t");
-    struct partition *partition = registry_take(node.env.registry, &id, 0);
+    struct partition *partition = partition_table_take(node.env.partition_table, &id, 0);
 
     (void)state;
     add("t", 0);
     end(true, 5);
     assert_string_equal(state_of("a"), "PrepareCommit");
-    assert_int_equal(registry_add(node.env.registry, partition), PST_OK);
+    assert_int_equal(partition_table_add(node.env.partition_table, partition), PST_OK);
     node_pass_ms(RETRY_MS);
     assert_int_equal(node_offsets("t", 0).end, 1);
 }

@@ -33,7 +33,7 @@ struct cluster {
     struct log_fixture log;
     struct broker_options options;
     struct partition_env env;
-    struct registry *registry;
+    struct partition_table *partition_table;
     struct partition *partition;
     struct coordinator *coordinator;
     const struct metadata_image *image;
@@ -129,10 +129,10 @@ static int set_up(void **state)
         .replicas = {.node_id = 1, .lag_max_ms = 30000, .find_broker = find_broker}, .clock = &real_clock};
     cluster->partition = partition_new(&cluster->env, STR_LITERAL(TXN_TOPIC), &topic_id, 0, cluster->log.log);
     assert_non_null(cluster->partition);
-    assert_int_equal(registry_new(&cluster->registry), PST_OK);
-    assert_int_equal(registry_add(cluster->registry, cluster->partition), PST_OK);
+    assert_int_equal(partition_table_new(&cluster->partition_table), PST_OK);
+    assert_int_equal(partition_table_add(cluster->partition_table, cluster->partition), PST_OK);
     settings.options = &cluster->options;
-    settings.registry = cluster->registry;
+    settings.partition_table = cluster->partition_table;
     settings.workers = cluster->log.workers;
     assert_int_equal(coordinator_start(&settings, &cluster->coordinator), PST_OK);
     cluster->image = image_new();
@@ -150,7 +150,7 @@ static int tear_down(void **state)
     coordinator_free(cluster->coordinator);
     delay_point_hook = NULL;
     metadata_release(cluster->image);
-    registry_free(cluster->registry);
+    partition_table_free(cluster->partition_table);
     log_fixture_free(&cluster->log);
     options_free(&cluster->options);
     free(cluster);

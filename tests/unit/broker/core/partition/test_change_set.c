@@ -139,15 +139,15 @@ static void a_deleted_partition_is_detached_and_reported(void **state)
     change_set_wait_end(changes, &waiter);
 }
 
-static pthread_mutex_t registry = PTHREAD_MUTEX_INITIALIZER; /* guards partitions[0] */
+static pthread_mutex_t partition_table = PTHREAD_MUTEX_INITIALIZER; /* guards partitions[0] */
 
 static struct partition *find_first(void)
 {
     struct partition *partition;
 
-    pthread_mutex_lock(&registry);
+    pthread_mutex_lock(&partition_table);
     partition = partition_ref(partitions[0]);
-    pthread_mutex_unlock(&registry);
+    pthread_mutex_unlock(&partition_table);
     return partition;
 }
 
@@ -158,9 +158,9 @@ static void *replace_first(void *arg)
         struct partition *before = partitions[0];
         struct partition *after = new_partition(0);
 
-        pthread_mutex_lock(&registry);
+        pthread_mutex_lock(&partition_table);
         partitions[0] = after;
-        pthread_mutex_unlock(&registry);
+        pthread_mutex_unlock(&partition_table);
         partition_wake(before, EVENT_FOR_FOLLOWERS);
         partition_set_deleted(before);
         partition_unref(before);

@@ -119,8 +119,8 @@ static void a_denial_does_not_reveal_what_exists(void **state)
     assert_int_equal(topic.error, KAFKA_NONE);
     partition = partition_new(NULL, TOPIC, &topic.id, 0, NULL);
     assert_non_null(partition);
-    assert_int_equal(registry_new(&env.registry), PST_OK);
-    assert_int_equal(registry_add(env.registry, partition), PST_OK);
+    assert_int_equal(partition_table_new(&env.partition_table), PST_OK);
+    assert_int_equal(partition_table_add(env.partition_table, partition), PST_OK);
 
     assert_int_equal(find(&call, ACL_READ, TOPIC, 0), KAFKA_NONE);
     assert_int_equal(find(&call, ACL_READ, TOPIC, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -138,7 +138,7 @@ static void a_denial_does_not_reveal_what_exists(void **state)
     assert_int_equal(find_by_id(&call, ACL_WRITE, &topic.id, 0), KAFKA_TOPIC_AUTHORIZATION_FAILED);
     assert_int_equal(find_by_id(&call, ACL_WRITE, &topic.id, 1), KAFKA_TOPIC_AUTHORIZATION_FAILED);
     assert_int_equal(find_by_id(&call, ACL_WRITE, &foreign_id, 0), KAFKA_UNKNOWN_TOPIC_ID);
-    registry_free(env.registry);
+    partition_table_free(env.partition_table);
     metadata_close(env.metadata);
     arena_free(arena);
     temp_dir_remove(root);

@@ -86,9 +86,9 @@ static void an_assignment_is_repeated_until_it_has_taken_effect(void **state)
     id = metadata_topic_find(image, STR_LITERAL("t"))->id;
     metadata_release(image);
     log_manager_open(env.logs, STR_LITERAL("t"), &id, &fixture.config, &wanted, 1);
-    assert_int_equal(registry_new(&env.registry), PST_OK);
+    assert_int_equal(partition_table_new(&env.partition_table), PST_OK);
     assert_int_equal(
-        registry_add(env.registry, partition_new(NULL, STR_LITERAL("t"), &id, 0,
+        partition_table_add(env.partition_table, partition_new(NULL, STR_LITERAL("t"), &id, 0,
                                                  log_manager_find(env.logs, STR_LITERAL("t"), 0))),
         PST_OK);
     assert_int_equal(workers_new("control", 1, &env.control), PST_OK);
@@ -107,7 +107,7 @@ static void an_assignment_is_repeated_until_it_has_taken_effect(void **state)
     id = log_dir_id(log_manager_dir(env.logs, 0));
     assert_true(uuid_equal(&directory, &id));
 
-    registry_free(env.registry);
+    partition_table_free(env.partition_table);
     metadata_close(env.metadata);
     assert_int_equal(log_manager_close(env.logs), PST_OK);
     log_fixture_free(&fixture);

@@ -29,8 +29,8 @@ static void a_marker_does_not_wait_for_a_partition_that_moves(void **state)
     log_fixture_open(&fixture, true, 0);
     partition = partition_new(NULL, STR_LITERAL("t"), &topic_id, 0, fixture.log);
     assert_non_null(partition);
-    assert_int_equal(registry_new(&router.registry), PST_OK);
-    assert_int_equal(registry_add(router.registry, partition), PST_OK);
+    assert_int_equal(partition_table_new(&router.partition_table), PST_OK);
+    assert_int_equal(partition_table_add(router.partition_table, partition), PST_OK);
     marker_router_init(&router);
     router.clock = fixture.env.clock;
     assert_int_equal(log_pause(fixture.log), PST_OK);
@@ -48,7 +48,7 @@ static void a_marker_does_not_wait_for_a_partition_that_moves(void **state)
     assert_int_equal(
         router.context.write_txn_marker(&router, NULL, STR_LITERAL("id"), STR_LITERAL("t"), 0, &marker),
         TXN_MARK_FENCED);
-    registry_free(router.registry);
+    partition_table_free(router.partition_table);
     log_fixture_free(&fixture);
 }
 

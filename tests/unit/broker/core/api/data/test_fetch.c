@@ -69,13 +69,13 @@ static int set_up(void **state)
                                        .node_id = NODE_ID,
                                        .advertised = &listeners,
                                        .metadata = open_metadata(root)}};
-    assert_int_equal(registry_new(&stage.env.registry), PST_OK);
+    assert_int_equal(partition_table_new(&stage.env.partition_table), PST_OK);
     assert_int_equal(fetch_sessions_new(&real_clock, 10, &stage.env.fetch_sessions), PST_OK);
     for (int i = WHOLE; i <= OFFLINE; i++)
-        assert_int_equal(registry_add(stage.env.registry, partition_new(NULL, STR_LITERAL("t"), &topic_id, i,
+        assert_int_equal(partition_table_add(stage.env.partition_table, partition_new(NULL, STR_LITERAL("t"), &topic_id, i,
                                                                         i == WHOLE ? fixture.log : NULL)),
                          PST_OK);
-    assert_int_equal(registry_find(stage.env.registry, STR_LITERAL("t"), WHOLE, &whole), PST_OK);
+    assert_int_equal(partition_table_find(stage.env.partition_table, STR_LITERAL("t"), WHOLE, &whole), PST_OK);
     api_stage_open(&stage);
     return 0;
 }
@@ -86,7 +86,7 @@ static int tear_down(void **state)
     api_stage_close(&stage);
     partition_unref(whole);
     fetch_sessions_free(stage.env.fetch_sessions);
-    registry_free(stage.env.registry);
+    partition_table_free(stage.env.partition_table);
     metadata_close(stage.env.metadata);
     temp_dir_remove(root);
     log_fixture_free(&fixture);
