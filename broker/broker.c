@@ -38,6 +38,7 @@
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/notify.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -157,7 +158,7 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
         .scrub_interval_ms = options->log_scrub_interval_ms,
         .set_aside_retention_ms = options->set_aside_days < 0 ? -1 : options->set_aside_days * 86400000,
         .report = report_dir,
-        .find_cluster_id = broker->cluster.peers == NULL ? NULL : wait_for_cluster_id,
+        .find_cluster_id = in_cluster(broker->cluster.peers) ? wait_for_cluster_id : NULL,
         .find_cluster_id_arg = &broker->cluster,
     };
     struct dir_list dirs;
@@ -297,11 +298,11 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
         status = cluster_open(&broker->cluster, broker->options, broker->api.certificates,
                               broker->log_env.clock, messages);
     /* standalone: clients have no other broker, so let them wait */
-    if (status == PST_OK && broker->cluster.peers == NULL)
+    if (status == PST_OK && !in_cluster(broker->cluster.peers))
         status = socket_server_listen(&broker->network, messages);
     if (status == PST_OK)
         status = open_logs(broker, messages);
-    if (status == PST_OK && broker->cluster.peers != NULL)
+    if (status == PST_OK && in_cluster(broker->cluster.peers))
         notify_before_joining();
     if (status == PST_OK)
         status = broker_join(broker, messages);
@@ -450,9 +451,9 @@ enum pst_status broker_stop(struct broker *broker)
     /* 1. Hand over the leaderships while everything still runs, so that clients are served until then. */
     broker->health.state = HEALTH_STOPPING;
     start_apply_free(broker->start_apply);
-    if (broker->api.peers != NULL && broker->api.partition_table != NULL)
+    if (in_cluster(broker->api.peers) && broker->api.partition_table != NULL)
         (void)ticker_start(&ticker, "shutdown"); /* the shutdown goes on without it */
-    if (broker->api.peers != NULL && broker->api.metadata != NULL) {
+    if (in_cluster(broker->api.peers) && broker->api.metadata != NULL) {
         backup_begin_handover(broker->api.backup);
         broker_leave(broker, served ? LEAVE_MS : 0);
     }
@@ -559,7 +560,7 @@ struct reload {
 int64_t broker_tick(struct broker *broker)
 {
     replica_manager_tick(&broker->replicas);
-    if (broker->api.peers != NULL) {
+    if (in_cluster(broker->api.peers)) {
         broker_note_failed_dirs(broker);
         partition_table_tick(broker->api.partition_table);
     }

@@ -23,6 +23,7 @@
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -69,17 +70,17 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
     };
     char *text = NULL;
     enum pst_status status = metadata_home_open(&broker->metadata_home, broker->options, broker->api.logs,
-                                                broker->cluster.peers == NULL, messages);
+                                                !in_cluster(broker->cluster.peers), messages);
 
     if (status != PST_OK)
         return status;
     settings.dir = log_dir_path(broker->metadata_home.dir);
     settings.all_dirs = broker->metadata_home.all_dirs;
     settings.directory = log_dir_id(broker->metadata_home.dir);
-    if (broker->cluster.peers != NULL && metadata_was_standalone(settings.dir, broker->api.node_id))
+    if (in_cluster(broker->cluster.peers) && metadata_was_standalone(settings.dir, broker->api.node_id))
         stay_standalone(broker, settings.dir);
     settings.peers = broker->api.peers = broker->cluster.peers;
-    broker->api.copy_limits = broker->cluster.peers == NULL ? NULL : &broker->cluster.limits;
+    broker->api.copy_limits = in_cluster(broker->cluster.peers) ? &broker->cluster.limits : NULL;
     broker->config_context =
         (struct broker_config_context){broker->options, &broker->file_options, broker->api.certificates};
     config_rules_fill(&settings.rules, &broker->config_context);
@@ -128,7 +129,7 @@ static enum pst_status start_coordinator(struct broker *broker, const struct sha
                                             .partition_table = broker->api.partition_table,
                                             .workers = broker->api.workers,
                                             .thread_count = (unsigned)thread_count,
-                                            .is_clustered = broker->api.peers != NULL};
+                                            .is_clustered = in_cluster(broker->api.peers)};
     enum pst_status status = coordinator_start(&settings, ret);
 
     if (status == PST_OK)
@@ -412,7 +413,7 @@ static void broker_registered(struct metadata_op *op)
         end_metadata_start(start, status);
         return;
     }
-    if (broker->api.peers != NULL)
+    if (in_cluster(broker->api.peers))
         status = begin_replication(broker);
     if (status == PST_OK) {
         status = replica_manager_load(&broker->replicas);
@@ -425,11 +426,11 @@ static void broker_registered(struct metadata_op *op)
     if (status == PST_OK)
         metadata_skip_producer_ids(broker->api.metadata,
                                    logged_producers_highest_id(broker->logged_producers));
-    if (status == PST_OK && broker->api.peers != NULL)
+    if (status == PST_OK && in_cluster(broker->api.peers))
         status = absences_open(&broker->api, broker->log_env.files, log_dir_path(broker->metadata_home.dir),
                                &broker->cluster.absences);
     broker->replicas.dirs.elections.absences = broker->cluster.absences;
-    if (status == PST_OK && broker->api.peers != NULL)
+    if (status == PST_OK && in_cluster(broker->api.peers))
         status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
     if (status == PST_OK)
         status = metadata_subscribe(broker->api.metadata, options_follow, broker);
@@ -441,7 +442,7 @@ static void broker_registered(struct metadata_op *op)
         status = follow_metadata(broker, extra_sweep_follow, &broker->extra_sweep);
     if (status == PST_OK)
         status = follow_security(broker);
-    if (status == PST_OK && broker->api.peers != NULL) { /* only the controllers begin leader epochs */
+    if (status == PST_OK && in_cluster(broker->api.peers)) { /* only the controllers begin leader epochs */
         replica_dirs_settle(&broker->replicas.dirs, replicas_reported, start);
         return;
     }
@@ -516,7 +517,7 @@ enum pst_status broker_join(struct broker *broker, struct buf *messages)
     completion_init(&start.ended);
     workers_submit(broker->api.control, &start.job);
     completion_wait(&start.ended);
-    if (start.status == PST_OK && broker->api.peers == NULL) /* spares the first producers a retry */
+    if (start.status == PST_OK && !in_cluster(broker->api.peers)) /* spares the first producers a retry */
         txn_watch_await(&broker->txn_watch);
     return start.status;
 }

@@ -8,6 +8,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/api_versions.h"
+#include "broker/core/peers/in_cluster.h"
 
 static bool is_alphanumeric(char c)
 {
@@ -31,7 +32,7 @@ static bool fill_version_range(const struct call *call, const struct api_row *ro
                                struct api_versions_response_api_version *ret)
 {
     *ret = (struct api_versions_response_api_version){row->key, row->version_min, row->version_max};
-    if (call->env->peers != NULL && (row->flags & (API_FORWARDED | API_CHECKED)) != 0)
+    if (in_cluster(call->env->peers) && (row->flags & (API_FORWARDED | API_CHECKED)) != 0)
         forward_limit_versions(call->env->peers, row->key, &ret->min_version, &ret->max_version);
     return dispatch_is_served(row, call->env) && ret->min_version <= ret->max_version;
 }

@@ -5,6 +5,7 @@
 
 #include "msg/api_versions.h"
 #include "msg/describe_cluster.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define ENDPOINT_BROKERS     1
 #define ENDPOINT_CONTROLLERS 2
@@ -32,17 +33,16 @@ static const struct {
 static int16_t find_feature_level(const struct call *call, const struct metadata_image *image,
                                   struct str name)
 {
-    if (call->env->peers == NULL && str_equal_text(name, "group.version"))
+    if (!in_cluster(call->env->peers) && str_equal_text(name, "group.version"))
         return METADATA_GROUP_VERSION;
-    if (call->env->peers == NULL && str_equal_text(name, "share.version"))
+    if (!in_cluster(call->env->peers) && str_equal_text(name, "share.version"))
         return METADATA_SHARE_VERSION;
     return metadata_feature_level(image, name);
 }
 
 void api_fill_features(struct call *call, struct api_versions_response *response)
 {
-    const size_t count = call->env->peers == NULL ? FEATURES_STANDALONE
-                                                  : sizeof supported_features / sizeof supported_features[0];
+    const size_t count = in_cluster(call->env->peers) ? sizeof supported_features / sizeof supported_features[0] : FEATURES_STANDALONE;
     const struct metadata_image *image = call_image(call);
 
     response->supported_features = arena_array(call->arena, count, sizeof *response->supported_features);

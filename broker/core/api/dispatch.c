@@ -20,6 +20,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/frame.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -138,7 +139,7 @@ static const struct api_row rows[] = {
 
 bool dispatch_is_served(const struct api_row *row, const struct api_env *env)
 {
-    return row->handler != NULL || env->peers != NULL;
+    return row->handler != NULL || in_cluster(env->peers);
 }
 
 const struct api_row *dispatch_rows(unsigned *ret_count)
@@ -310,7 +311,7 @@ static void serve_call(struct call *call)
     kafka3_configs_adapt(call);
     if ((call->row->flags & API_FORWARDED) != 0)
         call->on_response = change_log_response;
-    if (call->env->peers != NULL && (call->row->flags & API_FORWARDED) != 0 &&
+    if (in_cluster(call->env->peers) && (call->row->flags & API_FORWARDED) != 0 &&
         !extra_creation_is_needed(call) && !derived_growth_is_refused(call)) {
         if (call->row->key == API_ELECT_LEADERS)
             forced_election_forward(call);

@@ -11,6 +11,7 @@
 #include "protocol/message_array.h"
 
 #include "msg/metadata.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -370,7 +371,7 @@ static void create_missing(struct call *call)
                 .name = want->name, .partition_count = -1, .replication_factor = -1};
         }
     }
-    if (call->env->peers != NULL) {
+    if (in_cluster(call->env->peers)) {
         auto_create_topics(call, topics, count, respond_metadata, errors);
         return;
     }

@@ -5,6 +5,7 @@
 #include "common/os/delay_point.h"
 #include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,8 +16,7 @@ enum pst_status metadata_open(const struct metadata_settings *settings, struct m
                               char **ret_text)
 {
     *ret_text = NULL;
-    return settings->peers == NULL ? local_open(settings, ret, ret_text)
-                                   : quorum_open(settings, ret, ret_text);
+    return in_cluster(settings->peers) ? quorum_open(settings, ret, ret_text) : local_open(settings, ret, ret_text);
 }
 
 void metadata_close(struct metadata *md)
@@ -72,7 +72,7 @@ const char *metadata_cluster_id(const struct metadata *md)
 
 bool metadata_is_standalone(const struct metadata *md)
 {
-    return md->settings.peers == NULL;
+    return !in_cluster(md->settings.peers);
 }
 
 bool metadata_is_offline(const struct metadata *md)

@@ -6,6 +6,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -111,9 +112,9 @@ void internal_produce(const struct internal_producer *producer, struct internal_
     metadata_release(image);
     if (!exists)
         produce->done(produce, KAFKA_UNKNOWN_TOPIC_ID);
-    else if (producer->peers != NULL && leader == METADATA_NO_LEADER)
+    else if (in_cluster(producer->peers) && leader == METADATA_NO_LEADER)
         produce->done(produce, KAFKA_LEADER_NOT_AVAILABLE);
-    else if (producer->peers != NULL && leader != producer->node_id)
+    else if (in_cluster(producer->peers) && leader != producer->node_id)
         produce_remotely(producer->peers, leader, produce);
     else if (partition_table_find_by_id(producer->partition_table, &produce->topic_id, produce->partition,
                                  &produce->local) == PST_OK)

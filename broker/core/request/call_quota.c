@@ -4,6 +4,7 @@
 #include "broker/core/request/session.h"
 #include "protocol/api.h"
 #include "protocol/message_error.h"
+#include "broker/core/peers/in_cluster.h"
 
 /* Brokers also send clients' requests, for many users at once: deliveries, copies, dead letters and the
  * console's. The client id only declares that. The permission proves it, as it does for a follower's Fetch.
@@ -12,7 +13,7 @@ static bool is_from_other_broker(const struct call *call)
 {
     const struct listener_context *listener = conn_listener_data(call->session->conn);
 
-    return call->env->peers != NULL && listener->is_inter_broker && peers_is_client_id(call->client_id) &&
+    return in_cluster(call->env->peers) && listener->is_inter_broker && peers_is_client_id(call->client_id) &&
            authorize(call->env->authorizer, call->principal, ACL_CLUSTER_ACTION, ACL_CLUSTER,
                      ACL_CLUSTER_NAME);
 }

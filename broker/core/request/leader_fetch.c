@@ -7,6 +7,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/fetch.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define FETCH_VERSION     13   /* the first with topic ids */
 #define FETCH_TIMEOUT_MS  5000 /* the leader may read from its disk */
@@ -26,7 +27,7 @@ static int32_t find_other_leader(const struct api_env *api, const struct leader_
         leader = topic->partitions[fetch->partition]->leader;
     }
     metadata_release(image);
-    return api->peers == NULL || leader == api->node_id ? -1 : leader;
+    return !in_cluster(api->peers) || leader == api->node_id ? -1 : leader;
 }
 
 /* A leader that is still downloading the records responds without any, although its log goes on. */

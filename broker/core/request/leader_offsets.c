@@ -6,6 +6,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/list_offsets.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define CONSUMER (-1) /* the replica id of a consumer, which sees up to the high watermark */
 
@@ -72,7 +73,7 @@ void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *
 
     offsets->api = api;
     offsets->reads_committed = false;
-    offsets->image = api->peers == NULL ? NULL : metadata_acquire(api->metadata);
+    offsets->image = in_cluster(api->peers) ? metadata_acquire(api->metadata) : NULL;
     leaders_begin(&offsets->leaders, &work, api, user);
 }
 

@@ -3,6 +3,7 @@
 #include "broker/core/request/peer_access.h"
 #include "common/os/completion.h"
 #include "protocol/api.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdatomic.h>
 
@@ -40,7 +41,7 @@ static void send_peer_call(struct peer_call *call)
     const struct peer_access access = access_of_peer_call(call);
 
     buf_init(&call->bytes, PEER_RESPONSE_BYTES_MAX);
-    call->status = calls->api->peers == NULL ? PST_OFFLINE : PST_OK;
+    call->status = in_cluster(calls->api->peers) ? PST_OK : PST_OFFLINE;
     if (call->status == PST_OK && calls->user != NULL)
         call->status = peer_access_admit(&access, call->broker_id, call->request);
     if (call->status != PST_OK)

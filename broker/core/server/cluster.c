@@ -6,6 +6,7 @@
 #include "broker/core/security/certificates.h"
 #include "broker/core/server/absences.h"
 #include "common/os/logger.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -139,7 +140,7 @@ enum pst_status cluster_begin(struct cluster *cluster, const struct api_env *api
 
 void cluster_stop(struct cluster *cluster)
 {
-    if (cluster->peers == NULL)
+    if (!in_cluster(cluster->peers))
         return;
     atomic_store(&cluster->fetching.stopping, true);
     peers_stop(cluster->peers);
@@ -148,7 +149,7 @@ void cluster_stop(struct cluster *cluster)
 void cluster_close(struct cluster *cluster)
 {
     absences_free(cluster->absences);
-    if (cluster->peers == NULL)
+    if (!in_cluster(cluster->peers))
         return;
     fetchers_free(cluster->fetchers);
     isr_changes_free(cluster->isr_changes);

@@ -13,6 +13,7 @@
 #include "broker/core/server/socket_server.h"
 #include "common/os/ticker.h"
 #include "common/os/logger.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -266,7 +267,7 @@ static struct disks_state probe_disks(struct disk_watch *watch)
 {
     int64_t threshold_ms = OPTION_NOW(watch->settings.api->options, log_dirs_stall_ms);
     /* In a cluster, another replica is the better place for new records. */
-    bool may_use_cache = watch->settings.api->peers == NULL && watch->stuck_rescues < HUNG_LOOP_RESCUES;
+    bool may_use_cache = !in_cluster(watch->settings.api->peers) && watch->stuck_rescues < HUNG_LOOP_RESCUES;
     struct disks_state state = {0};
 
     for (unsigned i = 0; i < watch->dir_count; i++) {
@@ -323,7 +324,7 @@ static int64_t run_watch_tick(void *arg)
     is_rescued = start_rescue(watch, disks);
     api->health->has_stalled_dir = disks.is_stalled;
     api->health->do_appends_hang = disks.do_appends_hang;
-    if (api->peers != NULL)
+    if (in_cluster(api->peers))
         hand_over_leaderships(watch, disks.is_stalled, is_rescued);
     return next_watch_tick_us();
 }

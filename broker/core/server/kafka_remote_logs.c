@@ -5,6 +5,7 @@
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "broker/core/options/options.h"
 #include "common/os/logger.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -93,7 +94,7 @@ bool kafka_remote_logs_are_used(const struct api_env *env, const struct metadata
     if (!tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE,
                            metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic)))
         return false;
-    return has_kafka_tiering(image) || (env->peers != NULL && env->options->tier_url[0] == '\0');
+    return has_kafka_tiering(image) || (in_cluster(env->peers) && env->options->tier_url[0] == '\0');
 }
 
 bool kafka_remote_logs_refuse(const struct api_env *env, const struct metadata_image *image, struct str topic)

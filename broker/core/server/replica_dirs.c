@@ -8,6 +8,7 @@
 #include "broker/core/request/health.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define DIRECTORIES_SINCE   17       /* metadata.version 3.7-IV2 */
 #define FULL_AFTER_ERROR_US 10000000 /* how long a directory counts as full after a write found no space */
@@ -202,7 +203,7 @@ static void report_dirs_settled(struct replica_dirs *dirs, const char *error)
 static void run_dirs_pass(struct replica_dirs *dirs)
 {
     const struct api_env *env = dirs->env;
-    struct dirs_pass pass = {.dirs = dirs, .is_clustered = env->peers != NULL};
+    struct dirs_pass pass = {.dirs = dirs, .is_clustered = in_cluster(env->peers)};
 
     if (dirs->is_in_flight || env->health->state == HEALTH_STOPPING)
         return;
@@ -253,7 +254,7 @@ static void dirs_assigned(struct metadata_op *op)
     /* A request from before replica_dirs_settle may have carried the epoch of an earlier registration. */
     if (op->error != KAFKA_NONE && dirs->is_settling)
         report_dirs_settled(dirs, op->error_text != NULL ? op->error_text : kafka_error_text(op->error));
-    else if (dirs->settled != NULL || (op->error == KAFKA_NONE && (has_more || dirs->env->peers != NULL)))
+    else if (dirs->settled != NULL || (op->error == KAFKA_NONE && (has_more || in_cluster(dirs->env->peers))))
         queue_dirs_pass(dirs);
 }
 
@@ -284,6 +285,6 @@ void replica_dirs_settle(struct replica_dirs *dirs, void (*settled)(void *arg, c
 void replica_dirs_tick(struct replica_dirs *dirs)
 {
     elections_tick(&dirs->elections);
-    if (dirs->env->peers != NULL || atomic_load(&dirs->is_due))
+    if (in_cluster(dirs->env->peers) || atomic_load(&dirs->is_due))
         queue_dirs_pass(dirs);
 }

@@ -6,6 +6,7 @@
 #include "broker/core/request/peer_calls.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 struct txn_inquiry {
     const struct api_env *api;
@@ -99,7 +100,7 @@ txn_inquire(const struct api_env *api, const struct list_transactions_request *r
     }
     coordinator_for_each_shard(api->txns, ask_local_txn_shard, &inquiry);
     take_txn_verdicts(&inquiry, inquiry.local);
-    if (api->peers != NULL)
+    if (in_cluster(api->peers))
         ask_remote_txn_shards(&inquiry);
     metadata_release(image);
     for (int32_t i = 0; i < request->open_txns_count && !inquiry.has_foreign_shard; i++) {

@@ -4,6 +4,7 @@
 #include "broker/core/share/share_session.h"
 #include "broker/core/share/share_turn.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -164,7 +165,7 @@ static bool has_enough_bytes(const struct share_request *request)
  * also wait until their predecessors' acknowledgements are committed. */
 static void confirm_acquisition(struct share_part *part)
 {
-    bool is_clustered = part->request->shares->settings.peers != NULL;
+    bool is_clustered = in_cluster(part->request->shares->settings.peers);
 
     part->share->needs_write |= is_clustered;
     if (is_clustered || part->share->group->records.is_ordered)

@@ -4,6 +4,7 @@
 #include "broker/core/share/share_turn.h"
 #include "broker/core/share/state_kind.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -85,7 +86,7 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
                                                .partition_table = settings->partition_table,
                                                .workers = settings->workers,
                                                .thread_count = 1,
-                                               .is_clustered = settings->peers != NULL};
+                                               .is_clustered = in_cluster(settings->peers)};
     const struct metadata_image *image;
     enum pst_status status;
 

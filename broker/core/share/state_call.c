@@ -10,6 +10,7 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -239,7 +240,7 @@ static void attempt_state_operation(struct state_attempt *attempt)
     }
     partition = coordinator_partition_among(attempt->op.key, topic->partition_count);
     attempt->waiting.broker_id = topic->partitions[partition]->leader;
-    if (shares->settings.peers == NULL || attempt->call->is_from_peer ||
+    if (!in_cluster(shares->settings.peers) || attempt->call->is_from_peer ||
         attempt->waiting.broker_id == shares->settings.node_id) {
         attempt->request = (struct shard_request){
             .run = share_state_run, .body = &attempt->op, .sent = local_state_attempt_done};

@@ -7,6 +7,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/add_partitions_to_txn.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -113,7 +114,7 @@ static void finish_or_retry_call(struct add_partitions_call *call, int16_t error
 {
     const struct add_partitions_settings *settings = &call->manager->settings;
 
-    if (settings->peers == NULL || call->wanted.verify_only || !is_concurrent_txn(call, error) ||
+    if (!in_cluster(settings->peers) || call->wanted.verify_only || !is_concurrent_txn(call, error) ||
         reactor_now_us(peers_reactor(settings->peers)) - call->first_attempt_us >=
             settings->options->add_partitions_to_txn_retry_backoff_max_ms * 1000) {
         call->on_response(call, error);
@@ -138,7 +139,7 @@ static void fail_all_retrying_calls(void *arg)
 
 void add_partitions_stop(struct add_partitions_manager *manager)
 {
-    if (manager != NULL && manager->settings.peers != NULL)
+    if (manager != NULL && in_cluster(manager->settings.peers))
         reactor_run(peers_reactor(manager->settings.peers), fail_all_retrying_calls, manager);
 }
 
@@ -385,7 +386,7 @@ void add_partitions_submit(struct add_partitions_manager *manager, struct add_pa
 
     call->manager = manager;
     call->is_remote = false;
-    if (manager->settings.peers != NULL) {
+    if (in_cluster(manager->settings.peers)) {
         leader = coordinator_broker_of(manager->settings.metadata, TXN_TOPIC, call->wanted.txn_id);
         if (call->first_attempt_us == 0)
             call->first_attempt_us = reactor_now_us(peers_reactor(manager->settings.peers));

@@ -6,6 +6,7 @@
 #include "broker/core/txn/requests.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -197,7 +198,7 @@ static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct 
                                          int32_t index, const struct txn_marker *marker)
 {
     struct marker_router *router = arg;
-    int32_t leader = router->peers == NULL ? router->node_id : leader_of(shard, topic, index);
+    int32_t leader = in_cluster(router->peers) ? leader_of(shard, topic, index) : router->node_id;
     struct partition *partition = NULL;
     enum txn_marking marking = TXN_MARK_FAILED;
     struct pending_marker *pending;
@@ -208,7 +209,7 @@ static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct 
         return TXN_MARKED;
     /* Standalone, the partition was deleted. In a cluster it may not have been created here yet. */
     if (leader == router->node_id && partition_table_find(router->partition_table, topic, index, &partition) != PST_OK)
-        return router->peers == NULL ? TXN_MARKED : TXN_MARK_FAILED;
+        return in_cluster(router->peers) ? TXN_MARK_FAILED : TXN_MARKED;
     if (partition != NULL &&
         (marker->sync == MARKER_SYNC_ONLY || !str_equal_text(topic, router->groups_topic))) {
         marking = mark_here(router, shard, partition, txn_id, marker);
@@ -237,6 +238,6 @@ void marker_router_init(struct marker_router *router)
                                            .arg = router,
                                            .power_restored_ms = router->power_restored_ms};
     marker_sender_init(&router->sender, router->peers);
-    if (router->peers != NULL)
+    if (in_cluster(router->peers))
         producer_ids_prepare(router->producer_ids);
 }

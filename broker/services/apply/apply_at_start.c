@@ -12,6 +12,7 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -211,7 +212,7 @@ enum pst_status start_apply_new(const struct broker_options *options, struct sta
 enum pst_status start_apply_run(struct start_apply *apply, struct socket_server *network,
                                 struct buf *messages)
 {
-    bool is_standalone = network->api->peers == NULL;
+    bool is_standalone = !in_cluster(network->api->peers);
 
     if (apply == NULL)
         return PST_OK;

@@ -7,6 +7,7 @@
 #include "common/json/json_writer.h"
 #include "common/text/units.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -110,7 +111,7 @@ bool api_await_change(const struct http_call *call,
         const struct metadata_image *image = metadata_acquire(env->metadata);
         bool visible = is_visible(image, arg);
         int64_t left_us = end_us - clock_monotonic_us(env->clock);
-        bool waits = !visible && env->peers != NULL && left_us > 0;
+        bool waits = !visible && in_cluster(env->peers) && left_us > 0;
 
         if (waits)
             metadata_await_newer(env->metadata, image, left_us);

@@ -11,6 +11,7 @@
 
 #include "msg/describe_log_dirs.h"
 #include "msg/list_groups.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -56,7 +57,7 @@ enum pst_status other_broker_send(struct http_call *call, int32_t broker_id, int
 int32_t other_coordinator_of(const struct http_call *call, struct str group)
 {
     const struct api_env *api = call->admin->api;
-    int32_t id = api->peers == NULL ? -1 : coordinator_broker_of(api->metadata, GROUPS_TOPIC, group);
+    int32_t id = in_cluster(api->peers) ? coordinator_broker_of(api->metadata, GROUPS_TOPIC, group) : -1;
 
     return id == api->node_id ? -1 : id;
 }
@@ -163,6 +164,6 @@ static void complete_group_list(struct http_call *call, int16_t version, const v
 void other_brokers_complete(struct http_call *call, int16_t api_key, int16_t version, const void *request,
                             void *response)
 {
-    if (call->admin->api->peers != NULL && api_key == API_LIST_GROUPS)
+    if (in_cluster(call->admin->api->peers) && api_key == API_LIST_GROUPS)
         complete_group_list(call, version, request, response);
 }

@@ -15,6 +15,7 @@
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -321,7 +322,7 @@ static int32_t find_copy_source(struct topic_copy *copy, int32_t *ret_epoch)
         const struct metadata_partition *partition = topic->partitions[copy->task.route.other_partition];
 
         snprintf(copy->source, sizeof copy->source, "%s", topic->name);
-        leader = env->peers == NULL ? env->node_id : partition->leader;
+        leader = in_cluster(env->peers) ? partition->leader : env->node_id;
         *ret_epoch = partition->leader_epoch;
     }
     metadata_release(image);

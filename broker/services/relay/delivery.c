@@ -9,6 +9,7 @@
 #include "broker/services/relay/timetable.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -561,7 +562,7 @@ static int64_t choose_old_records(struct delivery *delivery)
     struct partition *partition = delivery->task.own.partition;
     enum pst_status status = PST_NOMEM;
 
-    if (env->peers != NULL && !moves_suit_replicas(env->metadata, partition)) {
+    if (in_cluster(env->peers) && !moves_suit_replicas(env->metadata, partition)) {
         moves_postpone(
             &delivery->moves, partition, &delivery->table.records, delivery_clock_us(delivery),
             "the broker of a replica cannot read moved records; upgrade it, or reassign the replica");

@@ -15,6 +15,7 @@
 #include "common/os/memory.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -191,7 +192,7 @@ static void plan_relay_task(struct relay *relay, const struct planned_link *link
     struct task_key key = {link->owner->id, partition, source_partition};
     struct planned_task *planned;
 
-    if (env->peers != NULL && link->owner->partitions[partition]->leader != env->node_id)
+    if (in_cluster(env->peers) && link->owner->partitions[partition]->leader != env->node_id)
         return;
     planned = find_planned_task(relay, &key, link->owner->name);
     if (planned == NULL) {
@@ -480,7 +481,7 @@ static void *run_relay(void *arg)
         context->has_ended_task = false;
         if (relay->replan_at_us != INT64_MAX && wait_ms > REPLAN_US / 1000)
             wait_ms = REPLAN_US / 1000;
-        if (relay->authorizer != NULL && context->env.peers != NULL) /* for follow_stale_acls */
+        if (relay->authorizer != NULL && in_cluster(context->env.peers)) /* for follow_stale_acls */
             wait_ms = min_i64(wait_ms, CLOCK_CHECK_MS);
         if (relay->plan.phase != PLAN_DONE || relay->replan_at_us == 0)
             wait_ms = TASK_NOW;

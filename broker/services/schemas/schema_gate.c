@@ -12,6 +12,7 @@
 #include "protocol/error_codes.h"
 #include "protocol/record_stream.h"
 #include "protocol/ops/scheduled/headers.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -283,7 +284,7 @@ static bool is_own_write_of_broker(const struct api_env *api, const struct princ
 {
     struct record_batch_info batch;
 
-    if (api->peers == NULL || record_batch_read_header(append->bytes, append->size_bytes, &batch) != PST_OK)
+    if (!in_cluster(api->peers) || record_batch_read_header(append->bytes, append->size_bytes, &batch) != PST_OK)
         return false;
     return batch.leader_epoch == INTERNAL_PRODUCE_EPOCH &&
            authorize(api->authorizer, sender, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);

@@ -13,6 +13,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/produce.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -272,7 +273,7 @@ int16_t schema_log_find_range(const struct schema_log *log, struct schema_log_ra
     *ret = (struct schema_log_range){0};
     if (topic != NULL && topic->partition_count > 0) {
         ret->leader.topic_id = topic->id;
-        ret->leader.broker_id = api->peers == NULL ? api->node_id : topic->partitions[0]->leader;
+        ret->leader.broker_id = in_cluster(api->peers) ? topic->partitions[0]->leader : api->node_id;
         ret->leader.epoch = topic->partitions[0]->leader_epoch;
     }
     metadata_release(image);

@@ -13,6 +13,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/describe_groups.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define DESCRIBE_GROUPS_VERSION 5 /* the last in which an unknown group is no error */
 
@@ -156,7 +157,7 @@ int16_t schema_topic_find_owner(const struct api_env *api, struct arena *arena, 
     if (group.length == 0 || coordinator_partition_count(api->groups) == 0)
         return KAFKA_NONE;
     broker_id = coordinator_broker_of(api->metadata, "__consumer_offsets", group);
-    if (api->peers == NULL || broker_id == api->node_id)
+    if (!in_cluster(api->peers) || broker_id == api->node_id)
         return find_registry_owner_here(api, group, ret_is_owned);
     if (broker_id == METADATA_NO_LEADER)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;

@@ -15,6 +15,7 @@
 
 #include "msg/alter_configs.h"
 #include "msg/incremental_alter_configs.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -94,10 +95,10 @@ static void check_altered_resource(struct call *call, struct metadata_altered_re
     resource->error = fault != NULL ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
     if (fault == NULL && resource->type == METADATA_RESOURCE_BROKER)
         resource->error = check_broker_values(call, resource, &fault);
-    else if (fault == NULL && call->env->peers != NULL) /* the controller would accept such changes */
+    else if (fault == NULL && in_cluster(call->env->peers)) /* the controller would accept such changes */
         resource->error = metadata_changes_fault(resource, call->arena, &fault);
     if (resource->error == KAFKA_NONE &&
-        (call->env->peers == NULL || resource->type == METADATA_RESOURCE_BROKER_LOGGER))
+        (!in_cluster(call->env->peers) || resource->type == METADATA_RESOURCE_BROKER_LOGGER))
         resource->error = config_resource_authorize(call, (int)resource->type, resource->name, &fault);
     resource->error_text = fault;
 }
@@ -241,7 +242,7 @@ static void end_alteration(struct alteration *alteration)
     alteration->call->state = alteration;
     if (alteration->validate_only || alteration->extras.first == NULL)
         respond_to_alteration(&alteration->extras);
-    else if (alteration->call->env->peers == NULL)
+    else if (!in_cluster(alteration->call->env->peers))
         store_altered_extras(alteration->call);
     else
         call_on_control(alteration->call, store_altered_extras);
@@ -423,7 +424,7 @@ void api_handle_alter_configs(struct call *call)
     }
     alteration->extras = (struct extra_changes){.call = call, .stored = respond_to_alteration};
     alteration->checks = (struct stepped){.visit = admit_altered_resource,
-                                          .end = call->env->peers == NULL ? alter_here : forward_alteration,
+                                          .end = in_cluster(call->env->peers) ? forward_alteration : alter_here,
                                           .count = (uint32_t)alteration->count};
     stepped_begin(call, &alteration->checks);
 }

@@ -9,6 +9,7 @@
 #include "broker/core/request/lookup.h"
 #include "broker/core/share/dead_letter_topic.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define REASON_BYTES_MAX  4096
 /* A controller writes at most 10,000 records for one request, and a setting and its notes take four. */
@@ -96,7 +97,7 @@ static bool acts_for_its_user(enum extra_config which)
 static bool is_always_written(const struct extra_changes *changes, const struct extra_change *change,
                               enum extra_config which)
 {
-    return !change->resource->replace && (changes->call->env->peers != NULL || acts_for_its_user(which));
+    return !change->resource->replace && (in_cluster(changes->call->env->peers) || acts_for_its_user(which));
 }
 
 /* AlterConfigs resets all that it does not name. A tool that knows only Kafka's settings would thus let
@@ -254,7 +255,7 @@ static bool check_topic_link(struct extra_changes *changes, struct extra_change 
                          "to topic %.*s in a cycle",
                          STR_FORMAT(other), name, STR_FORMAT(from)));
     /* In a cluster this broker may not have seen the topic yet; the relay waits for it. */
-    if (changes->call->env->peers == NULL && metadata_topic_find(changes->image, other) == NULL)
+    if (!in_cluster(changes->call->env->peers) && metadata_topic_find(changes->image, other) == NULL)
         return refuse_extras(
             change->resource, KAFKA_INVALID_CONFIG,
             arena_printf(arena,
@@ -550,7 +551,7 @@ static bool reserve_extra_room(struct extra_changes *changes, struct extra_chang
     unsigned write_count = changes->write_count + count_extra_writes(change);
     const char *refusal = NULL;
 
-    if (changes->call->env->peers != NULL && write_count > EXTRA_CHANGES_MAX)
+    if (in_cluster(changes->call->env->peers) && write_count > EXTRA_CHANGES_MAX)
         return refuse_extras(
             change->resource, KAFKA_POLICY_VIOLATION,
             "The request changes too many penstock.* and errors.* settings; send several smaller ones.");

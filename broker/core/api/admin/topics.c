@@ -14,6 +14,7 @@
 
 #include "msg/create_partitions.h"
 #include "msg/create_topics.h"
+#include "broker/core/peers/in_cluster.h"
 
 /* Charges the new partitions to the client's controller mutation quota, and sets an error if it is
  * exceeded. Clients know that error from version `strict_from` on. */
@@ -215,7 +216,7 @@ fail:
 void api_handle_create_topics(struct call *call)
 {
     if (extra_creation_is_needed(call))
-        extra_creation_begin(call, call->env->peers != NULL ? extra_creation_forward : create_topics_here);
+        extra_creation_begin(call, in_cluster(call->env->peers) ? extra_creation_forward : create_topics_here);
     else
         create_topics_here(call, NULL);
 }
@@ -397,7 +398,7 @@ fail:
 /* In a cluster, only a request that derived_growth.h refuses comes here. */
 void api_handle_create_partitions(struct call *call)
 {
-    if (call->env->peers != NULL)
+    if (in_cluster(call->env->peers))
         derived_growth_forward(call);
     else
         create_partitions_here(call);

@@ -7,6 +7,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/delete_records.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 
@@ -159,7 +160,7 @@ static void delete_records_in_steps(struct call *call)
         call_refuse(call, KAFKA_REQUEST_TIMED_OUT);
     } else if (!delete_for_one_step(deletion, request)) {
         call_on_user_worker(call, delete_records_in_steps);
-    } else if (call->env->peers == NULL) {
+    } else if (!in_cluster(call->env->peers)) {
         call_respond(call, &deletion->response);
     } else {
         deletion->deadline_us = clock_monotonic_us(call->env->clock) + (int64_t)request->timeout_ms * 1000;

@@ -17,6 +17,7 @@
 #include "protocol/record_batch.h"
 
 #include "msg/fetch.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define READ_COMMITTED            1
 #define VERSION_OF_REPLICA_CHOICE 11
@@ -563,7 +564,7 @@ static void prepare_rack(struct fetch *fetch, const struct fetch_request *reques
 {
     const struct call *call = fetch->call;
 
-    if (call->env->peers == NULL || fetch->replica_id >= 0 || call->version < VERSION_OF_REPLICA_CHOICE ||
+    if (!in_cluster(call->env->peers) || fetch->replica_id >= 0 || call->version < VERSION_OF_REPLICA_CHOICE ||
         request->rack_id.length == 0 ||
         strcmp(call->env->options->replica_selector_class, RACK_SELECTOR) != 0)
         return;

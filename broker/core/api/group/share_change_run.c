@@ -4,6 +4,7 @@
 #include "broker/core/group/core/share_config.h"
 #include "broker/core/request/lookup.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define STATE_TIMEOUT_MS     15000 /* half of the clients' default request.timeout.ms */
 #define INITIALIZE_BYTES_MAX (256u << 20)
@@ -93,7 +94,7 @@ int16_t call_check_share_version(struct call *call)
 
     if (image == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
-    return share_groups_enabled(image, call->env->peers != NULL) ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
+    return share_groups_enabled(image, in_cluster(call->env->peers)) ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
 }
 
 struct share_version_change {
@@ -121,7 +122,7 @@ static void finalize_share_version(struct call *call)
 
 void call_with_share_version(struct call *call, api_handler next)
 {
-    const struct metadata_image *image = call->env->peers == NULL ? call_image(call) : NULL;
+    const struct metadata_image *image = in_cluster(call->env->peers) ? NULL : call_image(call);
     struct share_version_change *change = NULL;
 
     if (image != NULL && metadata_feature_level(image, STR_LITERAL(SHARE_VERSION)) == 0)

@@ -12,6 +12,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/share_acknowledge.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define MEMBER_ID_BYTES_MAX 36
 #define MODE_RECORD_LIMIT   1
@@ -207,7 +208,7 @@ static int16_t find_share_source(struct share_request *request, const struct par
 
 static int16_t check_share_call(struct call *call, struct str group_id, struct str member_id, bool by_receipt)
 {
-    const struct metadata_image *image = call->env->peers == NULL ? NULL : call_image(call);
+    const struct metadata_image *image = in_cluster(call->env->peers) ? call_image(call) : NULL;
     int16_t error;
 
     if (!by_receipt) /* the requests of a session run one after the other */

@@ -8,6 +8,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/init_producer_id.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define VERSION_OF_FENCED 4 /* older clients know only INVALID_PRODUCER_EPOCH */
 
@@ -92,7 +93,7 @@ void api_handle_init_producer_id(struct call *call)
 
     if (error != KAFKA_NONE)
         refuse_producer_id(call, error);
-    else if (call->env->peers != NULL || producer_ids_are_left(call->env->producer_ids))
+    else if (in_cluster(call->env->peers) || producer_ids_are_left(call->env->producer_ids))
         serve_producer_id(call);
     else /* a standalone broker gets a new block of ids with one local write */
         call_on_control(call, refill);

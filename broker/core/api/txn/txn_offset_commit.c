@@ -20,6 +20,7 @@
 
 #include "msg/offset_commit.h"
 #include "msg/txn_offset_commit.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define VERSION_OF_LOADING   2 /* older clients fail on COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296) */
 #define VERSION_OF_ABORTABLE 4
@@ -202,7 +203,7 @@ static void commit_verified(struct add_partitions_call *txn_request, int16_t err
 static enum log_txn_state begin_guard(struct txn_commit *commit, struct partition *partition)
 {
     const struct txn_offset_commit_request *request = commit->call->request;
-    uint32_t *guard = commit->call->env->peers != NULL ? &commit->txn_guard : NULL;
+    uint32_t *guard = in_cluster(commit->call->env->peers) ? &commit->txn_guard : NULL;
     enum log_txn_state state;
 
     if (commit->txn_request.wanted.verify_only)
@@ -248,7 +249,7 @@ static void verify_commit(struct txn_commit *commit)
         refuse_txn_commit(commit, KAFKA_NOT_COORDINATOR);
     else if (state == LOG_TXN_IN_DOUBT)
         refuse_txn_commit(commit, KAFKA_COORDINATOR_NOT_AVAILABLE);
-    else if (state == LOG_TXN_OPEN && call->env->peers != NULL) /* the guard replaces the verification */
+    else if (state == LOG_TXN_OPEN && in_cluster(call->env->peers)) /* the guard replaces the verification */
         commit_txn_offsets(commit);
     else
         add_partitions_submit(call->env->add_partitions_manager, &commit->txn_request);

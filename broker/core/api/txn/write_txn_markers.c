@@ -14,6 +14,7 @@
 #include "protocol/message_array.h"
 
 #include "msg/write_txn_markers.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 
@@ -44,7 +45,7 @@ struct sent_marker {
  * coordinators are routine and are not logged. */
 static void log_markers(const struct call *call, int64_t producer_id, const marked_topic *topic)
 {
-    if (call->env->peers != NULL && call_may(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+    if (in_cluster(call->env->peers) && call_may(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
         return;
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         if (topic->partitions[i].error_code == KAFKA_NONE)

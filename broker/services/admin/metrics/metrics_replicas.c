@@ -9,6 +9,7 @@
 #include "broker/core/request/env.h"
 #include "common/text/prometheus.h"
 #include "protocol/error_codes.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -77,7 +78,7 @@ static void count_progress(struct partition *partition, void *arg)
     struct partition_progress progress;
 
     counts->under_min += partition_check_write(partition, true) == KAFKA_NOT_ENOUGH_REPLICAS;
-    if (counts->api->peers == NULL) /* standalone: there are no other replicas */
+    if (!in_cluster(counts->api->peers)) /* standalone: there are no other replicas */
         return;
     partition_get_progress(partition, &progress);
     if (progress.role == REPLICA_LEADER)

@@ -14,6 +14,7 @@
 
 #include "msg/describe_configs.h"
 #include "msg/incremental_alter_configs.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -429,7 +430,7 @@ static void change_settings(struct http_call *call, struct owner owner)
     if (!send_config_changes(call, owner, wanted, &settings))
         return;
     is_visible =
-        wanted->execute && (call->admin->api->peers == NULL ||
+        wanted->execute && (!in_cluster(call->admin->api->peers) ||
                             api_await_change(call, has_changes, &(struct made_changes){owner, wanted}));
     if (is_visible && !fetch_settings(call, owner, &settings))
         return;

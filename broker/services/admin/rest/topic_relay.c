@@ -7,6 +7,7 @@
 #include "broker/services/relay/problems.h"
 #include "broker/services/relay/relay.h"
 #include "common/json/json_writer.h"
+#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -50,7 +51,7 @@ void topic_relay_put(const struct api_env *env, const struct principal *user,
     struct relay_status *statuses = relay_statuses(env->relay, &topic->id, &count);
     struct delivery_state state;
 
-    if (env->peers != NULL)
+    if (in_cluster(env->peers))
         put_relay_status(env, topic, to, "delivery",
                          delivery_state_read(env, user, topic, &state) ? &state.sum : NULL);
     else

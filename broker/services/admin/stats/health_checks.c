@@ -17,6 +17,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/describe_log_dirs.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define FAILING_STEPS       6 /* consecutive samples with failed requests */
 #define HEALTH_DIRS_VERSION 4 /* the first with the free space */
@@ -178,7 +179,7 @@ static bool check_topic_health(void *arg, const struct metadata_topic *topic)
                                   .in_sync = known->isr_count,
                                   .min_in_sync = 1};
 
-        if (!facts.has_leader && scan->api->peers != NULL)
+        if (!facts.has_leader && in_cluster(scan->api->peers))
             note_awaited_brokers(scan, known);
         if (health_leader_is_offline(scan->problems.at, scan->problems.count, name, i, known->leader))
             facts.has_leader = false;
@@ -214,7 +215,7 @@ static struct health_scan scan_health(const struct api_env *api, struct series *
     scan.image = metadata_acquire(api->metadata);
     check_own_broker(&scan);
     check_own_store(&scan);
-    if (api->peers != NULL)
+    if (in_cluster(api->peers))
         check_other_brokers(&scan);
     health_report_add_replicas(&scan.report, scan.problems.at, scan.problems.count);
     scan.report.is_incomplete |= scan.problems.is_incomplete;

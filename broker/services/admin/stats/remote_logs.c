@@ -8,6 +8,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/describe_log_dirs.h"
+#include "broker/core/peers/in_cluster.h"
 
 #define DIRS_VERSION 3 /* the first with a top-level error */
 
@@ -166,7 +167,7 @@ static bool mark_remote_logs(const struct api_env *api, struct arena *arena, str
     const struct metadata_topic *topic = remote->topic;
 
     remote->logs = NULL;
-    for (int32_t i = 0; api->peers != NULL && i < topic->partition_count; i++) {
+    for (int32_t i = 0; in_cluster(api->peers) && i < topic->partition_count; i++) {
         const struct metadata_partition *partition = topic->partitions[i];
 
         if (partition->leader == METADATA_NO_LEADER ||
