@@ -1,15 +1,8 @@
 #include "broker/broker_internal.h"
 
-#include "broker/services/queue/http_queues.h"
-#include "broker/services/admin/routes.h"
-#include "broker/services/admin/search/bookmarks.h"
-#include "broker/services/admin/stats/series.h"
 #include "broker/core/api/data/fetch_session.h"
 #include "broker/core/api/dispatch.h"
-#include "broker/services/apply/apply_at_start.h"
 #include "broker/core/coordinator/coordinator.h"
-#include "broker/services/http/registry_options.h"
-#include "broker/services/http/http.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/open_files.h"
 #include "broker/core/log/manager/cleaner.h"
@@ -20,25 +13,32 @@
 #include "broker/core/partition/dir_moves.h"
 #include "broker/core/partition/partition_pins.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/quotas.h"
 #include "broker/core/quota/user_workers.h"
 #include "broker/core/reconfig/dynamic_options.h"
 #include "broker/core/reconfig/option_rules.h"
-#include "broker/services/schemas/rest/schema_routes.h"
-#include "broker/services/schemas/schema_store.h"
-#include "broker/services/relay/relay.h"
 #include "broker/core/security/certificates.h"
 #include "broker/core/security/sasl/logins.h"
-#include "broker/core/server/readiness.h"
-#include "common/os/ticker.h"
 #include "broker/core/server/kafka_remote_logs.h"
+#include "broker/core/server/readiness.h"
 #include "broker/core/share/shares.h"
-#include "broker/services/backup/backup.h"
 #include "broker/core/txn/add_partitions.h"
+#include "broker/services/admin/routes.h"
+#include "broker/services/admin/search/bookmarks.h"
+#include "broker/services/admin/stats/series.h"
+#include "broker/services/apply/apply_at_start.h"
+#include "broker/services/backup/backup.h"
+#include "broker/services/http/http.h"
+#include "broker/services/http/registry_options.h"
+#include "broker/services/queue/http_queues.h"
+#include "broker/services/relay/relay.h"
+#include "broker/services/schemas/rest/schema_routes.h"
+#include "broker/services/schemas/schema_store.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/notify.h"
-#include "broker/core/peers/in_cluster.h"
+#include "common/os/ticker.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -429,8 +429,9 @@ static void finish_work(const struct api_env *api)
 
 #define SHUTDOWN_TICK_US 250000
 
-/* Takes over partition_table_tick from the main thread, which is busy with the shutdown. Without it, writes that
- * wait for a lost follower would never time out, and neither would the threads that wait for those writes. */
+/* Takes over partition_table_tick from the main thread, which is busy with the shutdown. Without it, writes
+ * that wait for a lost follower would never time out, and neither would the threads that wait for those
+ * writes. */
 static int64_t tick_during_shutdown(void *partition_table)
 {
     partition_table_tick(partition_table);

@@ -3,7 +3,6 @@
 #define PENSTOCK_BROKER_BROKER_INTERNAL_H
 
 #include "broker/broker.h"
-#include "broker/services/http/context.h"
 #include "broker/core/reconfig/config_rules.h"
 #include "broker/core/reconfig/extra_sweep.h"
 #include "broker/core/reconfig/unused_settings.h"
@@ -12,13 +11,14 @@
 #include "broker/core/security/acl/acl_authorizer.h"
 #include "broker/core/server/cluster.h"
 #include "broker/core/server/disk_watch.h"
-#include "broker/services/lookup/key_indexer.h"
 #include "broker/core/server/metadata_home.h"
 #include "broker/core/server/replica_manager.h"
 #include "broker/core/server/socket_server.h"
-#include "broker/services/tier/tier_parts.h"
 #include "broker/core/server/txn_watch.h"
 #include "broker/core/txn/marker_router.h"
+#include "broker/services/http/context.h"
+#include "broker/services/lookup/key_indexer.h"
+#include "broker/services/tier/tier_parts.h"
 
 struct broker {
     struct broker_options *options;     /* the effective options */

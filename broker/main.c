@@ -1,12 +1,12 @@
 /* penstockd: reads the command line, runs the broker and waits for signals. */
 #include "broker/broker.h"
-#include "broker/services/controller/supervisor.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/cmdline.h"
 #include "broker/core/options/environment.h"
 #include "broker/core/options/kafka_keys.h"
 #include "broker/core/options/restart_needed.h"
 #include "broker/core/reconfig/option_rules.h"
+#include "broker/services/controller/supervisor.h"
 #include "common/os/clock.h"
 #include "common/os/journal.h"
 #include "common/os/logger.h"

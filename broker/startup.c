@@ -6,24 +6,24 @@
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/dir_moves.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/quotas.h"
 #include "broker/core/reconfig/initial_users.h"
 #include "broker/core/reconfig/option_rules.h"
 #include "broker/core/reconfig/stored_settings.h"
-#include "broker/services/schemas/schema_state.h"
-#include "broker/services/relay/relay.h"
 #include "broker/core/security/sasl/logins.h"
 #include "broker/core/server/leader_epochs.h"
 #include "broker/core/server/power_loss.h"
 #include "broker/core/share/shares.h"
-#include "broker/services/backup/backup.h"
 #include "broker/core/txn/add_partitions.h"
 #include "broker/core/txn/kind.h"
 #include "broker/core/txn/table.h"
+#include "broker/services/backup/backup.h"
+#include "broker/services/relay/relay.h"
+#include "broker/services/schemas/schema_state.h"
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -167,7 +167,8 @@ static enum pst_status follow_metadata(struct broker *broker, metadata_subscribe
 static enum pst_status start_relay(struct broker *broker)
 {
     struct api_env *api = &broker->api;
-    const struct internal_producer env = {api->clock, api->metadata, api->partition_table, api->peers, api->node_id};
+    const struct internal_producer env = {api->clock, api->metadata, api->partition_table, api->peers,
+                                          api->node_id};
 
     api->relay = relay_new(&env, &broker->log_env, api->quotas, api->authorizer);
     return api->relay == NULL ? PST_NOMEM : follow_metadata(broker, relay_follow, api->relay);

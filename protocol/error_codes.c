@@ -3,7 +3,7 @@
 #include <stddef.h>
 
 struct error {
-    int16_t code;
+    enum kafka_error code;
     bool retriable;
     const char *name;
     const char *text;
@@ -16,28 +16,28 @@ static const struct error errors[] = {
 #undef ERROR
 
 /* The codes are consecutive, starting at -1. */
-static const struct error *find_error(int16_t code)
+static const struct error *find_error(enum kafka_error code)
 {
     if (code < -1 || code + 1 >= (int)(sizeof errors / sizeof errors[0]))
         return NULL;
     return &errors[code + 1];
 }
 
-const char *kafka_error_name(int16_t code)
+const char *kafka_error_name(enum kafka_error code)
 {
     const struct error *error = find_error(code);
 
     return error == NULL ? "UNKNOWN" : error->name;
 }
 
-const char *kafka_error_text(int16_t code)
+const char *kafka_error_text(enum kafka_error code)
 {
     const struct error *error = find_error(code);
 
     return error == NULL ? "unknown error code" : error->text;
 }
 
-bool kafka_error_is_retriable(int16_t code)
+bool kafka_error_is_retriable(enum kafka_error code)
 {
     const struct error *error = find_error(code);
 

@@ -6,16 +6,19 @@
 #include <stdint.h>
 
 #define ERROR(code, name, retriable, text) KAFKA_##name = code,
-enum kafka_error {
+/* The type has the 16 bits of the wire format, and may hold a code that this release does not know. The
+ * compiler warns where it is mixed with enum pst_status. */
+enum __attribute__((packed)) kafka_error {
 #include "protocol/error_codes.def"
 };
 #undef ERROR
+_Static_assert(sizeof(enum kafka_error) == sizeof(int16_t), "an error code has 16 bits");
 
 /* Returns a name such as "OFFSET_OUT_OF_RANGE", or "UNKNOWN" for an unknown code. */
-const char *kafka_error_name(int16_t code);
+const char *kafka_error_name(enum kafka_error code);
 /* Returns a readable message. The wording is Penstock's, not Kafka's. */
-const char *kafka_error_text(int16_t code);
+const char *kafka_error_text(enum kafka_error code);
 /* Returns whether a client may retry the request. */
-bool kafka_error_is_retriable(int16_t code);
+bool kafka_error_is_retriable(enum kafka_error code);
 
 #endif

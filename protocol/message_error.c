@@ -20,7 +20,8 @@ static const struct message_field *own_field(const struct message_schema *schema
     return NULL;
 }
 
-bool message_set_error(const struct message_schema *schema, int16_t version, void *message, int16_t error)
+bool message_set_error(const struct message_schema *schema, int16_t version, void *message,
+                       enum kafka_error error)
 {
     const struct message_field *field = own_field(schema, version, MESSAGE_INT16, ERROR_FIELD);
 
@@ -29,10 +30,10 @@ bool message_set_error(const struct message_schema *schema, int16_t version, voi
     return field != NULL;
 }
 
-int16_t message_get_error(const struct message_schema *schema, int16_t version, const void *message)
+enum kafka_error message_get_error(const struct message_schema *schema, int16_t version, const void *message)
 {
     const struct message_field *field = own_field(schema, version, MESSAGE_INT16, "errorCode");
-    int16_t error = 0;
+    enum kafka_error error = 0;
 
     if (field != NULL)
         memcpy(&error, (const char *)message + field->offset, sizeof error);
@@ -70,7 +71,7 @@ static bool may_have_errors(const struct message_schema *schema, int16_t version
 }
 
 static void each_error_of_parts(const struct message_field *field, int16_t version, const void *message,
-                                void (*found)(void *arg, int16_t error), void *arg)
+                                void (*found)(void *arg, enum kafka_error error), void *arg)
 {
     const uint8_t *at = (const uint8_t *)message + field->offset;
     int32_t count = 1;
@@ -85,11 +86,11 @@ static void each_error_of_parts(const struct message_field *field, int16_t versi
 }
 
 void message_each_error(const struct message_schema *schema, int16_t version, const void *message,
-                        void (*found)(void *arg, int16_t error), void *arg)
+                        void (*found)(void *arg, enum kafka_error error), void *arg)
 {
     for (uint16_t i = 0; i < schema->field_count; i++) {
         const struct message_field *field = &schema->fields[i];
-        int16_t error;
+        enum kafka_error error;
 
         if (!in_version(field, version))
             continue;

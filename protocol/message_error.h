@@ -2,14 +2,15 @@
 #ifndef PENSTOCK_PROTOCOL_MESSAGE_ERROR_H
 #define PENSTOCK_PROTOCOL_MESSAGE_ERROR_H
 
+#include "protocol/error_codes.h"
 #include "protocol/message.h"
 
 /* Sets the top-level error code. Returns false if this version has no such field. */
 MUST_CHECK bool message_set_error(const struct message_schema *schema, int16_t version, void *message,
-                                  int16_t error);
+                                  enum kafka_error error);
 
 /* Returns the top-level error code, or 0 if this version has no such field. */
-int16_t message_get_error(const struct message_schema *schema, int16_t version, const void *message);
+enum kafka_error message_get_error(const struct message_schema *schema, int16_t version, const void *message);
 
 /* Sets throttle_time_ms. Returns false if this version has no such field. */
 bool message_set_throttle_time(const struct message_schema *schema, int16_t version, void *message,
@@ -17,6 +18,6 @@ bool message_set_throttle_time(const struct message_schema *schema, int16_t vers
 
 /* Calls found(arg, error) for each non-zero error code in the message, including those in nested structs. */
 void message_each_error(const struct message_schema *schema, int16_t version, const void *message,
-                        void (*found)(void *arg, int16_t error), void *arg);
+                        void (*found)(void *arg, enum kafka_error error), void *arg);
 
 #endif

@@ -1,5 +1,6 @@
 /* Compares the logs of a partition's replicas, to find the most complete one. Brokers elect by this
- * comparison, and `penstock partitions elect` shows it. broker/core/partition/README.md explains why it is safe.
+ * comparison, and `penstock partitions elect` shows it. broker/core/partition/README.md explains why it is
+ * safe.
  *
  * Pure functions; any thread. */
 #ifndef PENSTOCK_PROTOCOL_REPLICA_LOG_H

@@ -1,8 +1,8 @@
 /* penstock bucket: shows and verifies what brokers have put into a bucket. */
-#include "protocol/decode/internal_records.h"
-#include "client/cli/core/json_line.h"
 #include "broker/tools/bucket_report.h"
 #include "broker/tools/store_flags.h"
+#include "client/cli/core/json_line.h"
+#include "protocol/decode/internal_records.h"
 
 static const char usage[] =
     "usage: penstock bucket show [OPTION]... URL [TOPIC]...\n"

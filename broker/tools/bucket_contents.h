@@ -8,8 +8,8 @@
 #include "broker/core/log/files/tier_object.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/services/backup/backup_reader.h"
-#include "common/store/store.h"
 #include "client/cli/core/cli.h"
+#include "common/store/store.h"
 
 struct bucket_partition {
     struct tier_object *objects; /* in the order of their ends */

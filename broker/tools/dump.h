@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_TOOLS_DUMP_H
 #define PENSTOCK_BROKER_TOOLS_DUMP_H
 
-#include "client/cli/core/cli.h"
 #include "broker/tools/data_dir.h"
+#include "client/cli/core/cli.h"
 #include "protocol/record_batch.h"
 
 /* The state of --export (dump_export.c). */

@@ -2,8 +2,8 @@
  *
  * The segments of a folder are read twice. The first pass collects the markers, which say whether the
  * records of a transaction count. */
-#include "client/cli/core/json_line.h"
 #include "broker/tools/dump.h"
+#include "client/cli/core/json_line.h"
 #include "common/array.h"
 #include "protocol/txn_marker.h"
 

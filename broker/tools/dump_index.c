@@ -1,7 +1,7 @@
 /* Dumps offset, time and transaction indexes, producer snapshots and text files. */
+#include "broker/tools/dump.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "broker/tools/dump.h"
 
 #include "common/arena.h"
 #include "common/crc32c.h"

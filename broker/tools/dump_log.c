@@ -1,7 +1,7 @@
 /* Dumps and checks the record batches of a segment or a metadata snapshot. */
 #include "broker/core/log/files/tier_object.h"
-#include "client/cli/core/json_line.h"
 #include "broker/tools/dump.h"
+#include "client/cli/core/json_line.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,12 +1,12 @@
 /* One record: key, value and headers as text, or decoded when its topic is one of the broker's own.
  * The functions write to `json`, or print text if that is NULL. */
+#include "broker/tools/dump.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "broker/tools/dump.h"
 
-#include "protocol/decode/internal_records.h"
 #include "common/arena.h"
 #include "common/repeated.h"
+#include "protocol/decode/internal_records.h"
 #include "protocol/schemas.h"
 
 #include <string.h>

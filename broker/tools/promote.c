@@ -1,8 +1,8 @@
 #include "broker/tools/promote.h"
+#include "broker/tools/promote_steps.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
-#include "broker/tools/promote_steps.h"
 
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/log_dir.h"

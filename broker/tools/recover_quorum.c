@@ -4,11 +4,11 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
 
-#include "broker/services/controller/new_quorum.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/services/controller/new_quorum.h"
 #include "protocol/health_report.h"
 
 #include <dirent.h>

@@ -2,16 +2,16 @@
  *
  * It reads the bucket twice: first to find reasons to refuse while the old broker is still the owner, and
  * again after the takeover, when that broker adds and deletes nothing more. */
-#include "protocol/decode/internal_records.h"
 #include "broker/core/metadata/metadata.h"
-#include "client/cli/core/json_line.h"
-#include "client/cli/core/ownership.h"
-#include "client/cli/core/print.h"
 #include "broker/tools/bucket_report.h"
 #include "broker/tools/restore_dir.h"
 #include "broker/tools/restore_files.h"
 #include "broker/tools/store_flags.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/ownership.h"
+#include "client/cli/core/print.h"
 #include "common/os/logger.h"
+#include "protocol/decode/internal_records.h"
 #include "protocol/health_report.h"
 
 #include <inttypes.h>

@@ -1,6 +1,5 @@
 #include "broker/tools/restore_files.h"
 
-#include "protocol/decode/internal_records.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/restore_marks.h"
@@ -9,13 +8,14 @@
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/services/schemas/schema_state.h"
-#include "client/cli/core/json_line.h"
-#include "client/cli/core/print.h"
 #include "broker/tools/bucket_report.h"
 #include "broker/tools/offline_log.h"
 #include "broker/tools/restored_deliveries.h"
 #include "broker/tools/restored_groups.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 #include "common/minmax.h"
+#include "protocol/decode/internal_records.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_TOOLS_STORE_FLAGS_H
 #define PENSTOCK_BROKER_TOOLS_STORE_FLAGS_H
 
-#include "common/store/store.h"
 #include "client/cli/core/cli.h"
+#include "common/store/store.h"
 
 #define STORE_KEYS_HELP                                                                                      \
     "For S3, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, unless the container has a role.\n"

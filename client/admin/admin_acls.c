@@ -259,7 +259,7 @@ static void fill_deletion(struct delete_acls_request_filter *to, const struct ps
 }
 
 /* Records the first error of a filter.  Returns false if memory runs out. */
-static bool note_deletion_failure(struct arena *arena, struct pst_acl_deletion *to, int16_t code,
+static bool note_deletion_failure(struct arena *arena, struct pst_acl_deletion *to, enum kafka_error code,
                                   struct str names)
 {
     if (code == 0 || to->code != PST_ERR_NONE)

@@ -77,7 +77,7 @@ static void free_redrive_reply(void *reply)
     reply_free(reply);
 }
 
-static int16_t send_through_library(void *arg, const struct redrive_exchange *exchange)
+static enum kafka_error send_through_library(void *arg, const struct redrive_exchange *exchange)
 {
     struct redrive_command *command = arg;
     struct pst_client *client = command->cli.client;

@@ -67,7 +67,8 @@ static const struct cli_flag flags[] = {
 
 /* ---- reaching the leaders ---- */
 
-static int16_t note_scheduled_failure(struct scheduled_command *command, pst_err_t code, const char *text)
+static enum kafka_error note_scheduled_failure(struct scheduled_command *command, pst_err_t code,
+                                               const char *text)
 {
     if (code != 0 && command->failure.code == 0)
         outcome_set(&command->failure, code, str_of(text));
@@ -89,7 +90,7 @@ static void take_scheduled_answer(const void *message, int16_t version, struct l
 {
     const struct list_offsets_response *response = message;
     struct scheduled_command *command = arg;
-    int16_t error = KAFKA_UNKNOWN_SERVER_ERROR;
+    enum kafka_error error = KAFKA_UNKNOWN_SERVER_ERROR;
 
     (void)chosen, (void)count;
     arena_clear(command->arena);
@@ -100,8 +101,9 @@ static void take_scheduled_answer(const void *message, int16_t version, struct l
     outcome_set(items->outcome, error, str_of(scheduled_error_text(error)));
 }
 
-static int16_t ask_scheduled_leader(struct scheduled_walk *walk, struct list_offsets_request *request,
-                                    struct list_offsets_response *ret)
+static enum kafka_error ask_scheduled_leader(struct scheduled_walk *walk,
+                                             struct list_offsets_request *request,
+                                             struct list_offsets_response *ret)
 {
     struct scheduled_command *command = CONTAINER_OF(walk, struct scheduled_command, walk);
     struct pst_outcome outcome = {0};
@@ -132,8 +134,8 @@ static void note_sent_change(const struct pst_delivery *delivery, void *arg)
     command->sent_offset = delivery->offset;
 }
 
-static int16_t send_scheduled_change(struct scheduled_walk *walk, struct record_header *headers,
-                                     int32_t count, int64_t *ret_offset)
+static enum kafka_error send_scheduled_change(struct scheduled_walk *walk, struct record_header *headers,
+                                              int32_t count, int64_t *ret_offset)
 {
     struct scheduled_command *command = CONTAINER_OF(walk, struct scheduled_command, walk);
     struct pst_record record = PST_RECORD_INIT;
@@ -203,7 +205,7 @@ static void print_scheduled_record(struct scheduled_walk *walk, const scheduled_
         print_scheduled_row(walk, record);
 }
 
-static int report_scheduled_failure(struct scheduled_command *command, int16_t error)
+static int report_scheduled_failure(struct scheduled_command *command, enum kafka_error error)
 {
     note_scheduled_failure(command, error, scheduled_error_text(error));
     cli_report_code(&command->cli, command->failure.code, command->failure.text, "%s %d",
@@ -260,7 +262,7 @@ static int print_scheduled_records(struct scheduled_command *command)
     if (!begin_scheduled_walk(command))
         return CLI_FAILED;
     do {
-        int16_t error = scheduled_walk_read(walk, command->count, FLUSH_US);
+        enum kafka_error error = scheduled_walk_read(walk, command->count, FLUSH_US);
 
         if (error != KAFKA_NONE)
             return report_scheduled_failure(command, error);
@@ -299,7 +301,7 @@ static int change_named_record(struct scheduled_command *command, int64_t due_ms
 {
     const struct scheduled_walk *walk = &command->walk;
     int code = name_scheduled_record(command);
-    int16_t error;
+    enum kafka_error error;
 
     if (code != CLI_OK)
         return code;

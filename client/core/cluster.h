@@ -11,6 +11,7 @@
 #include "client/core/replicas.h"
 #include "common/hashmap.h"
 #include "common/uuid.h"
+#include "protocol/error_codes.h"
 #include "protocol/link/channel.h"
 
 /* Each use has its own connection, because a broker responds to a connection's requests in order.  A fetch
@@ -34,7 +35,7 @@ struct node {
 struct leader {
     int32_t node_id; /* -1 if there is no leader */
     int32_t epoch;   /* -1 if not reported */
-    int16_t error;
+    enum kafka_error error;
 };
 
 struct topic {

@@ -29,7 +29,7 @@ bool request_decode_response(const struct message_schema *schema, int16_t versio
                              struct arena *arena, void *response)
 {
     enum pst_status status = message_decode(schema, version, &reader, arena, response);
-    int16_t code;
+    enum kafka_error code;
 
     if (status != PST_INVALID)
         return status == PST_OK;

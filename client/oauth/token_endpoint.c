@@ -1,9 +1,9 @@
 #include "client/oauth/token_endpoint.h"
 
 #include "common/base64.h"
+#include "common/json/json_reader.h"
 #include "common/list.h"
 #include "common/os/clock.h"
-#include "common/json/json_reader.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>

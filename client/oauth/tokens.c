@@ -1,10 +1,10 @@
 #include "client/oauth/tokens.h"
 
 #include "common/base64.h"
+#include "common/json/json_escape.h"
 #include "common/list.h"
 #include "common/os/clock.h"
 #include "common/os/file_ops.h"
-#include "common/json/json_escape.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 #include "common/json/json_value.h"
 
-#include "common/json/json_scan.h"
 #include "common/base64.h"
 #include "common/bytes.h"
 #include "common/hex.h"
+#include "common/json/json_scan.h"
 
 #include <ctype.h>
 #include <math.h>

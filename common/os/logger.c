@@ -1,8 +1,8 @@
 #include "common/os/logger.h"
 
 #include "common/bug.h"
-#include "common/os/journal.h"
 #include "common/json/json_escape.h"
+#include "common/os/journal.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -2,11 +2,11 @@
  *
  * A put writes a file in STORE_UPLOADS_DIR and renames it. That folder is never removed, so its disappearance
  * shows that the file system was unmounted. The root itself is never created. */
-#include "common/store/store_internal.h"
 #include "common/array.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/file_ops.h"
+#include "common/store/store_internal.h"
 #include "common/uuid.h"
 
 #include <dirent.h>

@@ -1,8 +1,8 @@
 /* Finds the keys for S3, in the order of Amazon's libraries, and renews temporary ones. */
-#include "common/store/s3.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/file_ops.h"
+#include "common/store/s3.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>

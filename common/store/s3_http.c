@@ -1,8 +1,8 @@
 /* A request runs on its caller's thread. It uses libcurl's multi interface, so that it can also wait for a
  * cancellation. It measures its speed itself, because libcurl would count the waits for the rate limit. */
+#include "common/minmax.h"
 #include "common/store/libcurl.h"
 #include "common/store/s3.h"
-#include "common/minmax.h"
 
 #include <stdlib.h>
 #include <strings.h>

@@ -1,5 +1,5 @@
-#include "common/store/store_internal.h"
 #include "common/os/file_ops.h"
+#include "common/store/store_internal.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -2,8 +2,8 @@
 #ifndef PENSTOCK_COMMON_STORE_STORE_INTERNAL_H
 #define PENSTOCK_COMMON_STORE_STORE_INTERNAL_H
 
-#include "common/store/store.h"
 #include "common/meter/token_bucket.h"
+#include "common/store/store.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

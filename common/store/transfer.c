@@ -1,9 +1,9 @@
 /* The caller's end of a transfer, and the rate limits. */
-#include "common/store/store_internal.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/file_ops.h"
+#include "common/store/store_internal.h"
 
 #include <poll.h>
 

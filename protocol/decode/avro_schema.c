@@ -1,9 +1,9 @@
 /* Parses Avro schemas. It accepts whatever has a clear meaning; avro_validate.c has the other rules. */
 #include "protocol/decode/avro_internal.h"
 
+#include "common/hashmap.h"
 #include "common/json/emit.h"
 #include "common/json/json_scan.h"
-#include "common/hashmap.h"
 
 #include <stdlib.h>
 

@@ -1,10 +1,10 @@
 /* Refuses the new Avro schemas that Apache Avro's Java library would refuse. */
 #include "protocol/decode/avro_internal.h"
 
+#include "common/hashmap.h"
 #include "common/json/json_tree.h"
 #include "common/json/json_value.h"
 #include "protocol/decode/base/schema_walk.h"
-#include "common/hashmap.h"
 
 #include <ctype.h>
 #include <strings.h>

@@ -1,9 +1,9 @@
 /* Parses a JSON Schema: checks the values of its keywords, and links each $ref to its target. */
 #include "protocol/decode/json_schema_internal.h"
 
-#include "common/json/json_value.h"
 #include "common/hashmap.h"
 #include "common/hex.h"
+#include "common/json/json_value.h"
 
 enum keyword_form {
     FORM_ANY,

@@ -1,7 +1,7 @@
 #include "protocol/decode/msgpack.h"
 
-#include "common/json/emit.h"
 #include "common/bytes.h"
+#include "common/json/emit.h"
 
 #define MSGPACK_TIMESTAMP (-1) /* the extension type */
 

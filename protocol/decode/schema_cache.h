@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_PROTOCOL_DECODE_SCHEMA_CACHE_H
 #define PENSTOCK_PROTOCOL_DECODE_SCHEMA_CACHE_H
 
-#include "protocol/decode/schema_fetch.h"
 #include "common/os/clock.h"
+#include "protocol/decode/schema_fetch.h"
 
 #define SCHEMAS_MAX            1000u
 #define SCHEMA_CACHE_BYTES_MAX (32u << 20)

@@ -4,11 +4,11 @@
 #ifndef PENSTOCK_PROTOCOL_DECODE_SCHEMA_FETCH_H
 #define PENSTOCK_PROTOCOL_DECODE_SCHEMA_FETCH_H
 
+#include "common/auth/tls_store.h"
+#include "common/list.h"
 #include "protocol/decode/avro.h"
 #include "protocol/decode/base/schema.h"
 #include "protocol/decode/protobuf/proto.h"
-#include "common/auth/tls_store.h"
-#include "common/list.h"
 
 #define SCHEMA_TIMEOUT_MS     5000 /* the default of schema.registry.timeout.ms */
 #define SCHEMA_TIMEOUT_MS_MAX 3600000

@@ -1,9 +1,9 @@
 /* Asks a registry for a schema and its references, and parses the responses. */
 #include "protocol/decode/schema_fetch.h"
 
-#include "common/json/json_scan.h"
 #include "common/bytes.h"
 #include "common/http/http_client.h"
+#include "common/json/json_scan.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -135,7 +135,7 @@ struct negotiation {
 static void negotiate(struct channel *channel, int16_t version);
 
 /* After UNSUPPORTED_VERSION, returns the highest common version, or 0 if the response cannot be decoded. */
-static int16_t lower_version(struct channel *channel, int16_t refused, struct wire_reader reader,
+static int16_t lower_version(struct channel *channel, enum kafka_error refused, struct wire_reader reader,
                              struct arena *arena)
 {
     struct api_versions_response response;
@@ -156,7 +156,7 @@ static void negotiated(struct exchange *exchange, const struct exchange_result *
     struct wire_reader reader = result->reader;
     struct api_versions_response response;
     struct arena *arena;
-    int16_t error;
+    enum kafka_error error;
 
     if (result->code != LINK_ERR_NONE)
         return; /* the connection has closed, and channel_down has cleaned up */

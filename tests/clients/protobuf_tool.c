@@ -4,8 +4,8 @@
  *
  *     parse NAME TEXT [NAME TEXT]...    canonical    normal    serialized    decode MESSAGE BYTES    encode
  * MESSAGE JSON */
-#include "protocol/decode/protobuf/proto.h"
 #include "common/bug.h"
+#include "protocol/decode/protobuf/proto.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* The input is a file for `penstock apply`, or a list of topics.  A file survives being written and parsed
  * again. */
+#include "common/bug.h"
 #include "protocol/ops/apply/file.h"
 #include "protocol/ops/apply/plan.h"
-#include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>

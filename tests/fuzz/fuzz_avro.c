@@ -1,10 +1,10 @@
 /* Avro schemas and values: the result is JSON or a reason, and a search may skip only what cannot match.
  *
  * Input: a part with the value, a part with a text to search for, and the schema. */
+#include "common/bug.h"
 #include "common/json/emit.h"
 #include "common/json/json_scan.h"
 #include "protocol/decode/decoder.h"
-#include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 
 static bool holds_text(struct str bytes, struct str text)

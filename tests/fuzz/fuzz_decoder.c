@@ -2,9 +2,9 @@
  *
  * Input: a byte with the format and, in its upper half, the internal topic; then parts: the key and value,
  * the header with the schema ID (empty: none), and the registry's responses. */
+#include "common/bug.h"
 #include "common/json/json_scan.h"
 #include "protocol/decode/decoder.h"
-#include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 
 /* A response of one byte stands for an HTTP status. */

@@ -44,7 +44,7 @@ static bool send_envelope(struct fake_node *node, const struct request_header *h
     return true;
 }
 
-static void set_envelope(struct str response, int16_t error)
+static void set_envelope(struct str response, enum kafka_error error)
 {
     pthread_mutex_lock(&lock);
     envelope = (struct envelope_response){.response_data = response, .error_code = error};
@@ -92,7 +92,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct api_row *row;
     struct str frame, response;
     struct talk talk;
-    int16_t error;
+    enum kafka_error error;
 
     if (!fuzz_next_part(&reader, &frame) || !fuzz_next_part(&reader, &response) || frame.length < 8)
         return 0;

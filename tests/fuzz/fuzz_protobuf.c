@@ -3,10 +3,10 @@
  *
  * Input: a part with the message indexes and the message, with JSON, or with another schema; an even byte and
  * .proto text, or an odd byte and a descriptor. */
+#include "common/bug.h"
 #include "common/json/emit.h"
 #include "protocol/decode/decoder.h"
 #include "protocol/decode/protobuf/proto.h"
-#include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { BASE64, REASON, SCRATCH, JSON, BYTES, NORMAL, PRINTED, BUFFERS };

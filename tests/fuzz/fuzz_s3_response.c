@@ -1,6 +1,6 @@
 /* The responses of S3 and of the services that give out its keys. */
-#include "common/store/s3_response.h"
 #include "common/bug.h"
+#include "common/store/s3_response.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>

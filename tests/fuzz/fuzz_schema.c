@@ -1,9 +1,9 @@
 /* Avro and JSON Schema: a printed schema parses again, every failure has a reason, and encoded Avro decodes.
  *
  * Input: a byte of flags, a part with a document, a part with the first schema, and the second schema. */
-#include "protocol/decode/avro.h"
-#include "common/json/emit.h"
 #include "common/bug.h"
+#include "common/json/emit.h"
+#include "protocol/decode/avro.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { IS_JSON = 1, IS_STRICT = 2, REFERS_TO_FIRST = 4 };

@@ -360,8 +360,8 @@ void model_elect_uncleanly(struct model_controller *controller)
     publish(controller);
 }
 
-static int16_t check_proposal(const struct model_controller *controller, int32_t id,
-                              const struct isr_proposal *proposal, const struct model_ids *isr)
+static enum kafka_error check_proposal(const struct model_controller *controller, int32_t id,
+                                       const struct isr_proposal *proposal, const struct model_ids *isr)
 {
     const struct model_partition *partition = &controller->now.partition;
 
@@ -387,11 +387,11 @@ static int16_t check_proposal(const struct model_controller *controller, int32_t
     return KAFKA_NONE;
 }
 
-int16_t model_alter_partition(struct model_controller *controller, int32_t id, int64_t broker_epoch,
-                              const struct isr_proposal *proposal, struct model_partition *ret)
+enum kafka_error model_alter_partition(struct model_controller *controller, int32_t id, int64_t broker_epoch,
+                                       const struct isr_proposal *proposal, struct model_partition *ret)
 {
     struct model_change change = change_nothing(controller);
-    int16_t error;
+    enum kafka_error error;
 
     if (broker_epoch != controller->now.brokers[id].epoch)
         return KAFKA_STALE_BROKER_EPOCH;

@@ -8,6 +8,7 @@
 
 #include "broker/core/partition/isr.h"
 #include "broker/core/partition/leader_eligibility.h"
+#include "protocol/error_codes.h"
 
 #define MODEL_BROKERS_MAX  5
 #define MODEL_VERSIONS_MAX 4096
@@ -69,8 +70,8 @@ void model_elect_uncleanly(struct model_controller *controller); /* ElectLeaders
 /* AssignReplicasToDirs: to the directory id of a mark, or with MARK_NONE to the real directory. */
 void model_mark(struct model_controller *controller, int32_t id, enum replica_mark mark);
 /* Returns the error of the partition or of the request (STALE_BROKER_EPOCH). Fills *ret on success. */
-int16_t model_alter_partition(struct model_controller *controller, int32_t id, int64_t broker_epoch,
-                              const struct isr_proposal *proposal, struct model_partition *ret);
+enum kafka_error model_alter_partition(struct model_controller *controller, int32_t id, int64_t broker_epoch,
+                                       const struct isr_proposal *proposal, struct model_partition *ret);
 
 bool model_ids_have(const struct model_ids *ids, int32_t id);
 

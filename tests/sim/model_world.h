@@ -7,6 +7,7 @@
 #define PENSTOCK_TESTS_SIM_MODEL_WORLD_H
 
 #include "broker/core/partition/absence.h"
+#include "protocol/error_codes.h"
 #include "tests/sim/dice.h"
 #include "tests/sim/model_controller.h"
 #include "tests/sim/model_log.h"
@@ -110,7 +111,7 @@ struct model_message {
     int record_count;
     int64_t broker_epoch;
     struct isr_proposal proposal;
-    int16_t error;
+    enum kafka_error error;
     struct model_partition committed;
 };
 

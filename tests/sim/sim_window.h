@@ -1,5 +1,5 @@
-/* Takes a simulated log through every kind of window (broker/core/log/window.h), and checks that crashes met each.
- * One thread. */
+/* Takes a simulated log through every kind of window (broker/core/log/window.h), and checks that crashes met
+ * each. One thread. */
 #ifndef PENSTOCK_TESTS_SIM_SIM_WINDOW_H
 #define PENSTOCK_TESTS_SIM_SIM_WINDOW_H
 

@@ -137,7 +137,7 @@ void controller_commit(struct controller *controller, int64_t offset)
     pthread_mutex_unlock(&controller->lock);
 }
 
-void controller_refuse(struct controller *controller, int16_t error)
+void controller_refuse(struct controller *controller, enum kafka_error error)
 {
     pthread_mutex_lock(&controller->lock);
     controller->refusal = error;

@@ -5,6 +5,7 @@
 #define PENSTOCK_TESTS_SUPPORT_CONTROLLER_H
 
 #include "broker/core/metadata/image/record.h"
+#include "protocol/error_codes.h"
 
 #include <pthread.h>
 
@@ -25,12 +26,12 @@ struct controller {
     const char *cluster_id;
     struct controller_batch log[CONTROLLER_BATCHES_MAX];
     unsigned count;
-    int64_t committed;     /* high watermark; INT64_MAX: commit everything at once */
-    int64_t snapshot_end;  /* log start offset; 0: no snapshot */
-    struct str snapshot;   /* malloc'ed */
-    int16_t refusal;       /* error code for the next registration */
-    int64_t broker_epoch;  /* -1: no broker has registered */
-    int64_t registered_at; /* offset of the newest registration */
+    int64_t committed;        /* high watermark; INT64_MAX: commit everything at once */
+    int64_t snapshot_end;     /* log start offset; 0: no snapshot */
+    struct str snapshot;      /* malloc'ed */
+    enum kafka_error refusal; /* error code for the next registration */
+    int64_t broker_epoch;     /* -1: no broker has registered */
+    int64_t registered_at;    /* offset of the newest registration */
     struct uuid incarnation;
     bool fenced;
     bool deaf;
@@ -55,7 +56,7 @@ void controller_add_feature(struct controller *controller, const char *name, int
 void controller_compact(struct controller *controller, struct str snapshot);
 void controller_commit(struct controller *controller, int64_t offset);
 /* Makes registrations fail with `error`, or only the next one with DUPLICATE_BROKER_REGISTRATION. */
-void controller_refuse(struct controller *controller, int16_t error);
+void controller_refuse(struct controller *controller, enum kafka_error error);
 bool controller_has_fenced(struct controller *controller);
 /* Returns the number of offline directories in the last heartbeat. */
 int32_t controller_offline_count(struct controller *controller);

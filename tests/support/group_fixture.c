@@ -11,8 +11,8 @@
 #define CALL_BYTES_MAX (64u << 20)
 #define LOG_BYTES_MAX  (1u << 30)
 
-static int16_t write_batch(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes,
-                           uint32_t txn_guard)
+static enum kafka_error write_batch(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes,
+                                    uint32_t txn_guard)
 {
     struct group_fixture *fixture = arg;
     struct record_batch_info info;
@@ -151,7 +151,7 @@ void group_fixture_restart(struct group_fixture *fixture)
 /* Does what the coordinator's thread does at the end of a turn. */
 static void end_turn(struct group_fixture *fixture)
 {
-    int16_t error = shard_flush(fixture->shard);
+    enum kafka_error error = shard_flush(fixture->shard);
 
     if (error == KAFKA_NONE)
         return;
@@ -222,7 +222,7 @@ static void on_response(struct shard_request *request, const void *response)
     call->response = copy_message(call->arena, call->schema, request->version, response);
 }
 
-static void sent(struct shard_request *request, int16_t error)
+static void sent(struct shard_request *request, enum kafka_error error)
 {
     struct fixture_call *call = CONTAINER_OF(request, struct fixture_call, request);
 

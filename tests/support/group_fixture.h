@@ -8,6 +8,7 @@
 #include "broker/core/group/core/table.h"
 #include "broker/core/options/options.h"
 #include "common/os/clock.h"
+#include "protocol/error_codes.h"
 #include "tests/support/manual_clock.h"
 
 #define GROUP_NOW_MS INT64_C(1700000000000)
@@ -17,9 +18,9 @@ struct group_fixture {
     struct broker_options options; /* tests may change these */
     struct shard_env env;
     struct shard *shard;
-    struct buf log;      /* all batches written, in order */
-    int64_t log_end;     /* offset of the next record */
-    int16_t write_error; /* unless KAFKA_NONE, writes fail with this error */
+    struct buf log;               /* all batches written, in order */
+    int64_t log_end;              /* offset of the next record */
+    enum kafka_error write_error; /* unless KAFKA_NONE, writes fail with this error */
     unsigned writes;
     uint32_t txn_guard;  /* the guard that a transactional write must pass, or 0 */
     bool lacks_replicas; /* below min.insync.replicas */
@@ -49,9 +50,9 @@ struct fixture_call {
     struct shard_request request;
     const struct message_schema *schema; /* of the response */
     struct arena *arena;
-    void *response; /* a decoded copy; NULL if pending or failed */
-    bool sent;      /* the request has completed */
-    int16_t error;  /* set if the request was rejected or its write failed */
+    void *response;         /* a decoded copy; NULL if pending or failed */
+    bool sent;              /* the request has completed */
+    enum kafka_error error; /* set if the request was rejected or its write failed */
 };
 
 /* Runs a request until the end of the turn. `body` must stay valid until the request completes. Free the

@@ -70,10 +70,10 @@ struct fixture_call *join(struct group_fixture *fixture, struct joining joining)
                             joining.version == 0 ? 9 : joining.version, &join_group_response_schema);
 }
 
-int16_t join_error(struct fixture_call *call)
+enum kafka_error join_error(struct fixture_call *call)
 {
     const struct join_group_response *response = call->response;
-    int16_t error = call->error;
+    enum kafka_error error = call->error;
 
     BUG_ON(!call->sent);
     if (error == KAFKA_NONE)
@@ -133,10 +133,10 @@ struct fixture_call *sync_group(struct group_fixture *fixture, const char *group
                             &sync_group_response_schema);
 }
 
-int16_t sync_error(struct fixture_call *call)
+enum kafka_error sync_error(struct fixture_call *call)
 {
     const struct sync_group_response *response = call->response;
-    int16_t error = call->error;
+    enum kafka_error error = call->error;
 
     BUG_ON(!call->sent);
     if (error == KAFKA_NONE)
@@ -158,20 +158,21 @@ const char *synced(struct fixture_call *call)
 
 /* ---- other requests ---- */
 
-int16_t heartbeat(struct group_fixture *fixture, const char *group, const struct member *member)
+enum kafka_error heartbeat(struct group_fixture *fixture, const char *group, const struct member *member)
 {
     struct heartbeat_request request = {
         .group_id = str_of(group), .generation_id = member->generation, .member_id = str_of(member->id)};
     struct fixture_call *call =
         fixture_run(fixture, group_heartbeat, &request, 4, &heartbeat_response_schema);
     const struct heartbeat_response *response = call->response;
-    int16_t error = call->error != KAFKA_NONE ? call->error : response->error_code;
+    enum kafka_error error = call->error != KAFKA_NONE ? call->error : response->error_code;
 
     fixture_call_free(call);
     return error;
 }
 
-int16_t leave(struct group_fixture *fixture, const char *group, const char *member, const char *instance)
+enum kafka_error leave(struct group_fixture *fixture, const char *group, const char *member,
+                       const char *instance)
 {
     struct leave_group_request_member_identity identity = {.member_id = str_of(member),
                                                            .group_instance_id = str_of(instance)};
@@ -179,7 +180,7 @@ int16_t leave(struct group_fixture *fixture, const char *group, const char *memb
         .group_id = str_of(group), .members = &identity, .members_count = 1};
     struct fixture_call *call = fixture_run(fixture, group_leave, &request, 5, &leave_group_response_schema);
     const struct leave_group_response *response = call->response;
-    int16_t error = call->error;
+    enum kafka_error error = call->error;
 
     if (error == KAFKA_NONE)
         error = response->error_code != KAFKA_NONE ? response->error_code : response->members[0].error_code;

@@ -8,6 +8,7 @@
 #include "msg/join_group.h"
 #include "msg/leave_group.h"
 #include "msg/sync_group.h"
+#include "protocol/error_codes.h"
 
 struct joining {
     const char *group;    /* NULL: "g" */
@@ -23,7 +24,7 @@ struct joining {
 /* Sends JoinGroup, which may stay pending. The response is a join_group_response. */
 struct fixture_call *join(struct group_fixture *fixture, struct joining joining);
 /* Returns the error code of a completed JoinGroup, and frees the request. */
-int16_t join_error(struct fixture_call *call);
+enum kafka_error join_error(struct fixture_call *call);
 
 struct member {
     char id[96];
@@ -41,12 +42,13 @@ struct fixture_call *join_with_id(struct group_fixture *fixture, struct joining 
 /* The leader passes `assignments` as "member=bytes member=bytes"; a follower passes NULL. */
 struct fixture_call *sync_group(struct group_fixture *fixture, const char *group, const struct member *member,
                                 const char *assignments);
-int16_t sync_error(struct fixture_call *call);
+enum kafka_error sync_error(struct fixture_call *call);
 /* Returns the assignment in a buffer that the next call overwrites, and frees the request. */
 const char *synced(struct fixture_call *call);
 
-int16_t heartbeat(struct group_fixture *fixture, const char *group, const struct member *member);
-int16_t leave(struct group_fixture *fixture, const char *group, const char *member, const char *instance);
+enum kafka_error heartbeat(struct group_fixture *fixture, const char *group, const struct member *member);
+enum kafka_error leave(struct group_fixture *fixture, const char *group, const char *member,
+                       const char *instance);
 
 /* Forms a stable group "g" of `count` dynamic members. The first is the leader; member i is assigned "i". */
 void stable_group(struct group_fixture *fixture, struct member *members, int count);

@@ -159,14 +159,14 @@ static void fill_owned(const struct reader *member, struct arena *arena,
             topics[i].topic_id, topics[i].partitions, topics[i].count};
 }
 
-static int16_t send(struct reader *member, int32_t epoch, const char *topics, const char *regex)
+static enum kafka_error send(struct reader *member, int32_t epoch, const char *topics, const char *regex)
 {
     struct arena *arena = arena_new(16u << 20);
     const struct consumer_group_heartbeat_response *response;
     struct consumer_group_heartbeat_request request;
     struct str names[NAMES_MAX];
     struct fixture_call *call;
-    int16_t error;
+    enum kafka_error error;
 
     message_init(&consumer_group_heartbeat_request_schema, &request);
     request.group_id = str_of(member->group);
@@ -215,9 +215,9 @@ int16_t reader_change(struct reader *member, const char *topics, const char *reg
     return send(member, member->epoch, topics, regex);
 }
 
-int16_t reader_leave(struct reader *member, int32_t epoch)
+enum kafka_error reader_leave(struct reader *member, int32_t epoch)
 {
-    int16_t error = send(member, epoch, NULL, NULL);
+    enum kafka_error error = send(member, epoch, NULL, NULL);
 
     reader_forget(member);
     return error;
@@ -241,7 +241,7 @@ void readers_settle(struct reader *members, size_t count)
 
         for (size_t i = 0; i < count; i++) {
             int32_t epoch = members[i].epoch;
-            int16_t error = reader_beat(&members[i]);
+            enum kafka_error error = reader_beat(&members[i]);
 
             if (error != KAFKA_NONE)
                 fprintf(stderr, "%s: %s\n", members[i].id, kafka_error_name(error));

@@ -4,6 +4,7 @@
 #define PENSTOCK_TESTS_SUPPORT_GROUP_READERS_H
 
 #include "broker/core/group/core/partition_set.h"
+#include "protocol/error_codes.h"
 #include "tests/support/group_fixture.h"
 
 /* ---- topics ---- */
@@ -39,10 +40,10 @@ struct reader {
 
 /* Sends one heartbeat, with the full subscription if the member is joining (epoch 0). Returns the error
  * code. */
-int16_t reader_beat(struct reader *member);
-int16_t reader_change(struct reader *member, const char *topics, const char *regex);
-int16_t reader_leave(struct reader *member, int32_t epoch); /* -1 or -2 */
-void reader_forget(struct reader *member);                  /* resets the member like a fenced client */
+enum kafka_error reader_beat(struct reader *member);
+enum kafka_error reader_change(struct reader *member, const char *topics, const char *regex);
+enum kafka_error reader_leave(struct reader *member, int32_t epoch); /* -1 or -2 */
+void reader_forget(struct reader *member); /* resets the member like a fenced client */
 void reader_free(struct reader *member);
 /* Sends heartbeats for all members in turn until no response changes anything. */
 void readers_settle(struct reader *members, size_t count);

@@ -25,7 +25,7 @@ struct metadata_op *metadata_op_new(void)
     return &op;
 }
 
-int16_t metadata_op_error(void)
+enum kafka_error metadata_op_error(void)
 {
     assert_int_equal(completed, sent);
     return op.error;

@@ -65,7 +65,7 @@ static bool receive(struct talk *talk, uint8_t *to, size_t length, int wait_ms)
     return true;
 }
 
-static void note_error(void *failed, int16_t error)
+static void note_error(void *failed, enum kafka_error error)
 {
     *(bool *)failed |= error != 0;
 }

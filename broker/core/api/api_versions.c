@@ -7,8 +7,8 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-#include "msg/api_versions.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/api_versions.h"
 
 static bool is_alphanumeric(char c)
 {
@@ -37,7 +37,8 @@ static bool fill_version_range(const struct call *call, const struct api_row *ro
     return dispatch_is_served(row, call->env) && ret->min_version <= ret->max_version;
 }
 
-static void respond_versions(struct call *call, int16_t error, const struct api_row *rows, unsigned count)
+static void respond_versions(struct call *call, enum kafka_error error, const struct api_row *rows,
+                             unsigned count)
 {
     CALL_RESPONSE(api_versions_response, response);
 

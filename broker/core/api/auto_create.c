@@ -15,11 +15,11 @@
 struct auto_creation {
     struct forwarding forwarding;
     struct create_topics_request request;
-    void (*done)(struct call *call, const int16_t *errors);
-    const int16_t *errors;
+    void (*done)(struct call *call, const enum kafka_error *errors);
+    const enum kafka_error *errors;
 };
 
-static void on_topics_auto_created(struct forwarding *forwarding, int16_t error, const void *message)
+static void on_topics_auto_created(struct forwarding *forwarding, enum kafka_error error, const void *message)
 {
     struct auto_creation *creation = CONTAINER_OF(forwarding, struct auto_creation, forwarding);
     const struct create_topics_response *response = message;
@@ -37,7 +37,8 @@ static void on_topics_auto_created(struct forwarding *forwarding, int16_t error,
 }
 
 void auto_create_topics(struct call *call, const struct metadata_new_topic *topics, unsigned count,
-                        void (*done)(struct call *call, const int16_t *errors), const int16_t *errors)
+                        void (*done)(struct call *call, const enum kafka_error *errors),
+                        const enum kafka_error *errors)
 {
     const struct broker_options *options = call->env->options;
     struct auto_creation *creation = arena_alloc_zero(call->arena, sizeof *creation);

@@ -3,9 +3,9 @@
 #include "broker/core/request/lookup.h"
 #include "protocol/error_codes.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "msg/api_versions.h"
 #include "msg/describe_cluster.h"
-#include "broker/core/peers/in_cluster.h"
 
 #define ENDPOINT_BROKERS     1
 #define ENDPOINT_CONTROLLERS 2
@@ -42,7 +42,9 @@ static int16_t find_feature_level(const struct call *call, const struct metadata
 
 void api_fill_features(struct call *call, struct api_versions_response *response)
 {
-    const size_t count = in_cluster(call->env->peers) ? sizeof supported_features / sizeof supported_features[0] : FEATURES_STANDALONE;
+    const size_t count = in_cluster(call->env->peers)
+                             ? sizeof supported_features / sizeof supported_features[0]
+                             : FEATURES_STANDALONE;
     const struct metadata_image *image = call_image(call);
 
     response->supported_features = arena_array(call->arena, count, sizeof *response->supported_features);

@@ -67,7 +67,7 @@ static bool stop_at(struct page *page, struct str topic, int32_t partition)
 static bool add_page_topic(struct page *page, struct str name)
 {
     const struct metadata_topic *topic = NULL;
-    int16_t error = call_topic(page->call, page->image, ACL_DESCRIBE, name, &topic);
+    enum kafka_error error = call_topic(page->call, page->image, ACL_DESCRIBE, name, &topic);
     page_topic *to = &page->response->topics[page->response->topics_count];
     int32_t from = str_equal(name, page->from_topic) && page->from_partition > 0 ? page->from_partition : 0;
     int32_t count;

@@ -6,6 +6,7 @@
 #include "broker/core/api/data/produce_round.h"
 #include "broker/core/api/kafka3_configs.h"
 #include "broker/core/api/sasl.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/change_log.h"
 #include "broker/core/request/forward.h"
@@ -20,7 +21,6 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/frame.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -297,7 +297,7 @@ static bool decode_body(struct call *call, struct wire_reader *reader)
 }
 
 /* A cluster permission applies to the whole request, so it is checked here and not in the handler. */
-static int16_t authorize_row(const struct call *call)
+static enum kafka_error authorize_row(const struct call *call)
 {
     return call->row->resource == ACL_CLUSTER
                ? call_authorize(call, call_operation(call), ACL_CLUSTER, ACL_CLUSTER_NAME)
@@ -306,7 +306,7 @@ static int16_t authorize_row(const struct call *call)
 
 static void serve_call(struct call *call)
 {
-    int16_t error;
+    enum kafka_error error;
 
     kafka3_configs_adapt(call);
     if ((call->row->flags & API_FORWARDED) != 0)

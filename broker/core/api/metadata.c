@@ -10,8 +10,8 @@
 #include "protocol/error_codes.h"
 #include "protocol/message_array.h"
 
-#include "msg/metadata.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/metadata.h"
 
 #include <stdlib.h>
 
@@ -47,7 +47,7 @@ static bool is_offline(struct call *call, const struct metadata_topic *topic, in
 }
 
 /* Returns the error for a partition whose leader the client cannot reach. */
-static int16_t no_leader_error(const struct metadata_view *view, int32_t leader)
+static enum kafka_error no_leader_error(const struct metadata_view *view, int32_t leader)
 {
     return view->call->version >= VERSION_OF_LISTENERS && metadata_broker_find(view->image, leader) != NULL
                ? KAFKA_LISTENER_NOT_FOUND
@@ -172,8 +172,9 @@ static bool fill_all_topics(const struct metadata_view *view, struct metadata_re
     return filled;
 }
 
-static int16_t find_wanted(const struct call *call, const struct metadata_image *image,
-                           const struct metadata_request_topic *want, const struct metadata_topic **ret)
+static enum kafka_error find_wanted(const struct call *call, const struct metadata_image *image,
+                                    const struct metadata_request_topic *want,
+                                    const struct metadata_topic **ret)
 {
     if (!uuid_is_zero(&want->topic_id))
         return call_topic_by_id(call, image, ACL_DESCRIBE, &want->topic_id, ret);
@@ -196,7 +197,7 @@ static struct repeated *find_repeated(struct call *call)
 }
 
 /* Fills the entry of a topic that does not exist or that the principal may not describe. */
-static void fill_missing(struct call *call, const struct metadata_request_topic *want, int16_t error,
+static void fill_missing(struct call *call, const struct metadata_request_topic *want, enum kafka_error error,
                          response_topic *to)
 {
     const struct metadata_request *request = call->request;
@@ -218,7 +219,7 @@ static void fill_missing(struct call *call, const struct metadata_request_topic 
 }
 
 /* `errors` holds the result of auto-creation for each topic, and is NULL if none was attempted. */
-static bool fill_wanted_topics(const struct metadata_view *view, const int16_t *errors,
+static bool fill_wanted_topics(const struct metadata_view *view, const enum kafka_error *errors,
                                struct metadata_response *response)
 {
     struct call *call = view->call;
@@ -232,7 +233,7 @@ static bool fill_wanted_topics(const struct metadata_view *view, const int16_t *
         const struct metadata_request_topic *want = &request->topics[i];
         response_topic *to = &response->topics[response->topics_count];
         const struct metadata_topic *topic = NULL;
-        int16_t error;
+        enum kafka_error error;
 
         if (repeated[i].first != (uint32_t)i)
             continue;
@@ -281,7 +282,7 @@ static void refuse_metadata(struct call *call)
     call_respond(call, &response);
 }
 
-static void respond_metadata(struct call *call, const int16_t *errors)
+static void respond_metadata(struct call *call, const enum kafka_error *errors)
 {
     const struct metadata_request *request = call->request;
     struct metadata_view view = {.call = call, .image = call_image(call)};
@@ -310,7 +311,7 @@ struct missing_topics {
     struct metadata_new_topic *topics;
     int32_t *wanted; /* their indexes in the request */
     unsigned count;
-    int16_t *errors; /* one for each topic of the request */
+    enum kafka_error *errors; /* one for each topic of the request */
 };
 
 static void respond_auto_created_topics(struct metadata_op *op)
@@ -347,7 +348,7 @@ static void create_missing(struct call *call)
     struct missing_topics *missing = arena_alloc_zero(call->arena, sizeof *missing);
     struct metadata_new_topic *topics =
         arena_array(call->arena, (size_t)request->topics_count, sizeof *topics);
-    int16_t *errors = arena_array(call->arena, (size_t)request->topics_count, sizeof *errors);
+    enum kafka_error *errors = arena_array(call->arena, (size_t)request->topics_count, sizeof *errors);
     int32_t *wanted = arena_array(call->arena, (size_t)request->topics_count, sizeof *wanted);
     const struct repeated *repeated = find_repeated(call);
     enum acl_operation operation =

@@ -55,7 +55,7 @@ static void run_request(struct mail *mail)
 {
     struct shard_request *request = CONTAINER_OF(mail, struct shard_request, mail);
     struct slot *slot = coordinator_slot(request->thread->coordinator, request->partition);
-    int16_t error = slot == NULL ? KAFKA_COORDINATOR_NOT_AVAILABLE : slot_status(slot);
+    enum kafka_error error = slot == NULL ? KAFKA_COORDINATOR_NOT_AVAILABLE : slot_status(slot);
 
     if (error != KAFKA_NONE) {
         request->sent(request, error);
@@ -67,7 +67,8 @@ static void run_request(struct mail *mail)
         slot_flush(slot);
 }
 
-int16_t coordinator_submit(struct coordinator *coordinator, int32_t partition, struct shard_request *request)
+enum kafka_error coordinator_submit(struct coordinator *coordinator, int32_t partition,
+                                    struct shard_request *request)
 {
     if (partition < 0 || !coordinator_run(coordinator))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
@@ -131,7 +132,7 @@ struct image_update {
     struct mail mail;
     struct shard_thread *thread;
     const struct metadata_image *image; /* a reference */
-    bool is_applied;                    /* the partition table has applied the image, so slots may be assigned */
+    bool is_applied; /* the partition table has applied the image, so slots may be assigned */
     uint32_t deleted_count;
     struct str deleted[]; /* topic names, stored in the same allocation */
 };

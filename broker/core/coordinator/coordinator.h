@@ -11,6 +11,7 @@
 #include "common/meter/durations.h"
 #include "common/os/workers.h"
 #include "common/status.h"
+#include "protocol/error_codes.h"
 
 struct coordinator;
 struct metadata;
@@ -80,8 +81,8 @@ int32_t coordinator_broker_of(struct metadata *metadata, const char *topic, stru
 /* Runs the request on its shard, which finally calls `sent` on the shard's thread. Any thread. Returns an
  * error, and never calls `sent`, if the topic does not exist (partition -1) or the coordinator has
  * stopped. */
-MUST_CHECK int16_t coordinator_submit(struct coordinator *coordinator, int32_t partition,
-                                      struct shard_request *request);
+MUST_CHECK enum kafka_error coordinator_submit(struct coordinator *coordinator, int32_t partition,
+                                               struct shard_request *request);
 
 /* Counts for the metrics. Any thread may read them. */
 struct coordinator_counts {

@@ -4,6 +4,7 @@
 
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/partition/partition.h"
+#include "protocol/error_codes.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -15,7 +16,7 @@ struct metadata_partition;
 struct slot_commit {
     struct pending_ack ack;
     struct partition *partition; /* a reference */
-    int16_t error;
+    enum kafka_error error;
     struct mail ended;
     uint64_t turn;          /* the shard's last turn before the wait */
     int64_t first_write_us; /* when the first of the awaited writes began */
@@ -103,9 +104,9 @@ void slot_resign(struct slot *slot, const struct metadata_partition *assigned);
 /* Resets the slot after its partition was deleted. A new partition may take its place. */
 void slot_forget(struct slot *slot);
 /* Returns KAFKA_NONE if slot->shard accepts requests, and otherwise the error for them. */
-int16_t slot_status(const struct slot *slot);
+enum kafka_error slot_status(const struct slot *slot);
 /* Discards the shard as invalid. It is reloaded a second later. */
-void slot_fail(struct slot *slot, int16_t error);
+void slot_fail(struct slot *slot, enum kafka_error error);
 /* Flushes the shard's outbox. A failure discards the shard. */
 void slot_flush(struct slot *slot);
 /* Runs due timers, flushes, and starts a load if needed. Returns the time at which to call it again. */
@@ -120,7 +121,8 @@ void slot_cancel_commit(struct slot *slot);
 
 /* Callbacks for struct shard_env; `arg` is the coordinator. */
 bool slot_is_writable(void *arg, const struct shard *shard);
-int16_t slot_write(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes, uint32_t txn_guard);
-int16_t slot_write_marker(void *arg, struct shard *shard, const struct txn_marker *marker);
+enum kafka_error slot_write(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes,
+                            uint32_t txn_guard);
+enum kafka_error slot_write_marker(void *arg, struct shard *shard, const struct txn_marker *marker);
 
 #endif

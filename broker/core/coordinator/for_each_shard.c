@@ -21,7 +21,7 @@ static void run_shard_call(struct shard *shard, struct shard_request *request)
     request->sent(request, KAFKA_NONE);
 }
 
-static void shard_call_done(struct shard_request *request, int16_t error)
+static void shard_call_done(struct shard_request *request, enum kafka_error error)
 {
     (void)error;
     completion_signal(&CONTAINER_OF(request, struct shard_call, request)->done);

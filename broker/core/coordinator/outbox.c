@@ -109,7 +109,7 @@ void shard_end_operation_if_large(struct shard *shard)
         shard_end_operation(shard);
 }
 
-static int16_t write_outbox_batch(struct shard *shard, uint32_t txn_guard)
+static enum kafka_error write_outbox_batch(struct shard *shard, uint32_t txn_guard)
 {
     struct str batch;
 
@@ -156,10 +156,10 @@ static enum pst_status add_operation(struct shard *shard, size_t at, size_t end,
 }
 
 /* Writes the operations before `to`, each batch with as many as fit; a larger one gets a batch of its own. */
-static int16_t write_records(struct shard *shard, size_t to)
+static enum kafka_error write_records(struct shard *shard, size_t to)
 {
     int64_t now_ms = shard_now_ms(shard);
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
     size_t end;
 
     if (to == 0)
@@ -181,22 +181,23 @@ static int16_t write_records(struct shard *shard, size_t to)
 }
 
 /* Returns true for an error that concerns one producer, not the shard. */
-static bool is_fencing_error(int16_t error)
+static bool is_fencing_error(enum kafka_error error)
 {
     return error == KAFKA_INVALID_PRODUCER_EPOCH || error == KAFKA_INVALID_TXN_STATE ||
            error == KAFKA_TRANSACTION_COORDINATOR_FENCED || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 }
 
 /* Maps a write error for the client, which must look for a coordinator rather than a partition leader. */
-static int16_t error_for_request(int16_t error)
+static enum kafka_error error_for_request(enum kafka_error error)
 {
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER ? KAFKA_NOT_COORDINATOR : error;
 }
 
-int16_t shard_commit_txn(struct shard *shard, int64_t producer_id, int16_t producer_epoch, uint32_t txn_guard)
+enum kafka_error shard_commit_txn(struct shard *shard, int64_t producer_id, int16_t producer_epoch,
+                                  uint32_t txn_guard)
 {
     size_t at = shard->operation_at;
-    int16_t error = shard->failure;
+    enum kafka_error error = shard->failure;
 
     if (at == OPERATION_NONE || error != KAFKA_NONE)
         return error_for_request(error);
@@ -215,9 +216,9 @@ int16_t shard_commit_txn(struct shard *shard, int64_t producer_id, int16_t produ
     return error_for_request(error);
 }
 
-int16_t shard_write_marker(struct shard *shard, const struct txn_marker *marker)
+enum kafka_error shard_write_marker(struct shard *shard, const struct txn_marker *marker)
 {
-    int16_t error = shard->failure;
+    enum kafka_error error = shard->failure;
 
     if (error == KAFKA_NONE)
         error = write_records(shard, shard->records.length);
@@ -237,7 +238,7 @@ void shard_respond(struct shard *shard, struct shard_request *request, const voi
     shard_done(shard, request);
 }
 
-void shard_refuse(struct shard *shard, struct shard_request *request, int16_t error)
+void shard_refuse(struct shard *shard, struct shard_request *request, enum kafka_error error)
 {
     request->error = error;
     shard_done(shard, request);
@@ -249,7 +250,7 @@ void shard_done(struct shard *shard, struct shard_request *request)
     list_push_back(&shard->responses, &request->link);
 }
 
-void outbox_send(struct shard *shard, uint64_t turn, int16_t error)
+void outbox_send(struct shard *shard, uint64_t turn, enum kafka_error error)
 {
     while (!list_is_empty(&shard->responses)) {
         struct shard_request *request = CONTAINER_OF(shard->responses.next, struct shard_request, link);
@@ -268,7 +269,7 @@ bool shard_is_full(const struct shard *shard)
     return shard->records.length >= shard->env->batch_bytes_max;
 }
 
-void shard_fail(struct shard *shard, int16_t error)
+void shard_fail(struct shard *shard, enum kafka_error error)
 {
     if (shard->failure == KAFKA_NONE)
         shard->failure = error;
@@ -282,7 +283,7 @@ static bool is_turn_used(const struct shard *shard)
             CONTAINER_OF(shard->responses.previous, struct shard_request, link)->turn == shard->turn);
 }
 
-int16_t shard_flush(struct shard *shard)
+enum kafka_error shard_flush(struct shard *shard)
 {
     do {
         BUG_ON(shard->operation_at != OPERATION_NONE && shard->failure == KAFKA_NONE);

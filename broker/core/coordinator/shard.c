@@ -32,7 +32,7 @@ enum pst_status shard_new(const struct shard_env *env, int32_t partition, struct
     return PST_OK;
 }
 
-void shard_free(struct shard *shard, int16_t error)
+void shard_free(struct shard *shard, enum kafka_error error)
 {
     if (shard == NULL)
         return;
@@ -118,7 +118,7 @@ void shard_committed(struct shard *shard, int64_t end_offset, uint64_t turn)
     shard->committed_turn = turn;
 }
 
-void shard_fail_responses(struct shard *shard, uint64_t turn, int16_t error)
+void shard_fail_responses(struct shard *shard, uint64_t turn, enum kafka_error error)
 {
     outbox_send(shard, turn, error);
 }

@@ -19,6 +19,7 @@
 #include "common/os/clock.h"
 #include "common/os/mailbox.h"
 #include "common/os/workers.h"
+#include "protocol/error_codes.h"
 #include "protocol/message.h"
 #include "protocol/record_batch.h"
 
@@ -42,7 +43,7 @@ struct shard_kind {
     /* Creates shard->state. After PST_NOMEM nothing is left to free. */
     enum pst_status (*open)(struct shard *shard);
     /* Frees shard->state, and fails the requests that wait in it with `error`. */
-    void (*close)(struct shard *shard, int16_t error);
+    void (*close)(struct shard *shard, enum kafka_error error);
     /* Applies one record of the log; records come in order. Skips unknown record types. Fails with
      * PST_CORRUPT for a record that Kafka would not write, or with PST_NOMEM. */
     enum pst_status (*replay)(struct shard *shard, const struct record_batch_info *batch,
@@ -63,12 +64,13 @@ struct shard_env {
     /* Appends one batch to the partition's log, and calls shard_await unless that already commits it.
      * txn_guard is the log_append field for a transactional batch, or 0. Returns KAFKA_NONE, or the error
      * for the waiting responses. */
-    int16_t (*write)(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes, uint32_t txn_guard);
+    enum kafka_error (*write)(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes,
+                              uint32_t txn_guard);
     /* Returns true if the ISR is large enough to commit a write now. If NULL, it always is. */
     bool (*is_writable)(void *arg, const struct shard *shard);
     void (*start_task)(void *arg, int32_t partition, struct shard_task *task);
     /* Like `write`, for a transaction marker. */
-    int16_t (*write_marker)(void *arg, struct shard *shard, const struct txn_marker *marker);
+    enum kafka_error (*write_marker)(void *arg, struct shard *shard, const struct txn_marker *marker);
     void *arg;
     const void *context; /* passed to the shard kind */
     /* Operations share a batch up to this size. shard_commit rejects a larger operation. */
@@ -96,21 +98,21 @@ struct shard_request {
     /* The final callback. With KAFKA_NONE the records are committed and the response may be sent. With an
      * error the request was rejected or its records were not written, and the stored response must not be
      * sent. It may free the request. */
-    void (*sent)(struct shard_request *request, int16_t error);
+    void (*sent)(struct shard_request *request, enum kafka_error error);
 
     /* private */
     struct mail mail;
     struct list link;
     struct shard_thread *thread;
     int32_t partition;
-    int16_t error;
+    enum kafka_error error;
     uint64_t turn; /* the turn in which the request ended */
 };
 
 /* Ends a request with a response. */
 void shard_respond(struct shard *shard, struct shard_request *request, const void *response);
 /* Ends a request with an error code, from which its owner builds the response. */
-void shard_refuse(struct shard *shard, struct shard_request *request, int16_t error);
+void shard_refuse(struct shard *shard, struct shard_request *request, enum kafka_error error);
 /* Ends a request without a response. This is for parts of a larger request, whose owner collects the
  * results. */
 void shard_done(struct shard *shard, struct shard_request *request);
@@ -169,7 +171,7 @@ struct shard {
     size_t operation_at;   /* start of the open operation, or OPERATION_NONE */
     struct list responses; /* struct shard_request, oldest first */
     struct record_batch_builder *builder;
-    int16_t failure; /* KAFKA_NONE, or why the state is invalid */
+    enum kafka_error failure; /* KAFKA_NONE, or why the state is invalid */
 
     /* Commits. Each flush ends a turn, whose responses are sent once its records are committed. */
     uint64_t turn;           /* the current turn, starting at 1 */
@@ -183,7 +185,7 @@ struct shard {
 /* Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status shard_new(const struct shard_env *env, int32_t partition, struct shard **ret);
 /* Fails the requests that wait in the shard with `error`. Accepts NULL. */
-void shard_free(struct shard *shard, int16_t error);
+void shard_free(struct shard *shard, enum kafka_error error);
 
 /* See struct shard_kind. */
 MUST_CHECK enum pst_status shard_replay(struct shard *shard, const struct record_batch_info *batch,
@@ -204,7 +206,7 @@ void shard_set_image(struct shard *shard, const struct metadata_image *image);
 bool shard_is_full(const struct shard *shard);
 /* Writes the records, and sends the responses that need not wait for a commit. After an error the caller
  * must free the shard, passing that error for the remaining responses. */
-MUST_CHECK int16_t shard_flush(struct shard *shard);
+MUST_CHECK enum kafka_error shard_flush(struct shard *shard);
 
 /* Holds back all responses from now on until the log is committed up to this offset. */
 void shard_await(struct shard *shard, int64_t end_offset);
@@ -218,11 +220,11 @@ static inline uint64_t shard_flushed_turn(const struct shard *shard)
 void shard_committed(struct shard *shard, int64_t end_offset, uint64_t turn);
 /* Fails the requests of the turns up to `turn`, because their commit takes too long. Their state changes
  * remain. */
-void shard_fail_responses(struct shard *shard, uint64_t turn, int16_t error);
+void shard_fail_responses(struct shard *shard, uint64_t turn, enum kafka_error error);
 
 /* Marks the state as invalid, e.g. when memory runs out in the middle of a change. shard_flush returns
  * this error. */
-void shard_fail(struct shard *shard, int16_t error);
+void shard_fail(struct shard *shard, enum kafka_error error);
 
 int64_t shard_now_ms(const struct shard *shard);  /* wall clock */
 int64_t shard_time_ms(const struct shard *shard); /* monotonic */
@@ -256,8 +258,8 @@ void shard_end_operation_if_large(struct shard *shard);
  * (the transaction has ended since the guard was taken), KAFKA_TRANSACTION_COORDINATOR_FENCED,
  * KAFKA_COORDINATOR_LOAD_IN_PROGRESS (the transaction is in doubt) and KAFKA_MESSAGE_TOO_LARGE mean that the
  * write was rejected and the state must stay unchanged. Any other error means that the shard has failed. */
-MUST_CHECK int16_t shard_commit_txn(struct shard *shard, int64_t producer_id, int16_t producer_epoch,
-                                    uint32_t txn_guard);
-MUST_CHECK int16_t shard_write_marker(struct shard *shard, const struct txn_marker *marker);
+MUST_CHECK enum kafka_error shard_commit_txn(struct shard *shard, int64_t producer_id, int16_t producer_epoch,
+                                             uint32_t txn_guard);
+MUST_CHECK enum kafka_error shard_write_marker(struct shard *shard, const struct txn_marker *marker);
 
 #endif

@@ -3,10 +3,11 @@
 #define PENSTOCK_BROKER_CORE_COORDINATOR_SHARD_INTERNAL_H
 
 #include "broker/core/coordinator/shard.h"
+#include "protocol/error_codes.h"
 
 void outbox_init(struct shard *shard);
 /* Sends the responses of the turns up to `turn`. If `error` is set, it replaces every response that is not
  * already an error. */
-void outbox_send(struct shard *shard, uint64_t turn, int16_t error);
+void outbox_send(struct shard *shard, uint64_t turn, enum kafka_error error);
 
 #endif

@@ -25,8 +25,8 @@ static enum pst_status load_slot(struct slot *slot)
     enum pst_status status = shard_new(&coordinator->env, slot->partition, &slot->fresh);
 
     if (status == PST_OK)
-        status = partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator), slot->partition,
-                               &partition);
+        status = partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator),
+                                      slot->partition, &partition);
     if (status != PST_OK)
         return status;
     status = shard_load(slot->fresh, partition, &slot->stop_loading);
@@ -149,7 +149,7 @@ void slot_forget(struct slot *slot)
 
 /* ---- serving ---- */
 
-int16_t slot_status(const struct slot *slot)
+enum kafka_error slot_status(const struct slot *slot)
 {
     if (slot->shard != NULL)
         return KAFKA_NONE;
@@ -158,7 +158,7 @@ int16_t slot_status(const struct slot *slot)
     return slot->loading ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS : KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
-void slot_fail(struct slot *slot, int16_t error)
+void slot_fail(struct slot *slot, enum kafka_error error)
 {
     if (error == KAFKA_NOT_LEADER_OR_FOLLOWER)
         LOG_INFO("coordinator.resigned", "topic=%s partition=%d epoch=%d",
@@ -172,7 +172,7 @@ void slot_fail(struct slot *slot, int16_t error)
 
 void slot_flush(struct slot *slot)
 {
-    int16_t error = shard_flush(slot->shard);
+    enum kafka_error error = shard_flush(slot->shard);
 
     slot->touched = false;
     if (error == KAFKA_NONE)

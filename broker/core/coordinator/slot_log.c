@@ -9,7 +9,7 @@
 #define REPLICATION_TIMEOUT_US                                                                               \
     5000000 /* how long clients wait for followers: Kafka's offsets.commit.timeout.ms */
 
-static int16_t error_of_write(enum append_outcome outcome)
+static enum kafka_error error_of_write(enum append_outcome outcome)
 {
     switch (outcome) {
     case APPEND_OK:
@@ -38,16 +38,16 @@ static void note_write(struct slot *slot, int64_t begun_us)
 }
 
 /* Appends a batch in the leader epoch in which the shard was loaded. */
-static int16_t append_to_slot(struct slot *slot, struct shard *shard, struct log_append *append)
+static enum kafka_error append_to_slot(struct slot *slot, struct shard *shard, struct log_append *append)
 {
     struct coordinator *coordinator = slot->coordinator;
     int64_t begun_us = clock_monotonic_us(coordinator->settings.clock);
     struct pending_ack ack;
     struct partition *partition;
-    int16_t error;
+    enum kafka_error error;
 
-    if (partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator), slot->partition,
-                      &partition) != PST_OK)
+    if (partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator),
+                             slot->partition, &partition) != PST_OK)
         return KAFKA_NOT_COORDINATOR;
     append->origin = APPEND_FROM_COORDINATOR;
     append->leader_epoch = shard->leader_epoch;
@@ -74,22 +74,23 @@ bool slot_is_writable(void *arg, const struct shard *shard)
     bool is_writable;
 
     if (!coordinator->settings.is_clustered ||
-        partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator), shard->partition,
-                      &partition) != PST_OK)
+        partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator),
+                             shard->partition, &partition) != PST_OK)
         return true; /* standalone, or the write itself will report the error */
     is_writable = partition_check_write(partition, true) != KAFKA_NOT_ENOUGH_REPLICAS;
     partition_unref(partition);
     return is_writable;
 }
 
-int16_t slot_write(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes, uint32_t txn_guard)
+enum kafka_error slot_write(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes,
+                            uint32_t txn_guard)
 {
     struct log_append append = {.bytes = batch, .size_bytes = size_bytes, .txn_guard = txn_guard};
 
     return append_to_slot(coordinator_slot(arg, shard->partition), shard, &append);
 }
 
-int16_t slot_write_marker(void *arg, struct shard *shard, const struct txn_marker *marker)
+enum kafka_error slot_write_marker(void *arg, struct shard *shard, const struct txn_marker *marker)
 {
     const struct coordinator *coordinator = arg;
     uint8_t batch[TXN_MARKER_BYTES];
@@ -136,7 +137,7 @@ static void commit_ended(struct mail *mail)
 }
 
 /* Any thread. */
-static void commit_done(struct pending_ack *ack, int16_t error)
+static void commit_done(struct pending_ack *ack, enum kafka_error error)
 {
     struct slot *slot = CONTAINER_OF(ack, struct slot, commit.ack);
 
@@ -156,8 +157,8 @@ void slot_await_commit(struct slot *slot)
         shard_fail_responses(slot->shard, shard_flushed_turn(slot->shard), KAFKA_COORDINATOR_NOT_AVAILABLE);
     if (commit->is_open)
         return;
-    if (partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator), slot->partition,
-                      &commit->partition) != PST_OK) {
+    if (partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator),
+                             slot->partition, &commit->partition) != PST_OK) {
         slot_fail(slot, KAFKA_NOT_COORDINATOR);
         return;
     }
@@ -183,8 +184,9 @@ void slot_cancel_commit(struct slot *slot)
     struct coordinator *coordinator = slot->coordinator;
     struct partition *partition;
 
-    if (!slot->commit.is_open || partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator),
-                                               slot->partition, &partition) != PST_OK)
+    if (!slot->commit.is_open ||
+        partition_table_find(coordinator->settings.partition_table, internal_topic(coordinator),
+                             slot->partition, &partition) != PST_OK)
         return; /* a deleted partition fails its pending acks itself */
     partition_cancel_ack(partition, &slot->commit.ack);
     partition_unref(partition);

@@ -16,7 +16,7 @@
 
 /* ---- JoinGroup ---- */
 
-static int16_t check_join_request(const struct shard *shard, const struct join_group_request *join)
+static enum kafka_error check_join_request(const struct shard *shard, const struct join_group_request *join)
 {
     if (join->group_id.length == 0)
         return KAFKA_INVALID_GROUP_ID;
@@ -30,7 +30,7 @@ void group_join(struct shard *shard, struct shard_request *request)
 {
     const struct join_group_request *join = request->body;
     struct group *group = group_find(shard, join->group_id);
-    int16_t error = check_join_request(shard, join);
+    enum kafka_error error = check_join_request(shard, join);
 
     if (error == KAFKA_NONE && group == NULL && join->member_id.length > 0)
         error = KAFKA_UNKNOWN_MEMBER_ID; /* only a new member may create a group */

@@ -31,7 +31,7 @@ static enum pst_status open_group_table(struct shard *shard)
     return PST_OK;
 }
 
-static void close_group_table(struct shard *shard, int16_t error)
+static void close_group_table(struct shard *shard, enum kafka_error error)
 {
     struct group_table *table = group_table(shard);
     size_t cursor = 0;

@@ -4,8 +4,8 @@
 #include "broker/core/log/log_internal.h"
 #include "common/codec/gzip_block.h"
 #include "common/minmax.h"
-#include "protocol/record_stream.h"
 #include "protocol/ops/scheduled/check.h"
+#include "protocol/record_stream.h"
 
 #include <stdlib.h>
 

@@ -81,8 +81,8 @@ struct log_config {
     bool compact;        /* cleanup.policy has "compact": records need keys */
     bool delete_expired; /* cleanup.policy has "delete" */
     bool cleanup_paused; /* no compaction, and no retention by time or size */
-    /* penstock.deliver.to is set: appends check the headers of protocol/ops/scheduled/headers.h, and retention
-     * stops at the offset of log_keep_from */
+    /* penstock.deliver.to is set: appends check the headers of protocol/ops/scheduled/headers.h, and
+     * retention stops at the offset of log_keep_from */
     bool schedules;
     bool scheduled_keys;            /* the target needs keys */
     int64_t scheduled_bytes_max;    /* the largest batch that the target accepts */

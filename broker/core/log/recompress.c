@@ -4,8 +4,8 @@
 
 #include "common/codec/compressor.h"
 #include "common/minmax.h"
-#include "protocol/record_stream.h"
 #include "protocol/ops/scheduled/check.h"
+#include "protocol/record_stream.h"
 
 #include <stdlib.h>
 

@@ -4,6 +4,7 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "protocol/acl.h"
+#include "protocol/error_codes.h"
 
 size_t metadata_acl_count(const struct metadata_image *image); /* any thread */
 
@@ -22,7 +23,7 @@ MUST_CHECK enum pst_status metadata_acl_read(struct str record, struct arena *sc
 
 struct metadata_new_acl {
     struct acl acl;
-    int16_t error; /* out */
+    enum kafka_error error; /* out */
     const char *error_text;
     bool is_new; /* out: the ACL did not exist before */
 };
@@ -33,7 +34,7 @@ void metadata_create_acls(struct metadata *md, struct metadata_new_acl *acls, un
 
 struct metadata_acl_deletion {
     struct acl filter;
-    int16_t error; /* out */
+    enum kafka_error error; /* out */
     const char *error_text;
     struct acl *deleted; /* out, in the arena; an ACL that matches several filters is listed for each */
     unsigned deleted_count;

@@ -3,6 +3,7 @@
 #define PENSTOCK_BROKER_CORE_METADATA_ALTERED_CREDENTIAL_H
 
 #include "common/str.h"
+#include "protocol/error_codes.h"
 
 struct metadata_altered_credential {
     struct str user;
@@ -12,7 +13,7 @@ struct metadata_altered_credential {
     int32_t iterations;
     struct str salt;
     struct str salted_password; /* from scram_salt_password */
-    int16_t error;              /* in and out, as in struct metadata_new_topic */
+    enum kafka_error error;     /* in and out, as in struct metadata_new_topic */
     const char *error_text;
 };
 

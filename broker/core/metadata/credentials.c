@@ -99,7 +99,8 @@ const struct user_scram_credential_record *metadata_credential_find(const struct
 
 /* ---- altering: rules, error codes and messages are those of Kafka's controller ---- */
 
-static void refuse_credential(struct metadata_altered_credential *credential, int16_t error, const char *text)
+static void refuse_credential(struct metadata_altered_credential *credential, enum kafka_error error,
+                              const char *text)
 {
     credential->error = error;
     credential->error_text = text;

@@ -137,7 +137,7 @@ end:
 }
 
 /* Maps the status of a commit to a Kafka error code and message. */
-static int16_t write_error(enum pst_status status, const char **ret_text)
+static enum kafka_error write_error(enum pst_status status, const char **ret_text)
 {
     *ret_text = NULL;
     switch (status) {
@@ -162,7 +162,7 @@ static int16_t write_error(enum pst_status status, const char **ret_text)
     }
 }
 
-int16_t local_write_end(struct local_write *write, bool validate_only, struct metadata_op *op)
+enum kafka_error local_write_end(struct local_write *write, bool validate_only, struct metadata_op *op)
 {
     enum pst_status status = PST_OK;
 

@@ -8,6 +8,7 @@
 #include "broker/core/metadata/files/local_log.h"
 #include "broker/core/metadata/image/record.h"
 #include "broker/core/metadata/metadata_internal.h"
+#include "protocol/error_codes.h"
 
 struct local_metadata {
     struct metadata md;
@@ -90,7 +91,7 @@ const struct metadata_image *local_write_image(const struct local_write *write);
 
 /* Commits the write (append, sync, publish), or abandons it if `validate_only` is set, and stores the outcome
  * in the operation. Returns the operation's error, for the caller to copy to the items. */
-int16_t local_write_end(struct local_write *write, bool validate_only, struct metadata_op *op);
+enum kafka_error local_write_end(struct local_write *write, bool validate_only, struct metadata_op *op);
 /* Validates a replica list that a client has chosen. Returns the error message, or NULL if the list is
  * valid. *factor is the length that all lists of a topic must share; pass 0 with the first list, which
  * sets it. */

@@ -11,7 +11,8 @@
 
 #include <stdlib.h>
 
-static void refuse_resource(struct metadata_altered_resource *resource, int16_t code, const char *text)
+static void refuse_resource(struct metadata_altered_resource *resource, enum kafka_error code,
+                            const char *text)
 {
     resource->error = code;
     resource->error_text = text;
@@ -164,8 +165,8 @@ static void change_one(struct metadata *md, struct metadata_altered_resource *re
         change_list(md, resource, change, draft, arena);
 }
 
-int16_t metadata_changes_fault(const struct metadata_altered_resource *resource, struct arena *arena,
-                               const char **ret_text)
+enum kafka_error metadata_changes_fault(const struct metadata_altered_resource *resource, struct arena *arena,
+                                        const char **ret_text)
 {
     size_t count = (size_t)resource->change_count;
     struct str *names = arena_array(arena, count, sizeof *names);
@@ -275,8 +276,8 @@ static void add_changes(struct local_write *write, const struct metadata_altered
     }
 }
 
-static int16_t check_topic_change(const struct metadata_configs *now, const struct draft *draft,
-                                  const char **ret_text)
+static enum kafka_error check_topic_change(const struct metadata_configs *now, const struct draft *draft,
+                                           const char **ret_text)
 {
     const struct metadata_configs after = {
         .type = METADATA_RESOURCE_TOPIC, .count = draft->count, .configs = draft->configs};
@@ -292,7 +293,7 @@ static void alter_resource(struct metadata *md, struct local_write *write,
     const struct metadata_configs *now = metadata_configs_find(md->image, resource->type, resource->name);
     struct draft draft = {.base = resource->replace ? NULL : now};
     const char *text = NULL;
-    int16_t code = KAFKA_NONE;
+    enum kafka_error code = KAFKA_NONE;
 
     check_resource(md, resource, arena);
     if (resource->error == KAFKA_NONE)

@@ -9,7 +9,8 @@
 
 #include <stdlib.h>
 
-static void refuse_reassignment(struct metadata_reassignment *wanted, int16_t error, const char *text)
+static void refuse_reassignment(struct metadata_reassignment *wanted, enum kafka_error error,
+                                const char *text)
 {
     wanted->error = error;
     wanted->error_text = text;

@@ -85,7 +85,7 @@ static const struct {
     {"connection_creation_rate", WHOLE_INT, true},
 };
 
-static void refuse_quota(struct metadata_altered_quota *quota, int16_t error, const char *text)
+static void refuse_quota(struct metadata_altered_quota *quota, enum kafka_error error, const char *text)
 {
     quota->error = error;
     quota->error_text = text;

@@ -20,7 +20,8 @@
 #define TOPIC_NAME_LENGTH_MAX     249u
 #define PARTITIONS_OF_REQUEST_MAX 10000 /* the limit of Kafka's ReplicationControlManager */
 
-static void refuse_topic(int16_t *error, const char **error_text, int16_t code, const char *text)
+static void refuse_topic(enum kafka_error *error, const char **error_text, enum kafka_error code,
+                         const char *text)
 {
     *error = code;
     *error_text = text;
@@ -292,7 +293,7 @@ static void check_configs(struct metadata *md, struct metadata_new_topic *topic,
     uint32_t all = (uint32_t)topic->config_count;
     unsigned count = 0;
     const char *text = NULL;
-    int16_t code;
+    enum kafka_error code;
 
     if (topic->config_count <= 0)
         return;

@@ -1,11 +1,11 @@
 #include "broker/core/metadata/metadata_internal.h"
 
 #include "broker/core/metadata/files/local_source.h"
+#include "broker/core/peers/in_cluster.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
 #include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +16,8 @@ enum pst_status metadata_open(const struct metadata_settings *settings, struct m
                               char **ret_text)
 {
     *ret_text = NULL;
-    return in_cluster(settings->peers) ? quorum_open(settings, ret, ret_text) : local_open(settings, ret, ret_text);
+    return in_cluster(settings->peers) ? quorum_open(settings, ret, ret_text)
+                                       : local_open(settings, ret, ret_text);
 }
 
 void metadata_close(struct metadata *md)
@@ -173,7 +174,8 @@ void metadata_complete(struct metadata *md, struct metadata_op *op)
     md->is_completing = false;
 }
 
-void metadata_complete_with(struct metadata *md, struct metadata_op *op, int16_t error, const char *text)
+void metadata_complete_with(struct metadata *md, struct metadata_op *op, enum kafka_error error,
+                            const char *text)
 {
     op->error = error;
     op->error_text = text;

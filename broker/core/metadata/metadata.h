@@ -21,6 +21,7 @@
 #include "common/status.h"
 #include "common/str.h"
 #include "common/uuid.h"
+#include "protocol/error_codes.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -36,9 +37,9 @@ struct metadata_config_rules {
     void *arg;
     /* Validates the settings that a resource will have after a change (only explicit settings, sorted by
      * name). Returns KAFKA_NONE, or an error code with a message in *ret_text, allocated in the arena. */
-    int16_t (*check)(void *arg, enum metadata_resource type, struct str name,
-                     const struct metadata_config *configs, unsigned count, struct arena *arena,
-                     const char **ret_text);
+    enum kafka_error (*check)(void *arg, enum metadata_resource type, struct str name,
+                              const struct metadata_config *configs, unsigned count, struct arena *arena,
+                              const char **ret_text);
     /* Returns true if the config is a list, to which APPEND and SUBTRACT apply. *ret_default receives its
      * value when it is not set. */
     bool (*is_list)(void *arg, enum metadata_resource type, struct str name, struct arena *arena,
@@ -153,7 +154,7 @@ struct metadata_op {
     void (*done)(struct metadata_op *op);
 
     /* results, set before `done` */
-    int16_t error;          /* KAFKA_NONE, or why nothing was changed (protocol/error_codes.h) */
+    enum kafka_error error; /* KAFKA_NONE, or why nothing was changed (protocol/error_codes.h) */
     const char *error_text; /* the error message: static, or in the caller's arena */
 
     /* private to the provider */
@@ -199,7 +200,7 @@ struct metadata_new_topic {
     const struct metadata_config *configs;
     int32_t config_count;
     /* in and out; if not KAFKA_NONE on entry, the caller has rejected the topic and it is skipped */
-    int16_t error;
+    enum kafka_error error;
     const char *error_text; /* static or in the arena; may be NULL */
     /* out, if error is KAFKA_NONE */
     struct uuid id; /* zero with validate_only */
@@ -216,7 +217,7 @@ struct metadata_deleted_topic {
     /* in: the name, or the id if the name is null */
     struct str name;
     struct uuid id;
-    int16_t error; /* in and out, as above */
+    enum kafka_error error; /* in and out, as above */
     const char *error_text;
 };
 
@@ -230,7 +231,7 @@ struct metadata_more_partitions {
     const struct metadata_assignment
         *assignments;         /* for the new partitions, in order; `partition` is ignored */
     int32_t assignment_count; /* -1: automatic placement */
-    int16_t error;            /* in and out, as above */
+    enum kafka_error error;   /* in and out, as above */
     const char *error_text;
 };
 
@@ -255,9 +256,9 @@ struct metadata_altered_resource {
     struct str name; /* a topic, a group, a node id in decimal, or "" for the cluster-wide default */
     const struct metadata_config_change *changes;
     int32_t change_count;
-    bool replace;  /* AlterConfigs: omitted settings revert to their defaults; every op is SET */
-    bool done;     /* skip this resource: the caller has altered it by other means */
-    int16_t error; /* in and out, as above */
+    bool replace;           /* AlterConfigs: omitted settings revert to their defaults; every op is SET */
+    bool done;              /* skip this resource: the caller has altered it by other means */
+    enum kafka_error error; /* in and out, as above */
     const char *error_text;
 };
 
@@ -265,8 +266,8 @@ struct metadata_altered_resource {
 
 /* Checks the rules that apply to every resource type: no null values and no duplicate names. Returns a
  * Kafka error code. */
-int16_t metadata_changes_fault(const struct metadata_altered_resource *resource, struct arena *arena,
-                               const char **ret_text);
+enum kafka_error metadata_changes_fault(const struct metadata_altered_resource *resource, struct arena *arena,
+                                        const char **ret_text);
 /* The caller has already rejected duplicate resources. */
 void metadata_alter_configs(struct metadata *md, struct metadata_altered_resource *resources, unsigned count,
                             bool validate_only, struct arena *arena, struct metadata_op *op);
@@ -281,8 +282,8 @@ struct metadata_reassignment {
     struct str topic;
     int32_t partition;
     const int32_t *replicas;
-    int32_t replica_count; /* -1: cancels the reassignment in progress */
-    int16_t error;         /* out */
+    int32_t replica_count;  /* -1: cancels the reassignment in progress */
+    enum kafka_error error; /* out */
     const char *error_text;
 };
 

@@ -8,6 +8,7 @@
 #include "broker/core/metadata/image/image_change.h"
 #include "broker/core/metadata/metadata.h"
 #include "common/buf.h"
+#include "protocol/error_codes.h"
 
 #include <pthread.h>
 
@@ -102,6 +103,7 @@ MUST_CHECK enum pst_status metadata_encode_snapshot(const struct snapshot_source
  * completes only after that call has returned, so a long chain of operations needs no deep stack. */
 void metadata_complete(struct metadata *md, struct metadata_op *op);
 /* Sets the operation's result and completes it, for an operation that writes nothing. */
-void metadata_complete_with(struct metadata *md, struct metadata_op *op, int16_t error, const char *text);
+void metadata_complete_with(struct metadata *md, struct metadata_op *op, enum kafka_error error,
+                            const char *text);
 
 #endif

@@ -112,7 +112,7 @@ static void end_own_topic_creation(struct metadata_op *op)
 {
     struct own_topic_creation *creation = CONTAINER_OF(op, struct own_topic_creation, op);
     const struct metadata_new_topic *topic = &creation->topic;
-    int16_t error = op->error != KAFKA_NONE ? op->error : topic->error;
+    enum kafka_error error = op->error != KAFKA_NONE ? op->error : topic->error;
     const char *text = op->error != KAFKA_NONE ? op->error_text : topic->error_text;
 
     if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS)

@@ -15,7 +15,7 @@
 static void end_wait(struct quorum_metadata *quorum, struct quorum_wait *wait)
 {
     struct metadata_op *op = wait->op;
-    int16_t error = wait->error;
+    enum kafka_error error = wait->error;
     const char *text = wait->text;
 
     list_remove(&wait->link);
@@ -201,7 +201,7 @@ static void on_caught_up(void *arg)
     workers_submit(quorum->md.settings.control, &quorum->events.caught_up);
 }
 
-static void on_registered(void *arg, int16_t error, const char *text, int64_t epoch)
+static void on_registered(void *arg, enum kafka_error error, const char *text, int64_t epoch)
 {
     struct quorum_metadata *quorum = arg;
 

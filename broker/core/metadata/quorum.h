@@ -10,6 +10,7 @@
 #include "broker/core/metadata/quorum_lifecycle.h"
 #include "broker/core/metadata/quorum_observer.h"
 #include "common/os/workers.h"
+#include "protocol/error_codes.h"
 
 struct quorum_metadata;
 
@@ -22,7 +23,7 @@ struct quorum_wait {
     void (*release)(struct quorum_wait *wait); /* called before the completion; may be NULL */
     /* the operation completes anyway at this time; INT64_MAX: never */
     int64_t until_us;
-    int16_t error;
+    enum kafka_error error;
     const char *text;
 };
 
@@ -41,7 +42,7 @@ struct quorum_feed {
 /* Events that the peers thread sends to the control thread. Each job is queued at most once at a time. */
 struct quorum_events {
     struct worker_job registered;
-    int16_t error;
+    enum kafka_error error;
     const char *text;
     int64_t epoch;
     struct worker_job caught_up;

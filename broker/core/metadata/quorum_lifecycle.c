@@ -60,7 +60,7 @@ struct broker_lifecycle {
     bool is_faulty; /* on_fault was called */
     int64_t leave_by_us;
     int64_t last_response_us; /* the time of the last response, or of the start of the shutdown */
-    int16_t refused;          /* the error of the last heartbeat */
+    enum kafka_error refused; /* the error of the last heartbeat */
     struct uuid offline[DIRECTORIES_MAX];
     unsigned offline_count;
     unsigned offline_acked; /* how many of them the controllers have acknowledged */
@@ -108,7 +108,7 @@ static void finish_leaving(struct broker_lifecycle *lifecycle)
 
 /* ---- registration ---- */
 
-static void end_registration(struct broker_lifecycle *lifecycle, int16_t error, int64_t epoch)
+static void end_registration(struct broker_lifecycle *lifecycle, enum kafka_error error, int64_t epoch)
 {
     lifecycle->stage = error == KAFKA_NONE ? LIFECYCLE_REGISTERED : LIFECYCLE_ENDED;
     lifecycle->epoch = epoch;
@@ -117,13 +117,13 @@ static void end_registration(struct broker_lifecycle *lifecycle, int16_t error, 
 }
 
 /* Returns true if the registration may succeed on a retry. */
-static bool registration_is_retriable(int16_t error)
+static bool registration_is_retriable(enum kafka_error error)
 {
     return error == KAFKA_DUPLICATE_BROKER_REGISTRATION || error == KAFKA_REQUEST_TIMED_OUT ||
            error == KAFKA_NOT_CONTROLLER || error == KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-static const char *refusal_text(int16_t error)
+static const char *refusal_text(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_DUPLICATE_BROKER_REGISTRATION:
@@ -162,7 +162,7 @@ static void note_registration(struct peer_request *request, link_err_t error, co
 {
     struct broker_lifecycle *lifecycle = CONTAINER_OF(request, struct broker_lifecycle, request);
     const struct broker_registration_response *response = message;
-    int16_t code = error == LINK_ERR_NONE ? response->error_code : KAFKA_REQUEST_TIMED_OUT;
+    enum kafka_error code = error == LINK_ERR_NONE ? response->error_code : KAFKA_REQUEST_TIMED_OUT;
 
     lifecycle->is_in_flight = false;
     if (code == KAFKA_NONE) {
@@ -267,7 +267,7 @@ static void begin_registration(void *arg)
 
 /* ---- heartbeats ---- */
 
-static void note_refused_heartbeat(struct broker_lifecycle *lifecycle, int16_t error)
+static void note_refused_heartbeat(struct broker_lifecycle *lifecycle, enum kafka_error error)
 {
     if (lifecycle->refused != error)
         LOG_ERROR("cluster.heartbeat", "node=%" PRId32 " epoch=%" PRId64 " reason=\"%s\"",

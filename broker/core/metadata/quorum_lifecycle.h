@@ -9,6 +9,7 @@
 #include "broker/core/metadata/image/registration.h"
 #include "broker/core/options/options.h"
 #include "broker/core/peers/peers.h"
+#include "protocol/error_codes.h"
 
 struct broker_lifecycle;
 
@@ -24,7 +25,7 @@ struct lifecycle_settings {
     int64_t (*applied_offset)(void *arg);
     /* The registration has ended. On success `error` is KAFKA_NONE and `epoch` is the broker epoch;
      * otherwise `text` says why it failed. */
-    void (*on_registered)(void *arg, int16_t error, const char *text, int64_t epoch);
+    void (*on_registered)(void *arg, enum kafka_error error, const char *text, int64_t epoch);
     /* The controllers know that this broker has seen its own registration. It is fenced, and other brokers
      * lead the partitions that its previous process led. */
     void (*on_caught_up)(void *arg);

@@ -69,7 +69,7 @@ static void free_call(struct quorum_wait *wait)
     free(call);
 }
 
-static void end_quorum_call(struct quorum_call *call, int16_t error, const char *text)
+static void end_quorum_call(struct quorum_call *call, enum kafka_error error, const char *text)
 {
     struct metadata *md = &call->quorum->md;
     struct metadata_op *op = call->wait.op;
@@ -89,7 +89,7 @@ static void run_quorum_response(struct worker_job *job)
 }
 
 /* Called from a response callback. Hands the call over to the control thread. */
-static void settle_call(struct quorum_call *call, int16_t error, const char *text)
+static void settle_call(struct quorum_call *call, enum kafka_error error, const char *text)
 {
     call->wait.error = error;
     call->wait.text = text;
@@ -319,7 +319,8 @@ static bool credentials_are_misdirected(const void *message)
     return response->results_count > 0 && response->results[0].error_code == KAFKA_NOT_CONTROLLER;
 }
 
-static int16_t credential_error(const struct alter_user_scram_credentials_response *response, struct str user)
+static enum kafka_error credential_error(const struct alter_user_scram_credentials_response *response,
+                                         struct str user)
 {
     for (int32_t i = 0; i < response->results_count; i++) {
         if (str_equal(response->results[i].user, user))
@@ -463,7 +464,7 @@ static void send_assignments(struct quorum_call *call);
 
 /* Returns the first error of the response. A partition that was moved or deleted is no error, because the
  * next image will show that. */
-static int16_t assignment_error(const struct assign_replicas_to_dirs_response *response)
+static enum kafka_error assignment_error(const struct assign_replicas_to_dirs_response *response)
 {
     for (int32_t d = 0; d < response->directories_count; d++) {
         for (int32_t t = 0; t < response->directories[d].topics_count; t++) {
@@ -471,7 +472,7 @@ static int16_t assignment_error(const struct assign_replicas_to_dirs_response *r
                 &response->directories[d].topics[t];
 
             for (int32_t p = 0; p < topic->partitions_count; p++) {
-                int16_t error = topic->partitions[p].error_code;
+                enum kafka_error error = topic->partitions[p].error_code;
 
                 if (error != KAFKA_NONE && error != KAFKA_UNKNOWN_TOPIC_ID &&
                     error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION && error != KAFKA_NOT_LEADER_OR_FOLLOWER)
@@ -486,7 +487,7 @@ static void directories_assigned(struct peer_request *request, link_err_t error,
                                  const void *response)
 {
     struct quorum_call *call = CONTAINER_OF(request, struct quorum_call, request);
-    int16_t code = error == LINK_ERR_NONE ? assignment_error(response) : KAFKA_REQUEST_TIMED_OUT;
+    enum kafka_error code = error == LINK_ERR_NONE ? assignment_error(response) : KAFKA_REQUEST_TIMED_OUT;
 
     (void)text;
     if (error != LINK_ERR_NONE)

@@ -190,7 +190,7 @@ static enum tail_advice truncate_quorum_tail(struct quorum_tail *tail, int32_t e
 
 /* ---- responses ---- */
 
-static enum tail_advice take_error(struct quorum_tail *tail, int16_t error)
+static enum tail_advice take_error(struct quorum_tail *tail, enum kafka_error error)
 {
     snprintf(tail->text, sizeof tail->text, "%s", kafka_error_text(error));
     switch (error) {

@@ -5,6 +5,7 @@
 #define PENSTOCK_BROKER_CORE_METADATA_QUOTAS_H
 
 #include "broker/core/metadata/metadata.h"
+#include "protocol/error_codes.h"
 
 struct metadata_quota_part {
     struct str type; /* "user", "client-id" or "ip" */
@@ -40,7 +41,7 @@ struct metadata_altered_quota {
     int32_t part_count;
     const struct metadata_quota_change *changes;
     int32_t change_count;
-    int16_t error; /* in and out, as in struct metadata_new_topic */
+    enum kafka_error error; /* in and out, as in struct metadata_new_topic */
     const char *error_text;
 };
 

@@ -445,9 +445,9 @@ void options_write_sample(struct buf *out)
 
     if (options_init(&defaults) != PST_OK)
         return;
-    buf_append_text(out,
-                    "# Penstock: every option with its default.  Made from broker/core/options/options.def by\n"
-                    "# `penstockd --sample-config`.  Lines are key=value; see penstockd(8).\n");
+    buf_append_text(
+        out, "# Penstock: every option with its default.  Made from broker/core/options/options.def by\n"
+             "# `penstockd --sample-config`.  Lines are key=value; see penstockd(8).\n");
     for (size_t i = 0; i < ROW_COUNT; i++) {
         buf_printf(out, "\n# %s", rows[i].text);
         if (rows[i].type == OPTION_TYPE_INT || rows[i].type == OPTION_TYPE_DOUBLE) {

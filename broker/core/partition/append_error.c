@@ -2,7 +2,7 @@
 
 #include "protocol/error_codes.h"
 
-int16_t error_of_append(enum append_outcome outcome)
+enum kafka_error error_of_append(enum append_outcome outcome)
 {
     switch (outcome) {
     case APPEND_OK:

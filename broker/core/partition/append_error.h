@@ -3,7 +3,8 @@
 #define PENSTOCK_BROKER_CORE_PARTITION_APPEND_ERROR_H
 
 #include "broker/core/log/log.h"
+#include "protocol/error_codes.h"
 
-int16_t error_of_append(enum append_outcome outcome);
+enum kafka_error error_of_append(enum append_outcome outcome);
 
 #endif

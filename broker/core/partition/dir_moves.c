@@ -149,8 +149,8 @@ static void on_directory_assigned(struct metadata_op *op)
 
     if (op->error != KAFKA_NONE) {
         report_move_failure(move, op->error_text);
-    } else if (partition_table_find_by_id(settings->partition_table, &move->topic_id, move->partition, &partition) ==
-               PST_OK) {
+    } else if (partition_table_find_by_id(settings->partition_table, &move->topic_id, move->partition,
+                                          &partition) == PST_OK) {
         if (!move->is_cancelled && !move->moves->stopping)
             switch_over(move, partition);
         partition_unref(partition);
@@ -167,8 +167,8 @@ static bool has_lost_records(const struct move *move)
     struct partition *partition;
     bool lost;
 
-    if (partition_table_find_by_id(move->moves->settings.partition_table, &move->topic_id, move->partition, &partition) !=
-        PST_OK)
+    if (partition_table_find_by_id(move->moves->settings.partition_table, &move->topic_id, move->partition,
+                                   &partition) != PST_OK)
         return false;
     lost = (atomic_load(&partition->faults) & (PARTITION_INCOMPLETE | PARTITION_HAS_GAPS)) != 0;
     partition_unref(partition);
@@ -284,7 +284,7 @@ static struct move *find_move(struct dir_moves *moves, const struct partition *p
 
 /* ---- public functions ---- */
 
-static int16_t find_dir(const struct log_manager *logs, struct str path, unsigned *ret)
+static enum kafka_error find_dir(const struct log_manager *logs, struct str path, unsigned *ret)
 {
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
         const struct log_dir *dir = log_manager_dir(logs, i);
@@ -296,7 +296,7 @@ static int16_t find_dir(const struct log_manager *logs, struct str path, unsigne
     return KAFKA_LOG_DIR_NOT_FOUND;
 }
 
-static int16_t begin_to(struct dir_moves *moves, const struct partition *partition, unsigned dir)
+static enum kafka_error begin_to(struct dir_moves *moves, const struct partition *partition, unsigned dir)
 {
     struct move *move = find_move(moves, partition);
 
@@ -315,10 +315,10 @@ static int16_t begin_to(struct dir_moves *moves, const struct partition *partiti
     return begin_move(moves, partition, dir) == PST_OK ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
 }
 
-static int16_t begin_of(struct dir_moves *moves, struct str topic, int32_t index, unsigned dir)
+static enum kafka_error begin_of(struct dir_moves *moves, struct str topic, int32_t index, unsigned dir)
 {
     struct partition *partition;
-    int16_t error;
+    enum kafka_error error;
 
     if (partition_table_find(moves->settings.partition_table, topic, index, &partition) != PST_OK)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -327,10 +327,10 @@ static int16_t begin_of(struct dir_moves *moves, struct str topic, int32_t index
     return error;
 }
 
-int16_t dir_moves_begin(struct dir_moves *moves, struct str topic, int32_t index, struct str path)
+enum kafka_error dir_moves_begin(struct dir_moves *moves, struct str topic, int32_t index, struct str path)
 {
     unsigned dir;
-    int16_t error = find_dir(moves->settings.logs, path, &dir);
+    enum kafka_error error = find_dir(moves->settings.logs, path, &dir);
 
     if (snprintf(NULL, 0, "-%d.%032d" FUTURE_DIR_SUFFIX, index, 0) + topic.length > NAME_MAX)
         return KAFKA_INVALID_TOPIC_EXCEPTION;
@@ -386,7 +386,7 @@ static void resume(void *arg, struct str topic, int32_t partition, struct log_di
 {
     struct dir_moves *moves = arg;
     unsigned to;
-    int16_t error = find_dir(moves->settings.logs, str_of(log_dir_path(dir)), &to);
+    enum kafka_error error = find_dir(moves->settings.logs, str_of(log_dir_path(dir)), &to);
 
     if (error == KAFKA_NONE)
         error = begin_of(moves, topic, partition, to);

@@ -7,6 +7,7 @@
 #include "common/os/workers.h"
 #include "common/status.h"
 #include "common/str.h"
+#include "protocol/error_codes.h"
 
 #include <stdint.h>
 
@@ -40,7 +41,8 @@ void dir_moves_stop(struct dir_moves *moves);
 void dir_moves_free(struct dir_moves *moves);
 
 /* Starts a move, and cancels a move of the partition to a different directory. Returns a Kafka error code. */
-int16_t dir_moves_begin(struct dir_moves *moves, struct str topic, int32_t partition, struct str path);
+enum kafka_error dir_moves_begin(struct dir_moves *moves, struct str topic, int32_t partition,
+                                 struct str path);
 /* Cancels the moves of a deleted partition. Call it before deleting the log. `moves` is NULL early in
  * startup. */
 void dir_moves_forget(struct dir_moves *moves, const struct partition *partition);

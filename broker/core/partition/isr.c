@@ -282,11 +282,11 @@ static void note_progress(struct follower *follower, const struct follower_fetch
         follower->leader_end_at_fetch = end_offset;
 }
 
-int16_t isr_handle_fetch(struct replication *replication, const struct isr_env *env,
-                         const struct follower_fetch *fetch, const struct leader_log *log, int64_t now_ms,
-                         struct epoch_end *ret_diverging)
+enum kafka_error isr_handle_fetch(struct replication *replication, const struct isr_env *env,
+                                  const struct follower_fetch *fetch, const struct leader_log *log,
+                                  int64_t now_ms, struct epoch_end *ret_diverging)
 {
-    int16_t error =
+    enum kafka_error error =
         isr_check_leader(replication->role == REPLICA_LEADER, replication->leader_epoch, fetch->leader_epoch);
     struct follower *follower = find_follower(replication, fetch->replica_id);
 
@@ -360,8 +360,8 @@ bool isr_get_proposal(const struct replication *replication, const struct isr_en
     return true;
 }
 
-void isr_handle_response(struct replication *replication, const struct isr_proposal *proposal, int16_t error,
-                         const struct isr_committed *committed)
+void isr_handle_response(struct replication *replication, const struct isr_proposal *proposal,
+                         enum kafka_error error, const struct isr_committed *committed)
 {
     if (replication->role != REPLICA_LEADER || replication->isr_state != ISR_PROPOSED ||
         proposal->change != replication->isr_change)

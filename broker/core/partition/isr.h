@@ -113,7 +113,7 @@ struct epoch_end {
 
 /* Checks the leader epoch of a request, which is -1 if the request has none. Returns KAFKA_NONE,
  * NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH. */
-static inline int16_t isr_check_leader(bool is_leader, int32_t leader_epoch, int32_t request_epoch)
+static inline enum kafka_error isr_check_leader(bool is_leader, int32_t leader_epoch, int32_t request_epoch)
 {
     if (request_epoch != -1 && request_epoch != leader_epoch)
         return request_epoch < leader_epoch ? KAFKA_FENCED_LEADER_EPOCH : KAFKA_UNKNOWN_LEADER_EPOCH;
@@ -141,9 +141,9 @@ struct leader_log {
  * With KAFKA_NONE and ret_diverging->epoch >= 0, the follower's log has diverged and the response must
  * report that epoch. Otherwise the follower may read from its offset, the high watermark may be able to
  * advance, and isr_state may have become ISR_PROPOSED. */
-int16_t isr_handle_fetch(struct replication *replication, const struct isr_env *env,
-                         const struct follower_fetch *fetch, const struct leader_log *log, int64_t now_ms,
-                         struct epoch_end *ret_diverging);
+enum kafka_error isr_handle_fetch(struct replication *replication, const struct isr_env *env,
+                                  const struct follower_fetch *fetch, const struct leader_log *log,
+                                  int64_t now_ms, struct epoch_end *ret_diverging);
 /* Advances the high watermark as far as possible, and returns true if it moved. Call it after follower
  * fetches, controller responses and ticks, and after appends if no follower is in the ISR. */
 bool isr_advance_high_watermark(struct replication *replication, const struct isr_env *env,
@@ -191,8 +191,8 @@ bool isr_get_proposal(const struct replication *replication, const struct isr_en
 /* Handles an AlterPartition response. `error` is that of the partition or of the whole request;
  * `committed` is read only if there is no error. Afterwards the high watermark may be able to advance. If
  * isr_state is still ISR_PROPOSED, the caller must send the proposal again. */
-void isr_handle_response(struct replication *replication, const struct isr_proposal *proposal, int16_t error,
-                         const struct isr_committed *committed);
+void isr_handle_response(struct replication *replication, const struct isr_proposal *proposal,
+                         enum kafka_error error, const struct isr_committed *committed);
 
 /* ---- as follower ---- */
 
@@ -200,7 +200,7 @@ void isr_handle_response(struct replication *replication, const struct isr_propo
 struct follow_response {
     int32_t leader_epoch; /* this and `offset` are copied from the request */
     int64_t offset;
-    int16_t error;
+    enum kafka_error error;
     int64_t high_watermark;
     int64_t log_start_offset;
     int32_t diverging_epoch; /* -1 if the logs have not diverged */

@@ -16,6 +16,7 @@
 #include "common/list.h"
 #include "common/str.h"
 #include "common/uuid.h"
+#include "protocol/error_codes.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -50,10 +51,11 @@ struct partition {
     size_t topic_length; /* of the name, in bytes */
     struct uuid topic_id;
     int32_t index;
-    bool internal;                    /* the topic of a coordinator */
-    _Atomic bool deleted;             /* set before the log is deleted */
-    _Atomic uint8_t throttled;        /* one bit per enum throttled_side; written by the control thread */
-    _Atomic bool has_schema_checks;   /* see broker/services/schemas/schema_gate.h; written by the control thread */
+    bool internal;             /* the topic of a coordinator */
+    _Atomic bool deleted;      /* set before the log is deleted */
+    _Atomic uint8_t throttled; /* one bit per enum throttled_side; written by the control thread */
+    _Atomic bool
+        has_schema_checks; /* see broker/services/schemas/schema_gate.h; written by the control thread */
     _Atomic bool has_hanging_txn;     /* see broker/core/server/txn_watch.h */
     _Atomic uint64_t written_bytes;   /* batch bytes appended since startup */
     _Atomic uint64_t written_records; /* offsets assigned as the leader since startup */
@@ -168,10 +170,10 @@ static inline int32_t partition_leader_epoch(const struct partition *partition)
 
 /* Checks a request that only the leader may serve. `client_epoch` is the leader epoch in the request, or
  * -1. Returns KAFKA_NONE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH. */
-int16_t partition_check_leader(const struct partition *partition, int32_t client_epoch);
+enum kafka_error partition_check_leader(const struct partition *partition, int32_t client_epoch);
 /* Checks whether the partition accepts records; `replicated` means acks=all. Returns KAFKA_NONE,
  * UNKNOWN_TOPIC_OR_PARTITION (deleted), NOT_LEADER_OR_FOLLOWER or NOT_ENOUGH_REPLICAS. */
-int16_t partition_check_write(const struct partition *partition, bool replicated);
+enum kafka_error partition_check_write(const struct partition *partition, bool replicated);
 
 /* ---- records ---- */
 
@@ -217,13 +219,13 @@ struct pending_ack {
     /* `error` is KAFKA_NONE, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT or NOT_LEADER_OR_FOLLOWER. The last
      * means that leadership was lost first, so the fate of the records is unknown. Runs on any thread
      * without locks, possibly before partition_await_ack returns. It must not block, and may free the ack. */
-    void (*done)(struct pending_ack *ack, int16_t error);
+    void (*done)(struct pending_ack *ack, enum kafka_error error);
     /* private */
     struct partition *partition;
     unsigned pin;
     struct log_flush_waiter flush;
     struct list link; /* in the partition's list of pending acks */
-    int16_t error;
+    enum kafka_error error;
 };
 
 /* Returns the pending ack for an append that ended with APPEND_OK or APPEND_DUPLICATE. It uses only the
@@ -301,8 +303,9 @@ struct log *partition_exchange_log(struct partition *partition, struct log *log)
  * waits for records. Returns the error for the response, or KAFKA_NONE. With KAFKA_NONE and
  * ret_diverging->epoch >= 0, the follower's log has diverged and the response must report that epoch.
  * Otherwise the follower may read VIEW_END from its offset. */
-int16_t partition_handle_follower_fetch(struct partition *partition, const struct follower_fetch *fetch,
-                                        struct epoch_end *ret_diverging);
+enum kafka_error partition_handle_follower_fetch(struct partition *partition,
+                                                 const struct follower_fetch *fetch,
+                                                 struct epoch_end *ret_diverging);
 /* Returns true if the follower on that broker is in the ISR. */
 bool partition_has_in_sync(struct partition *partition, int32_t broker_id);
 /* Returns the in-sync follower with the longest log among those that have this offset and that `fits`
@@ -315,10 +318,10 @@ bool partition_isr_proposal(struct partition *partition, struct isr_proposal *re
  * `committed` is read only if there is no error. If the proposal must be resent, isr_wanted is called
  * again, and the sender should back off briefly. */
 void partition_handle_isr_response(struct partition *partition, const struct isr_proposal *sent,
-                                   int16_t error, const struct isr_committed *committed);
+                                   enum kafka_error error, const struct isr_committed *committed);
 /* Gets the lowest log start offset of all live replicas, which DeleteRecords waits for. Returns
  * KAFKA_NONE, NOT_LEADER_OR_FOLLOWER or KAFKA_STORAGE_ERROR; *ret is -1 after an error. */
-int16_t partition_low_watermark(struct partition *partition, int64_t *ret);
+enum kafka_error partition_low_watermark(struct partition *partition, int64_t *ret);
 /* The progress of one follower, as the leader sees it. */
 struct replica_progress {
     int32_t id;

@@ -3,7 +3,7 @@
 #include "protocol/error_codes.h"
 
 /* Moves the ack to `ended`. The caller holds `lock`. */
-static void finish_pending_ack(struct pending_ack *ack, int16_t error, struct list *ended)
+static void finish_pending_ack(struct pending_ack *ack, enum kafka_error error, struct list *ended)
 {
     list_remove(&ack->link);
     list_push_back(ended, &ack->link);
@@ -63,7 +63,7 @@ static void insert_pending_ack(struct partition *partition, struct pending_ack *
 static void wait_for_replicas(struct partition *partition, struct pending_ack *ack)
 {
     const struct replication *replication = &partition->replication;
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
     bool waits = false;
 
     pthread_mutex_lock(&partition->lock);

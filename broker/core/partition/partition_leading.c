@@ -75,11 +75,11 @@ bool partition_certain_offsets(struct partition *partition, struct log *log, str
     return is_certain;
 }
 
-int16_t partition_low_watermark(struct partition *partition, int64_t *ret)
+enum kafka_error partition_low_watermark(struct partition *partition, int64_t *ret)
 {
     unsigned pin;
     struct log *log = partition_pin_any_log(partition, &pin);
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     *ret = -1;
     if (log == NULL)
@@ -401,12 +401,12 @@ int32_t partition_leader(const struct partition *partition)
     return atomic_load_explicit(&partition->leader, memory_order_relaxed);
 }
 
-int16_t partition_check_leader(const struct partition *partition, int32_t client_epoch)
+enum kafka_error partition_check_leader(const struct partition *partition, int32_t client_epoch)
 {
     return isr_check_leader(partition_is_led(partition), partition_leader_epoch(partition), client_epoch);
 }
 
-int16_t partition_check_write(const struct partition *partition, bool replicated)
+enum kafka_error partition_check_write(const struct partition *partition, bool replicated)
 {
     if (atomic_load_explicit(&partition->deleted, memory_order_acquire))
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -429,15 +429,15 @@ static void want_isr(struct partition *partition)
 }
 
 /* The caller holds `lock`, so that the leader epoch and the log end offset are consistent. */
-static int16_t handle_follower_fetch_locked(struct partition *partition, struct log *log,
-                                            const struct follower_fetch *fetch,
-                                            struct epoch_end *ret_diverging)
+static enum kafka_error handle_follower_fetch_locked(struct partition *partition, struct log *log,
+                                                     const struct follower_fetch *fetch,
+                                                     struct epoch_end *ret_diverging)
 {
     struct replication *replication = &partition->replication;
     struct log_offsets offsets = log_offsets(log);
     struct leader_log ours = {offsets.start, offsets.end, {-1, -1}};
     uint32_t change = replication->isr_change;
-    int16_t error;
+    enum kafka_error error;
 
     if (fetch->last_epoch >= 0)
         log_epoch_end(log, fetch->last_epoch, replication->leader_epoch, &ours.last.epoch,
@@ -452,14 +452,15 @@ static int16_t handle_follower_fetch_locked(struct partition *partition, struct 
     return error;
 }
 
-int16_t partition_handle_follower_fetch(struct partition *partition, const struct follower_fetch *fetch,
-                                        struct epoch_end *ret_diverging)
+enum kafka_error partition_handle_follower_fetch(struct partition *partition,
+                                                 const struct follower_fetch *fetch,
+                                                 struct epoch_end *ret_diverging)
 {
     struct list ended;
     unsigned pin;
     struct log *log;
     bool moved = false;
-    int16_t error;
+    enum kafka_error error;
 
     *ret_diverging = (struct epoch_end){-1, -1};
     if (partition->env == NULL) /* a standalone broker has no followers */
@@ -494,7 +495,7 @@ bool partition_isr_proposal(struct partition *partition, struct isr_proposal *re
 }
 
 void partition_handle_isr_response(struct partition *partition, const struct isr_proposal *sent,
-                                   int16_t error, const struct isr_committed *committed)
+                                   enum kafka_error error, const struct isr_committed *committed)
 {
     pthread_mutex_lock(&partition->lock);
     isr_handle_response(&partition->replication, sent, error, committed);

@@ -84,7 +84,7 @@ static enum pst_status take_partition(const struct topic *topic, int32_t index, 
 }
 
 enum pst_status partition_table_find(struct partition_table *table, struct str name, int32_t index,
-                              struct partition **ret)
+                                     struct partition **ret)
 {
     enum pst_status status = PST_NOT_FOUND;
     const struct topic *topic;
@@ -97,8 +97,8 @@ enum pst_status partition_table_find(struct partition_table *table, struct str n
     return status;
 }
 
-enum pst_status partition_table_find_by_id(struct partition_table *table, const struct uuid *topic_id, int32_t index,
-                                    struct partition **ret)
+enum pst_status partition_table_find_by_id(struct partition_table *table, const struct uuid *topic_id,
+                                           int32_t index, struct partition **ret)
 {
     enum pst_status status = PST_NOT_FOUND;
     const struct topic *topic;
@@ -182,7 +182,7 @@ static struct topic *take_topic(struct partition_table *table, const struct uuid
 }
 
 void partition_table_remove(struct partition_table *table, const struct uuid *topic_id,
-                     void (*fn)(struct partition *partition, void *arg), void *arg)
+                            void (*fn)(struct partition *partition, void *arg), void *arg)
 {
     struct topic *topic;
 
@@ -199,7 +199,8 @@ void partition_table_remove(struct partition_table *table, const struct uuid *to
     partition_table_topic_free(topic);
 }
 
-struct partition *partition_table_take(struct partition_table *table, const struct uuid *topic_id, int32_t index)
+struct partition *partition_table_take(struct partition_table *table, const struct uuid *topic_id,
+                                       int32_t index)
 {
     struct partition *partition = NULL;
     struct topic *topic;
@@ -218,7 +219,8 @@ struct partition *partition_table_take(struct partition_table *table, const stru
     return partition;
 }
 
-void partition_table_each(struct partition_table *table, void (*fn)(struct partition *partition, void *arg), void *arg)
+void partition_table_each(struct partition_table *table, void (*fn)(struct partition *partition, void *arg),
+                          void *arg)
 {
     size_t cursor = 0;
     void *value;

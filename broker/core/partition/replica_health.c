@@ -61,7 +61,8 @@ static void find_replica_problems(struct partition *partition, void *arg)
         note_replica_problem(search, partition, CHECK_NO_LEADER);
 }
 
-void replica_problems_find(struct replica_problems *problems, struct partition_table *partition_table, int32_t node_id)
+void replica_problems_find(struct replica_problems *problems, struct partition_table *partition_table,
+                           int32_t node_id)
 {
     partition_table_each(partition_table, find_replica_problems, &(struct problem_search){problems, node_id});
 }

@@ -22,7 +22,8 @@ struct replica_problems {
 /* Copies the problem and its topic's name into the list. */
 void replica_problems_add(struct replica_problems *problems, struct replica_problem problem);
 /* Adds the problems of all replicas of this broker. */
-void replica_problems_find(struct replica_problems *problems, struct partition_table *partition_table, int32_t node_id);
+void replica_problems_find(struct replica_problems *problems, struct partition_table *partition_table,
+                           int32_t node_id);
 
 /* The sizes are -1 if they cannot be read. A failed or stalled disk is not asked for them. */
 struct disk_facts disk_facts_of(struct log_dir *dir);

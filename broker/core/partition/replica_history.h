@@ -1,5 +1,6 @@
 /* What a replica has seen since its log was opened. From that it decides which records it sets aside before
- * it removes them, and whether it may have missed a tombstone. broker/core/replication/README.md has the reasons.
+ * it removes them, and whether it may have missed a tombstone. broker/core/replication/README.md has the
+ * reasons.
  *
  * The functions are pure: they use no log, lock or clock. The partition's lock guards the struct. */
 #ifndef PENSTOCK_BROKER_CORE_PARTITION_REPLICA_HISTORY_H

@@ -48,8 +48,8 @@ static const struct {
 };
 
 /* Finds the first rule that any setting violates, and names all settings that violate it. */
-static int16_t find_fault(const struct altered_config *configs, unsigned count, bool for_all,
-                          struct buf *reason)
+static enum kafka_error find_fault(const struct altered_config *configs, unsigned count, bool for_all,
+                                   struct buf *reason)
 {
     size_t start = reason->length;
 
@@ -68,7 +68,7 @@ static int16_t find_fault(const struct altered_config *configs, unsigned count, 
 
 /* ---- values ---- */
 
-static int16_t check_word(const struct altered_config *config, struct buf *reason)
+static enum kafka_error check_word(const struct altered_config *config, struct buf *reason)
 {
     const struct option_row *row = config->row;
     struct str word;
@@ -81,8 +81,8 @@ static int16_t check_word(const struct altered_config *config, struct buf *reaso
 }
 
 /* Reads only static settings from `options`. */
-static int16_t check_altered_value(const struct altered_config *config, const struct broker_options *options,
-                                   struct buf *reason)
+static enum kafka_error check_altered_value(const struct altered_config *config,
+                                            const struct broker_options *options, struct buf *reason)
 {
     const struct option_row *row = config->row;
     int64_t number;
@@ -175,8 +175,9 @@ static enum pst_status prepare(const struct broker_config_context *context, bool
 }
 
 /* Checks that the new values are consistent with the effective options and can be applied. */
-static int16_t check_consistency(const struct broker_config_context *context, bool for_all,
-                                 const struct altered_config *configs, unsigned count, struct buf *reason)
+static enum kafka_error check_consistency(const struct broker_config_context *context, bool for_all,
+                                          const struct altered_config *configs, unsigned count,
+                                          struct buf *reason)
 {
     const struct option_order *order = NULL;
     struct broker_options next;
@@ -210,12 +211,12 @@ static bool read_config(const struct metadata_config *config, struct altered_con
 }
 
 /* If `context` is NULL, checks only the values. */
-static int16_t check_all(const struct broker_config_context *context, const struct broker_options *options,
-                         bool for_all, const struct metadata_config *configs, unsigned count,
-                         struct buf *reason)
+static enum kafka_error check_all(const struct broker_config_context *context,
+                                  const struct broker_options *options, bool for_all,
+                                  const struct metadata_config *configs, unsigned count, struct buf *reason)
 {
     struct altered_config *altered = calloc(count + 1, sizeof *altered);
-    int16_t error = altered == NULL ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_NONE;
+    enum kafka_error error = altered == NULL ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_NONE;
 
     for (unsigned i = 0; i < count && error == KAFKA_NONE; i++) {
         if (!read_config(&configs[i], &altered[i]))
@@ -235,14 +236,16 @@ static int16_t check_all(const struct broker_config_context *context, const stru
     return error;
 }
 
-int16_t broker_config_check(const struct broker_config_context *context, bool for_all,
-                            const struct metadata_config *configs, unsigned count, struct buf *reason)
+enum kafka_error broker_config_check(const struct broker_config_context *context, bool for_all,
+                                     const struct metadata_config *configs, unsigned count,
+                                     struct buf *reason)
 {
     return check_all(context, context->options, for_all, configs, count, reason);
 }
 
-int16_t broker_config_check_values(const struct broker_options *options, bool for_all,
-                                   const struct metadata_config *configs, unsigned count, struct buf *reason)
+enum kafka_error broker_config_check_values(const struct broker_options *options, bool for_all,
+                                            const struct metadata_config *configs, unsigned count,
+                                            struct buf *reason)
 {
     return check_all(NULL, options, for_all, configs, count, reason);
 }

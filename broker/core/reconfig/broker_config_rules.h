@@ -5,6 +5,7 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
+#include "protocol/error_codes.h"
 
 struct certificates;
 
@@ -18,12 +19,14 @@ struct broker_config_context {
 /* `configs` has all dynamic configs as they will be after the change. `for_all` selects the cluster-wide
  * default instead of this broker. Returns KAFKA_NONE, or an error code with a reason appended that reveals
  * no secret. */
-int16_t broker_config_check(const struct broker_config_context *context, bool for_all,
-                            const struct metadata_config *configs, unsigned count, struct buf *reason);
+enum kafka_error broker_config_check(const struct broker_config_context *context, bool for_all,
+                                     const struct metadata_config *configs, unsigned count,
+                                     struct buf *reason);
 
 /* Like broker_config_check, but checks only the values themselves, against the static part of `options`.
  * Reads no files. */
-int16_t broker_config_check_values(const struct broker_options *options, bool for_all,
-                                   const struct metadata_config *configs, unsigned count, struct buf *reason);
+enum kafka_error broker_config_check_values(const struct broker_options *options, bool for_all,
+                                            const struct metadata_config *configs, unsigned count,
+                                            struct buf *reason);
 
 #endif

@@ -5,15 +5,15 @@
 
 #define REASON_BYTES_MAX 4096
 
-static int16_t check_altered_settings(void *arg, enum metadata_resource type, struct str name,
-                                      const struct metadata_config *configs, unsigned count,
-                                      struct arena *arena, const char **ret_text)
+static enum kafka_error check_altered_settings(void *arg, enum metadata_resource type, struct str name,
+                                               const struct metadata_config *configs, unsigned count,
+                                               struct arena *arena, const char **ret_text)
 {
     const struct broker_config_context *context = arg;
     struct buf reason;
     const struct metadata_configs own = {
         .type = type, .count = count, .configs = (struct metadata_config *)(uintptr_t)configs};
-    int16_t error;
+    enum kafka_error error;
 
     buf_init(&reason, REASON_BYTES_MAX);
     if (type == METADATA_RESOURCE_BROKER)

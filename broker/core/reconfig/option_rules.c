@@ -1,7 +1,5 @@
 #include "broker/core/reconfig/option_rules.h"
 
-#include "protocol/ops/apply/file.h"
-#include "broker/services/http/registry_options.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/controller_options.h"
@@ -11,7 +9,9 @@
 #include "broker/core/reconfig/user_files.h"
 #include "broker/core/security/certificates.h"
 #include "broker/core/security/sasl/logins.h"
+#include "broker/services/http/registry_options.h"
 #include "broker/services/tier/store_options.h"
+#include "protocol/ops/apply/file.h"
 
 #include <errno.h>
 #include <inttypes.h>

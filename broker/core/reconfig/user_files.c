@@ -273,7 +273,7 @@ static void user_changes_written(struct metadata_op *op)
 
     for (unsigned i = 0; i < changes->count; i++) {
         const struct metadata_altered_credential *change = &changes->at[i];
-        int16_t error = op->error != KAFKA_NONE ? op->error : change->error;
+        enum kafka_error error = op->error != KAFKA_NONE ? op->error : change->error;
         struct audit_text name;
 
         if (error != KAFKA_NONE)

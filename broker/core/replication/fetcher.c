@@ -129,8 +129,8 @@ static bool find_position(const struct fetcher *fetcher, const struct followed *
     bool follows;
 
     *ret = (struct follow_position){.deferred = false};
-    if (partition_table_find_by_id(fetcher->fetching->partition_table, &followed->topic_id, followed->index, &partition) !=
-        PST_OK)
+    if (partition_table_find_by_id(fetcher->fetching->partition_table, &followed->topic_id, followed->index,
+                                   &partition) != PST_OK)
         return false;
     follows = partition_follow_position(partition, ret) && ret->leader == fetcher->leader &&
               may_fetch_partition(fetcher, ret);
@@ -421,7 +421,7 @@ static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
 }
 
 /* These errors are normal for a moment after an election or in a new topic. */
-static bool is_transient_fetch_error(int16_t error)
+static bool is_transient_fetch_error(enum kafka_error error)
 {
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER || error == KAFKA_UNKNOWN_LEADER_EPOCH ||
            error == KAFKA_FENCED_LEADER_EPOCH || error == KAFKA_UNKNOWN_TOPIC_ID ||
@@ -429,7 +429,7 @@ static bool is_transient_fetch_error(int16_t error)
            error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_OFFSET_NOT_AVAILABLE;
 }
 
-static const char *fetch_error_help(int16_t error)
+static const char *fetch_error_help(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
@@ -445,7 +445,7 @@ static const char *fetch_error_help(int16_t error)
 
 /* Logs an error of one partition once, and a transient one only when it persists. */
 static void log_fetch_error(const struct fetcher *fetcher, struct followed *followed,
-                            const struct partition *partition, int16_t error)
+                            const struct partition *partition, enum kafka_error error)
 {
     bool is_transient = is_transient_fetch_error(error) ||
                         (error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE && partition->remote != NULL);
@@ -508,8 +508,8 @@ static void take_fetched(struct fetcher *fetcher, struct fetched *fetched)
 
     if (followed == NULL || (fetcher->request_kind == RECORDS && !followed->in_session))
         return; /* not requested */
-    if (partition_table_find_by_id(fetcher->fetching->partition_table, &fetched->topic_id, fetched->index, &partition) !=
-        PST_OK) {
+    if (partition_table_find_by_id(fetcher->fetching->partition_table, &fetched->topic_id, fetched->index,
+                                   &partition) != PST_OK) {
         followed_drop(&fetcher->set, followed);
         return;
     }

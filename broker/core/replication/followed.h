@@ -9,6 +9,7 @@
 #include "common/hashmap.h"
 #include "common/list.h"
 #include "common/uuid.h"
+#include "protocol/error_codes.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -21,7 +22,7 @@ struct followed {
     int64_t leader_end;               /* valid while the partition is in `lost` */
     int64_t resume_us;                /* valid while the partition is paused */
     unsigned failures;                /* consecutive failures */
-    int16_t logged_error;             /* the error that was logged last; 0 after a good response */
+    enum kafka_error logged_error;    /* the error that was logged last; 0 after a good response */
     struct tiered_range tiered;       /* valid with is_moved */
     struct tiered_restart *restart;   /* the last one, or NULL */
     bool is_moved;                    /* it is in `lost` because the leader has tiered its fetch offset */

@@ -3,17 +3,17 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/append_error.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #define ACKS_OF_ALL (-1)
 
-static void end_local_produce(struct pending_ack *ack, int16_t error)
+static void end_local_produce(struct pending_ack *ack, enum kafka_error error)
 {
     struct internal_produce *produce = CONTAINER_OF(ack, struct internal_produce, ack);
 
@@ -39,7 +39,7 @@ static void produce_locally(const struct internal_producer *producer, struct int
                                 .size_bytes = produce->batch_bytes,
                                 .origin = APPEND_FROM_CLIENT,
                                 .leader_epoch = PARTITION_ANY_EPOCH};
-    int16_t error = partition_check_write(produce->local, true);
+    enum kafka_error error = partition_check_write(produce->local, true);
 
     if (error == KAFKA_NONE) {
         partition_append_blocking(produce->local, &append);
@@ -117,7 +117,7 @@ void internal_produce(const struct internal_producer *producer, struct internal_
     else if (in_cluster(producer->peers) && leader != producer->node_id)
         produce_remotely(producer->peers, leader, produce);
     else if (partition_table_find_by_id(producer->partition_table, &produce->topic_id, produce->partition,
-                                 &produce->local) == PST_OK)
+                                        &produce->local) == PST_OK)
         produce_locally(producer, produce);
     else
         produce->done(produce, KAFKA_NOT_LEADER_OR_FOLLOWER);

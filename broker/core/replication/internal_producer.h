@@ -11,6 +11,7 @@
 #include "broker/core/peers/peers.h"
 
 #include "msg/produce.h"
+#include "protocol/error_codes.h"
 
 struct metadata;
 struct partition_table;
@@ -44,7 +45,7 @@ struct internal_produce {
      *
      * There is one attempt. After an error the batch may be in the log all the same. A retry is recognized as
      * a duplicate if the batch has a producer id and a sequence number. */
-    void (*done)(struct internal_produce *produce, int16_t error);
+    void (*done)(struct internal_produce *produce, enum kafka_error error);
 
     /* private */
     struct partition *local;

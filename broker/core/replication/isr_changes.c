@@ -30,7 +30,7 @@ struct proposed {
     int32_t index;
     struct isr_proposal proposal;
     bool has_response;
-    int16_t error;
+    enum kafka_error error;
     struct isr_committed committed;
 };
 
@@ -80,8 +80,8 @@ static bool get_proposal(const struct isr_changes *changes, struct proposed *pro
     struct partition *partition;
     bool wants;
 
-    if (partition_table_find_by_id(changes->fetching->partition_table, &proposed->topic_id, proposed->index, &partition) !=
-        PST_OK)
+    if (partition_table_find_by_id(changes->fetching->partition_table, &proposed->topic_id, proposed->index,
+                                   &partition) != PST_OK)
         return false;
     wants = partition_isr_proposal(partition, &proposed->proposal);
     partition_unref(partition);
@@ -173,8 +173,8 @@ static void take_proposed(struct isr_changes *changes, const struct proposed *pr
         want(changes, &proposed->topic_id, proposed->index);
         return;
     }
-    if (partition_table_find_by_id(changes->fetching->partition_table, &proposed->topic_id, proposed->index, &partition) !=
-        PST_OK)
+    if (partition_table_find_by_id(changes->fetching->partition_table, &proposed->topic_id, proposed->index,
+                                   &partition) != PST_OK)
         return;
     partition_handle_isr_response(partition, &proposed->proposal, proposed->error, &proposed->committed);
     partition_unref(partition);

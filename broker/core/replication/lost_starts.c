@@ -12,7 +12,8 @@ static struct partition *find_led_partition(const struct lost_starts *starts,
 {
     struct partition *partition;
 
-    if (partition_table_find_by_id(starts->fetching->partition_table, &topic->id, known->index, &partition) != PST_OK)
+    if (partition_table_find_by_id(starts->fetching->partition_table, &topic->id, known->index, &partition) !=
+        PST_OK)
         return NULL;
     if (partition_is_led(partition) && partition_leader_epoch(partition) == known->leader_epoch)
         return partition;

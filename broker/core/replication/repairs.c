@@ -156,8 +156,8 @@ static bool pin_repaired_replica(const struct repairs *repairs, struct repaired_
 {
     const struct repair_task *task = repairs->task;
 
-    if (partition_table_find_by_id(repairs->fetching->partition_table, &task->topic_id, task->index, &ret->partition) !=
-        PST_OK)
+    if (partition_table_find_by_id(repairs->fetching->partition_table, &task->topic_id, task->index,
+                                   &ret->partition) != PST_OK)
         return false;
     ret->log = partition_pin_log(ret->partition, &ret->pin);
     if (ret->log == NULL)

@@ -1,8 +1,8 @@
 /* Repairs damaged batches of the local replicas from other replicas, one at a time.
  *
- * Code that finds damage calls log_report_damage (broker/core/log/damage.h). A timer on the peers' thread notices
- * the report. A worker then checks the segment, fetches the damaged offsets, trying the leader first, and
- * replaces the file. */
+ * Code that finds damage calls log_report_damage (broker/core/log/damage.h). A timer on the peers' thread
+ * notices the report. A worker then checks the segment, fetches the damaged offsets, trying the leader first,
+ * and replaces the file. */
 #ifndef PENSTOCK_BROKER_CORE_REPLICATION_REPAIRS_H
 #define PENSTOCK_BROKER_CORE_REPLICATION_REPAIRS_H
 

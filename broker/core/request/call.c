@@ -253,7 +253,7 @@ static void note_slice_position(void *arg, size_t position, const struct wire_re
     slice->position = position;
 }
 
-static void note_failed_call(const void *arg, int16_t error)
+static void note_failed_call(const void *arg, enum kafka_error error)
 {
     const struct call *call = arg;
     struct str client_id = call->client_id;
@@ -330,7 +330,7 @@ void call_end_silently(struct call *call)
 
 /* Returns false if the response has no top-level error code. Fetch has one, but using it would leave
  * client and broker disagreeing about the contents of their fetch session. */
-static bool encode_error(struct call *call, int16_t error)
+static bool encode_error(struct call *call, enum kafka_error error)
 {
     const struct message_schema *schema = api_find(call->row->key)->response;
     void *response = call->row->key == API_FETCH ? NULL : malloc(message_struct_size(schema));
@@ -344,7 +344,7 @@ static bool encode_error(struct call *call, int16_t error)
     return encoded;
 }
 
-void call_refuse(struct call *call, int16_t error)
+void call_refuse(struct call *call, enum kafka_error error)
 {
     buf_reset(&call->bytes);
     call->has_response = encode_error(call, error);

@@ -21,6 +21,7 @@
 #include "common/list.h"
 #include "common/os/mailbox.h"
 #include "common/os/workers.h"
+#include "protocol/error_codes.h"
 #include "protocol/message.h"
 
 #include <stdbool.h>
@@ -131,13 +132,13 @@ void call_end_silently(struct call *call);
  * instead if the response has no top-level error code. */
 void call_fail(struct call *call, const char *why);
 /* Like call_fail, but with the given error and without logging. */
-void call_refuse(struct call *call, int16_t error);
+void call_refuse(struct call *call, enum kafka_error error);
 
 /* ---- authorization; any thread ---- */
 
 /* Returns KAFKA_NONE, or the authorization error for this resource type. */
-MUST_CHECK int16_t call_authorize(const struct call *call, enum acl_operation operation,
-                                  enum acl_resource resource, struct str name);
+MUST_CHECK enum kafka_error call_authorize(const struct call *call, enum acl_operation operation,
+                                           enum acl_resource resource, struct str name);
 /* Returns the bit set for the "authorized operations" field of a response. */
 int32_t call_operations(const struct call *call, enum acl_resource resource, struct str name);
 
@@ -147,11 +148,12 @@ int32_t call_operations(const struct call *call, enum acl_resource resource, str
  * - TOPIC_AUTHORIZATION_FAILED, whether or not the topic exists
  * - UNKNOWN_TOPIC_OR_PARTITION
  * - NOT_LEADER_OR_FOLLOWER: the partition exists, but not on this broker */
-MUST_CHECK int16_t call_partition(const struct call *call, enum acl_operation operation, struct str topic,
-                                  int32_t index, struct partition **ret);
+MUST_CHECK enum kafka_error call_partition(const struct call *call, enum acl_operation operation,
+                                           struct str topic, int32_t index, struct partition **ret);
 /* Like call_partition, but returns UNKNOWN_TOPIC_ID if no topic has this id. */
-MUST_CHECK int16_t call_partition_by_id(const struct call *call, enum acl_operation operation,
-                                        const struct uuid *topic_id, int32_t index, struct partition **ret);
+MUST_CHECK enum kafka_error call_partition_by_id(const struct call *call, enum acl_operation operation,
+                                                 const struct uuid *topic_id, int32_t index,
+                                                 struct partition **ret);
 
 /* For a call of an API_OVERLAP row: holds back later requests of the connection until this call has ended.
  * Loop thread. */

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-static int16_t refusal_of(enum acl_resource resource)
+static enum kafka_error refusal_of(enum acl_resource resource)
 {
     switch (resource) {
     case ACL_TOPIC:
@@ -29,8 +29,8 @@ bool call_may(const struct call *call, enum acl_operation operation, enum acl_re
     return authorize(call->env->authorizer, call->principal, operation, resource, name);
 }
 
-int16_t call_authorize(const struct call *call, enum acl_operation operation, enum acl_resource resource,
-                       struct str name)
+enum kafka_error call_authorize(const struct call *call, enum acl_operation operation,
+                                enum acl_resource resource, struct str name)
 {
     if (call_may(call, operation, resource, name))
         return KAFKA_NONE;
@@ -38,7 +38,7 @@ int16_t call_authorize(const struct call *call, enum acl_operation operation, en
     return refusal_of(resource);
 }
 
-int16_t call_authorize_idempotence(const struct call *call)
+enum kafka_error call_authorize_idempotence(const struct call *call)
 {
     const struct authorizer *authorizer = call->env->authorizer;
 
@@ -64,10 +64,10 @@ int32_t call_operations(const struct call *call, enum acl_resource resource, str
 
 /* Returns the error for a partition that this broker does not have. Authorization comes first, because not
  * every principal may learn about the topic. */
-static int16_t missing_partition_error(const struct call *call, enum acl_operation operation,
-                                       const struct metadata_topic *topic, int32_t index)
+static enum kafka_error missing_partition_error(const struct call *call, enum acl_operation operation,
+                                                const struct metadata_topic *topic, int32_t index)
 {
-    int16_t error = call_authorize(call, operation, ACL_TOPIC, metadata_topic_name(topic));
+    enum kafka_error error = call_authorize(call, operation, ACL_TOPIC, metadata_topic_name(topic));
 
     if (error != KAFKA_NONE)
         return error;
@@ -75,10 +75,10 @@ static int16_t missing_partition_error(const struct call *call, enum acl_operati
                                                         : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-int16_t call_partition(const struct call *call, enum acl_operation operation, struct str topic, int32_t index,
-                       struct partition **ret)
+enum kafka_error call_partition(const struct call *call, enum acl_operation operation, struct str topic,
+                                int32_t index, struct partition **ret)
 {
-    int16_t error = call_authorize(call, operation, ACL_TOPIC, topic);
+    enum kafka_error error = call_authorize(call, operation, ACL_TOPIC, topic);
     const struct metadata_image *image;
 
     if (error != KAFKA_NONE || partition_table_find(call->env->partition_table, topic, index, ret) == PST_OK)
@@ -90,13 +90,13 @@ int16_t call_partition(const struct call *call, enum acl_operation operation, st
     return error;
 }
 
-int16_t call_partition_by_id(const struct call *call, enum acl_operation operation,
-                             const struct uuid *topic_id, int32_t index, struct partition **ret)
+enum kafka_error call_partition_by_id(const struct call *call, enum acl_operation operation,
+                                      const struct uuid *topic_id, int32_t index, struct partition **ret)
 {
     const struct metadata_image *image;
     const struct metadata_topic *topic;
     struct partition *partition;
-    int16_t error;
+    enum kafka_error error;
 
     if (partition_table_find_by_id(call->env->partition_table, topic_id, index, &partition) == PST_OK) {
         error = call_authorize(call, operation, ACL_TOPIC, partition_topic(partition));

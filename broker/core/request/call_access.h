@@ -5,6 +5,7 @@
 #define PENSTOCK_BROKER_CORE_REQUEST_CALL_ACCESS_H
 
 #include "broker/core/request/call.h"
+#include "protocol/error_codes.h"
 
 /* Like call_authorize, for resources that a response silently omits. A denial is not audited. */
 bool call_may(const struct call *call, enum acl_operation operation, enum acl_resource resource,
@@ -16,7 +17,7 @@ enum acl_operation call_operation(const struct call *call);
 
 /* Checks that the principal may get a producer id without a transactional id. Write access to any topic is
  * enough. Returns KAFKA_NONE or the authorization error. */
-MUST_CHECK int16_t call_authorize_idempotence(const struct call *call);
+MUST_CHECK enum kafka_error call_authorize_idempotence(const struct call *call);
 
 /* Moves the topics on which the operation is allowed to the front of the array and returns their number.
  * Each element must start with the topic's name. */

@@ -1,10 +1,10 @@
 /* Client quotas and throttling. The response carries the throttle time and is sent at once; the connection
  * is then muted for that long. */
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/peers/peers.h"
 #include "broker/core/request/session.h"
 #include "protocol/api.h"
 #include "protocol/message_error.h"
-#include "broker/core/peers/in_cluster.h"
 
 /* Brokers also send clients' requests, for many users at once: deliveries, copies, dead letters and the
  * console's. The client id only declares that. The permission proves it, as it does for a follower's Fetch.

@@ -34,7 +34,7 @@ struct successes {
     bool incomplete; /* out of memory */
 };
 
-static void add_success(struct successes *successes, struct str key, int16_t error)
+static void add_success(struct successes *successes, struct str key, enum kafka_error error)
 {
     if (error != KAFKA_NONE)
         return;
@@ -87,7 +87,7 @@ static void log_created_topics(const struct call *call, const struct create_topi
     if (request->validate_only)
         return;
     for (int32_t i = 0; i < response->topics_count; i++) {
-        int16_t error = response->topics[i].error_code;
+        enum kafka_error error = response->topics[i].error_code;
 
         add_success(successes, response->topics[i].name, error);
         if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS)
@@ -404,7 +404,7 @@ static void log_features(const struct call *call, const struct update_features_r
     }
 }
 
-static void log_node(const struct call *call, const char *event, int32_t node_id, int16_t error)
+static void log_node(const struct call *call, const char *event, int32_t node_id, enum kafka_error error)
 {
     if (error == KAFKA_NONE)
         audit_change(call->principal, event, "node=%d", node_id);

@@ -6,7 +6,7 @@ struct coordinator_call {
     struct shard_request request;
     struct call *call;
     void (*on_response)(struct call *call, const void *response);
-    void (*refuse)(struct call *call, int16_t error);
+    void (*refuse)(struct call *call, enum kafka_error error);
     api_handler done;
 };
 
@@ -41,7 +41,7 @@ static void on_shard_response(struct shard_request *request, const void *respons
     one->on_response(one->call, response);
 }
 
-static void call_sent(struct shard_request *request, int16_t error)
+static void call_sent(struct shard_request *request, enum kafka_error error)
 {
     struct coordinator_call *one = CONTAINER_OF(request, struct coordinator_call, request);
 
@@ -56,10 +56,10 @@ static void call_sent(struct shard_request *request, int16_t error)
 static void call_coordinator(struct call *call, struct coordinator *coordinator, struct str id,
                              shard_handler run, const void *body,
                              void (*on_response)(struct call *call, const void *response),
-                             void (*refuse)(struct call *call, int16_t error), api_handler done)
+                             void (*refuse)(struct call *call, enum kafka_error error), api_handler done)
 {
     struct coordinator_call *one = arena_alloc_zero(call->arena, sizeof *one);
-    int16_t error;
+    enum kafka_error error;
 
     if (one == NULL) {
         call_fail(call, "out of memory");
@@ -81,9 +81,9 @@ static void call_coordinator(struct call *call, struct coordinator *coordinator,
 
 void group_call_in_part(struct call *call, struct str group_id, shard_handler run, const void *body,
                         void (*on_response)(struct call *call, const void *response),
-                        void (*refuse)(struct call *call, int16_t error))
+                        void (*refuse)(struct call *call, enum kafka_error error))
 {
-    int16_t error = call_authorize(call, call->row->operation, ACL_GROUP, group_id);
+    enum kafka_error error = call_authorize(call, call->row->operation, ACL_GROUP, group_id);
 
     if (error != KAFKA_NONE)
         refuse(call, error);
@@ -92,15 +92,15 @@ void group_call_in_part(struct call *call, struct str group_id, shard_handler ru
 }
 
 void group_call(struct call *call, struct str group_id, shard_handler run,
-                void (*refuse)(struct call *call, int16_t error))
+                void (*refuse)(struct call *call, enum kafka_error error))
 {
     group_call_in_part(call, group_id, run, call->request, call_prepare, refuse);
 }
 
 void txn_call(struct call *call, struct str txn_id, shard_handler run, const void *body,
-              void (*refuse)(struct call *call, int16_t error), api_handler done)
+              void (*refuse)(struct call *call, enum kafka_error error), api_handler done)
 {
-    int16_t error = call_authorize(call, call->row->operation, ACL_TXN_ID, txn_id);
+    enum kafka_error error = call_authorize(call, call->row->operation, ACL_TXN_ID, txn_id);
 
     if (error != KAFKA_NONE)
         refuse(call, error);
@@ -110,7 +110,7 @@ void txn_call(struct call *call, struct str txn_id, shard_handler run, const voi
         call_coordinator(call, call->env->txns, txn_id, run, body, call_prepare, refuse, done);
 }
 
-int16_t call_first_error(const struct call *call, struct str id, int16_t error)
+enum kafka_error call_first_error(const struct call *call, struct str id, enum kafka_error error)
 {
     int16_t first = call_authorize(call, call->row->operation, call->row->resource, id);
 
@@ -120,14 +120,14 @@ int16_t call_first_error(const struct call *call, struct str id, int16_t error)
 /* ---- several groups or transactional ids ---- */
 
 /* Returns KAFKA_NONE if the request was submitted to its shard. */
-static int16_t send_next(struct call_series *series)
+static enum kafka_error send_next(struct call_series *series)
 {
     const struct api_row *row = series->call->row;
 
     series->id = str_null();
     series->kind->prepare(series);
     if (!str_is_null(series->id)) {
-        int16_t error = call_authorize(series->call, row->operation, row->resource, series->id);
+        enum kafka_error error = call_authorize(series->call, row->operation, row->resource, series->id);
 
         if (error != KAFKA_NONE)
             return error;
@@ -139,7 +139,7 @@ static int16_t send_next(struct call_series *series)
 static void continue_series(struct call_series *series)
 {
     while (series->index < series->count) {
-        int16_t error = send_next(series);
+        enum kafka_error error = send_next(series);
 
         if (error == KAFKA_NONE)
             return;
@@ -156,7 +156,7 @@ static void on_series_response(struct shard_request *request, const void *respon
     series->kind->on_response(series, response);
 }
 
-static void series_sent(struct shard_request *request, int16_t error)
+static void series_sent(struct shard_request *request, enum kafka_error error)
 {
     struct call_series *series = CONTAINER_OF(request, struct call_series, request);
 

@@ -6,6 +6,7 @@
 
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/request/call.h"
+#include "protocol/error_codes.h"
 
 typedef void (*shard_handler)(struct shard *shard, struct shard_request *request);
 
@@ -13,24 +14,24 @@ typedef void (*shard_handler)(struct shard *shard, struct shard_request *request
  * request as the body. `run` responds with a response struct of the call's API. If the request fails with
  * an error code instead, `refuse` sends the response. */
 void group_call(struct call *call, struct str group_id, shard_handler run,
-                void (*refuse)(struct call *call, int16_t error));
+                void (*refuse)(struct call *call, enum kafka_error error));
 
 /* Like group_call, but the body is a part of the request that the handler has selected. The callback after
  * `body` builds the complete response from the shard's response, which is valid only during the callback,
  * and finishes with call_prepare. */
 void group_call_in_part(struct call *call, struct str group_id, shard_handler run, const void *body,
                         void (*on_response)(struct call *call, const void *response),
-                        void (*refuse)(struct call *call, int16_t error));
+                        void (*refuse)(struct call *call, enum kafka_error error));
 
 /* Like group_call, for the transaction coordinator and with a body that the handler supplies. `done` sends
  * the response once `run` has succeeded without producing one; it is NULL if `run` always produces one. */
 void txn_call(struct call *call, struct str txn_id, shard_handler run, const void *body,
-              void (*refuse)(struct call *call, int16_t error), api_handler done);
+              void (*refuse)(struct call *call, enum kafka_error error), api_handler done);
 
 /* Returns the error code for a request that the handler rejects with `error`. Kafka checks the row's
  * permission on the group or transactional id first, whereas group_call and txn_call check it after the
  * handler's own checks. So a missing permission on `id` takes precedence here. */
-int16_t call_first_error(const struct call *call, struct str id, int16_t error);
+enum kafka_error call_first_error(const struct call *call, struct str id, enum kafka_error error);
 
 /* A call about several or all groups or transactional ids. It sends one request at a time, each to the
  * shard concerned. */
@@ -53,7 +54,7 @@ struct call_series_kind {
     void (*on_response)(struct call_series *series, const void *response);
     /* Called if the request failed, for example because the principal lacks the row's permission on the
      * id. */
-    void (*refused)(struct call_series *series, int16_t error);
+    void (*refused)(struct call_series *series, enum kafka_error error);
     /* Called after the last request; sends the call's response. */
     void (*end)(struct call_series *series);
 };

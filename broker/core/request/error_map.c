@@ -2,7 +2,7 @@
 
 #include "protocol/error_codes.h"
 
-int16_t error_of_status(enum pst_status status)
+enum kafka_error error_of_status(enum pst_status status)
 {
     switch (status) {
     case PST_OK:

@@ -4,7 +4,8 @@
 #define PENSTOCK_BROKER_CORE_REQUEST_ERROR_MAP_H
 
 #include "broker/core/partition/append_error.h"
+#include "protocol/error_codes.h"
 
-int16_t error_of_status(enum pst_status status);
+enum kafka_error error_of_status(enum pst_status status);
 
 #endif

@@ -18,7 +18,7 @@ static void copy_failure_name(char *to, size_t room, struct str name)
         memcpy(to, name.at, strnlen(name.at, length));
 }
 
-void failed_requests_note(int16_t api_key, int16_t error, const struct principal *principal,
+void failed_requests_note(int16_t api_key, enum kafka_error error, const struct principal *principal,
                           struct str client_id, int64_t now_ms)
 {
     struct failure_source source = {.api_key = api_key, .error = error};

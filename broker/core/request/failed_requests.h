@@ -7,6 +7,7 @@
 
 #include "broker/core/security/principal.h"
 #include "common/os/peer_address.h"
+#include "protocol/error_codes.h"
 
 #include <stdint.h>
 
@@ -16,7 +17,7 @@
 /* The strings are NUL-terminated and padded with zeros, so that two sources compare with memcmp. */
 struct failure_source {
     int16_t api_key;
-    int16_t error;
+    enum kafka_error error;
     char user[FAILED_NAME_BYTES];
     char client_id[FAILED_NAME_BYTES];
     char host[PEER_HOST_BYTES];
@@ -29,7 +30,7 @@ struct failed_request {
     int64_t last_ms;
 };
 
-void failed_requests_note(int16_t api_key, int16_t error, const struct principal *principal,
+void failed_requests_note(int16_t api_key, enum kafka_error error, const struct principal *principal,
                           struct str client_id, int64_t now_ms);
 /* Copies the entries, in no particular order, and returns their number. */
 unsigned failed_requests_read(struct failed_request to[FAILED_REQUESTS_MAX]);

@@ -85,8 +85,8 @@ static bool fill_envelope(struct forwarding *forwarding)
 /* ---- the controller's response ---- */
 
 /* On KAFKA_NONE, *ret is the response to the wrapped request. */
-static int16_t open_envelope(const struct forwarding *forwarding, const struct envelope_response *envelope,
-                             void **ret)
+static enum kafka_error open_envelope(const struct forwarding *forwarding,
+                                      const struct envelope_response *envelope, void **ret)
 {
     const struct message_schema *schema = api_find(forwarding->api_key)->response;
     struct wire_reader reader = wire_reader_of(envelope->response_data.at, envelope->response_data.length);
@@ -114,7 +114,7 @@ static void on_envelope_response(struct peer_request *request, link_err_t error,
     struct forwarding *forwarding = CONTAINER_OF(request, struct forwarding, request);
     struct audit_text user;
     void *inner_response = NULL;
-    int16_t code;
+    enum kafka_error code;
 
     if (error == LINK_ERR_NONE)
         code = open_envelope(forwarding, response, &inner_response);
@@ -168,7 +168,7 @@ void forward_close(struct call *call)
     call_respond_prepared(call); /* no response is prepared, which closes the connection */
 }
 
-void forward_respond(struct forwarding *forwarding, int16_t error, const void *response)
+void forward_respond(struct forwarding *forwarding, enum kafka_error error, const void *response)
 {
     struct call *call = forwarding->call;
 

@@ -9,6 +9,7 @@
 #include "broker/core/request/call.h"
 
 #include "msg/envelope.h"
+#include "protocol/error_codes.h"
 
 /* Forwards the client's request and returns the controller's response to the client. CreateTopics gets
  * this broker's defaults first. A version that Kafka 4 has dropped is re-encoded as the oldest version
@@ -38,7 +39,7 @@ struct forwarding {
     /* Runs on the peers' thread. With KAFKA_NONE, `response` is a struct of the response schema, valid
      * during the callback. Any other error means that forwarding failed. After UNSUPPORTED_VERSION, the
      * only remedy is forward_close. */
-    void (*on_response)(struct forwarding *forwarding, int16_t error, const void *response);
+    void (*on_response)(struct forwarding *forwarding, enum kafka_error error, const void *response);
 
     /* private */
     struct str frame;
@@ -48,7 +49,7 @@ struct forwarding {
 
 void forward_request(struct forwarding *forwarding);
 /* An on_response that passes the response, or the failure, on to the client. */
-void forward_respond(struct forwarding *forwarding, int16_t error, const void *response);
+void forward_respond(struct forwarding *forwarding, enum kafka_error error, const void *response);
 /* Closes the client's connection, so that the client negotiates versions again: the controller has
  * changed. */
 void forward_close(struct call *call);

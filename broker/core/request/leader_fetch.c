@@ -6,8 +6,8 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-#include "msg/fetch.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/fetch.h"
 
 #define FETCH_VERSION     13   /* the first with topic ids */
 #define FETCH_TIMEOUT_MS  5000 /* the leader may read from its disk */

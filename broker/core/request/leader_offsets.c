@@ -5,8 +5,8 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-#include "msg/list_offsets.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/list_offsets.h"
 
 #define CONSUMER (-1) /* the replica id of a consumer, which sees up to the high watermark */
 

@@ -109,10 +109,10 @@ int32_t call_controller(const struct call *call, const struct metadata_image *im
     return -1;
 }
 
-int16_t call_topic(const struct call *call, const struct metadata_image *image, enum acl_operation operation,
-                   struct str name, const struct metadata_topic **ret)
+enum kafka_error call_topic(const struct call *call, const struct metadata_image *image,
+                            enum acl_operation operation, struct str name, const struct metadata_topic **ret)
 {
-    int16_t error = call_authorize(call, operation, ACL_TOPIC, name);
+    enum kafka_error error = call_authorize(call, operation, ACL_TOPIC, name);
     const struct metadata_topic *topic;
 
     if (error != KAFKA_NONE)
@@ -124,12 +124,12 @@ int16_t call_topic(const struct call *call, const struct metadata_image *image, 
     return KAFKA_NONE;
 }
 
-int16_t call_topic_by_id(const struct call *call, const struct metadata_image *image,
-                         enum acl_operation operation, const struct uuid *topic_id,
-                         const struct metadata_topic **ret)
+enum kafka_error call_topic_by_id(const struct call *call, const struct metadata_image *image,
+                                  enum acl_operation operation, const struct uuid *topic_id,
+                                  const struct metadata_topic **ret)
 {
     const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id);
-    int16_t error;
+    enum kafka_error error;
 
     if (topic == NULL)
         return KAFKA_UNKNOWN_TOPIC_ID;

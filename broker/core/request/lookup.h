@@ -4,6 +4,7 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/call.h"
+#include "protocol/error_codes.h"
 
 /* Returns the current image, which is held until the call's arena is cleared, or NULL if memory runs out. */
 const struct metadata_image *call_image(struct call *call);
@@ -35,12 +36,12 @@ int32_t call_controller(const struct call *call, const struct metadata_image *im
 
 /* Looks up a topic and authorizes the operation on it. Returns KAFKA_NONE, TOPIC_AUTHORIZATION_FAILED
  * (whether or not the topic exists) or UNKNOWN_TOPIC_OR_PARTITION. */
-MUST_CHECK int16_t call_topic(const struct call *call, const struct metadata_image *image,
-                              enum acl_operation operation, struct str name,
-                              const struct metadata_topic **ret);
+MUST_CHECK enum kafka_error call_topic(const struct call *call, const struct metadata_image *image,
+                                       enum acl_operation operation, struct str name,
+                                       const struct metadata_topic **ret);
 /* Like call_topic, but returns UNKNOWN_TOPIC_ID if no topic has this id. */
-MUST_CHECK int16_t call_topic_by_id(const struct call *call, const struct metadata_image *image,
-                                    enum acl_operation operation, const struct uuid *topic_id,
-                                    const struct metadata_topic **ret);
+MUST_CHECK enum kafka_error call_topic_by_id(const struct call *call, const struct metadata_image *image,
+                                             enum acl_operation operation, const struct uuid *topic_id,
+                                             const struct metadata_topic **ret);
 
 #endif

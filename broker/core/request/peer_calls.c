@@ -1,9 +1,9 @@
 #include "broker/core/request/peer_calls.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/peer_access.h"
 #include "common/os/completion.h"
 #include "protocol/api.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdatomic.h>
 

@@ -24,11 +24,11 @@
 #include <stdlib.h>
 
 /* Sets `error` in every error field of the response. Returns false if memory runs out. */
-typedef bool (*fill_refusal)(struct call *call, int16_t error, void *response);
+typedef bool (*fill_refusal)(struct call *call, enum kafka_error error, void *response);
 
 /* ---- topics and settings ---- */
 
-static bool refuse_topic_creations(struct call *call, int16_t error, void *to)
+static bool refuse_topic_creations(struct call *call, enum kafka_error error, void *to)
 {
     const struct create_topics_request *request = call->request;
     struct create_topics_response *response = to;
@@ -47,7 +47,7 @@ static bool refuse_topic_creations(struct call *call, int16_t error, void *to)
 }
 
 /* Before version 6 the request has only names. */
-static bool refuse_topic_deletions(struct call *call, int16_t error, void *to)
+static bool refuse_topic_deletions(struct call *call, enum kafka_error error, void *to)
 {
     const struct delete_topics_request *request = call->request;
     struct delete_topics_response *response = to;
@@ -64,7 +64,7 @@ static bool refuse_topic_deletions(struct call *call, int16_t error, void *to)
     return true;
 }
 
-static bool refuse_partition_creations(struct call *call, int16_t error, void *to)
+static bool refuse_partition_creations(struct call *call, enum kafka_error error, void *to)
 {
     const struct create_partitions_request *request = call->request;
     struct create_partitions_response *response = to;
@@ -79,7 +79,7 @@ static bool refuse_partition_creations(struct call *call, int16_t error, void *t
 
 /* ---- partitions ---- */
 
-static bool refuse_replica_moves(struct call *call, int16_t error, void *to)
+static bool refuse_replica_moves(struct call *call, enum kafka_error error, void *to)
 {
     const struct alter_replica_log_dirs_request *request = call->request;
     struct alter_replica_log_dirs_response *response = to;
@@ -107,7 +107,7 @@ static bool refuse_replica_moves(struct call *call, int16_t error, void *to)
     return response->results != NULL;
 }
 
-static bool refuse_elections(struct call *call, int16_t error, void *to)
+static bool refuse_elections(struct call *call, enum kafka_error error, void *to)
 {
     const struct elect_leaders_request *request = call->request;
     struct elect_leaders_response *response = to;
@@ -131,7 +131,7 @@ static bool refuse_elections(struct call *call, int16_t error, void *to)
     return response->replica_election_results != NULL;
 }
 
-static bool refuse_reassignments(struct call *call, int16_t error, void *to)
+static bool refuse_reassignments(struct call *call, enum kafka_error error, void *to)
 {
     const struct alter_partition_reassignments_request *request = call->request;
     struct alter_partition_reassignments_response *response = to;
@@ -157,7 +157,7 @@ static bool refuse_reassignments(struct call *call, int16_t error, void *to)
 }
 
 /* Before version 3 the result is an empty response without an error code. */
-static bool refuse_log_dirs(struct call *call, int16_t error, void *to)
+static bool refuse_log_dirs(struct call *call, enum kafka_error error, void *to)
 {
     struct describe_log_dirs_response *response = to;
 
@@ -167,7 +167,8 @@ static bool refuse_log_dirs(struct call *call, int16_t error, void *to)
 }
 
 static bool refuse_marker(struct call *call,
-                          const struct write_txn_markers_request_writable_txn_marker *marker, int16_t error,
+                          const struct write_txn_markers_request_writable_txn_marker *marker,
+                          enum kafka_error error,
                           struct write_txn_markers_response_writable_txn_marker_result *ret)
 {
     ret->producer_id = marker->producer_id;
@@ -187,7 +188,7 @@ static bool refuse_marker(struct call *call,
     return true;
 }
 
-static bool refuse_markers(struct call *call, int16_t error, void *to)
+static bool refuse_markers(struct call *call, enum kafka_error error, void *to)
 {
     const struct write_txn_markers_request *request = call->request;
     struct write_txn_markers_response *response = to;
@@ -200,7 +201,7 @@ static bool refuse_markers(struct call *call, int16_t error, void *to)
     return true;
 }
 
-static bool refuse_txn_offsets(struct call *call, int16_t error, void *to)
+static bool refuse_txn_offsets(struct call *call, enum kafka_error error, void *to)
 {
     const struct txn_offset_commit_request *request = call->request;
     struct txn_offset_commit_response *response = to;
@@ -223,7 +224,7 @@ static bool refuse_txn_offsets(struct call *call, int16_t error, void *to)
 
 /* ---- ACLs, quotas, credentials ---- */
 
-static bool refuse_acl_creations(struct call *call, int16_t error, void *to)
+static bool refuse_acl_creations(struct call *call, enum kafka_error error, void *to)
 {
     const struct create_acls_request *request = call->request;
     struct create_acls_response *response = to;
@@ -236,7 +237,7 @@ static bool refuse_acl_creations(struct call *call, int16_t error, void *to)
     return true;
 }
 
-static bool refuse_acl_deletions(struct call *call, int16_t error, void *to)
+static bool refuse_acl_deletions(struct call *call, enum kafka_error error, void *to)
 {
     const struct delete_acls_request *request = call->request;
     struct delete_acls_response *response = to;
@@ -250,7 +251,7 @@ static bool refuse_acl_deletions(struct call *call, int16_t error, void *to)
 }
 
 /* The entries are null, not an empty list. */
-static bool refuse_quota_description(struct call *call, int16_t error, void *to)
+static bool refuse_quota_description(struct call *call, enum kafka_error error, void *to)
 {
     struct describe_client_quotas_response *response = to;
 
@@ -261,7 +262,7 @@ static bool refuse_quota_description(struct call *call, int16_t error, void *to)
     return true;
 }
 
-static bool refuse_quotas(struct call *call, int16_t error, void *to)
+static bool refuse_quotas(struct call *call, enum kafka_error error, void *to)
 {
     const struct alter_client_quotas_request *request = call->request;
     struct alter_client_quotas_response *response = to;
@@ -284,7 +285,7 @@ static bool refuse_quotas(struct call *call, int16_t error, void *to)
 }
 
 /* The response has one result per requested user, with an empty name. */
-static bool refuse_credential_description(struct call *call, int16_t error, void *to)
+static bool refuse_credential_description(struct call *call, enum kafka_error error, void *to)
 {
     const struct describe_user_scram_credentials_request *request = call->request;
     struct describe_user_scram_credentials_response *response = to;
@@ -302,7 +303,7 @@ static bool refuse_credential_description(struct call *call, int16_t error, void
 }
 
 /* The response lists each user once, sorted by name. */
-static bool refuse_credentials(struct call *call, int16_t error, void *to)
+static bool refuse_credentials(struct call *call, enum kafka_error error, void *to)
 {
     const struct alter_user_scram_credentials_request *request = call->request;
     struct alter_user_scram_credentials_response *response = to;
@@ -326,7 +327,7 @@ static bool refuse_credentials(struct call *call, int16_t error, void *to)
 
 /* ---- the share coordinator ---- */
 
-static bool refuse_share_states(struct call *call, int16_t error, void *to)
+static bool refuse_share_states(struct call *call, enum kafka_error error, void *to)
 {
     struct share_state_call state = {0};
     const void *response;
@@ -387,7 +388,7 @@ static fill_refusal find_refusal(int16_t key)
     }
 }
 
-void refuse_request(struct call *call, int16_t error)
+void refuse_request(struct call *call, enum kafka_error error)
 {
     const struct message_schema *schema = api_find(call->row->key)->response;
     fill_refusal fill = find_refusal(call->row->key);

@@ -21,7 +21,7 @@ static bool is_countable(int16_t key, int error)
     return key >= 0 && key < (int)REQUEST_KEYS && error >= -1 && error < ERRORS_MAX - 1;
 }
 
-static void see_error(void *arg, int16_t error)
+static void see_error(void *arg, enum kafka_error error)
 {
     struct errors_seen *seen = arg;
     int at = error + 1;
@@ -33,7 +33,7 @@ static void see_error(void *arg, int16_t error)
 }
 
 void request_errors_note(int16_t key, const struct message_schema *schema, int16_t version,
-                         const void *response, void (*counted)(const void *arg, int16_t error),
+                         const void *response, void (*counted)(const void *arg, enum kafka_error error),
                          const void *arg)
 {
     struct errors_seen seen = {0};
@@ -47,7 +47,7 @@ void request_errors_note(int16_t key, const struct message_schema *schema, int16
     }
 }
 
-uint64_t request_errors_count(int16_t key, int16_t error)
+uint64_t request_errors_count(int16_t key, enum kafka_error error)
 {
     return is_countable(key, error) ? atomic_load_explicit(&counts[key][error + 1], memory_order_relaxed) : 0;
 }
@@ -57,7 +57,7 @@ uint64_t request_errors_total(bool only_broker_errors)
     uint64_t total = 0;
 
     for (int16_t key = 0; key < (int)REQUEST_KEYS; key++) {
-        for (int16_t error = -1; error < ERRORS_MAX - 1; error++) {
+        for (enum kafka_error error = -1; error < ERRORS_MAX - 1; error++) {
             if (!only_broker_errors || request_error_is_broker_fault(error))
                 total += request_errors_count(key, error);
         }
@@ -65,7 +65,7 @@ uint64_t request_errors_total(bool only_broker_errors)
     return total;
 }
 
-bool request_error_is_broker_fault(int16_t error)
+bool request_error_is_broker_fault(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_UNKNOWN_SERVER_ERROR:

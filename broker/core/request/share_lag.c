@@ -39,7 +39,8 @@ static void want_share_log_range(struct share_lag_query *query, const struct sha
     if (leader_offsets_want(&query->offsets, topic, item->partition, TIME_EARLIEST, &ret->start) &&
         leader_offsets_want(&query->offsets, topic, item->partition, TIME_LATEST, &ret->end))
         return;
-    if (partition_table_find_by_id(query->env->partition_table, &item->topic_id, item->partition, &partition) != PST_OK)
+    if (partition_table_find_by_id(query->env->partition_table, &item->topic_id, item->partition,
+                                   &partition) != PST_OK)
         return;
     if (partition_check_leader(partition, -1) == KAFKA_NONE && partition_summarize_log(partition, &log))
         *ret = (struct share_log_range){log.offsets.start, log.offsets.high_watermark};

@@ -6,9 +6,9 @@
 #include "broker/core/request/env.h"
 #include "broker/services/backup/backup.h"
 #include "broker/services/tier/remote/chunk_cache.h"
-#include "common/store/store.h"
 #include "broker/services/tier/tier.h"
 #include "common/minmax.h"
+#include "common/store/store.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

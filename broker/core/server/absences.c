@@ -136,7 +136,8 @@ static bool needs_commit_bound(const struct api_env *env, const struct absence_e
     struct log_config config;
     bool is_needed;
 
-    if (partition_table_find_by_id(env->partition_table, &entry->topic_id, entry->partition, &partition) != PST_OK)
+    if (partition_table_find_by_id(env->partition_table, &entry->topic_id, entry->partition, &partition) !=
+        PST_OK)
         return false;
     is_needed = !partition_is_stalled(partition) && partition_log_config(partition, &config) &&
                 replica_history_needs_bound(&config);
@@ -148,7 +149,8 @@ static void apply_commit_bound(const struct api_env *env, const struct absence_e
 {
     struct partition *partition;
 
-    if (partition_table_find_by_id(env->partition_table, &entry->topic_id, entry->partition, &partition) != PST_OK)
+    if (partition_table_find_by_id(env->partition_table, &entry->topic_id, entry->partition, &partition) !=
+        PST_OK)
         return;
     partition_set_commit_bound(partition, (struct commit_bound){entry->absence.end_offset, entry->time_ms});
     partition_unref(partition);

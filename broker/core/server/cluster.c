@@ -3,10 +3,10 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/listeners.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/security/certificates.h"
 #include "broker/core/server/absences.h"
 #include "common/os/logger.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -5,15 +5,15 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/user_workers.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/health.h"
 #include "broker/core/server/disk_probe.h"
 #include "broker/core/server/replica_dirs.h"
 #include "broker/core/server/socket_server.h"
-#include "common/os/ticker.h"
 #include "common/os/logger.h"
-#include "broker/core/peers/in_cluster.h"
+#include "common/os/ticker.h"
 
 #include <stdlib.h>
 
@@ -154,8 +154,8 @@ static void run_follow_up(struct worker_job *job)
     bool has_changed = atomic_exchange(&watch->has_changed, false);
 
     log_watch_events(watch);
-    partition_table_each(watch->settings.api->partition_table, has_changed ? resume_partition : wake_stalled_partition,
-                  NULL);
+    partition_table_each(watch->settings.api->partition_table,
+                         has_changed ? resume_partition : wake_stalled_partition, NULL);
     atomic_store(&watch->is_following_up, false);
 }
 

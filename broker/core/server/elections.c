@@ -35,15 +35,16 @@ static int64_t election_now_us(const struct elections *elections)
     return clock_monotonic_us(elections->env->clock);
 }
 
-/* Returns NULL if this broker has no replica. The reference of the partition table keeps the partition valid on the
- * control thread. */
+/* Returns NULL if this broker has no replica. The reference of the partition table keeps the partition valid
+ * on the control thread. */
 static struct partition *find_own_replica(const struct elections *elections,
                                           const struct metadata_topic *topic,
                                           const struct metadata_partition *known)
 {
     struct partition *partition;
 
-    if (partition_table_find_by_id(elections->env->partition_table, &topic->id, known->index, &partition) != PST_OK)
+    if (partition_table_find_by_id(elections->env->partition_table, &topic->id, known->index, &partition) !=
+        PST_OK)
         return NULL;
     partition_unref(partition);
     return partition;
@@ -56,14 +57,14 @@ static bool is_chosen(const struct partition *partition, const struct metadata_p
 
 /* ---- asking the controller ---- */
 
-static int16_t first_election_error(const struct elect_leaders_response *response)
+static enum kafka_error first_election_error(const struct elect_leaders_response *response)
 {
     for (int32_t i = 0; i < response->replica_election_results_count; i++) {
         const struct elect_leaders_response_replica_election_result *topic =
             &response->replica_election_results[i];
 
         for (int32_t k = 0; k < topic->partition_result_count; k++) {
-            int16_t error = topic->partition_result[k].error_code;
+            enum kafka_error error = topic->partition_result[k].error_code;
 
             if (error != KAFKA_NONE && error != KAFKA_ELECTION_NOT_NEEDED)
                 return error;
@@ -83,7 +84,7 @@ static void note_election(struct peer_request *request, link_err_t error, const 
                           const void *response)
 {
     struct elections *elections = CONTAINER_OF(request, struct elections, request);
-    int16_t code = error == LINK_ERR_NONE ? first_election_error(response) : KAFKA_NONE;
+    enum kafka_error code = error == LINK_ERR_NONE ? first_election_error(response) : KAFKA_NONE;
 
     (void)text; /* the connection has logged it */
     if (code == KAFKA_CLUSTER_AUTHORIZATION_FAILED && code != elections->last_error)

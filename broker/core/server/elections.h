@@ -13,6 +13,7 @@
 #include "broker/core/server/absences.h"
 
 #include "msg/elect_leaders.h"
+#include "protocol/error_codes.h"
 
 #include <stdatomic.h>
 
@@ -28,7 +29,7 @@ struct elections {
     struct replica_query query;
     int64_t serving_since_us; /* this and the next are monotonic; 0: never */
     int64_t warned_us;
-    int16_t last_error; /* of the controller; peers thread */
+    enum kafka_error last_error; /* of the controller; peers thread */
     struct peer_request request;
     struct elect_leaders_request body;
     struct elect_leaders_request_topic_partitions topics[ELECTIONS_AT_ONCE];

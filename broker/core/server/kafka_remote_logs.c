@@ -4,8 +4,8 @@
 #include "broker/core/log/files/listing.h"
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "broker/core/options/options.h"
-#include "common/os/logger.h"
 #include "broker/core/peers/in_cluster.h"
+#include "common/os/logger.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -89,7 +89,7 @@ static bool has_kafka_tiering(const struct metadata_image *image)
 
 /* A single node without a store still serves the local records: its logs know what they lack. */
 bool kafka_remote_logs_are_used(const struct api_env *env, const struct metadata_image *image,
-                               struct str topic)
+                                struct str topic)
 {
     if (!tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE,
                            metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic)))

@@ -13,12 +13,13 @@
 /* Reads the log directories and writes nothing. Fails with PST_UNSUPPORTED if the oldest records of a
  * partition exist only in tiered storage; a line in `messages` names the partition. Blocks. */
 MUST_CHECK enum pst_status kafka_remote_logs_check_dirs(const char *const *dirs, unsigned count,
-                                                     struct buf *messages);
+                                                        struct buf *messages);
 
 /* Returns true if the topic is tiered into a store that this broker cannot read. */
 bool kafka_remote_logs_are_used(const struct api_env *env, const struct metadata_image *image,
-                               struct str topic);
+                                struct str topic);
 /* Like kafka_remote_logs_are_used, but also logs that this broker does not open the topic's replicas. */
-bool kafka_remote_logs_refuse(const struct api_env *env, const struct metadata_image *image, struct str topic);
+bool kafka_remote_logs_refuse(const struct api_env *env, const struct metadata_image *image,
+                              struct str topic);
 
 #endif

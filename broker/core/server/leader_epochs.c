@@ -43,15 +43,15 @@ static void find_newer_log_epoch(struct partition *partition, void *arg)
 }
 
 /* Returns the latest epoch of the source from which the derived topic may have records, or -1. */
-static int32_t find_copied_epoch(struct partition_table *partition_table, const struct metadata_topic *derived,
-                                 struct partition *source)
+static int32_t find_copied_epoch(struct partition_table *partition_table,
+                                 const struct metadata_topic *derived, struct partition *source)
 {
     struct copy_source place = {source->topic_id, source->index};
     struct partition *partition = NULL;
     struct copy_position last;
 
-    if (partition_table_find_by_id(partition_table, &derived->id, source->index % derived->partition_count, &partition) !=
-            PST_OK ||
+    if (partition_table_find_by_id(partition_table, &derived->id, source->index % derived->partition_count,
+                                   &partition) != PST_OK ||
         copy_position_read(partition, &place, INT32_MAX, &last) != PST_OK)
         last.leader_epoch = partition_latest_epoch(source);
     partition_unref(partition);
@@ -159,8 +159,8 @@ static void epochs_raised(struct metadata_op *op)
     end_settling(repair);
 }
 
-void leader_epochs_settle(struct partition_table *partition_table, struct metadata *metadata, const struct clock *clock,
-                          void (*settled)(void *arg), void *arg)
+void leader_epochs_settle(struct partition_table *partition_table, struct metadata *metadata,
+                          const struct clock *clock, void (*settled)(void *arg), void *arg)
 {
     struct epoch_repair *repair = malloc(sizeof *repair);
 

@@ -16,7 +16,7 @@ struct metadata;
  * Then calls settled(arg), even after a failure, which is logged.
  *
  * Thread: control. */
-void leader_epochs_settle(struct partition_table *partition_table, struct metadata *metadata, const struct clock *clock,
-                          void (*settled)(void *arg), void *arg);
+void leader_epochs_settle(struct partition_table *partition_table, struct metadata *metadata,
+                          const struct clock *clock, void (*settled)(void *arg), void *arg);
 
 #endif

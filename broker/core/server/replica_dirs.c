@@ -4,11 +4,11 @@
 #include "broker/core/partition/leader_eligibility.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/reconfig/option_rules.h"
 #include "broker/core/request/health.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #define DIRECTORIES_SINCE   17       /* metadata.version 3.7-IV2 */
 #define FULL_AFTER_ERROR_US 10000000 /* how long a directory counts as full after a write found no space */

@@ -12,6 +12,7 @@
 #include "broker/core/request/env.h"
 #include "broker/core/server/elections.h"
 #include "common/os/workers.h"
+#include "protocol/error_codes.h"
 
 #include <stdatomic.h>
 
@@ -24,7 +25,7 @@ struct replica_dirs {
     _Atomic bool is_due;    /* the next pass must check every replica */
     bool is_in_flight;      /* the metadata operation is pending */
     bool is_settling;       /* a caller already waited in replica_dirs_settle when that operation began */
-    int16_t last_error;     /* of the last request */
+    enum kafka_error last_error; /* of the last request */
     struct metadata_op op;
     struct metadata_directory_assignment batch[REPLICA_DIRS_BATCH];
     unsigned count;

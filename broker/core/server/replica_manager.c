@@ -9,11 +9,11 @@
 #include "broker/core/partition/partition_pins.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/partition/topic_config.h"
-#include "broker/services/schemas/schema_gate.h"
-#include "broker/services/schemas/schema_state.h"
 #include "broker/core/replication/fetchers.h"
 #include "broker/core/request/health.h"
 #include "broker/core/server/kafka_remote_logs.h"
+#include "broker/services/schemas/schema_gate.h"
+#include "broker/services/schemas/schema_state.h"
 #include "broker/services/tier/remote/keys.h"
 #include "broker/services/tier/tier.h"
 #include "common/bug.h"
@@ -492,7 +492,8 @@ static bool open_missing_of(void *arg, const struct metadata_topic *topic)
         struct partition *partition;
         bool missing;
 
-        if (log == NULL || partition_table_find(replicas->env->partition_table, name, i, &partition) != PST_OK)
+        if (log == NULL ||
+            partition_table_find(replicas->env->partition_table, name, i, &partition) != PST_OK)
             continue;
         missing = partition_log(partition) == NULL;
         partition_unref(partition);
@@ -571,8 +572,8 @@ static void create_successor(const struct dropped_partition *dropped)
         create_replica_range(replicas, image, topic, (struct part_range){index, index + 1});
     metadata_release(image);
     if (dropped->is_copied_again &&
-        partition_table_find_by_id(replicas->env->partition_table, &dropped->partition->topic_id, index, &successor) ==
-            PST_OK) {
+        partition_table_find_by_id(replicas->env->partition_table, &dropped->partition->topic_id, index,
+                                   &successor) == PST_OK) {
         atomic_store(&successor->faults, PARTITION_INCOMPLETE);
         partition_unref(successor);
     }
@@ -631,7 +632,8 @@ static void drop_partition(struct partition *partition, void *arg)
 static bool save_replica(const struct replica_manager *replicas, const struct uuid *topic_id, int32_t index)
 {
     struct partition *partition;
-    enum pst_status status = partition_table_find_by_id(replicas->env->partition_table, topic_id, index, &partition);
+    enum pst_status status =
+        partition_table_find_by_id(replicas->env->partition_table, topic_id, index, &partition);
 
     if (status != PST_OK)
         return false;
@@ -805,7 +807,8 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
         const struct metadata_topic_change *change = &delta->topics[i];
 
         if (change->after == NULL) {
-            partition_table_remove(replicas->env->partition_table, &change->before->id, drop_partition, replicas);
+            partition_table_remove(replicas->env->partition_table, &change->before->id, drop_partition,
+                                   replicas);
             dropped++;
         } else {
             dropped += update_replicas(replicas, image, change->before, change->after);

@@ -3,10 +3,10 @@
 #include "broker/core/coordinator/for_each_shard.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/peer_calls.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 struct txn_inquiry {
     const struct api_env *api;

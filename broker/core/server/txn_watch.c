@@ -215,7 +215,7 @@ struct offsets_abort {
     struct txn_marker marker;
 };
 
-static void free_offsets_abort(struct shard_request *request, int16_t error)
+static void free_offsets_abort(struct shard_request *request, enum kafka_error error)
 {
     (void)error;
     free(CONTAINER_OF(request, struct offsets_abort, request));

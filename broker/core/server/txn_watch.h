@@ -1,10 +1,11 @@
 /* Aborts the transactions that are open in a partition although their coordinator has forgotten them, and
- * sets partition.has_hanging_txn for those that it cannot end. broker/core/txn/README.md explains the rules. */
+ * sets partition.has_hanging_txn for those that it cannot end. broker/core/txn/README.md explains the rules.
+ */
 #ifndef PENSTOCK_BROKER_CORE_SERVER_TXN_WATCH_H
 #define PENSTOCK_BROKER_CORE_SERVER_TXN_WATCH_H
 
-#include "common/os/ticker.h"
 #include "common/os/completion.h"
+#include "common/os/ticker.h"
 #include "common/status.h"
 
 struct api_env;

@@ -1,9 +1,9 @@
 #include "broker/core/server/voters.h"
 
-#include "broker/services/controller/supervisor.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/peers/peers.h"
 #include "broker/core/request/env.h"
+#include "broker/services/controller/supervisor.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

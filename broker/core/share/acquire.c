@@ -555,7 +555,7 @@ static bool pause_share_search(const struct acquiring *acquiring)
 
 /* ---- acquisition ---- */
 
-static int16_t report_share_damage(struct acquiring *acquiring)
+static enum kafka_error report_share_damage(struct acquiring *acquiring)
 {
     LOG_SHARE(LOGGER_ERROR, "log.damaged", acquiring->share, "reading_offset=%" PRId64 LOG_DAMAGE_HELP,
               acquiring->offset);
@@ -564,7 +564,7 @@ static int16_t report_share_damage(struct acquiring *acquiring)
                                                                          : KAFKA_CORRUPT_MESSAGE;
 }
 
-static int16_t error_of_acquisition(struct acquiring *acquiring, enum pst_status status)
+static enum kafka_error error_of_acquisition(struct acquiring *acquiring, enum pst_status status)
 {
     switch (status) {
     case PST_AGAIN:
@@ -678,8 +678,8 @@ static enum pst_status acquire_from_source(struct acquiring *acquiring)
     return acquiring->uses_notes ? acquire_by_rules(acquiring) : acquire_records(acquiring);
 }
 
-int16_t share_acquire(struct share_partition *share, const struct acquisition_limits *limits,
-                      struct acquired *ret)
+enum kafka_error share_acquire(struct share_partition *share, const struct acquisition_limits *limits,
+                               struct acquired *ret)
 {
     struct shares *shares = shares_of(share);
     struct acquiring acquiring = {.share = share,
@@ -693,7 +693,7 @@ int16_t share_acquire(struct share_partition *share, const struct acquisition_li
                                   .hard_max = count_acquirable(share, limits)};
     int64_t start = share->flight.start;
     bool is_response_full;
-    int16_t error;
+    enum kafka_error error;
 
     acquiring.scan->is_warmed = share->is_warmed; /* so that it makes progress */
     share->may_have_records = share->is_warmed = false;

@@ -6,6 +6,7 @@
 #include "broker/core/share/share_partition.h"
 
 #include "msg/share_fetch.h"
+#include "protocol/error_codes.h"
 
 struct acquisition_limits {
     uint64_t owner;
@@ -30,8 +31,8 @@ struct acquired {
 
 /* Acquires records of a ready share partition into a zeroed *ret, possibly none. If the data is not in
  * memory, a worker reads it and wakes the share partition. Returns KAFKA_NONE, or an error and no records. */
-MUST_CHECK int16_t share_acquire(struct share_partition *share, const struct acquisition_limits *limits,
-                                 struct acquired *ret);
+MUST_CHECK enum kafka_error share_acquire(struct share_partition *share,
+                                          const struct acquisition_limits *limits, struct acquired *ret);
 /* Call it instead of share_acquire if the records are left to a later request. Otherwise the watch on the log
  * would report them again and again. */
 void share_pass_over(struct share_partition *share);

@@ -9,8 +9,8 @@
 #include "broker/core/share/dead_letter_topic.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
-#include "protocol/record_batch_builder.h"
 #include "protocol/ops/redrive/dead_letter.h"
+#include "protocol/record_batch_builder.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -53,7 +53,7 @@ struct dead_letter_batch {
     enum dead_letter_form oversized_form;
     int64_t last_added; /* the offset of the last record that has a dead letter in the builder */
     int64_t now_ms;
-    int16_t error;
+    enum kafka_error error;
     int64_t end;   /* the offsets of the ranges below this one are dealt with */
     unsigned next; /* the first range that reaches `end` */
     unsigned range_count;
@@ -229,7 +229,7 @@ static void build_dead_letters(struct worker_job *job)
 
 /* ---- producing ---- */
 
-static const char *advice_on_dead_letter_error(int16_t error)
+static const char *advice_on_dead_letter_error(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_UNKNOWN_TOPIC_ID:
@@ -263,7 +263,7 @@ static const char *advice_on_dead_letter_error(int16_t error)
     }
 }
 
-static void note_dead_letter_error(struct share_partition *share, int16_t error)
+static void note_dead_letter_error(struct share_partition *share, enum kafka_error error)
 {
     struct shares *shares = shares_of(share);
     struct str target =
@@ -336,7 +336,7 @@ static void end_dead_letters(struct mail *mail)
 }
 
 /* Any thread. */
-static void dead_letters_produced(struct internal_produce *produce, int16_t error)
+static void dead_letters_produced(struct internal_produce *produce, enum kafka_error error)
 {
     struct dead_letter_batch *batch = CONTAINER_OF(produce, struct dead_letter_batch, produce);
 
@@ -361,7 +361,7 @@ static void produce_dead_letters(struct mail *mail)
         internal_produce(&producer, &batch->produce);
 }
 
-static int16_t find_dead_letter_topic(struct share_partition *share, struct internal_produce *ret)
+static enum kafka_error find_dead_letter_topic(struct share_partition *share, struct internal_produce *ret)
 {
     const struct metadata_image *image = shares_image(shares_of(share));
     struct str name = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
@@ -393,7 +393,7 @@ static int16_t find_dead_letter_topic(struct share_partition *share, struct inte
 
 /* Creates a missing target if that is allowed. Returns true if the error needs no report, because the first
  * creation is under way. In it the topic exists a moment before it accepts dead letters. */
-static bool await_dead_letter_topic(struct share_partition *share, int16_t error)
+static bool await_dead_letter_topic(struct share_partition *share, enum kafka_error error)
 {
     struct shares *shares = shares_of(share);
     struct str name =
@@ -447,7 +447,7 @@ void dead_letters_send(struct share_partition *share)
     struct shares *shares = shares_of(share);
     struct internal_produce produce;
     struct dead_letter_batch *batch;
-    int16_t error;
+    enum kafka_error error;
 
     if (share->is_sending_dead_letters)
         return;

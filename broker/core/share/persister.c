@@ -28,7 +28,7 @@ static void call_share_coordinator(struct share_partition *share, enum share_sta
 /* Returns false if the share partition is discarded, now or earlier. */
 static bool check_state_result(struct share_partition *share)
 {
-    int16_t error = share->call.items->error;
+    enum kafka_error error = share->call.items->error;
 
     if (share->phase == SHARE_DISCARDED || error == KAFKA_NONE)
         return share->phase != SHARE_DISCARDED;
@@ -129,8 +129,8 @@ static void share_start_found(struct mail *mail)
 }
 
 /* Applies share.auto.offset.reset. */
-static int16_t find_first_share_offset(struct share_partition *share, struct partition *source,
-                                       const struct log_offsets *offsets)
+static enum kafka_error find_first_share_offset(struct share_partition *share, struct partition *source,
+                                                const struct log_offsets *offsets)
 {
     enum pst_status status = PST_NOT_FOUND;
     struct listed_offset found = {0};

@@ -52,7 +52,7 @@ void share_partition_wake(struct share_partition *share)
 }
 
 /* The table's reference passes to shares->changed. */
-void share_partition_discard(struct share_partition *share, int16_t error)
+void share_partition_discard(struct share_partition *share, enum kafka_error error)
 {
     if (share->phase == SHARE_DISCARDED)
         return;
@@ -66,8 +66,8 @@ struct partition *share_partition_source(const struct share_partition *share)
 {
     struct partition *source;
 
-    if (partition_table_find_by_id(shares_of(share)->settings.partition_table, &share->key.topic_id, share->key.index,
-                            &source) != PST_OK)
+    if (partition_table_find_by_id(shares_of(share)->settings.partition_table, &share->key.topic_id,
+                                   share->key.index, &source) != PST_OK)
         return NULL;
     if (partition_is_led(source) && partition_leader_epoch(source) == share->leader_epoch)
         return source;

@@ -10,6 +10,7 @@
 #include "broker/core/share/record_notes.h"
 #include "broker/core/share/state_call.h"
 #include "common/os/logger.h"
+#include "protocol/error_codes.h"
 
 enum share_phase {
     SHARE_LOADING,
@@ -42,7 +43,7 @@ struct share_partition {
     int32_t leader_epoch;
     unsigned references; /* of the group's table, of requests, and of work on other threads */
     enum share_phase phase;
-    int16_t error; /* why it was discarded */
+    enum kafka_error error; /* why it was discarded */
     int32_t priority;
     struct in_flight flight;
     struct record_notes notes;
@@ -93,7 +94,7 @@ struct share_partition {
     int64_t oversized_offset;             /* the last record whose dead letter alone was too large */
     uint8_t oversized_form;               /* what to try next for it; see dead_letters.c */
     unsigned dead_letter_topic_creations; /* attempts since the dead letter topic was last found */
-    int16_t dead_letter_error;            /* of the last attempt */
+    enum kafka_error dead_letter_error;   /* of the last attempt */
     int64_t dead_letter_retry_ms;
 
     /* retention and TTLs */
@@ -132,7 +133,7 @@ void share_partition_touch(struct share_partition *share);
  */
 void share_partition_wake(struct share_partition *share);
 /* Removes it from its group. Its waits end at the end of the turn. `error` is for acknowledgements. */
-void share_partition_discard(struct share_partition *share, int16_t error);
+void share_partition_discard(struct share_partition *share, enum kafka_error error);
 
 /* Returns a reference to the partition, or NULL if this broker does not lead it in that epoch any more. Any
  * thread. */

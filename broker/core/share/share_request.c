@@ -1,10 +1,10 @@
 #include "broker/core/share/share_request.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/share/persister.h"
 #include "broker/core/share/share_session.h"
 #include "broker/core/share/share_turn.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -53,7 +53,7 @@ static void stop_waiting_for_records(struct share_request *request)
 
 /* Java's client gives up after an error that is not about the partition itself, so the others yield no
  * records. */
-static int16_t fetch_error_of(const struct share_partition *share)
+static enum kafka_error fetch_error_of(const struct share_partition *share)
 {
     return share->error == KAFKA_COORDINATOR_NOT_AVAILABLE || share->error == KAFKA_INVALID_RECORD_STATE ||
                    share->error == KAFKA_OFFSET_NOT_AVAILABLE
@@ -97,7 +97,7 @@ static bool has_renewal(const struct share_part *part)
     return !ack_batches_are_valid(part->acks, part->ack_count, ACK_REJECT);
 }
 
-static int16_t apply_receipt_ack(struct share_part *part, const struct served_group *group)
+static enum kafka_error apply_receipt_ack(struct share_part *part, const struct served_group *group)
 {
     const struct share_request *request = part->request;
     const struct ack_batch *batch = part->acks;
@@ -114,7 +114,7 @@ static int16_t apply_receipt_ack(struct share_part *part, const struct served_gr
     return KAFKA_NONE;
 }
 
-static int16_t apply_session_acks(struct share_part *part, const struct served_group *group)
+static enum kafka_error apply_session_acks(struct share_part *part, const struct served_group *group)
 {
     struct share_partition *share = part->share;
 
@@ -127,10 +127,10 @@ static int16_t apply_session_acks(struct share_part *part, const struct served_g
                                  shares_time_ms(part->request->shares));
 }
 
-static int16_t acknowledge_part(struct share_part *part, const struct served_group *group)
+static enum kafka_error acknowledge_part(struct share_part *part, const struct served_group *group)
 {
     struct share_partition *share = part->share;
-    int16_t error =
+    enum kafka_error error =
         part->request->by_receipt ? apply_receipt_ack(part, group) : apply_session_acks(part, group);
 
     if (error != KAFKA_NONE)
@@ -362,7 +362,8 @@ static int merge_order(const struct partition_key *of_session, const struct shar
 }
 
 /* Merges the session's partitions into the sorted parts, and stores the result in the session. */
-static int16_t update_session_partitions(struct share_request *request, struct share_session *session)
+static enum kafka_error update_session_partitions(struct share_request *request,
+                                                  struct share_session *session)
 {
     uint32_t old_count = request->session_epoch == SESSION_EPOCH_OPEN ? 0 : session->partition_count;
     size_t size = (size_t)old_count + request->part_count;
@@ -398,7 +399,7 @@ static int16_t update_session_partitions(struct share_request *request, struct s
 }
 
 /* Sorts the request's partitions, and checks what needs no session. */
-static int16_t check_share_request(struct share_request *request)
+static enum kafka_error check_share_request(struct share_request *request)
 {
     bool is_opening = request->session_epoch == SESSION_EPOCH_OPEN;
 
@@ -429,12 +430,12 @@ static struct share_session *open_share_session(const struct share_request *requ
 }
 
 /* A member that opens its session again keeps its records. */
-static int16_t enter_share_session(struct share_request *request, struct share_session **ret)
+static enum kafka_error enter_share_session(struct share_request *request, struct share_session **ret)
 {
     struct share_session *session =
         share_session_find(request->shares, request->group_id, request->member_id);
     int32_t epoch = request->session_epoch;
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     if (epoch == SESSION_EPOCH_OPEN && session == NULL)
         session = open_share_session(request);
@@ -480,7 +481,7 @@ static bool begin_share_part(struct share_request *request, struct share_part *p
                              struct served_group *group)
 {
     struct partition *source = NULL;
-    int16_t error = request->find(request, &part->key, &source);
+    enum kafka_error error = request->find(request, &part->key, &source);
     bool is_usable = !part->is_fetched || error == KAFKA_NONE || error == KAFKA_NOT_LEADER_OR_FOLLOWER;
 
     part->request = request;

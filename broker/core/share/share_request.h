@@ -4,6 +4,7 @@
 #define PENSTOCK_BROKER_CORE_SHARE_SHARE_REQUEST_H
 
 #include "broker/core/share/acquire.h"
+#include "protocol/error_codes.h"
 
 #define SESSION_EPOCH_OPEN  0
 #define SESSION_EPOCH_CLOSE (-1)
@@ -19,8 +20,8 @@ struct share_part {
     uint32_t ack_count;
     uint64_t lock_owner; /* with by_receipt: who must hold the records of the part's one batch */
     /* out */
-    int16_t error; /* of the fetch */
-    int16_t ack_error;
+    enum kafka_error error; /* of the fetch */
+    enum kafka_error ack_error;
     struct acquired acquired; /* the owner releases the slice if its `segment` is set */
     /* private */
     bool is_fetched;
@@ -61,12 +62,13 @@ struct share_request {
     struct share_part *parts;
     uint32_t part_count;
     /* Authorizes the client and looks up a partition, like call_partition_by_id. */
-    int16_t (*find)(struct share_request *request, const struct partition_key *key, struct partition **ret);
+    enum kafka_error (*find)(struct share_request *request, const struct partition_key *key,
+                             struct partition **ret);
     /* Called once. It must not block. */
     void (*done)(struct share_request *request);
 
     /* out */
-    int16_t error; /* with an error, the parts mean nothing and have no slices */
+    enum kafka_error error; /* with an error, the parts mean nothing and have no slices */
     int32_t lock_duration_ms;
     bool has_waited; /* for records */
 

@@ -1,9 +1,9 @@
 #include "broker/core/share/share_session.h"
 
 #include "broker/core/options/options.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/work_accounts.h"
 #include "broker/core/share/share_partition.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -21,7 +21,8 @@ static void check_stored_states(const struct served_group *group)
     size_t cursor = 0;
     void *value;
 
-    while (in_cluster(group->shares->settings.peers) && hashmap_next(group->partitions, &cursor, NULL, &value)) {
+    while (in_cluster(group->shares->settings.peers) &&
+           hashmap_next(group->partitions, &cursor, NULL, &value)) {
         struct share_partition *share = value;
 
         share->needs_write = share->needs_check = true;

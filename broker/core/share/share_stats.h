@@ -5,6 +5,7 @@
 
 #include "broker/core/share/spans/counts.h"
 #include "common/arena.h"
+#include "protocol/error_codes.h"
 
 struct shares;
 
@@ -16,11 +17,11 @@ struct share_partition_stats {
     /* records */
     int64_t lag; /* unfinished ones below the high watermark; -1 if the log is offline */
     int64_t acquired;
-    int64_t delayed;           /* in their back-off */
-    int64_t behind_keys;       /* waiting for an earlier record with their key */
-    int64_t archiving;         /* waiting for their dead letter to be written */
-    int16_t dead_letter_error; /* why the last attempt to write dead letters failed, or KAFKA_NONE */
-    int64_t blocked_ms;        /* for how long waiting records have kept new ones from being delivered */
+    int64_t delayed;                    /* in their back-off */
+    int64_t behind_keys;                /* waiting for an earlier record with their key */
+    int64_t archiving;                  /* waiting for their dead letter to be written */
+    enum kafka_error dead_letter_error; /* why the last attempt to write dead letters failed, or KAFKA_NONE */
+    int64_t blocked_ms; /* for how long waiting records have kept new ones from being delivered */
 };
 
 struct share_stats {

@@ -1,10 +1,10 @@
 #include "broker/core/share/shares.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/share/batch_cache.h"
 #include "broker/core/share/share_turn.h"
 #include "broker/core/share/state_kind.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 

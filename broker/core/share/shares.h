@@ -5,8 +5,8 @@
 
 #include "broker/core/share/share_thread.h"
 
-/* Subscribes to the metadata. Call it on the control thread, after the partition table has subscribed. Fails with
- * PST_NOMEM, PST_IO or PST_FULL; *ret may then be set, and must be stopped and freed as usual. */
+/* Subscribes to the metadata. Call it on the control thread, after the partition table has subscribed. Fails
+ * with PST_NOMEM, PST_IO or PST_FULL; *ret may then be set, and must be stopped and freed as usual. */
 MUST_CHECK enum pst_status shares_start(const struct shares_settings *settings, struct shares **ret);
 
 /* The four steps of a stop. All accept NULL.

@@ -1,5 +1,6 @@
 #include "broker/core/share/state_call.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/peers/peer_batch.h"
 #include "broker/core/share/share_thread.h"
 #include "broker/core/share/state_kind.h"
@@ -10,7 +11,6 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -55,7 +55,7 @@ static void close_state_item(struct share_state_call *call)
         call->done(call);
 }
 
-static bool is_state_error_transient(const struct state_attempt *attempt, int16_t error)
+static bool is_state_error_transient(const struct state_attempt *attempt, enum kafka_error error)
 {
     const struct share_state_item *item = attempt->op.item;
     const struct metadata_topic *topic;
@@ -74,7 +74,7 @@ static bool is_state_error_transient(const struct state_attempt *attempt, int16_
     }
 }
 
-static void end_state_attempt(struct state_attempt *attempt, int16_t error)
+static void end_state_attempt(struct state_attempt *attempt, enum kafka_error error)
 {
     struct share_state_call *call = attempt->call;
     struct shares *shares = call->shares;
@@ -219,7 +219,7 @@ void share_state_send(struct shares *shares)
 
 /* ---- finding the coordinator ---- */
 
-static void local_state_attempt_done(struct shard_request *request, int16_t error)
+static void local_state_attempt_done(struct shard_request *request, enum kafka_error error)
 {
     end_state_attempt(CONTAINER_OF(request, struct state_attempt, request), error);
 }
@@ -230,7 +230,7 @@ static void attempt_state_operation(struct state_attempt *attempt)
     const struct metadata_topic *topic =
         shares->is_stopped ? NULL : metadata_topic_find(shares_image(shares), STR_LITERAL(SHARE_STATE_TOPIC));
     int32_t partition;
-    int16_t error;
+    enum kafka_error error;
 
     if (topic == NULL) {
         if (!shares->is_stopped && !attempt->call->is_from_peer)

@@ -5,6 +5,7 @@
 #include "common/os/mailbox.h"
 #include "common/str.h"
 #include "common/uuid.h"
+#include "protocol/error_codes.h"
 
 #include <stdint.h>
 
@@ -41,7 +42,7 @@ struct share_state_item {
     /* Out: KAFKA_NONE once the result is committed. Otherwise UNKNOWN_TOPIC_OR_PARTITION, one of the errors
      * above, another error of the coordinator, or COORDINATOR_NOT_AVAILABLE if the time ran out or the broker
      * is stopping. After the last, the operation may or may not have been executed. */
-    int16_t error;
+    enum kafka_error error;
 };
 
 /* The owner embeds and zeroes the call, and keeps it and everything it points to until `done`. */

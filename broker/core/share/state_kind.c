@@ -23,8 +23,8 @@ static bool is_partition_in_image(const struct shard *shard, const struct uuid *
     return topic != NULL && partition < topic->partition_count;
 }
 
-static int16_t initialize_state(struct shard *shard, struct stored_state *state,
-                                const struct state_operation *op)
+static enum kafka_error initialize_state(struct shard *shard, struct stored_state *state,
+                                         const struct state_operation *op)
 {
     const struct share_state_item *item = op->item;
 
@@ -49,7 +49,7 @@ static int16_t initialize_state(struct shard *shard, struct stored_state *state,
     return KAFKA_NONE;
 }
 
-static int16_t delete_state(struct shard *shard, struct stored_state *state)
+static enum kafka_error delete_state(struct shard *shard, struct stored_state *state)
 {
     if (state == NULL)
         return KAFKA_NONE;
@@ -60,7 +60,7 @@ static int16_t delete_state(struct shard *shard, struct stored_state *state)
     return KAFKA_NONE;
 }
 
-static int16_t summarize_state(const struct stored_state *state, struct share_state_item *item)
+static enum kafka_error summarize_state(const struct stored_state *state, struct share_state_item *item)
 {
     item->state_epoch = state == NULL ? 0 : state->state_epoch;
     item->leader_epoch = state == NULL ? 0 : state->leader_epoch;
@@ -69,7 +69,7 @@ static int16_t summarize_state(const struct stored_state *state, struct share_st
     return KAFKA_NONE;
 }
 
-static int16_t check_state_leader(const struct stored_state *state, int32_t leader_epoch)
+static enum kafka_error check_state_leader(const struct stored_state *state, int32_t leader_epoch)
 {
     if (state == NULL)
         return KAFKA_INVALID_REQUEST;
@@ -85,9 +85,10 @@ static void write_state_change(struct shard *shard, struct stored_state *state,
         stored_state_write_update(shard, state, batches, count);
 }
 
-static int16_t read_state(struct shard *shard, struct stored_state *state, struct share_state_item *item)
+static enum kafka_error read_state(struct shard *shard, struct stored_state *state,
+                                   struct share_state_item *item)
 {
-    int16_t error = check_state_leader(state, item->leader_epoch);
+    enum kafka_error error = check_state_leader(state, item->leader_epoch);
 
     if (error != KAFKA_NONE)
         return error;
@@ -111,10 +112,10 @@ static int16_t read_state(struct shard *shard, struct stored_state *state, struc
 /* Three rules are stricter than Kafka's. A higher state epoch is fenced too, and so is a write before any
  * leader's read, because both belong to a deleted group of the same name. And the start offset never moves
  * back, because a request that timed out can arrive after its successor. */
-static int16_t write_state(struct shard *shard, struct stored_state *state,
-                           const struct share_state_item *item)
+static enum kafka_error write_state(struct shard *shard, struct stored_state *state,
+                                    const struct share_state_item *item)
 {
-    int16_t error = check_state_leader(state, item->leader_epoch);
+    enum kafka_error error = check_state_leader(state, item->leader_epoch);
     int64_t start_offset;
 
     if (error != KAFKA_NONE)
@@ -134,7 +135,7 @@ static int16_t write_state(struct shard *shard, struct stored_state *state,
     return KAFKA_NONE;
 }
 
-static int16_t run_state_operation(struct shard *shard, const struct state_operation *op)
+static enum kafka_error run_state_operation(struct shard *shard, const struct state_operation *op)
 {
     struct stored_state *state = hashmap_get(state_table_of(shard)->states, op->key);
 
@@ -212,8 +213,8 @@ static void prune_state_log(struct shard_task *task)
     struct partition *partition;
     int64_t start;
 
-    if (partition_table_find(prune->partition_table, STR_LITERAL(SHARE_STATE_TOPIC), prune->partition, &partition) !=
-        PST_OK)
+    if (partition_table_find(prune->partition_table, STR_LITERAL(SHARE_STATE_TOPIC), prune->partition,
+                             &partition) != PST_OK)
         return;
     if (partition_is_led(partition)) /* after a failure, the next round deletes these records too */
         (void)partition_raise_start(partition, prune->offset, &start);
@@ -283,7 +284,7 @@ static enum pst_status open_state_table(struct shard *shard)
     return PST_OK;
 }
 
-static void close_state_table(struct shard *shard, int16_t error)
+static void close_state_table(struct shard *shard, enum kafka_error error)
 {
     struct state_table *table = state_table_of(shard);
     size_t cursor = 0;

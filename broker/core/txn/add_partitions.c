@@ -6,8 +6,8 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-#include "msg/add_partitions_to_txn.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/add_partitions_to_txn.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -70,7 +70,7 @@ void add_partitions_free(struct add_partitions_manager *manager)
 
 /* ---- results and retries ---- */
 
-static bool is_concurrent_txn(const struct add_partitions_call *call, int16_t error)
+static bool is_concurrent_txn(const struct add_partitions_call *call, enum kafka_error error)
 {
     for (uint32_t i = 0; i < call->wanted.count && error == KAFKA_NONE; i++)
         error = call->wanted.partitions[i].error;
@@ -110,7 +110,7 @@ static void schedule_call_retry(struct mail *mail)
                     manager->settings.options->add_partitions_to_txn_retry_backoff_ms * 1000);
 }
 
-static void finish_or_retry_call(struct add_partitions_call *call, int16_t error)
+static void finish_or_retry_call(struct add_partitions_call *call, enum kafka_error error)
 {
     const struct add_partitions_settings *settings = &call->manager->settings;
 
@@ -145,7 +145,7 @@ void add_partitions_stop(struct add_partitions_manager *manager)
 
 /* ---- the local coordinator ---- */
 
-static void local_call_done(struct shard_request *request, int16_t error)
+static void local_call_done(struct shard_request *request, enum kafka_error error)
 {
     finish_or_retry_call(CONTAINER_OF(request, struct add_partitions_call, request), error);
 }
@@ -154,7 +154,7 @@ static void submit_to_local_coordinator(const struct add_partitions_manager *man
                                         struct add_partitions_call *call)
 {
     struct coordinator *txns = manager->settings.txns;
-    int16_t error;
+    enum kafka_error error;
 
     call->request =
         (struct shard_request){.run = txn_add_partitions, .body = &call->wanted, .sent = local_call_done};
@@ -262,7 +262,8 @@ static const response_txn *find_txn_result(const struct add_partitions_to_txn_re
     return NULL;
 }
 
-static int16_t error_of_partition(const response_txn *result, const struct txn_named_partition *partition)
+static enum kafka_error error_of_partition(const response_txn *result,
+                                           const struct txn_named_partition *partition)
 {
     for (int32_t i = 0; i < result->topic_results_count; i++) {
         const struct add_partitions_to_txn_response_topic_result *topic = &result->topic_results[i];
@@ -276,7 +277,8 @@ static int16_t error_of_partition(const response_txn *result, const struct txn_n
     return KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
-static void finish_remote_call(struct add_partitions_call *call, const response_txn *result, int16_t error)
+static void finish_remote_call(struct add_partitions_call *call, const response_txn *result,
+                               enum kafka_error error)
 {
     if (error == KAFKA_NONE && result == NULL)
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
@@ -287,7 +289,7 @@ static void finish_remote_call(struct add_partitions_call *call, const response_
 }
 
 static void finish_sent_calls(struct coordinator_queue *queue,
-                              const struct add_partitions_to_txn_response *response, int16_t error)
+                              const struct add_partitions_to_txn_response *response, enum kafka_error error)
 {
     for (struct peer_item *item; (item = peer_items_pop(&queue->sent.items)) != NULL;) {
         struct add_partitions_call *call = CONTAINER_OF(item, struct add_partitions_call, item);
@@ -297,7 +299,7 @@ static void finish_sent_calls(struct coordinator_queue *queue,
 }
 
 /* Sends the waiting calls. If `error` is set, fails them all with it instead. */
-static void send_coordinator_queue(struct coordinator_queue *queue, int16_t error)
+static void send_coordinator_queue(struct coordinator_queue *queue, enum kafka_error error)
 {
     struct add_partitions_manager *manager = queue->manager;
 
@@ -320,7 +322,7 @@ static void on_add_partitions_response(struct peer_request *request, link_err_t 
 {
     struct coordinator_queue *queue = CONTAINER_OF(request, struct coordinator_queue, sent.request);
     const struct add_partitions_to_txn_response *response = body;
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     if (code != 0) {
         LOG_WARN("txn.ask", "coordinator=%d reason=\"%s\"", queue->broker_id, text);

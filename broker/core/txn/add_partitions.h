@@ -11,6 +11,7 @@
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/peers/peer_batch.h"
 #include "broker/core/txn/requests.h"
+#include "protocol/error_codes.h"
 #include "protocol/link/reactor.h"
 
 struct broker_options;
@@ -24,7 +25,7 @@ struct add_partitions_call {
     /* An `error` other than KAFKA_NONE applies to all partitions. Runs on the coordinator's thread, where
      * no marker of the transaction can overtake the caller. With `is_remote` it runs on the peers' thread
      * and must not block. It may free the call. */
-    void (*on_response)(struct add_partitions_call *call, int16_t error);
+    void (*on_response)(struct add_partitions_call *call, enum kafka_error error);
     bool is_remote; /* out */
 
     /* private */

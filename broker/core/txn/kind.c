@@ -29,7 +29,7 @@ static enum pst_status open_txn_table(struct shard *shard)
     return PST_OK;
 }
 
-static void close_txn_table(struct shard *shard, int16_t error)
+static void close_txn_table(struct shard *shard, enum kafka_error error)
 {
     struct txn_table *table = txn_table(shard);
     size_t cursor = 0;

@@ -1,5 +1,5 @@
-/* The shard kind with which broker/core/coordinator runs the transaction coordinator. Only the broker's startup
- * and tests include this header, because kind.c depends on everything else in this folder. */
+/* The shard kind with which broker/core/coordinator runs the transaction coordinator. Only the broker's
+ * startup and tests include this header, because kind.c depends on everything else in this folder. */
 #ifndef PENSTOCK_BROKER_CORE_TXN_KIND_H
 #define PENSTOCK_BROKER_CORE_TXN_KIND_H
 

@@ -13,7 +13,8 @@ struct logged_producers;
 struct partition_table;
 
 /* Reads the producers of all partitions. Fails with PST_NOMEM. */
-MUST_CHECK enum pst_status logged_producers_read(struct partition_table *partition_table, struct logged_producers **ret);
+MUST_CHECK enum pst_status logged_producers_read(struct partition_table *partition_table,
+                                                 struct logged_producers **ret);
 void logged_producers_free(struct logged_producers *logged); /* accepts NULL */
 
 /* Returns the highest id, or -1. Ignores ids from 2^61 on, which the broker's own producers use or a client

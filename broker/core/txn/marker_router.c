@@ -2,11 +2,11 @@
 
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/txn/markers.h"
 #include "broker/core/txn/requests.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -63,19 +63,19 @@ static struct pending_marker *pending_marker_new(struct marker_router *router, c
 
 /* Returns true if the partition needs no further attempt. INVALID_PRODUCER_EPOCH means that a later
  * transaction of the producer has written there, so this one has ended. */
-static bool is_settled(int16_t error)
+static bool is_settled(enum kafka_error error)
 {
     return error == KAFKA_NONE || error == KAFKA_INVALID_PRODUCER_EPOCH ||
            error == KAFKA_UNSUPPORTED_FOR_MESSAGE_FORMAT || error == KAFKA_UNSUPPORTED_VERSION;
 }
 
-static void free_pending_marker(struct shard_request *request, int16_t error)
+static void free_pending_marker(struct shard_request *request, enum kafka_error error)
 {
     (void)error; /* a discarded shard resends its markers after it is reloaded */
     free(CONTAINER_OF(request, struct pending_marker, request));
 }
 
-static void finish_pending_marker(struct pending_marker *pending, int16_t error)
+static void finish_pending_marker(struct pending_marker *pending, enum kafka_error error)
 {
     pending->marked.written = is_settled(error);
     pending->marked.fenced = error == KAFKA_TRANSACTION_COORDINATOR_FENCED;
@@ -88,13 +88,13 @@ static void finish_pending_marker(struct pending_marker *pending, int16_t error)
 }
 
 /* Runs on the group coordinator's thread. */
-static void offsets_marked(struct shard_request *request, int16_t error)
+static void offsets_marked(struct shard_request *request, enum kafka_error error)
 {
     finish_pending_marker(CONTAINER_OF(request, struct pending_marker, request), error);
 }
 
 /* Runs on the peers' thread. */
-static void on_remote_marker_done(struct remote_marker *remote, int16_t error)
+static void on_remote_marker_done(struct remote_marker *remote, enum kafka_error error)
 {
     struct pending_marker *pending = CONTAINER_OF(remote, struct pending_marker, remote);
 
@@ -150,7 +150,7 @@ static const char *why_not_written(enum txn_marking marking)
 }
 
 /* Any thread. */
-static void on_marker_acked(struct pending_ack *ack, int16_t error)
+static void on_marker_acked(struct pending_ack *ack, enum kafka_error error)
 {
     struct pending_marker *pending = CONTAINER_OF(ack, struct pending_marker, ack);
 
@@ -208,7 +208,8 @@ static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct 
     if (leader == PARTITION_IS_GONE)
         return TXN_MARKED;
     /* Standalone, the partition was deleted. In a cluster it may not have been created here yet. */
-    if (leader == router->node_id && partition_table_find(router->partition_table, topic, index, &partition) != PST_OK)
+    if (leader == router->node_id &&
+        partition_table_find(router->partition_table, topic, index, &partition) != PST_OK)
         return in_cluster(router->peers) ? TXN_MARK_FAILED : TXN_MARKED;
     if (partition != NULL &&
         (marker->sync == MARKER_SYNC_ONLY || !str_equal_text(topic, router->groups_topic))) {

@@ -66,13 +66,14 @@ static bool fill_marker_batch(struct peer_batch *batch, struct write_txn_markers
 /* ---- the response ---- */
 
 /* Apache Kafka and older releases ignore a request to sync. */
-static int16_t error_if_left_out(const struct remote_marker *remote)
+static enum kafka_error error_if_left_out(const struct remote_marker *remote)
 {
     return remote->marker.sync == MARKER_SYNC_ONLY ? KAFKA_UNSUPPORTED_VERSION : KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-static int16_t error_in_entry(const struct write_txn_markers_response_writable_txn_marker_result *entry,
-                              const struct remote_marker *remote)
+static enum kafka_error
+error_in_entry(const struct write_txn_markers_response_writable_txn_marker_result *entry,
+               const struct remote_marker *remote)
 {
     for (int32_t i = 0; i < entry->topics_count; i++) {
         if (!str_equal(entry->topics[i].name, remote->topic))
@@ -86,8 +87,8 @@ static int16_t error_in_entry(const struct write_txn_markers_response_writable_t
 
 /* *at is the entry of the previous marker. The search starts there, because most entries are in request
  * order. */
-static int16_t error_in_markers_response(const struct write_txn_markers_response *response,
-                                         const struct remote_marker *remote, int32_t *at)
+static enum kafka_error error_in_markers_response(const struct write_txn_markers_response *response,
+                                                  const struct remote_marker *remote, int32_t *at)
 {
     for (int32_t i = 0; i < response->markers_count; i++) {
         int32_t here = (*at + i) % response->markers_count;
@@ -102,7 +103,7 @@ static int16_t error_in_markers_response(const struct write_txn_markers_response
 
 /* If `response` is NULL, all markers fail with `error`. */
 static void finish_marker_batch(struct peer_batch *batch, const struct write_txn_markers_response *response,
-                                int16_t error)
+                                enum kafka_error error)
 {
     int32_t at = 0;
 

@@ -7,6 +7,7 @@
 
 #include "broker/core/peers/peer_batch.h"
 #include "common/str.h"
+#include "protocol/error_codes.h"
 #include "protocol/txn_marker.h"
 
 /* The owner embeds it, and keeps it and the topic name until `done`. */
@@ -16,7 +17,7 @@ struct remote_marker {
     struct txn_marker marker;
     /* Reports the leader's result: KAFKA_NONE once the whole ISR has the marker. Runs on the peers' thread
      * or the caller's. */
-    void (*done)(struct remote_marker *remote, int16_t error);
+    void (*done)(struct remote_marker *remote, enum kafka_error error);
     struct peer_item item; /* private */
 };
 

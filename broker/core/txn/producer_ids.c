@@ -66,7 +66,7 @@ static void run_refill(struct worker_job *job)
         await_block(ids, &ids->own);
 }
 
-static void own_refilled(struct producer_ids_refill *refill, int16_t error)
+static void own_refilled(struct producer_ids_refill *refill, enum kafka_error error)
 {
     struct producer_ids *ids = CONTAINER_OF(refill, struct producer_ids, own);
 
@@ -152,7 +152,7 @@ bool producer_ids_are_left(struct producer_ids *ids)
 static void block_allocated(struct metadata_op *op)
 {
     struct producer_ids *ids = CONTAINER_OF(op, struct producer_ids, op);
-    int16_t error = op->error; /* copied, because a waiter may resubmit the operation */
+    enum kafka_error error = op->error; /* copied, because a waiter may resubmit the operation */
     struct list served;
 
     if (error == KAFKA_NONE) {

@@ -3,6 +3,7 @@
 #define PENSTOCK_BROKER_CORE_TXN_PRODUCER_IDS_H
 
 #include "common/list.h"
+#include "protocol/error_codes.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -30,7 +31,7 @@ bool producer_ids_are_left(struct producer_ids *ids);
 struct producer_ids_refill {
     /* Runs on the control thread with KAFKA_NONE, or the reason why there is no new block. It may free the
      * struct. */
-    void (*done)(struct producer_ids_refill *refill, int16_t error);
+    void (*done)(struct producer_ids_refill *refill, enum kafka_error error);
 
     /* private */
     struct list link;

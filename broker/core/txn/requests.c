@@ -12,7 +12,7 @@
 
 #define NO_ID_RETRY_MS 1000 /* delay before retrying the abort of a timed-out transaction */
 
-static int16_t next_producer_id(const struct shard *shard, int64_t *ret)
+static enum kafka_error next_producer_id(const struct shard *shard, int64_t *ret)
 {
     const struct txn_context *context = txn_context(shard);
 
@@ -21,10 +21,10 @@ static int16_t next_producer_id(const struct shard *shard, int64_t *ret)
 
 /* ---- the end of a transaction ---- */
 
-static int16_t decide(struct shard *shard, struct txn *txn, bool commit, int16_t version)
+static enum kafka_error decide(struct shard *shard, struct txn *txn, bool commit, int16_t version)
 {
     int64_t next_id = -1;
-    int16_t error = shard_is_writable(shard) ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE;
+    enum kafka_error error = shard_is_writable(shard) ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE;
 
     if (error == KAFKA_NONE && version >= TXN_VERSION_EPOCHS && txn_is_exhausted(txn))
         error = next_producer_id(shard, &next_id);
@@ -52,7 +52,7 @@ static void catch_up_with_logs(const struct shard *shard, struct txn *txn)
 }
 
 /* Aborts the open transaction and fences its producer by bumping the epoch without telling any client. */
-static int16_t fence(struct shard *shard, struct txn *txn)
+static enum kafka_error fence(struct shard *shard, struct txn *txn)
 {
     int16_t version =
         shard->image == NULL ? 0 : metadata_feature_level(shard->image, STR_LITERAL("transaction.version"));
@@ -71,7 +71,7 @@ static int16_t fence(struct shard *shard, struct txn *txn)
 static void time_out(struct shard *shard, struct shard_timer *timer)
 {
     struct txn *txn = CONTAINER_OF(timer, struct txn, timer);
-    int16_t error = fence(shard, txn);
+    enum kafka_error error = fence(shard, txn);
 
     if (error == KAFKA_NONE)
         LOG_INFO("txn.timeout", "id=%s producer=%lld epoch=%d", txn->id, (long long)txn->producer_id,
@@ -120,8 +120,8 @@ static bool is_claim_fenced(const struct txn *txn, const struct claim *claim)
 
 /* Gives the producer the next epoch, or the same one again if it retries a request whose response was
  * lost. */
-static int16_t raise_epoch(struct shard *shard, struct txn *txn, const struct claim *claim,
-                           int32_t timeout_ms)
+static enum kafka_error raise_epoch(struct shard *shard, struct txn *txn, const struct claim *claim,
+                                    int32_t timeout_ms)
 {
     int16_t next = (int16_t)(txn->epoch + 1);
 
@@ -138,11 +138,11 @@ static int16_t raise_epoch(struct shard *shard, struct txn *txn, const struct cl
     return KAFKA_NONE;
 }
 
-static int16_t begin_producer(struct shard *shard, struct txn *txn, const struct claim *claim,
-                              int32_t timeout_ms)
+static enum kafka_error begin_producer(struct shard *shard, struct txn *txn, const struct claim *claim,
+                                       int32_t timeout_ms)
 {
     int64_t producer_id;
-    int16_t error;
+    enum kafka_error error;
 
     if (txn_is_ending(txn))
         return KAFKA_CONCURRENT_TRANSACTIONS;
@@ -164,10 +164,10 @@ static int16_t begin_producer(struct shard *shard, struct txn *txn, const struct
 }
 
 /* Creates a transactional id with a new producer id. */
-static int16_t make_txn(struct shard *shard, struct str id, struct txn **ret)
+static enum kafka_error make_txn(struct shard *shard, struct str id, struct txn **ret)
 {
     int64_t producer_id;
-    int16_t error =
+    enum kafka_error error =
         shard_is_writable(shard) ? next_producer_id(shard, &producer_id) : KAFKA_COORDINATOR_NOT_AVAILABLE;
 
     if (error != KAFKA_NONE)
@@ -185,7 +185,7 @@ void txn_init_producer(struct shard *shard, struct shard_request *request)
     struct claim claim = {init->producer_id != -1, init->producer_id, init->producer_epoch};
     struct txn *txn = txn_find(shard, init->transactional_id);
     struct init_producer_id_response response;
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     if (init->transaction_timeout_ms <= 0 ||
         init->transaction_timeout_ms > OPTION_NOW(shard->env->options, transaction_max_timeout_ms))
@@ -206,7 +206,7 @@ void txn_init_producer(struct shard *shard, struct shard_request *request)
 
 /* ---- partitions ---- */
 
-static int16_t verify_txn_partitions(struct txn *txn, const struct txn_partitions_wanted *wanted)
+static enum kafka_error verify_txn_partitions(struct txn *txn, const struct txn_partitions_wanted *wanted)
 {
     if (txn->producer_id != wanted->producer_id)
         return KAFKA_INVALID_PRODUCER_ID_MAPPING;
@@ -237,8 +237,8 @@ static bool has_all(const struct txn *txn, const struct txn_partitions_wanted *w
     return true;
 }
 
-static int16_t add_txn_partitions(struct shard *shard, struct txn *txn,
-                                  const struct txn_partitions_wanted *wanted)
+static enum kafka_error add_txn_partitions(struct shard *shard, struct txn *txn,
+                                           const struct txn_partitions_wanted *wanted)
 {
     bool was_open = txn->state == TXN_ONGOING;
 
@@ -273,7 +273,7 @@ void txn_add_partitions(struct shard *shard, struct shard_request *request)
 {
     const struct txn_partitions_wanted *wanted = request->body;
     struct txn *txn = txn_find(shard, wanted->txn_id);
-    int16_t error;
+    enum kafka_error error;
 
     if (wanted->txn_id.length == 0)
         error = KAFKA_INVALID_REQUEST;
@@ -291,7 +291,7 @@ void txn_add_partitions(struct shard *shard, struct shard_request *request)
 /* ---- EndTxn ---- */
 
 /* Returns KAFKA_NONE, or why the transaction cannot end this way. Sets *ret_is_over if it already has. */
-static int16_t check_end(const struct txn *txn, const struct end_txn_request *end, bool *ret_is_over)
+static enum kafka_error check_end(const struct txn *txn, const struct end_txn_request *end, bool *ret_is_over)
 {
     bool is_complete = txn->state == TXN_COMPLETE_COMMIT || txn->state == TXN_COMPLETE_ABORT;
 
@@ -307,8 +307,8 @@ static int16_t check_end(const struct txn *txn, const struct end_txn_request *en
 
 /* Like check_end, for clients whose epoch is bumped by every EndTxn. A retry carries the previous epoch,
  * and an abort is always possible. */
-static int16_t check_end_with_epochs(const struct txn *txn, const struct end_txn_request *end,
-                                     bool *ret_is_over)
+static enum kafka_error check_end_with_epochs(const struct txn *txn, const struct end_txn_request *end,
+                                              bool *ret_is_over)
 {
     bool is_complete = txn->state == TXN_COMPLETE_COMMIT || txn->state == TXN_COMPLETE_ABORT;
     bool overflowed = txn->previous_producer_id == end->producer_id &&
@@ -365,7 +365,7 @@ static void end_or_sync_txn(struct shard *shard, struct shard_request *request, 
     int16_t version = request->version >= END_VERSION_EPOCHS ? TXN_VERSION_EPOCHS : 0;
     struct txn *txn = txn_find(shard, end->transactional_id);
     bool is_over = false;
-    int16_t error;
+    enum kafka_error error;
 
     if (end->transactional_id.length == 0)
         error = KAFKA_INVALID_REQUEST;

@@ -6,6 +6,7 @@
 #define PENSTOCK_BROKER_CORE_TXN_REQUESTS_H
 
 #include "broker/core/txn/table.h"
+#include "protocol/error_codes.h"
 
 /* Handles InitProducerId with a transactional id. */
 void txn_init_producer(struct shard *shard, struct shard_request *request);
@@ -13,8 +14,8 @@ void txn_init_producer(struct shard *shard, struct shard_request *request);
 struct txn_named_partition {
     struct str topic;
     int32_t index;
-    int64_t floor_offset; /* with verify_only: from partition_txn_floor */
-    int16_t error;        /* out, with verify_only: KAFKA_NONE if the partition is in the transaction */
+    int64_t floor_offset;   /* with verify_only: from partition_txn_floor */
+    enum kafka_error error; /* out, with verify_only: KAFKA_NONE if the partition is in the transaction */
 };
 
 /* The body for txn_add_partitions: the partitions that a producer writes to. */

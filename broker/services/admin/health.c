@@ -1,7 +1,7 @@
 #include "broker/services/admin/health.h"
 
-#include "broker/services/http/http_call.h"
 #include "broker/core/request/health.h"
+#include "broker/services/http/http_call.h"
 
 #define PLAIN_TEXT "text/plain; charset=utf-8"
 

@@ -7,10 +7,6 @@
 #include "broker/services/admin/console/console.h"
 #include "broker/services/admin/health.h"
 #include "broker/services/admin/metrics/metrics.h"
-#include "broker/services/queue/api_acknowledge.h"
-#include "broker/services/queue/api_dead_letters.h"
-#include "broker/services/queue/api_receive.h"
-#include "broker/services/queue/api_scheduled.h"
 #include "broker/services/admin/rest/api_cluster.h"
 #include "broker/services/admin/rest/api_connections.h"
 #include "broker/services/admin/rest/api_errors.h"
@@ -27,6 +23,10 @@
 #include "broker/services/admin/rest/api_topic_rates.h"
 #include "broker/services/admin/rest/api_topics.h"
 #include "broker/services/admin/rest/api_transactions.h"
+#include "broker/services/queue/api_acknowledge.h"
+#include "broker/services/queue/api_dead_letters.h"
+#include "broker/services/queue/api_receive.h"
+#include "broker/services/queue/api_scheduled.h"
 
 static const struct http_route routes[] = {
     {HTTP_GET, "/health", HTTP_ON_THREAD, HTTP_FOR_ALL, handle_get_health, NULL, HTTP_NO_RECORDS},

@@ -1,18 +1,18 @@
 #include "broker/services/apply/apply_at_start.h"
 
-#include "protocol/ops/apply/file.h"
-#include "protocol/ops/apply/target.h"
-#include "broker/services/http/local_client.h"
 #include "broker/core/options/options.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/env.h"
 #include "broker/core/security/audit.h"
 #include "broker/core/server/socket_server.h"
-#include "common/os/ticker.h"
+#include "broker/services/http/local_client.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "common/os/ticker.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
+#include "protocol/ops/apply/file.h"
+#include "protocol/ops/apply/target.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -50,7 +50,8 @@ static bool send_to_own_broker(struct apply_target *target, int16_t api_key, int
     return status == PST_OK;
 }
 
-static void log_applied_change(struct apply_target *target, const struct apply_change *change, int16_t error)
+static void log_applied_change(struct apply_target *target, const struct apply_change *change,
+                               enum kafka_error error)
 {
     struct audit_text item, reason;
     struct buf text;

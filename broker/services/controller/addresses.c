@@ -1,7 +1,7 @@
 #include "broker/services/controller/addresses.h"
 
-#include "broker/services/controller/node_query.h"
 #include "broker/core/options/controller_options.h"
+#include "broker/services/controller/node_query.h"
 #include "common/arena.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch_builder.h"

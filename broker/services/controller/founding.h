@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_CONTROLLER_FOUNDING_H
 #define PENSTOCK_BROKER_SERVICES_CONTROLLER_FOUNDING_H
 
-#include "broker/services/controller/storage.h"
 #include "broker/core/options/controller_options.h"
+#include "broker/services/controller/storage.h"
 
 /* Queries the other nodes, and responds to them on `listen_fd`, until the controller may start. The founder's
  * storage has the voters by then. Also carries out a request for a new quorum. Blocks without a time limit.

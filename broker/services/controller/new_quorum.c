@@ -1,9 +1,9 @@
 #include "broker/services/controller/new_quorum.h"
 
-#include "broker/services/controller/format.h"
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/image/replay.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/services/controller/format.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -5,9 +5,9 @@
 #ifndef PENSTOCK_BROKER_SERVICES_CONTROLLER_NEW_QUORUM_H
 #define PENSTOCK_BROKER_SERVICES_CONTROLLER_NEW_QUORUM_H
 
-#include "broker/services/controller/storage.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/cluster_options.h"
+#include "broker/services/controller/storage.h"
 
 #define NEW_QUORUM_DIR "new-quorum" /* in the controller's directory */
 

@@ -3,9 +3,9 @@
 #ifndef PENSTOCK_BROKER_SERVICES_CONTROLLER_NODE_QUERY_H
 #define PENSTOCK_BROKER_SERVICES_CONTROLLER_NODE_QUERY_H
 
-#include "broker/services/controller/storage.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/listeners.h"
+#include "broker/services/controller/storage.h"
 
 #define QUERY_RESPONSE_BYTES 128u
 #define QUERY_TIMEOUT_MS     2000

@@ -1,8 +1,8 @@
 #include "broker/services/controller/renewal.h"
 
-#include "broker/services/controller/node_query.h"
 #include "broker/core/options/controller_options.h"
 #include "broker/core/security/certificate_compat.h"
+#include "broker/services/controller/node_query.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 

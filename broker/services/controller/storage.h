@@ -4,9 +4,9 @@
 #ifndef PENSTOCK_BROKER_SERVICES_CONTROLLER_STORAGE_H
 #define PENSTOCK_BROKER_SERVICES_CONTROLLER_STORAGE_H
 
-#include "broker/services/controller/raft_log.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/options/options.h"
+#include "broker/services/controller/raft_log.h"
 #include "common/os/logger.h"
 
 #include <limits.h>

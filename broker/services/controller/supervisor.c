@@ -1,5 +1,6 @@
 #include "broker/services/controller/supervisor.h"
 
+#include "broker/core/metadata/export.h"
 #include "broker/services/controller/addresses.h"
 #include "broker/services/controller/child.h"
 #include "broker/services/controller/format.h"
@@ -11,7 +12,6 @@
 #include "broker/services/controller/renewal.h"
 #include "broker/services/controller/settings.h"
 #include "broker/services/controller/space.h"
-#include "broker/core/metadata/export.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/thread.h"

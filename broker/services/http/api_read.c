@@ -1,13 +1,13 @@
 #include "broker/services/http/api_read.h"
 
-#include "broker/services/http/context.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/env.h"
 #include "broker/core/security/authorizer.h"
+#include "broker/services/http/context.h"
 #include "common/json/json_writer.h"
 #include "common/text/units.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -143,10 +143,10 @@ void api_audit_refusal(const struct http_call *call, enum acl_operation operatio
 bool api_require(struct http_call *call, enum acl_operation operation, enum acl_resource resource,
                  struct str name)
 {
-    int16_t error = resource == ACL_TOPIC    ? KAFKA_TOPIC_AUTHORIZATION_FAILED
-                    : resource == ACL_GROUP  ? KAFKA_GROUP_AUTHORIZATION_FAILED
-                    : resource == ACL_TXN_ID ? KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-                                             : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    enum kafka_error error = resource == ACL_TOPIC    ? KAFKA_TOPIC_AUTHORIZATION_FAILED
+                             : resource == ACL_GROUP  ? KAFKA_GROUP_AUTHORIZATION_FAILED
+                             : resource == ACL_TXN_ID ? KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+                                                      : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 
     if (api_may(call, operation, resource, name))
         return true;

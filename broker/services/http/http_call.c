@@ -1,12 +1,12 @@
+#include "broker/core/request/env.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_internal.h"
 #include "broker/services/http/http_quota.h"
 #include "broker/services/http/metrics_tls.h"
-#include "broker/core/request/env.h"
 #include "common/codec/compress.h"
+#include "common/json/json_escape.h"
 #include "common/os/clock.h"
 #include "common/os/monotonic_cond.h"
-#include "common/json/json_escape.h"
 #include "common/text/prometheus.h"
 
 #include <event2/buffer.h>

@@ -2,13 +2,13 @@
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_HTTP_INTERNAL_H
 #define PENSTOCK_BROKER_SERVICES_HTTP_HTTP_INTERNAL_H
 
+#include "broker/core/net/listen_sockets.h"
 #include "broker/services/http/http.h"
 #include "broker/services/http/http_call.h"
 #include "broker/services/http/http_connections.h"
 #include "broker/services/http/http_login.h"
 #include "broker/services/http/http_sessions.h"
 #include "broker/services/http/http_times.h"
-#include "broker/core/net/listen_sockets.h"
 #include "common/hashmap.h"
 #include "common/os/mailbox.h"
 #include "common/os/peer_address.h"

@@ -2,8 +2,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_HTTP_LOGIN_H
 #define PENSTOCK_BROKER_SERVICES_HTTP_HTTP_LOGIN_H
 
-#include "broker/services/http/http_call.h"
 #include "broker/core/options/listeners.h"
+#include "broker/services/http/http_call.h"
 #include "common/auth/tls.h"
 
 /* Constant while the server runs. */

@@ -1,9 +1,9 @@
 #include "broker/services/http/http_quota.h"
 
-#include "broker/services/http/context.h"
-#include "broker/services/http/http_internal.h"
 #include "broker/core/quota/quotas.h"
 #include "broker/core/request/env.h"
+#include "broker/services/http/context.h"
+#include "broker/services/http/http_internal.h"
 #include "common/hashmap.h"
 #include "common/os/thread.h"
 

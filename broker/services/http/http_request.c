@@ -1,10 +1,10 @@
 /* Takes a request from libevent to a running handler: guards, routing and the thread pools. */
+#include "broker/core/request/call_access.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_guard.h"
 #include "broker/services/http/http_internal.h"
 #include "broker/services/http/http_quota.h"
 #include "broker/services/http/http_tls.h"
-#include "broker/core/request/call_access.h"
 #include "common/os/clock.h"
 
 #include <event2/buffer.h>

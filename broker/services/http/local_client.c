@@ -1,8 +1,8 @@
 #include "broker/services/http/local_client.h"
 
+#include "broker/core/server/socket_server.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/other_brokers.h"
-#include "broker/core/server/socket_server.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/frame.h"
@@ -163,7 +163,7 @@ bool local_client_send_or_fail(struct http_call *call, int16_t api_key, int16_t 
     return false;
 }
 
-static int status_of_error(int16_t error)
+static int status_of_error(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
@@ -190,7 +190,7 @@ static int status_of_error(int16_t error)
     }
 }
 
-void http_kafka_problem(struct http_call *call, int16_t error, struct str text, const char *field)
+void http_kafka_problem(struct http_call *call, enum kafka_error error, struct str text, const char *field)
 {
     struct str message = text.length > 0 ? text : str_of(kafka_error_text(error));
 

@@ -8,6 +8,7 @@
 
 #include "broker/services/http/http_call.h"
 #include "common/status.h"
+#include "protocol/error_codes.h"
 
 #include <stdint.h>
 
@@ -39,6 +40,6 @@ MUST_CHECK enum pst_status local_client_exchange(const struct local_sender *send
 
 /* Ends the call with the HTTP status that corresponds to a Kafka error code. `text` is the broker's error
  * message; if it is null, the code's standard text is used. */
-void http_kafka_problem(struct http_call *call, int16_t error, struct str text, const char *field);
+void http_kafka_problem(struct http_call *call, enum kafka_error error, struct str text, const char *field);
 
 #endif

@@ -2,16 +2,16 @@
 
 #include "broker/core/api/dispatch.h"
 #include "broker/core/coordinator/coordinator.h"
-#include "broker/services/http/context.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/peer_access.h"
 #include "broker/core/request/peer_calls.h"
+#include "broker/services/http/context.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "msg/describe_log_dirs.h"
 #include "msg/list_groups.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 

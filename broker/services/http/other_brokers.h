@@ -4,8 +4,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_OTHER_BROKERS_H
 #define PENSTOCK_BROKER_SERVICES_HTTP_OTHER_BROKERS_H
 
-#include "broker/services/http/http_call.h"
 #include "broker/core/request/peer_calls.h"
+#include "broker/services/http/http_call.h"
 
 /* Sends a request to another broker. The response's data is in the call's arena. Fails as a struct peer_call
  * does. A broker that has timed out is not tried again during the same call. */

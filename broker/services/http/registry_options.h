@@ -3,9 +3,9 @@
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_REGISTRY_OPTIONS_H
 #define PENSTOCK_BROKER_SERVICES_HTTP_REGISTRY_OPTIONS_H
 
+#include "broker/core/options/options.h"
 #include "protocol/decode/protobuf/proto_topics.h"
 #include "protocol/decode/schema_cache.h"
-#include "broker/core/options/options.h"
 
 /* Returns PST_INVALID with a `reason` that begins with the option's key. Opens no file. */
 MUST_CHECK enum pst_status registry_options_check(const struct broker_options *options, struct buf *reason);

@@ -19,12 +19,12 @@ struct ack_call {
 
 /* ---- the response ---- */
 
-static bool is_final_ack_error(int16_t error)
+static bool is_final_ack_error(enum kafka_error error)
 {
     return error == KAFKA_INVALID_RECORD_STATE || error == KAFKA_POLICY_VIOLATION;
 }
 
-static void put_ack_error(struct buf *to, int16_t error)
+static void put_ack_error(struct buf *to, enum kafka_error error)
 {
     const char *detail = queue_error_text(error);
 
@@ -38,9 +38,9 @@ static void put_ack_error(struct buf *to, int16_t error)
 }
 
 /* An error that is worth another attempt takes precedence. */
-static int16_t overall_ack_error(const struct job_acks *acks)
+static enum kafka_error overall_ack_error(const struct job_acks *acks)
 {
-    int16_t overall = KAFKA_NONE;
+    enum kafka_error overall = KAFKA_NONE;
 
     for (uint32_t i = 0; i < acks->count; i++) {
         if (acks->at[i].error != KAFKA_NONE && (overall == KAFKA_NONE || is_final_ack_error(overall)))
@@ -73,7 +73,7 @@ static void respond_to_acks(struct http_call *call)
 {
     const struct ack_call *ack = call->state;
     struct buf *to = &call->response_body;
-    int16_t error = overall_ack_error(&ack->acks);
+    enum kafka_error error = overall_ack_error(&ack->acks);
     bool is_final = is_final_ack_error(error);
 
     json_open(to, NULL, '{');

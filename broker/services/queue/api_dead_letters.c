@@ -1,15 +1,15 @@
 #include "broker/services/queue/api_dead_letters.h"
 
+#include "broker/core/options/options.h"
+#include "broker/core/request/call.h"
 #include "broker/services/admin/search/record_json.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_quota.h"
 #include "broker/services/http/local_client.h"
 #include "broker/services/http/other_brokers.h"
-#include "broker/core/options/options.h"
-#include "broker/core/request/call.h"
-#include "common/minmax.h"
 #include "common/json/json_writer.h"
+#include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/redrive/redrive.h"
@@ -58,7 +58,8 @@ static void charge_forwarded_records(struct http_call *call, const struct redriv
     }
 }
 
-static int16_t error_of_unsent_request(const struct http_call *call, int16_t api_key, enum pst_status status)
+static enum kafka_error error_of_unsent_request(const struct http_call *call, int16_t api_key,
+                                                enum pst_status status)
 {
     if (status == PST_DENIED)
         return call->admin->api->find_row(api_key)->resource == ACL_GROUP ? KAFKA_GROUP_AUTHORIZATION_FAILED
@@ -68,7 +69,7 @@ static int16_t error_of_unsent_request(const struct http_call *call, int16_t api
     return KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-static int16_t send_for_http_user(void *arg, const struct redrive_exchange *exchange)
+static enum kafka_error send_for_http_user(void *arg, const struct redrive_exchange *exchange)
 {
     struct http_call *call = ((struct http_redrive *)arg)->call;
     bool is_local = exchange->broker == REDRIVE_ANY_BROKER || exchange->broker == call->admin->api->node_id;

@@ -29,7 +29,7 @@ static bool may_receive_jobs(struct http_call *call, struct str topic)
            require_job_topic(call, topic);
 }
 
-static int status_of_receive_error(int16_t error)
+static int status_of_receive_error(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_GROUP_ID_NOT_FOUND:
@@ -43,7 +43,7 @@ static int status_of_receive_error(int16_t error)
     }
 }
 
-static void refuse_receive(struct http_call *call, int16_t error)
+static void refuse_receive(struct http_call *call, enum kafka_error error)
 {
     int status = status_of_receive_error(error);
     bool is_stopping = call->admin->queues->stopped_ms != 0;

@@ -1,17 +1,17 @@
 #include "broker/services/queue/api_scheduled.h"
 
+#include "broker/core/metadata/image/image.h"
+#include "broker/core/options/options.h"
 #include "broker/services/admin/rest/api_record.h"
 #include "broker/services/admin/rest/api_topics.h"
-#include "common/json/emit.h"
-#include "protocol/decode/decoder.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
 #include "broker/services/http/other_brokers.h"
-#include "broker/core/metadata/image/image.h"
-#include "broker/core/options/options.h"
+#include "common/json/emit.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
+#include "protocol/decode/decoder.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/scheduled/headers.h"
 #include "protocol/ops/scheduled/walk.h"
@@ -28,8 +28,8 @@ struct scheduled_call {
 
 /* ---- reaching the leaders ---- */
 
-static int16_t ask_leader_for_user(struct scheduled_walk *walk, struct list_offsets_request *request,
-                                   struct list_offsets_response *ret)
+static enum kafka_error ask_leader_for_user(struct scheduled_walk *walk, struct list_offsets_request *request,
+                                            struct list_offsets_response *ret)
 {
     const struct scheduled_call *scheduled = CONTAINER_OF(walk, struct scheduled_call, walk);
     struct http_call *call = scheduled->call;
@@ -47,8 +47,8 @@ static int16_t ask_leader_for_user(struct scheduled_walk *walk, struct list_offs
     return status == PST_OK ? KAFKA_NONE : KAFKA_REQUEST_TIMED_OUT;
 }
 
-static int16_t send_change_for_user(struct scheduled_walk *walk, struct record_header *headers, int32_t count,
-                                    int64_t *ret_offset)
+static enum kafka_error send_change_for_user(struct scheduled_walk *walk, struct record_header *headers,
+                                             int32_t count, int64_t *ret_offset)
 {
     struct scheduled_call *scheduled = CONTAINER_OF(walk, struct scheduled_call, walk);
     struct new_record record = {.partition = walk->partition,
@@ -98,7 +98,7 @@ static void put_scheduled_record(struct scheduled_walk *walk, const scheduled_re
     json_close(to, '}');
 }
 
-static void end_scheduled_call(const struct scheduled_call *scheduled, int16_t error, int status)
+static void end_scheduled_call(const struct scheduled_call *scheduled, enum kafka_error error, int status)
 {
     const char *text = scheduled_error_text(error);
     struct http_call *call = scheduled->call;
@@ -222,7 +222,7 @@ static void change_scheduled_record(struct http_call *call, bool has_time)
     struct scheduled_call scheduled = {.call = call, .partition = -1, .walk.offset = -1};
     const struct scheduled_walk *walk = &scheduled.walk;
     int64_t due_ms;
-    int16_t error;
+    enum kafka_error error;
 
     if (!api_require(call, ACL_WRITE, ACL_TOPIC, call->values[0]) ||
         !api_require(call, ACL_READ, ACL_TOPIC, call->values[0]) ||

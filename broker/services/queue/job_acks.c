@@ -20,7 +20,7 @@ static bool is_ack_for(const struct job_ack *ack, int32_t leader)
 
 /* ---- results ---- */
 
-static void fail_acks_for(struct job_acks *acks, int32_t leader, int16_t error)
+static void fail_acks_for(struct job_acks *acks, int32_t leader, enum kafka_error error)
 {
     for (uint32_t i = 0; i < acks->count; i++) {
         if (is_ack_for(&acks->at[i], leader))
@@ -29,7 +29,8 @@ static void fail_acks_for(struct job_acks *acks, int32_t leader, int16_t error)
 }
 
 /* Sets the result of the leader's next acknowledgement from *cursor on. */
-static void set_next_ack_result(struct job_acks *acks, int32_t leader, uint32_t *cursor, int16_t error)
+static void set_next_ack_result(struct job_acks *acks, int32_t leader, uint32_t *cursor,
+                                enum kafka_error error)
 {
     while (!is_ack_for(&acks->at[*cursor], leader))
         ++*cursor;
@@ -56,7 +57,7 @@ static void take_local_ack_results(struct job_acks *acks)
         set_next_ack_result(acks, leader, &cursor, acks->local.parts[i].ack_error);
 }
 
-static int16_t error_of_ack_call(const struct peer_call *call)
+static enum kafka_error error_of_ack_call(const struct peer_call *call)
 {
     const struct share_acknowledge_request *request = call->request;
     const struct share_acknowledge_response *response = call->response;
@@ -74,7 +75,7 @@ static int16_t error_of_ack_call(const struct peer_call *call)
 static void take_remote_ack_results(struct job_acks *acks, const struct peer_call *call)
 {
     const struct share_acknowledge_response *response = call->response;
-    int16_t error = error_of_ack_call(call);
+    enum kafka_error error = error_of_ack_call(call);
     uint32_t cursor = 0;
 
     if (error != KAFKA_NONE) {
@@ -176,7 +177,7 @@ static bool add_remote_ack(struct job_acks *acks, struct job_ack *ack)
     return true;
 }
 
-static int16_t route_job_ack(struct job_acks *acks, struct job_ack *ack)
+static enum kafka_error route_job_ack(struct job_acks *acks, struct job_ack *ack)
 {
     bool is_local = ack->leader == acks->queues->admin->api->node_id;
 

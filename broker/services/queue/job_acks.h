@@ -3,16 +3,17 @@
 #ifndef PENSTOCK_BROKER_SERVICES_QUEUE_JOB_ACKS_H
 #define PENSTOCK_BROKER_SERVICES_QUEUE_JOB_ACKS_H
 
-#include "broker/services/queue/queue_state.h"
 #include "broker/core/request/peer_calls.h"
+#include "broker/services/queue/queue_state.h"
+#include "protocol/error_codes.h"
 
 struct job_ack {
     struct partition_key key;
     int32_t leader;
     int64_t offset;
     uint64_t lock_owner;
-    int8_t type;   /* enum ack_type or ACK_UNDO */
-    int16_t error; /* out; an entry that has one already is not sent */
+    int8_t type;            /* enum ack_type or ACK_UNDO */
+    enum kafka_error error; /* out; an entry that has one already is not sent */
 };
 
 /* The owner zeroes it. From job_acks_send until `done`, it and its arena belong to this module. */

@@ -1,8 +1,8 @@
 #include "broker/services/queue/job_fetch.h"
 
-#include "broker/services/queue/receipt.h"
-#include "broker/services/http/http_call.h"
 #include "broker/core/quota/quotas.h"
+#include "broker/services/http/http_call.h"
+#include "broker/services/queue/receipt.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -65,7 +65,7 @@ void job_fetch_free(struct job_fetch *fetch)
 
 /* ---- results ---- */
 
-static void note_fetch_error(struct job_fetch *fetch, int16_t error)
+static void note_fetch_error(struct job_fetch *fetch, enum kafka_error error)
 {
     if (fetch->error == KAFKA_NONE)
         fetch->error = error;

@@ -5,6 +5,7 @@
 #define PENSTOCK_BROKER_SERVICES_QUEUE_JOB_FETCH_H
 
 #include "broker/services/queue/job_acks.h"
+#include "protocol/error_codes.h"
 
 /* job_fetch_start copies the strings, and takes its own references. */
 struct job_query {
@@ -43,8 +44,8 @@ struct fetched_job {
 struct job_fetch {
     struct job_query query;
     struct uuid topic_id;
-    uint64_t secret; /* for the receipts */
-    int16_t error;   /* of the request or of any partition; there may be jobs nevertheless */
+    uint64_t secret;        /* for the receipts */
+    enum kafka_error error; /* of the request or of any partition; there may be jobs nevertheless */
     int32_t lock_duration_ms;
     struct fetched_job *jobs; /* those of one partition are together, in the order of their offsets */
     uint32_t job_count;

@@ -1,8 +1,8 @@
 #include "broker/services/queue/job_json.h"
 
-#include "broker/services/queue/receipt.h"
-#include "broker/services/admin/search/record_json.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/services/admin/search/record_json.h"
+#include "broker/services/queue/receipt.h"
 #include "common/json/json_writer.h"
 
 #include "msg/fetch.h"
@@ -38,8 +38,8 @@ static void open_local_job_batches(struct job_writer *writer)
     struct partition_table *partition_table = writer->receive->call->admin->api->partition_table;
     struct partition *source;
 
-    if (partition_table_find_by_id(partition_table, &writer->receive->fetch->topic_id, batches->partition, &source) ==
-        PST_OK) {
+    if (partition_table_find_by_id(partition_table, &writer->receive->fetch->topic_id, batches->partition,
+                                   &source) == PST_OK) {
         atomic_fetch_add_explicit(&source->read_bytes, batches->slice->length_bytes, memory_order_relaxed);
         writer->reader.partition = source; /* it learns of damage */
     }

@@ -1,8 +1,8 @@
 #include "broker/services/queue/job_receive.h"
 
-#include "broker/services/queue/queue_member.h"
-#include "broker/services/http/api_read.h"
 #include "broker/core/quota/quotas.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/queue/queue_member.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
@@ -106,7 +106,7 @@ static void end_receive_wait(struct job_receive *receive)
 }
 
 /* The receive belongs to the pool afterwards. */
-static void finish_receive(struct job_receive *receive, int16_t error)
+static void finish_receive(struct job_receive *receive, enum kafka_error error)
 {
     end_receive_wait(receive);
     receive->error = error;
@@ -258,7 +258,7 @@ static void begin_receive_wait(struct job_receive *receive, int64_t wait_ms)
 /* ---- a round: one fetch without a wait from each leader ---- */
 
 /* Returns the error with which all receives of the member end, or KAFKA_NONE. */
-static int16_t final_member_error(const struct queue_member *member)
+static enum kafka_error final_member_error(const struct queue_member *member)
 {
     if (member->queues->stopped_ms != 0)
         return KAFKA_BROKER_NOT_AVAILABLE;
@@ -268,7 +268,7 @@ static int16_t final_member_error(const struct queue_member *member)
 static void end_receive_round(struct job_receive *receive)
 {
     int64_t passed_ms = queue_time_ms() - receive->begun_ms;
-    int16_t final_error = final_member_error(receive->member);
+    enum kafka_error final_error = final_member_error(receive->member);
 
     set_receive_busy(receive, false);
     if (final_error != KAFKA_NONE)
@@ -298,7 +298,7 @@ static void leader_has_answered(struct job_fetch *fetch, void *arg)
     advance_receives(member);
 }
 
-static int16_t ask_leader_for_jobs(struct job_receive *receive, const struct metadata_topic *topic)
+static enum kafka_error ask_leader_for_jobs(struct job_receive *receive, const struct metadata_topic *topic)
 {
     const struct queue_leader *leader = queue_member_leader(receive->member, receive->leader);
     const struct job_query query = query_of_receive(receive, receive->leader);
@@ -319,7 +319,7 @@ static void ask_next_leader(struct job_receive *receive)
     bool has_asked = false;
 
     while (!has_asked && receive->leaders_left > 0 && final_member_error(receive->member) == KAFKA_NONE) {
-        int16_t error;
+        enum kafka_error error;
 
         receive->leaders_left--;
         receive->leader = leader_in_turn_after(topic, receive->leader);
@@ -351,7 +351,8 @@ static void begin_receive_round(struct job_receive *receive)
 
 /* ---- reviews ---- */
 
-static int16_t check_waiting_receive(const struct job_receive *receive, const struct metadata_image *image)
+static enum kafka_error check_waiting_receive(const struct job_receive *receive,
+                                              const struct metadata_image *image)
 {
     if (!api_may(receive->call, ACL_READ, ACL_GROUP, receive->group))
         return KAFKA_GROUP_AUTHORIZATION_FAILED;
@@ -369,7 +370,7 @@ static void check_waiting_receives(struct queue_member *member)
     member->checked_ms = queue_time_ms();
     LIST_FOR_EACH (link, &member->waiting) {
         struct job_receive *receive = CONTAINER_OF(link, struct job_receive, link);
-        int16_t error = check_waiting_receive(receive, image);
+        enum kafka_error error = check_waiting_receive(receive, image);
 
         if (error != KAFKA_NONE)
             finish_receive(receive, error);
@@ -392,7 +393,7 @@ static void receive_has_arrived(struct mail *mail)
     struct job_receive *receive = CONTAINER_OF(mail, struct job_receive, mail);
     struct http_queues *queues = receive->call->admin->queues;
     const struct member_name name = {receive->call->principal, receive->group, receive->topic};
-    int16_t error = KAFKA_BROKER_NOT_AVAILABLE;
+    enum kafka_error error = KAFKA_BROKER_NOT_AVAILABLE;
 
     if (queues->stopped_ms == 0)
         error = queue_member_get(queues, &name, review_member_receives, &receive->member);

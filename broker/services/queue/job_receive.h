@@ -4,8 +4,9 @@
 #ifndef PENSTOCK_BROKER_SERVICES_QUEUE_JOB_RECEIVE_H
 #define PENSTOCK_BROKER_SERVICES_QUEUE_JOB_RECEIVE_H
 
-#include "broker/services/queue/job_fetch.h"
 #include "broker/services/http/http_call.h"
+#include "broker/services/queue/job_fetch.h"
+#include "protocol/error_codes.h"
 
 /* It lives in the call's arena, and is call->state. Owner: the HTTP server's thread until `done`. */
 struct job_receive {
@@ -18,7 +19,7 @@ struct job_receive {
 
     /* out */
     struct job_fetch *fetch; /* NULL without jobs; it may have more than jobs_max; `done` frees it */
-    int16_t error;           /* without jobs: why there may be some nevertheless */
+    enum kafka_error error;  /* without jobs: why there may be some nevertheless */
     bool has_waited;
 
     /* private */

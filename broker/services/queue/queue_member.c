@@ -38,7 +38,8 @@ static void ask_for_group_coordinator(struct http_call *call, struct str group)
     (void)status; /* the heartbeat shows the result */
 }
 
-static int16_t send_member_heartbeat(struct queue_member *member, struct http_call *call, int timeout_ms)
+static enum kafka_error send_member_heartbeat(struct queue_member *member, struct http_call *call,
+                                              int timeout_ms)
 {
     bool joins = member->heartbeat.epoch == SHARE_EPOCH_JOIN;
     const struct share_group_heartbeat_request request = {.group_id = member->group,
@@ -143,13 +144,13 @@ static void free_queue_member(struct queue_member *member)
     free(member);
 }
 
-static bool is_final_join_error(int16_t error)
+static bool is_final_join_error(enum kafka_error error)
 {
     return error == KAFKA_GROUP_ID_NOT_FOUND || error == KAFKA_GROUP_MAX_SIZE_REACHED ||
            error == KAFKA_UNSUPPORTED_VERSION;
 }
 
-static bool is_membership_lost(int16_t error)
+static bool is_membership_lost(enum kafka_error error)
 {
     return error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_FENCED_MEMBER_EPOCH ||
            error == KAFKA_GROUP_ID_NOT_FOUND;
@@ -158,7 +159,7 @@ static bool is_membership_lost(int16_t error)
 /* As with any share consumer, a coordinator that is away does not stop a member that has joined. */
 static void take_heartbeat_result(struct queue_member *member)
 {
-    int16_t error = member->heartbeat.error;
+    enum kafka_error error = member->heartbeat.error;
 
     if (error == KAFKA_NONE) {
         member->error = KAFKA_NONE;
@@ -296,8 +297,8 @@ static bool start_queue_member(struct queue_member *member)
     return true;
 }
 
-static int16_t find_or_add_queue_member(struct http_queues *queues, const struct member_name *name,
-                                        struct str key, struct queue_member **ret)
+static enum kafka_error find_or_add_queue_member(struct http_queues *queues, const struct member_name *name,
+                                                 struct str key, struct queue_member **ret)
 {
     *ret = hashmap_get(queues->members, key);
     if (*ret != NULL)
@@ -313,11 +314,11 @@ static int16_t find_or_add_queue_member(struct http_queues *queues, const struct
     return QUEUE_NO_MEMORY;
 }
 
-int16_t queue_member_get(struct http_queues *queues, const struct member_name *name,
-                         void (*review)(struct queue_member *member), struct queue_member **ret)
+enum kafka_error queue_member_get(struct http_queues *queues, const struct member_name *name,
+                                  void (*review)(struct queue_member *member), struct queue_member **ret)
 {
     struct queue_member *member = NULL;
-    int16_t error = QUEUE_NO_MEMORY;
+    enum kafka_error error = QUEUE_NO_MEMORY;
     struct buf key;
 
     buf_init(&key, MEMBER_KEY_BYTES_MAX);

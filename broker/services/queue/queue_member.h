@@ -5,6 +5,7 @@
 #define PENSTOCK_BROKER_SERVICES_QUEUE_QUEUE_MEMBER_H
 
 #include "broker/services/queue/queue_state.h"
+#include "protocol/error_codes.h"
 
 #define QUEUE_MEMBERS_MAX 512u
 #define MEMBER_IDLE_MS    10000
@@ -28,8 +29,8 @@ struct queue_member {
     struct str group;       /* any thread, and so are `topic` and `id` */
     struct str topic;
     char id[sizeof "http-" + UUID_TEXT_LENGTH];
-    int16_t error;   /* why it is not in the group; KAFKA_NONE if it is */
-    bool is_refused; /* the error is final, and a later receive gets a new member */
+    enum kafka_error error; /* why it is not in the group; KAFKA_NONE if it is */
+    bool is_refused;        /* the error is final, and a later receive gets a new member */
     int64_t next_heartbeat_ms;
 
     /* for the receives */
@@ -53,7 +54,7 @@ struct queue_member {
         struct principal *user;
         int32_t epoch; /* in and out */
         int32_t interval_ms;
-        int16_t error;
+        enum kafka_error error;
         struct worker_job job;
         struct mail mail;
     } heartbeat;
@@ -69,8 +70,9 @@ struct member_name {
 
 /* Finds or creates the member, and gets a reference. Returns KAFKA_NONE, QUEUE_NO_MEMORY, or
  * THROTTLING_QUOTA_EXCEEDED if the broker or the user has too many. */
-MUST_CHECK int16_t queue_member_get(struct http_queues *queues, const struct member_name *name,
-                                    void (*review)(struct queue_member *member), struct queue_member **ret);
+MUST_CHECK enum kafka_error queue_member_get(struct http_queues *queues, const struct member_name *name,
+                                             void (*review)(struct queue_member *member),
+                                             struct queue_member **ret);
 /* Never frees the member at once. */
 void queue_member_unref(struct queue_member *member);
 /* Finds or adds a leader, which lives as long as the member. Returns NULL if out of memory. */

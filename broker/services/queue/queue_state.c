@@ -14,23 +14,23 @@ int64_t queue_peer_timeout_ms(const struct http_queues *queues)
     return queues->admin->api->options->share_write_timeout_ms + PEER_CALL_MS;
 }
 
-int16_t queue_peer_error(enum pst_status status)
+enum kafka_error queue_peer_error(enum pst_status status)
 {
     if (status == PST_NOMEM || status == PST_FULL)
         return QUEUE_NO_MEMORY;
     return status == PST_TIMEOUT ? KAFKA_REQUEST_TIMED_OUT : KAFKA_BROKER_NOT_AVAILABLE;
 }
 
-int16_t queue_find_partition(struct share_request *request, const struct partition_key *key,
-                             struct partition **ret)
+enum kafka_error queue_find_partition(struct share_request *request, const struct partition_key *key,
+                                      struct partition **ret)
 {
-    enum pst_status status =
-        partition_table_find_by_id(request->shares->settings.partition_table, &key->topic_id, key->index, ret);
+    enum pst_status status = partition_table_find_by_id(request->shares->settings.partition_table,
+                                                        &key->topic_id, key->index, ret);
 
     return status == PST_OK ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
-const char *queue_error_text(int16_t error)
+const char *queue_error_text(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_GROUP_ID_NOT_FOUND:

@@ -2,10 +2,11 @@
 #ifndef PENSTOCK_BROKER_SERVICES_QUEUE_QUEUE_STATE_H
 #define PENSTOCK_BROKER_SERVICES_QUEUE_QUEUE_STATE_H
 
-#include "broker/services/http/context.h"
-#include "broker/services/http/http.h"
 #include "broker/core/request/env.h"
 #include "broker/core/share/share_request.h"
+#include "broker/services/http/context.h"
+#include "broker/services/http/http.h"
+#include "protocol/error_codes.h"
 
 #define QUEUE_SHARE_VERSION 2 /* of ShareFetch and ShareAcknowledge */
 /* A broker that does not know receipts refuses this epoch, because it finds no session. */
@@ -32,11 +33,11 @@ int64_t queue_time_ms(void); /* monotonic; the clock of the HTTP server's timers
 /* Returns how long to wait for another broker that has to store a group's state, in ms. */
 int64_t queue_peer_timeout_ms(const struct http_queues *queues);
 /* Returns the error for the status of a failed struct peer_call. */
-int16_t queue_peer_error(enum pst_status status);
+enum kafka_error queue_peer_error(enum pst_status status);
 /* The `find` of a struct share_request whose user's permissions are checked already. */
-int16_t queue_find_partition(struct share_request *request, const struct partition_key *key,
-                             struct partition **ret);
+enum kafka_error queue_find_partition(struct share_request *request, const struct partition_key *key,
+                                      struct partition **ret);
 /* Returns a static text that tells a worker what an error of a leader or a coordinator means. */
-const char *queue_error_text(int16_t error);
+const char *queue_error_text(enum kafka_error error);
 
 #endif

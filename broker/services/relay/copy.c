@@ -8,6 +8,7 @@
 #include "broker/core/partition/chunk_wait.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/work_accounts.h"
 #include "broker/services/relay/copied_batch.h"
 #include "broker/services/relay/problems.h"
@@ -15,7 +16,6 @@
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -134,7 +134,7 @@ static const char *append_copied_batch(struct topic_copy *copy)
     struct str bytes = copy->batch.bytes;
     int64_t base_offset;
     struct log_config config;
-    int16_t error;
+    enum kafka_error error;
 
     if (!partition_log_config(task->own.partition, &config))
         return relay_offline_problem;
@@ -281,14 +281,14 @@ static int64_t copy_local_source(struct topic_copy *copy)
     return copy_from_slice(copy);
 }
 
-static void end_copy_read(struct remote_read *read, int16_t error)
+static void end_copy_read(struct remote_read *read, enum kafka_error error)
 {
     relay_task_complete(&CONTAINER_OF(read, struct topic_copy, remote)->task, error);
 }
 
 static int64_t copy_remote_records(struct topic_copy *copy)
 {
-    int16_t error = copy->task.error;
+    enum kafka_error error = copy->task.error;
     int64_t wait_ms;
 
     copy->is_reading = false;
@@ -345,8 +345,9 @@ static int64_t read_copy_source(struct topic_copy *copy)
         return copy_local_source(copy);
     relay_watch_set(&task->source, NULL);
     leader = find_copy_source(copy, &leader_epoch);
-    if (leader == env->node_id && partition_table_find_by_id(env->partition_table, &task->route.other_id,
-                                                      task->route.other_partition, &source) == PST_OK) {
+    if (leader == env->node_id &&
+        partition_table_find_by_id(env->partition_table, &task->route.other_id, task->route.other_partition,
+                                   &source) == PST_OK) {
         relay_watch_set(&task->source, source);
         if (partition_is_led(source))
             return TASK_NOW;

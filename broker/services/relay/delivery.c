@@ -1,6 +1,7 @@
 /* README.md explains why these steps deliver each record exactly once. */
 #include "broker/services/relay/delivery.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/work_accounts.h"
 #include "broker/services/relay/moves.h"
 #include "broker/services/relay/outgoing.h"
@@ -9,7 +10,6 @@
 #include "broker/services/relay/timetable.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -256,7 +256,8 @@ static bool are_due_times_settled(const struct delivery *delivery)
 }
 
 /* A record that the target would refuse must not hold up the others. */
-static enum pst_status postpone_record(struct delivery *delivery, struct due_entry *entry, int16_t error)
+static enum pst_status postpone_record(struct delivery *delivery, struct due_entry *entry,
+                                       enum kafka_error error)
 {
     entry->due_ms = delivery_wall_ms(delivery) + POSTPONED_MS;
     delivery->postponed_until_us = delivery_clock_us(delivery) + 2 * POSTPONED_MS * 1000;
@@ -402,7 +403,7 @@ static const char *append_progress(struct delivery *delivery, const struct relay
 {
     struct relay_task *task = &delivery->task;
     struct str record;
-    int16_t error;
+    enum kafka_error error;
 
     if (relay_progress_encode(progress, delivery_wall_ms(delivery), task->context->builder, &record) !=
         PST_OK)
@@ -436,7 +437,7 @@ static int64_t announce_batch(struct delivery *delivery)
 
 /* ---- sending it ---- */
 
-static void end_delivery_produce(struct internal_produce *produce, int16_t error)
+static void end_delivery_produce(struct internal_produce *produce, enum kafka_error error)
 {
     relay_task_complete(&CONTAINER_OF(produce, struct delivery, produce)->task, error);
 }
@@ -530,7 +531,7 @@ static int64_t send_announced_batch(struct delivery *delivery)
 
 static int64_t judge_sent_batch(struct delivery *delivery)
 {
-    int16_t error = delivery->task.error;
+    enum kafka_error error = delivery->task.error;
     bool is_out_of_order =
         error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER || error == KAFKA_INVALID_PRODUCER_EPOCH;
 
@@ -595,7 +596,7 @@ static int64_t append_old_records(struct delivery *delivery)
         return wait_ms;
     delivery->state = DELIVERY_IDLE;
     if (status == PST_OK && !str_is_null(bytes)) {
-        int16_t error = relay_task_append(task, bytes, &offset);
+        enum kafka_error error = relay_task_append(task, bytes, &offset);
 
         if (error == KAFKA_NONE)
             delivery->moved_end = offset + record_batch_builder_count(task->context->builder);

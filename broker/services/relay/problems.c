@@ -19,7 +19,7 @@ const char relay_partitions_warning[] =
     "the waiting topic and its target have different numbers of partitions, so a key may change its "
     "partition; add partitions to the smaller one";
 
-const char *relay_target_problem(int16_t error)
+const char *relay_target_problem(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_UNKNOWN_TOPIC_ID:
@@ -45,7 +45,7 @@ const char *relay_target_problem(int16_t error)
     }
 }
 
-const char *relay_source_problem(int16_t error)
+const char *relay_source_problem(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_UNKNOWN_TOPIC_ID:
@@ -60,7 +60,7 @@ const char *relay_source_problem(int16_t error)
     }
 }
 
-const char *relay_progress_problem(int16_t error)
+const char *relay_progress_problem(enum kafka_error error)
 {
     return error == KAFKA_KAFKA_STORAGE_ERROR   ? "the waiting topic's disk is full or has failed"
            : error == KAFKA_NOT_ENOUGH_REPLICAS ? "the waiting topic has too few in-sync replicas"

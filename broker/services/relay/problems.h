@@ -3,6 +3,7 @@
 #define PENSTOCK_BROKER_SERVICES_RELAY_PROBLEMS_H
 
 #include "common/status.h"
+#include "protocol/error_codes.h"
 
 #include <stdint.h>
 
@@ -15,9 +16,9 @@ extern const char relay_offline_problem[];
 extern const char relay_partitions_warning[]; /* records move nevertheless */
 
 /* `error` is a Kafka error code. */
-const char *relay_target_problem(int16_t error);
-const char *relay_source_problem(int16_t error);
-const char *relay_progress_problem(int16_t error);
+const char *relay_target_problem(enum kafka_error error);
+const char *relay_source_problem(enum kafka_error error);
+const char *relay_progress_problem(enum kafka_error error);
 const char *relay_read_problem(enum pst_status status);
 
 #endif

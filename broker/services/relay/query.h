@@ -1,5 +1,5 @@
-/* Answers a question about the scheduled records of a partition (protocol/ops/scheduled/messages.h) in two steps.
- * The relay says which records are undelivered, and a worker then reads the rest from the log. */
+/* Answers a question about the scheduled records of a partition (protocol/ops/scheduled/messages.h) in two
+ * steps. The relay says which records are undelivered, and a worker then reads the rest from the log. */
 #ifndef PENSTOCK_BROKER_SERVICES_RELAY_QUERY_H
 #define PENSTOCK_BROKER_SERVICES_RELAY_QUERY_H
 

@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/services/relay/copy.h"
 #include "broker/services/relay/delivery.h"
 #include "broker/services/relay/links.h"
@@ -15,7 +16,6 @@
 #include "common/os/memory.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -141,8 +141,8 @@ static struct relay_task *start_relay_task(struct relay *relay, const struct tas
     struct partition *partition;
     int32_t leader_epoch;
 
-    if (partition_table_find_by_id(relay->context.env.partition_table, &key->topic_id, key->partition, &partition) !=
-        PST_OK)
+    if (partition_table_find_by_id(relay->context.env.partition_table, &key->topic_id, key->partition,
+                                   &partition) != PST_OK)
         return NULL;
     leader_epoch = partition_leader_epoch(partition);
     if (partition_is_led(partition))

@@ -8,6 +8,7 @@
 
 #include "msg/fetch.h"
 #include "msg/list_offsets.h"
+#include "protocol/error_codes.h"
 
 /* The caller embeds it, and keeps it and the topic's name until `done`. */
 struct remote_read {
@@ -23,7 +24,7 @@ struct remote_read {
     int32_t leader_epoch; /* the read fails unless the leader is in this epoch */
     int32_t last_epoch;   /* of the record before the offset */
     /* Called once, on any thread, with a Kafka error code. The leader does not wait for records. */
-    void (*done)(struct remote_read *read, int16_t error);
+    void (*done)(struct remote_read *read, enum kafka_error error);
 
     /* out */
     enum pst_status status; /* with KAFKA_NONE: that of batch_reader_open_fetched */

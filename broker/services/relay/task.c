@@ -317,13 +317,13 @@ void relay_task_begin_job(struct relay_task *task)
     task->context->job_count++;
 }
 
-void relay_task_complete(struct relay_task *task, int16_t error)
+void relay_task_complete(struct relay_task *task, enum kafka_error error)
 {
     task->error = error;
     mailbox_post(task->context->mailbox, &task->completed);
 }
 
-static void end_task_append(struct pending_ack *ack, int16_t error)
+static void end_task_append(struct pending_ack *ack, enum kafka_error error)
 {
     struct relay_task *task = CONTAINER_OF(ack, struct relay_task, ack);
 
@@ -331,14 +331,14 @@ static void end_task_append(struct pending_ack *ack, int16_t error)
     relay_task_complete(task, error);
 }
 
-int16_t relay_task_append(struct relay_task *task, struct str batch, int64_t *ret_offset)
+enum kafka_error relay_task_append(struct relay_task *task, struct str batch, int64_t *ret_offset)
 {
     struct partition *partition = task->own.partition;
     struct log_append append = {.bytes = (uint8_t *)(uintptr_t)batch.at,
                                 .size_bytes = (uint32_t)batch.length,
                                 .origin = APPEND_FROM_COORDINATOR,
                                 .leader_epoch = task->leader_epoch};
-    int16_t error = partition_check_write(partition, true);
+    enum kafka_error error = partition_check_write(partition, true);
 
     if (error != KAFKA_NONE)
         return error;

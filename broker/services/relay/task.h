@@ -8,6 +8,7 @@
 #include "broker/core/replication/internal_producer.h"
 #include "common/heap.h"
 #include "common/meter/durations.h"
+#include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
 
 #define TASK_NOW          0
@@ -75,7 +76,7 @@ struct relay_task {
     struct relay_watch source; /* of a copy, while this broker leads it */
     struct log_hold log;       /* of `own`; valid during a step */
     int32_t leader_epoch;
-    int16_t error; /* the result of the last operation */
+    enum kafka_error error; /* the result of the last operation */
     bool has_ended;
     bool awaits_plan; /* it has seen settings that are newer than its route, so the next plan hurries it */
     struct work_account *account; /* a reference */
@@ -132,7 +133,7 @@ int64_t relay_tasks_run(struct relay_context *context);
 void relay_watch_set(struct relay_watch *watch, struct partition *partition);
 /* Begins an operation, which any thread ends with relay_task_complete. */
 void relay_task_begin(struct relay_task *task);
-void relay_task_complete(struct relay_task *task, int16_t error);
+void relay_task_complete(struct relay_task *task, enum kafka_error error);
 /* Like relay_task_begin, for an operation on a worker or the packer. The relay does not stop before its end.
  */
 void relay_task_begin_job(struct relay_task *task);
@@ -145,7 +146,7 @@ bool relay_task_defers_read(struct relay_task *task, struct batch_reader *reader
                             int64_t *ret_wait_ms);
 /* Appends a batch to the owning partition in the task's leader epoch. On success an operation waits until the
  * ISR has it, and *ret_offset is its offset. After an error nothing was appended. */
-MUST_CHECK int16_t relay_task_append(struct relay_task *task, struct str batch, int64_t *ret_offset);
+MUST_CHECK enum kafka_error relay_task_append(struct relay_task *task, struct str batch, int64_t *ret_offset);
 /* Reports a problem, which is logged if it is new. NULL clears it. `problem` is static. */
 void relay_task_report(struct relay_task *task, const char *problem);
 /* Reports a problem and pauses the task, longer each time until the problem is cleared. Returns that time. */

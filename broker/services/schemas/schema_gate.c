@@ -1,18 +1,18 @@
 #include "broker/services/schemas/schema_gate.h"
 
-#include "protocol/decode/decoder.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/partition_log.h"
-#include "broker/services/schemas/schema_resolve.h"
-#include "broker/services/schemas/schema_store.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/replication/internal_producer.h"
 #include "broker/core/security/authorizer.h"
+#include "broker/services/schemas/schema_resolve.h"
+#include "broker/services/schemas/schema_store.h"
 #include "common/bytes.h"
+#include "protocol/decode/decoder.h"
 #include "protocol/error_codes.h"
-#include "protocol/record_stream.h"
 #include "protocol/ops/scheduled/headers.h"
-#include "broker/core/peers/in_cluster.h"
+#include "protocol/record_stream.h"
 
 #include <stdlib.h>
 
@@ -284,7 +284,8 @@ static bool is_own_write_of_broker(const struct api_env *api, const struct princ
 {
     struct record_batch_info batch;
 
-    if (!in_cluster(api->peers) || record_batch_read_header(append->bytes, append->size_bytes, &batch) != PST_OK)
+    if (!in_cluster(api->peers) ||
+        record_batch_read_header(append->bytes, append->size_bytes, &batch) != PST_OK)
         return false;
     return batch.leader_epoch == INTERNAL_PRODUCE_EPOCH &&
            authorize(api->authorizer, sender, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);

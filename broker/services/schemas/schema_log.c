@@ -4,16 +4,16 @@
 #include "broker/core/partition/append_error.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
-#include "broker/services/schemas/schema_replay.h"
-#include "broker/services/schemas/schema_wait.h"
 #include "broker/core/request/leader_fetch.h"
 #include "broker/core/request/leader_offsets.h"
+#include "broker/services/schemas/schema_replay.h"
+#include "broker/services/schemas/schema_wait.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-#include "msg/produce.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/produce.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -100,7 +100,7 @@ struct local_commit {
     uint8_t bytes[];
 };
 
-static void end_local_commit(struct pending_ack *ack, int16_t error)
+static void end_local_commit(struct pending_ack *ack, enum kafka_error error)
 {
     struct local_commit *commit = CONTAINER_OF(ack, struct local_commit, ack);
 
@@ -111,7 +111,7 @@ static void end_local_commit(struct pending_ack *ack, int16_t error)
 static void run_local_commit(struct worker_job *job)
 {
     struct local_commit *commit = CONTAINER_OF(job, struct local_commit, job);
-    int16_t error;
+    enum kafka_error error;
 
     schema_log_accept(commit->log, commit->partition, &commit->append);
     free(commit->append.bad);
@@ -127,8 +127,8 @@ static void run_local_commit(struct worker_job *job)
     partition_await_ack(commit->partition, &commit->ack);
 }
 
-static int16_t commit_to_partition(struct schema_log *log, struct partition *partition,
-                                   struct conditional_batch *batch)
+static enum kafka_error commit_to_partition(struct schema_log *log, struct partition *partition,
+                                            struct conditional_batch *batch)
 {
     struct local_commit *commit = schema_wait_new(sizeof *commit + batch->size_bytes);
 
@@ -145,12 +145,13 @@ static int16_t commit_to_partition(struct schema_log *log, struct partition *par
     return schema_wait_for(&commit->wait, log->api, &batch->found_end);
 }
 
-static int16_t commit_schemas_here(struct schema_log *log, struct conditional_batch *batch)
+static enum kafka_error commit_schemas_here(struct schema_log *log, struct conditional_batch *batch)
 {
     struct partition *partition;
-    int16_t error;
+    enum kafka_error error;
 
-    if (partition_table_find_by_id(log->api->partition_table, &batch->leader->topic_id, 0, &partition) != PST_OK)
+    if (partition_table_find_by_id(log->api->partition_table, &batch->leader->topic_id, 0, &partition) !=
+        PST_OK)
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     error = partition_check_write(partition, batch->is_replicated);
     if (error == KAFKA_NONE && partition_is_stalled(partition))
@@ -161,7 +162,7 @@ static int16_t commit_schemas_here(struct schema_log *log, struct conditional_ba
     return error;
 }
 
-static int16_t commit_schemas_elsewhere(const struct api_env *api, struct conditional_batch *batch)
+static enum kafka_error commit_schemas_elsewhere(const struct api_env *api, struct conditional_batch *batch)
 {
     struct produce_request_partition_produce_data data = {
         .records = {.at = batch->bytes, .length = batch->size_bytes}};
@@ -178,7 +179,7 @@ static int16_t commit_schemas_elsewhere(const struct api_env *api, struct condit
                              .response = &response};
     struct peer_calls calls = {.api = api, .at = &call, .count = 1, .timeout_ms = COMMIT_MS + PEER_CALL_MS};
     struct arena *arena = arena_new(SLICE_BYTES);
-    int16_t error = KAFKA_NETWORK_EXCEPTION;
+    enum kafka_error error = KAFKA_NETWORK_EXCEPTION;
 
     if (arena == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
@@ -192,12 +193,12 @@ static int16_t commit_schemas_elsewhere(const struct api_env *api, struct condit
     return error;
 }
 
-static int16_t commit_schemas_at(struct schema_log *log, const struct schema_leader *leader, int64_t end,
-                                 struct schema_records *records)
+static enum kafka_error commit_schemas_at(struct schema_log *log, const struct schema_leader *leader,
+                                          int64_t end, struct schema_records *records)
 {
     struct conditional_batch batch = {.leader = leader, .is_replicated = end != NEVER_OFFSET};
     struct str bytes;
-    int16_t error;
+    enum kafka_error error;
 
     if (records->status != PST_OK || record_batch_builder_finish(records->builder, &bytes) != PST_OK)
         return records->status == PST_FULL ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_UNKNOWN_SERVER_ERROR;
@@ -209,18 +210,18 @@ static int16_t commit_schemas_at(struct schema_log *log, const struct schema_lea
     return error == KAFKA_NONE && batch.found_end != end ? KAFKA_OFFSET_OUT_OF_RANGE : error;
 }
 
-int16_t schema_log_append(struct schema_log *log, const struct schema_state *state,
-                          struct schema_records *records)
+enum kafka_error schema_log_append(struct schema_log *log, const struct schema_state *state,
+                                   struct schema_records *records)
 {
     return commit_schemas_at(log, &state->leader, state->end_offset, records);
 }
 
 /* A leader without followers shows records before it has synced them. A client that learned an id from such a
  * record could see it go to another schema after a power loss. */
-static int16_t sync_schema_log(struct schema_log *log, const struct schema_state *state)
+static enum kafka_error sync_schema_log(struct schema_log *log, const struct schema_state *state)
 {
     struct schema_records records;
-    int16_t error;
+    enum kafka_error error;
 
     schema_records_init(&records, clock_wall_ms(log->api->clock));
     schema_records_put_last_id(&records, state->last_id);
@@ -232,7 +233,7 @@ static int16_t sync_schema_log(struct schema_log *log, const struct schema_state
 
 /* ---- reading ---- */
 
-static int16_t find_schema_range_here(const struct api_env *api, struct schema_log_range *range)
+static enum kafka_error find_schema_range_here(const struct api_env *api, struct schema_log_range *range)
 {
     struct partition *partition;
     struct log_offsets offsets;
@@ -250,7 +251,7 @@ static int16_t find_schema_range_here(const struct api_env *api, struct schema_l
     return KAFKA_NONE;
 }
 
-static int16_t find_schema_range_elsewhere(const struct api_env *api, struct schema_log_range *range)
+static enum kafka_error find_schema_range_elsewhere(const struct api_env *api, struct schema_log_range *range)
 {
     struct leader_offsets offsets;
 
@@ -264,7 +265,7 @@ static int16_t find_schema_range_elsewhere(const struct api_env *api, struct sch
     return range->start < 0 || range->end < range->start ? KAFKA_LEADER_NOT_AVAILABLE : KAFKA_NONE;
 }
 
-int16_t schema_log_find_range(const struct schema_log *log, struct schema_log_range *ret)
+enum kafka_error schema_log_find_range(const struct schema_log *log, struct schema_log_range *ret)
 {
     const struct api_env *api = log->api;
     const struct metadata_image *image = metadata_acquire(api->metadata);
@@ -337,7 +338,8 @@ static enum pst_status replay_schema_slices(const struct api_env *api, struct ba
     return status;
 }
 
-int16_t schema_log_replay(struct schema_log *log, struct schema_state *state, int64_t end, int64_t *ret_count)
+enum kafka_error schema_log_replay(struct schema_log *log, struct schema_state *state, int64_t end,
+                                   int64_t *ret_count)
 {
     struct batch_reader reader = BATCH_READER(.view = VIEW_LAST_STABLE, .shows_expired = true,
                                               .may_block = true, .offset = state->end_offset);
@@ -348,7 +350,8 @@ int16_t schema_log_replay(struct schema_log *log, struct schema_state *state, in
         return KAFKA_NONE;
     reader.end_offset = end;
     if (leads_schemas_here(log->api, &state->leader))
-        status = partition_table_find_by_id(log->api->partition_table, &state->leader.topic_id, 0, &reader.partition);
+        status = partition_table_find_by_id(log->api->partition_table, &state->leader.topic_id, 0,
+                                            &reader.partition);
     if (status == PST_OK)
         status = replay_schema_slices(log->api, &reader, state, ret_count);
     batch_reader_free(&reader);

@@ -6,8 +6,9 @@
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_LOG_H
 
 #include "broker/core/partition/partition.h"
-#include "broker/services/schemas/schema_records.h"
 #include "broker/core/request/env.h"
+#include "broker/services/schemas/schema_records.h"
+#include "protocol/error_codes.h"
 
 struct schema_log {
     const struct api_env *api;
@@ -22,16 +23,16 @@ struct schema_log_range {
 };
 
 /* Asks the leader. If the topic does not exist, the range is all zero. */
-int16_t schema_log_find_range(const struct schema_log *log, struct schema_log_range *ret);
+enum kafka_error schema_log_find_range(const struct schema_log *log, struct schema_log_range *ret);
 /* Replays the records from state->end_offset to `end`, and waits until state->leader has synced them.
  * *ret_count is their number. After an error the state can only be released. */
-int16_t schema_log_replay(struct schema_log *log, struct schema_state *state, int64_t end,
-                          int64_t *ret_count);
+enum kafka_error schema_log_replay(struct schema_log *log, struct schema_state *state, int64_t end,
+                                   int64_t *ret_count);
 /* Appends the records if the log still ends where the state does, and waits until they are synced and
  * committed. Returns OFFSET_OUT_OF_RANGE if it has grown. After other errors the records may be in the log.
  */
-int16_t schema_log_append(struct schema_log *log, const struct schema_state *state,
-                          struct schema_records *records);
+enum kafka_error schema_log_append(struct schema_log *log, const struct schema_state *state,
+                                   struct schema_records *records);
 /* The leader's side: partition_append_blocking for a batch that may have a condition. It leaves the batch
  * ready for a retry after APPEND_MOVING. */
 void schema_log_accept(struct schema_log *log, struct partition *partition, struct log_append *append);

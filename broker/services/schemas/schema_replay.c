@@ -1,7 +1,7 @@
 #include "broker/services/schemas/schema_replay.h"
 
-#include "common/json/json_scan.h"
 #include "broker/services/schemas/schema_records.h"
+#include "common/json/json_scan.h"
 
 struct replay {
     struct schema_state *state;

@@ -57,13 +57,13 @@ static bool range_continues_state(const struct schema_log_range *range, const st
     return state->end_offset >= range->start && state->end_offset <= range->end;
 }
 
-static int16_t load_whole_registry(struct schema_store *store, const struct schema_log_range *range,
-                                   struct schema_state **ret)
+static enum kafka_error load_whole_registry(struct schema_store *store, const struct schema_log_range *range,
+                                            struct schema_state **ret)
 {
     int64_t begun_us = schema_store_now_us(store);
     struct schema_state *state = schema_state_new(NULL);
     int64_t count;
-    int16_t error;
+    enum kafka_error error;
 
     *ret = state;
     if (state == NULL)
@@ -81,11 +81,11 @@ static int16_t load_whole_registry(struct schema_store *store, const struct sche
     return KAFKA_NONE;
 }
 
-static int16_t load_registry_range(struct schema_store *store, const struct schema_log_range *range,
-                                   struct schema_state **ret)
+static enum kafka_error load_registry_range(struct schema_store *store, const struct schema_log_range *range,
+                                            struct schema_state **ret)
 {
     int64_t count;
-    int16_t error;
+    enum kafka_error error;
 
     if (!range_continues_state(range, store->state))
         return load_whole_registry(store, range, ret);
@@ -128,7 +128,7 @@ static void refresh_schema_store(struct schema_store *store)
 }
 
 /* Requests that have waited for one refresh share the next one, or its failure. */
-static int16_t refresh_schemas_since(struct schema_store *store, int64_t since_us)
+static enum kafka_error refresh_schemas_since(struct schema_store *store, int64_t since_us)
 {
     if (store->state != NULL && store->current_us > since_us)
         return KAFKA_NONE;
@@ -149,9 +149,9 @@ static struct schema_state *hold_stored_schemas(struct schema_store *store)
     return state;
 }
 
-int16_t schema_store_read(struct schema_store *store, int64_t since_us, struct schema_state **ret)
+enum kafka_error schema_store_read(struct schema_store *store, int64_t since_us, struct schema_state **ret)
 {
-    int16_t error;
+    enum kafka_error error;
 
     pthread_mutex_lock(&store->refresh_lock);
     error = refresh_schemas_since(store, since_us);

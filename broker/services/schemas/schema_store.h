@@ -6,6 +6,7 @@
 
 #include "broker/services/schemas/schema_last_id.h"
 #include "broker/services/schemas/schema_log.h"
+#include "protocol/error_codes.h"
 
 #define SCHEMA_RECENT_US                                                                                     \
     1000000 /* an id keeps its schema, so a state of this age will do if it has the id                       \
@@ -21,7 +22,7 @@ struct schema_store {
     bool is_changing;             /* guarded by `lock` */
     pthread_mutex_t refresh_lock; /* held while the leader is asked; guards the next two */
     int64_t failed_us;            /* when the last refresh with an error ended */
-    int16_t error;
+    enum kafka_error error;
     pthread_mutex_t lock;       /* a change of the next two needs refresh_lock as well */
     struct schema_state *state; /* NULL before the first use */
     int64_t current_us;         /* the state has all that was committed before this time */
@@ -33,7 +34,7 @@ void schema_store_free(struct schema_store *store); /* accepts NULL */
 
 /* Gets a state with all changes that were committed before since_us. After an error it gets the last known
  * state, or NULL. The caller releases it. */
-int16_t schema_store_read(struct schema_store *store, int64_t since_us, struct schema_state **ret);
+enum kafka_error schema_store_read(struct schema_store *store, int64_t since_us, struct schema_state **ret);
 /* Returns a state for lookups by id, or NULL. It may be SCHEMA_RECENT_US old, and older while the leader does
  * not respond. It never waits for the refresh of another thread. */
 struct schema_state *schema_store_recent(struct schema_store *store);

@@ -6,14 +6,14 @@
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/options/options.h"
+#include "broker/core/request/peer_calls.h"
 #include "broker/services/schemas/schema_state.h"
 #include "broker/services/schemas/schema_wait.h"
-#include "broker/core/request/peer_calls.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-#include "msg/describe_groups.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/describe_groups.h"
 
 #define DESCRIBE_GROUPS_VERSION 5 /* the last in which an unknown group is no error */
 
@@ -22,7 +22,7 @@ static void end_schema_topic_creation(void *wait)
     schema_wait_end(wait, KAFKA_NONE, 0);
 }
 
-int16_t schema_topic_create(const struct api_env *api)
+enum kafka_error schema_topic_create(const struct api_env *api)
 {
     struct schema_wait *wait = schema_wait_new(sizeof *wait);
     const struct own_topic wanted = {.kind = OWN_TOPIC_SCHEMAS,
@@ -106,7 +106,7 @@ static void run_owner_query(struct shard *shard, struct shard_request *request)
     request->sent(request, KAFKA_NONE);
 }
 
-static void end_owner_query(struct shard_request *request, int16_t error)
+static void end_owner_query(struct shard_request *request, enum kafka_error error)
 {
     struct owner_query *query = CONTAINER_OF(request, struct owner_query, request);
 
@@ -114,11 +114,11 @@ static void end_owner_query(struct shard_request *request, int16_t error)
 }
 
 /* group_snapshot_named would take a partition that is still loading for an empty one. */
-static int16_t find_registry_owner_here(const struct api_env *api, struct str group, bool *ret)
+static enum kafka_error find_registry_owner_here(const struct api_env *api, struct str group, bool *ret)
 {
     struct owner_query *query = schema_wait_new(sizeof *query);
     int64_t has_members;
-    int16_t error;
+    enum kafka_error error;
 
     if (query == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
@@ -132,8 +132,8 @@ static int16_t find_registry_owner_here(const struct api_env *api, struct str gr
     return error;
 }
 
-static int16_t find_registry_owner_at(const struct api_env *api, int32_t broker_id, struct str group,
-                                      struct arena *arena, bool *ret)
+static enum kafka_error find_registry_owner_at(const struct api_env *api, int32_t broker_id, struct str group,
+                                               struct arena *arena, bool *ret)
 {
     const struct describe_groups_request request = {.groups = &group, .groups_count = 1};
     struct describe_groups_response response = {0};
@@ -148,7 +148,7 @@ static int16_t find_registry_owner_at(const struct api_env *api, int32_t broker_
     return response.groups[0].error_code;
 }
 
-int16_t schema_topic_find_owner(const struct api_env *api, struct arena *arena, bool *ret_is_owned)
+enum kafka_error schema_topic_find_owner(const struct api_env *api, struct arena *arena, bool *ret_is_owned)
 {
     struct str group = str_of(api->options->registry_other_group);
     int32_t broker_id;

@@ -6,16 +6,17 @@
 
 #include "broker/core/request/env.h"
 #include "common/arena.h"
+#include "protocol/error_codes.h"
 
 /* Makes one attempt, whose failure is logged. In a cluster the topic appears a little later. Returns a
  * Kafka error code only if the attempt has not begun or not ended. */
-int16_t schema_topic_create(const struct api_env *api);
+enum kafka_error schema_topic_create(const struct api_env *api);
 bool schema_topic_exists(const struct api_env *api);
 /* Returns a static text that says which setting of the topic could lose schemas, or NULL. */
 const char *schema_topic_flaw(const struct api_env *api);
 /* Whether the topic exists without a flush.messages=1 of its own, which other registries do not set. */
 bool schema_topic_is_foreign(const struct api_env *api);
 /* Finds out whether penstock.registry.other.group has members. Returns a Kafka error code. */
-int16_t schema_topic_find_owner(const struct api_env *api, struct arena *arena, bool *ret_is_owned);
+enum kafka_error schema_topic_find_owner(const struct api_env *api, struct arena *arena, bool *ret_is_owned);
 
 #endif

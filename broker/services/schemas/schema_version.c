@@ -1,7 +1,7 @@
 #include "broker/services/schemas/schema_version.h"
 
-#include "common/json/json_scan.h"
 #include "common/hex.h"
+#include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
 
 #include <openssl/evp.h>

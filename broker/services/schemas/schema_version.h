@@ -4,8 +4,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_VERSION_H
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_VERSION_H
 
-#include "protocol/decode/base/schema.h"
 #include "common/uuid.h"
+#include "protocol/decode/base/schema.h"
 
 #define SCHEMA_DIGEST_BYTES 32u
 

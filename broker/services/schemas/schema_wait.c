@@ -27,7 +27,7 @@ static void leave_schema_wait(struct schema_wait *wait)
     free(wait);
 }
 
-void schema_wait_end(struct schema_wait *wait, int16_t error, int64_t value)
+void schema_wait_end(struct schema_wait *wait, enum kafka_error error, int64_t value)
 {
     pthread_mutex_lock(&wait->lock);
     wait->has_ended = true;
@@ -38,11 +38,11 @@ void schema_wait_end(struct schema_wait *wait, int16_t error, int64_t value)
     leave_schema_wait(wait);
 }
 
-int16_t schema_wait_for(struct schema_wait *wait, const struct api_env *api, int64_t *ret_value)
+enum kafka_error schema_wait_for(struct schema_wait *wait, const struct api_env *api, int64_t *ret_value)
 {
     int64_t stall_ms = OPTION_NOW(api->options, log_dirs_stall_ms);
     int64_t until_us = stall_ms == 0 ? INT64_MAX : clock_monotonic_us(&real_clock) + stall_ms * 1000;
-    int16_t error;
+    enum kafka_error error;
 
     pthread_mutex_lock(&wait->lock);
     while (!wait->has_ended && clock_monotonic_us(&real_clock) < until_us)

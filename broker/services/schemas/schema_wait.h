@@ -6,6 +6,7 @@
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_WAIT_H
 
 #include "broker/core/request/env.h"
+#include "protocol/error_codes.h"
 
 #include <pthread.h>
 
@@ -13,7 +14,7 @@ struct schema_wait { /* private */
     pthread_mutex_t lock;
     pthread_cond_t ended;
     bool has_ended;
-    int16_t error;
+    enum kafka_error error;
     int64_t value;
     _Atomic unsigned sides;
 };
@@ -22,8 +23,8 @@ struct schema_wait { /* private */
  * then be called once, and its caller must not use the memory afterwards. */
 void *schema_wait_new(size_t size_bytes);
 /* Reports the result of the work: a Kafka error code and a number. Never blocks. */
-void schema_wait_end(struct schema_wait *wait, int16_t error, int64_t value);
+void schema_wait_end(struct schema_wait *wait, enum kafka_error error, int64_t value);
 /* Returns that result, or REQUEST_TIMED_OUT and 0 after penstock.log.dirs.stall.ms. ret_value may be NULL. */
-int16_t schema_wait_for(struct schema_wait *wait, const struct api_env *api, int64_t *ret_value);
+enum kafka_error schema_wait_for(struct schema_wait *wait, const struct api_env *api, int64_t *ret_value);
 
 #endif

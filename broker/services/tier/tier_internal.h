@@ -6,8 +6,8 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_tier.h"
 #include "broker/services/tier/remote/catalog.h"
-#include "common/store/store.h"
 #include "broker/services/tier/tier.h"
+#include "common/store/store.h"
 
 #define TIER_DELETIONS_PER_STEP 64 /* other partitions have their turn in between */
 

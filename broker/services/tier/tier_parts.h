@@ -5,8 +5,8 @@
 #define PENSTOCK_BROKER_SERVICES_TIER_TIER_PARTS_H
 
 #include "broker/core/request/env.h"
-#include "common/os/ticker.h"
 #include "common/buf.h"
+#include "common/os/ticker.h"
 
 struct file_ops;
 

@@ -4,9 +4,9 @@
 
 #include "broker/core/log/repair/repair.h"
 #include "broker/core/metadata/repair.h"
-#include "client/cli/core/ownership.h"
 #include "broker/tools/file_tree.h"
 #include "broker/tools/mirror.h"
+#include "client/cli/core/ownership.h"
 
 #define RECOVER_DIRS_MAX 256
 

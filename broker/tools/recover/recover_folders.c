@@ -1,8 +1,6 @@
 /* penstock recover: sets whole folders aside, brings them back, moves and deletes them. */
 #include "broker/tools/recover/recover.h"
 
-#include "broker/services/controller/new_quorum.h"
-#include "broker/services/controller/storage.h"
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/segment_gap.h"
@@ -10,6 +8,8 @@
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/cluster_options.h"
+#include "broker/services/controller/new_quorum.h"
+#include "broker/services/controller/storage.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 /* penstock apply and penstock export: topics, ACLs and quotas as a file. */
-#include "protocol/ops/apply/file.h"
-#include "protocol/ops/apply/target.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/core/call.h"
 #include "common/list.h"
 #include "protocol/api.h"
+#include "protocol/ops/apply/file.h"
+#include "protocol/ops/apply/target.h"
 
 #include <stdlib.h>
 
@@ -127,7 +127,7 @@ static void print_planned_change(struct apply_command *command, const struct app
 }
 
 static void print_change_outcome(struct apply_target *target, const struct apply_change *change,
-                                 int16_t error)
+                                 enum kafka_error error)
 {
     struct apply_command *command = CONTAINER_OF(target, struct apply_command, target);
 

@@ -1,8 +1,8 @@
 #include "client/cli/cluster/node_label.h"
 
-#include "common/json/json_scan.h"
 #include "client/cli/core/cli.h"
 #include "common/http/http_client.h"
+#include "common/json/json_scan.h"
 #include "common/os/file_ops.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "client/cli/produce/produce_offsets.h"
 
-#include "common/os/output.h"
 #include "common/json/json_writer.h"
+#include "common/os/output.h"
 
 #include <stdio.h>
 

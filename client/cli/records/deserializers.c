@@ -1,8 +1,8 @@
 #include "client/cli/records/deserializers.h"
 
+#include "client/cli/core/registry_settings.h"
 #include "common/json/emit.h"
 #include "common/json/json_scan.h"
-#include "client/cli/core/registry_settings.h"
 
 #include <ctype.h>
 

@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_CLIENT_CLI_RECORDS_DESERIALIZERS_H
 #define PENSTOCK_CLIENT_CLI_RECORDS_DESERIALIZERS_H
 
-#include "protocol/decode/decoder.h"
 #include "client/cli/core/cli.h"
+#include "protocol/decode/decoder.h"
 
 struct deserializers {
     const struct cli *cli;   /* set by deserializers_open, if anything is to be decoded */

@@ -1,8 +1,8 @@
 #include "client/cli/records/json_record.h"
 
-#include "common/json/json_scan.h"
 #include "common/array.h"
 #include "common/json/json_reader.h"
+#include "common/json/json_scan.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,10 +1,10 @@
 #include "client/cli/records/printer.h"
 #include "client/cli/core/json_line.h"
 
-#include "protocol/decode/decoded_line.h"
 #include "client/cli/core/escape.h"
 #include "client/cli/records/deserializers.h"
 #include "common/base64.h"
+#include "protocol/decode/decoded_line.h"
 
 #include <stdlib.h>
 #include <string.h>

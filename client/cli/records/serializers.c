@@ -1,7 +1,7 @@
 #include "client/cli/records/serializers.h"
 
-#include "common/json/emit.h"
 #include "client/cli/records/deserializers.h"
+#include "common/json/emit.h"
 
 static const char *const part_words[] = {[RECORD_KEY] = "key", [RECORD_VALUE] = "value"};
 

@@ -2,9 +2,9 @@
 #ifndef PENSTOCK_CLIENT_CLI_RECORDS_SERIALIZERS_H
 #define PENSTOCK_CLIENT_CLI_RECORDS_SERIALIZERS_H
 
-#include "protocol/decode/encoder.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/records/json_record.h"
+#include "protocol/decode/encoder.h"
 
 struct serializers {
     struct serializer {

@@ -4,9 +4,9 @@
 #ifndef PENSTOCK_CLIENT_CLI_SCHEMAS_REGISTRY_CLIENT_H
 #define PENSTOCK_CLIENT_CLI_SCHEMAS_REGISTRY_CLIENT_H
 
+#include "client/cli/core/cli.h"
 #include "common/json/json_tree.h"
 #include "protocol/decode/schema_fetch.h"
-#include "client/cli/core/cli.h"
 
 #define REGISTRY_BODY_BYTES_MAX (8u << 20)
 

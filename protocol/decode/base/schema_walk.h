@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_PROTOCOL_DECODE_BASE_SCHEMA_WALK_H
 #define PENSTOCK_PROTOCOL_DECODE_BASE_SCHEMA_WALK_H
 
-#include "protocol/decode/base/schema.h"
 #include "common/arena.h"
+#include "protocol/decode/base/schema.h"
 
 #define WALK_STEPS_MAX   4000000 /* a step is about one lookup of a name */
 #define WALK_CPU_MS_MAX  2000    /* some steps, such as those of a pattern, take a thousand times as long */

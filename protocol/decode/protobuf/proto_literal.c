@@ -1,8 +1,8 @@
 /* Reads and prints the numbers, names and strings that are values in .proto text. */
 #include "protocol/decode/protobuf/proto_internal.h"
 
-#include "common/json/emit.h"
 #include "common/hex.h"
+#include "common/json/emit.h"
 #include "common/json/json_escape.h"
 #include "common/varint.h"
 

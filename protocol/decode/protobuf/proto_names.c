@@ -1,8 +1,8 @@
 /* Declares the names of a Protobuf schema, and looks them up by protoc's rules. */
 #include "protocol/decode/protobuf/proto_internal.h"
 
-#include "common/json/emit.h"
 #include "common/hashmap.h"
+#include "common/json/emit.h"
 
 #define LOOKUP_WORK              32u /* besides the bytes of the name */
 #define PUBLIC_IMPORTS_DEPTH_MAX 128u

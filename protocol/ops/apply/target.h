@@ -3,6 +3,7 @@
 #ifndef PENSTOCK_PROTOCOL_OPS_APPLY_TARGET_H
 #define PENSTOCK_PROTOCOL_OPS_APPLY_TARGET_H
 
+#include "protocol/error_codes.h"
 #include "protocol/ops/apply/plan.h"
 
 #define APPLY_TOPIC_RESOURCE 2 /* Kafka's resource type in requests about settings */
@@ -13,7 +14,7 @@ struct apply_target {
     bool (*send)(struct apply_target *target, int16_t api_key, int16_t version, void *request,
                  void *ret_response);
     /* Reports a change that was made, if `error` is 0, or has failed for the reason in `problem`. */
-    void (*report)(struct apply_target *target, const struct apply_change *change, int16_t error);
+    void (*report)(struct apply_target *target, const struct apply_change *change, enum kafka_error error);
     int32_t timeout_ms;  /* that a request gives the controller */
     struct arena *arena; /* the caller's; cleared between requests */
     struct buf problem;  /* the caller's */
@@ -29,6 +30,7 @@ MUST_CHECK bool apply_target_read(struct apply_target *target, unsigned kinds,
 MUST_CHECK bool apply_target_change(struct apply_target *target, const struct apply_plan *plan);
 
 /* Returns `error`.  Unless that is 0, appends the broker's message, which may be null, to `problem`. */
-int16_t apply_target_note_error(struct apply_target *target, int16_t error, struct str message);
+enum kafka_error apply_target_note_error(struct apply_target *target, enum kafka_error error,
+                                         struct str message);
 
 #endif

@@ -29,8 +29,8 @@ enum { OPERATION_SET, OPERATION_DELETE }; /* Kafka's ConfigOperation */
 
 /* The changes are the topic and then its settings.  Requests about topics have versions that a quota delays
  * and never refuses. */
-static int16_t send_topic_creation(struct apply_target *target, const struct apply_change *changes,
-                                   size_t count)
+static enum kafka_error send_topic_creation(struct apply_target *target, const struct apply_change *changes,
+                                            size_t count)
 {
     const struct apply_item *item = changes[0].item;
     struct create_topics_request_creatable_topic topic = {.name = item->topic,
@@ -51,7 +51,7 @@ static int16_t send_topic_creation(struct apply_target *target, const struct app
     return ERROR_OF_RESULT(target, response.topics);
 }
 
-static int16_t send_topic_growth(struct apply_target *target, const struct apply_item *item)
+static enum kafka_error send_topic_growth(struct apply_target *target, const struct apply_item *item)
 {
     struct create_partitions_request_topic topic = {
         .name = item->topic, .count = item->partitions, .assignments_count = -1};
@@ -64,7 +64,7 @@ static int16_t send_topic_growth(struct apply_target *target, const struct apply
     return ERROR_OF_RESULT(target, response.results);
 }
 
-static int16_t send_topic_deletion(struct apply_target *target, struct str name)
+static enum kafka_error send_topic_deletion(struct apply_target *target, struct str name)
 {
     struct delete_topics_request request = {
         .topic_names = &name, .topic_names_count = 1, .timeout_ms = target->timeout_ms};
@@ -75,8 +75,8 @@ static int16_t send_topic_deletion(struct apply_target *target, struct str name)
     return ERROR_OF_RESULT(target, response.responses);
 }
 
-static int16_t send_setting_changes(struct apply_target *target, const struct apply_change *changes,
-                                    size_t count)
+static enum kafka_error send_setting_changes(struct apply_target *target, const struct apply_change *changes,
+                                             size_t count)
 {
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = APPLY_TOPIC_RESOURCE, .resource_name = changes[0].item->topic};
@@ -97,7 +97,7 @@ static int16_t send_setting_changes(struct apply_target *target, const struct ap
     return ERROR_OF_RESULT(target, response.responses);
 }
 
-static int16_t send_acl_creation(struct apply_target *target, const struct acl *acl)
+static enum kafka_error send_acl_creation(struct apply_target *target, const struct acl *acl)
 {
     struct create_acls_request_acl_creation creation = {.resource_type = acl->resource,
                                                         .resource_name = acl->name,
@@ -114,7 +114,7 @@ static int16_t send_acl_creation(struct apply_target *target, const struct acl *
     return ERROR_OF_RESULT(target, response.results);
 }
 
-static int16_t send_acl_deletion(struct apply_target *target, const struct acl *acl)
+static enum kafka_error send_acl_deletion(struct apply_target *target, const struct acl *acl)
 {
     struct delete_acls_request_filter filter = {.resource_type_filter = acl->resource,
                                                 .resource_name_filter = acl->name,
@@ -125,7 +125,7 @@ static int16_t send_acl_deletion(struct apply_target *target, const struct acl *
                                                 .permission_type = acl->permission};
     struct delete_acls_request request = {.filters = &filter, .filters_count = 1};
     struct delete_acls_response response;
-    int16_t error;
+    enum kafka_error error;
 
     if (!target->send(target, API_DELETE_ACLS, 2, &request, &response))
         return NO_RESPONSE;
@@ -135,7 +135,8 @@ static int16_t send_acl_deletion(struct apply_target *target, const struct acl *
     return ERROR_OF_RESULT(target, response.filter_results->matching_acls);
 }
 
-static int16_t send_quota_change(struct apply_target *target, const struct apply_item *item, bool is_deletion)
+static enum kafka_error send_quota_change(struct apply_target *target, const struct apply_item *item,
+                                          bool is_deletion)
 {
     struct alter_client_quotas_request_entity_data parts[APPLY_ENTITY_PARTS];
     struct alter_client_quotas_request_op_data op = {
@@ -154,8 +155,8 @@ static int16_t send_quota_change(struct apply_target *target, const struct apply
     return ERROR_OF_RESULT(target, response.entries);
 }
 
-static int16_t send_planned_changes(struct apply_target *target, const struct apply_change *changes,
-                                    size_t count)
+static enum kafka_error send_planned_changes(struct apply_target *target, const struct apply_change *changes,
+                                             size_t count)
 {
     const struct apply_item *item = changes[0].item;
     bool is_deletion = changes[0].action == APPLY_DELETE;
@@ -174,10 +175,10 @@ static int16_t send_planned_changes(struct apply_target *target, const struct ap
 }
 
 /* A broker refuses a link to a topic that is so new that it has not heard of it. */
-static int16_t send_until_linked(struct apply_target *target, const struct apply_change *changes,
-                                 size_t count)
+static enum kafka_error send_until_linked(struct apply_target *target, const struct apply_change *changes,
+                                          size_t count)
 {
-    int16_t error = send_planned_changes(target, changes, count);
+    enum kafka_error error = send_planned_changes(target, changes, count);
 
     for (int i = 1; i < LINK_ATTEMPTS && changes[0].link_depth > 0 && error == KAFKA_INVALID_CONFIG; i++) {
         poll(NULL, 0, LINK_PAUSE_MS);
@@ -213,7 +214,7 @@ bool apply_target_change(struct apply_target *target, const struct apply_plan *p
     for (size_t next = plan->conflict_count; next < plan->count;) {
         const struct apply_change *changes = &plan->changes[next];
         size_t count = count_joint_changes(changes, plan->count - next);
-        int16_t error;
+        enum kafka_error error;
 
         if (has_failed && changes[0].action == APPLY_DELETE && changes[0].item->kind != APPLY_SETTING)
             return false;

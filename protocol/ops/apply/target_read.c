@@ -12,7 +12,8 @@
 #define SOURCE_IS_TOPIC    1 /* Kafka's ConfigSource */
 #define TYPE_IS_STRING     2 /* Kafka's ConfigType */
 
-int16_t apply_target_note_error(struct apply_target *target, int16_t error, struct str message)
+enum kafka_error apply_target_note_error(struct apply_target *target, enum kafka_error error,
+                                         struct str message)
 {
     if (message.length == 0)
         message = str_of(kafka_error_text(error));
@@ -21,7 +22,8 @@ int16_t apply_target_note_error(struct apply_target *target, int16_t error, stru
     return error;
 }
 
-static bool was_readable(struct apply_target *target, struct str what, int16_t error, struct str message)
+static bool was_readable(struct apply_target *target, struct str what, enum kafka_error error,
+                         struct str message)
 {
     if (error != KAFKA_NONE)
         buf_printf(&target->problem, "cannot describe %.*s: ", STR_FORMAT(what));

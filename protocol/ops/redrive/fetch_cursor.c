@@ -42,14 +42,14 @@ void fetch_cursor_free(struct fetch_cursor *cursor)
     arena_free(cursor->arena);
 }
 
-static bool fail_cursor(struct fetch_cursor *cursor, int16_t error)
+static bool fail_cursor(struct fetch_cursor *cursor, enum kafka_error error)
 {
     return redrive_fail(cursor->client, error, "cannot read offset %" PRId64 " of %.*s %d", cursor->offset,
                         STR_FORMAT(cursor->topic->name), cursor->partition);
 }
 
 /* An empty response never means that the records are gone: a new leader's high watermark may be behind. */
-static int16_t error_of_cursor_fetch(const void *message)
+static enum kafka_error error_of_cursor_fetch(const void *message)
 {
     const struct fetch_response *response = message;
     const struct fetch_response_partition_data *data;
@@ -65,7 +65,7 @@ static int16_t error_of_cursor_fetch(const void *message)
     return data->error_code;
 }
 
-static int16_t send_cursor_fetch(struct fetch_cursor *cursor, struct fetch_response *ret)
+static enum kafka_error send_cursor_fetch(struct fetch_cursor *cursor, struct fetch_response *ret)
 {
     struct fetch_request_partition part;
     struct fetch_request_topic topic = {.topic = cursor->topic->name,
@@ -116,7 +116,7 @@ static bool has_whole_batch(struct str bytes, struct record_batch_info *ret)
 static bool refill_cursor(struct fetch_cursor *cursor)
 {
     struct fetch_response response;
-    int16_t error;
+    enum kafka_error error;
 
     drop_cursor_response(cursor);
     if (cursor->arena == NULL && (cursor->arena = arena_new(REDRIVE_ARENA_BYTES)) == NULL)

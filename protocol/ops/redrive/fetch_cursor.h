@@ -6,8 +6,8 @@
 #define PENSTOCK_PROTOCOL_OPS_REDRIVE_FETCH_CURSOR_H
 
 #include "protocol/aborted_filter.h"
-#include "protocol/record_stream.h"
 #include "protocol/ops/redrive/requests.h"
+#include "protocol/record_stream.h"
 
 struct fetch_cursor {
     /* in; all other fields begin as zero */

@@ -20,7 +20,7 @@
 /* Version 0 of a consumer's subscription or assignment, without topics and user data. */
 #define NO_TOPICS      STR_LITERAL("\0\0\0\0\0\0\xff\xff\xff\xff")
 
-static bool check_progress_group(struct redrive_client *client, int16_t error)
+static bool check_progress_group(struct redrive_client *client, enum kafka_error error)
 {
     switch (error) {
     case KAFKA_NONE:
@@ -45,7 +45,7 @@ static bool check_progress_group(struct redrive_client *client, int16_t error)
 }
 
 static bool call_progress_group(struct redrive_client *client, int16_t api_key, int16_t version, void *body,
-                                void *response, int16_t (*error_of)(const void *response))
+                                void *response, enum kafka_error (*error_of)(const void *response))
 {
     struct redrive_request request = {
         {.api_key = api_key, .version = version, .request = body, .response = response},
@@ -57,17 +57,17 @@ static bool call_progress_group(struct redrive_client *client, int16_t api_key, 
 
 /* ---- membership ---- */
 
-static int16_t error_of_joining(const void *response)
+static enum kafka_error error_of_joining(const void *response)
 {
     return ((const struct join_group_response *)response)->error_code;
 }
 
-static int16_t error_of_syncing(const void *response)
+static enum kafka_error error_of_syncing(const void *response)
 {
     return ((const struct sync_group_response *)response)->error_code;
 }
 
-static int16_t error_of_heartbeat(const void *response)
+static enum kafka_error error_of_heartbeat(const void *response)
 {
     return ((const struct heartbeat_response *)response)->error_code;
 }
@@ -155,7 +155,7 @@ bool progress_group_wait(struct redrive_client *client, int64_t wait_us)
 
 /* ---- offsets ---- */
 
-static int16_t error_of_loading(const void *message)
+static enum kafka_error error_of_loading(const void *message)
 {
     const struct offset_fetch_response *response = message;
 
@@ -194,7 +194,7 @@ bool progress_load(struct redrive_client *client, const struct redrive_topic *to
     return true;
 }
 
-static int16_t error_of_storing(const void *message)
+static enum kafka_error error_of_storing(const void *message)
 {
     const struct offset_commit_response *response = message;
 

@@ -1,7 +1,7 @@
 #include "protocol/ops/redrive/redrive.h"
 
-#include "common/minmax.h"
 #include "common/json/json_writer.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/redrive/progress_group.h"
 #include "protocol/ops/redrive/selection.h"
@@ -58,7 +58,7 @@ static bool fail_at_missing_original(struct redrive *run, const struct dead_lett
                         STR_FORMAT(origin->topic), origin->partition, origin->offset);
 }
 
-static bool fail_to_send_back(struct redrive *run, const struct pending_batch *batch, int16_t error)
+static bool fail_to_send_back(struct redrive *run, const struct pending_batch *batch, enum kafka_error error)
 {
     return redrive_fail(&run->client, error, "cannot send offset %" PRId64 " of %.*s %d back to %.*s %d",
                         progress_position(&run->progress, batch->group), STR_FORMAT(run->source.name),
@@ -214,7 +214,7 @@ static bool settle_pending_batch(struct redrive *run)
 /* ---- new batches ---- */
 
 /* Goes back to try fewer records, or one with compression. Returns false if that cannot help. */
-static bool shrink_redriven_batch(struct redrive *run, int32_t count, int16_t error)
+static bool shrink_redriven_batch(struct redrive *run, int32_t count, enum kafka_error error)
 {
     struct fetch_cursor *cursor = &run->selection.cursor;
     bool is_too_large = error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE;

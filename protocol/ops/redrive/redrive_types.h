@@ -5,6 +5,7 @@
 #include "common/arena.h"
 #include "common/codec/compress.h"
 #include "common/os/clock.h"
+#include "protocol/error_codes.h"
 #include "protocol/ops/redrive/dead_letter.h"
 
 #define REDRIVE_ANY_BROKER (-1)
@@ -62,7 +63,7 @@ struct redrive_host {
     const struct clock *clock;
     /* Sends a request as the user, at most once. Returns 0 if there is a response, and otherwise a Kafka
      * error code. */
-    int16_t (*send)(void *arg, const struct redrive_exchange *exchange);
+    enum kafka_error (*send)(void *arg, const struct redrive_exchange *exchange);
     /* Waits for at most a second. Returns false if the run must stop. */
     bool (*wait)(void *arg, int64_t wait_us);
     /* Gets the items of a dry run, which are valid during the call. Returns false for the first one that it

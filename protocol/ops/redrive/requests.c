@@ -15,7 +15,7 @@
 #define BACKOFF_US_MIN 10000
 #define BACKOFF_US_MAX 500000
 
-bool redrive_fail(struct redrive_client *client, int16_t error, const char *format, ...)
+bool redrive_fail(struct redrive_client *client, enum kafka_error error, const char *format, ...)
 {
     struct redrive_result *result = client->result;
     va_list arguments;
@@ -38,8 +38,8 @@ bool redrive_out_of_memory(struct redrive_client *client)
     return false;
 }
 
-static int16_t exchange_through_host(struct redrive_client *client, struct redrive_exchange exchange,
-                                     int32_t broker)
+static enum kafka_error exchange_through_host(struct redrive_client *client, struct redrive_exchange exchange,
+                                              int32_t broker)
 {
     exchange.broker = broker;
     if (exchange.arena == NULL)
@@ -48,8 +48,8 @@ static int16_t exchange_through_host(struct redrive_client *client, struct redri
     return client->host->send(client->host->arg, &exchange);
 }
 
-static int16_t take_topic_leaders(struct redrive_client *client, struct redrive_topic *topic,
-                                  const struct metadata_response_topic *found)
+static enum kafka_error take_topic_leaders(struct redrive_client *client, struct redrive_topic *topic,
+                                           const struct metadata_response_topic *found)
 {
     if (found->error_code != KAFKA_NONE)
         return found->error_code;
@@ -73,14 +73,14 @@ static int16_t take_topic_leaders(struct redrive_client *client, struct redrive_
     return KAFKA_NONE;
 }
 
-static int16_t look_up_leaders(struct redrive_client *client, struct redrive_topic *topic)
+static enum kafka_error look_up_leaders(struct redrive_client *client, struct redrive_topic *topic)
 {
     struct metadata_request_topic wanted = {.name = topic->name};
     struct metadata_request request = {.topics = &wanted, .topics_count = 1};
     struct metadata_response response = {0};
     struct redrive_exchange exchange = {
         .api_key = API_METADATA, .version = 12, .request = &request, .response = &response};
-    int16_t error = exchange_through_host(client, exchange, REDRIVE_ANY_BROKER);
+    enum kafka_error error = exchange_through_host(client, exchange, REDRIVE_ANY_BROKER);
 
     if (error != KAFKA_NONE)
         return error;
@@ -89,13 +89,13 @@ static int16_t look_up_leaders(struct redrive_client *client, struct redrive_top
     return take_topic_leaders(client, topic, response.topics);
 }
 
-static int16_t look_up_coordinator(struct redrive_client *client)
+static enum kafka_error look_up_coordinator(struct redrive_client *client)
 {
     struct find_coordinator_request request = {.key = client->group};
     struct find_coordinator_response response = {0};
     struct redrive_exchange exchange = {
         .api_key = API_FIND_COORDINATOR, .version = 3, .request = &request, .response = &response};
-    int16_t error = exchange_through_host(client, exchange, REDRIVE_ANY_BROKER);
+    enum kafka_error error = exchange_through_host(client, exchange, REDRIVE_ANY_BROKER);
 
     if (error != KAFKA_NONE)
         return error;
@@ -104,10 +104,11 @@ static int16_t look_up_coordinator(struct redrive_client *client)
     return response.error_code;
 }
 
-static int16_t attempt_redrive_request(struct redrive_client *client, const struct redrive_request *request)
+static enum kafka_error attempt_redrive_request(struct redrive_client *client,
+                                                const struct redrive_request *request)
 {
     int32_t broker = REDRIVE_ANY_BROKER;
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     if (request->is_for_coordinator) {
         if (client->coordinator < 0 || request->was_retried)
@@ -128,7 +129,7 @@ static int16_t attempt_redrive_request(struct redrive_client *client, const stru
 }
 
 /* Waits before the next attempt, the longer the more time has passed. Returns false if there must be none. */
-static bool await_next_attempt(struct redrive_client *client, int16_t error, int64_t began_us)
+static bool await_next_attempt(struct redrive_client *client, enum kafka_error error, int64_t began_us)
 {
     int64_t passed_us = redrive_now_us(client) - began_us;
 
@@ -138,10 +139,10 @@ static bool await_next_attempt(struct redrive_client *client, int16_t error, int
     return client->host->wait(client->host->arg, min_i64(BACKOFF_US_MIN + passed_us / 2, BACKOFF_US_MAX));
 }
 
-int16_t redrive_request(struct redrive_client *client, struct redrive_request *request)
+enum kafka_error redrive_request(struct redrive_client *client, struct redrive_request *request)
 {
     int64_t began_us = redrive_now_us(client);
-    int16_t error = attempt_redrive_request(client, request);
+    enum kafka_error error = attempt_redrive_request(client, request);
 
     while (await_next_attempt(client, error, began_us)) {
         request->was_retried = true;
@@ -153,7 +154,7 @@ int16_t redrive_request(struct redrive_client *client, struct redrive_request *r
 bool redrive_topic_open(struct redrive_client *client, struct str name, struct redrive_topic *ret)
 {
     int64_t began_us = redrive_now_us(client);
-    int16_t error;
+    enum kafka_error error;
 
     *ret = (struct redrive_topic){.name = name};
     do
@@ -162,7 +163,7 @@ bool redrive_topic_open(struct redrive_client *client, struct str name, struct r
     return error == KAFKA_NONE || redrive_fail(client, error, "%.*s", STR_FORMAT(name));
 }
 
-static int16_t error_of_bound(const void *message)
+static enum kafka_error error_of_bound(const void *message)
 {
     const struct list_offsets_response *response = message;
 
@@ -184,7 +185,7 @@ bool redrive_find_bound(struct redrive_client *client, struct redrive_topic *top
         error_of_bound,
         .topic = topic,
         .partition = partition};
-    int16_t error;
+    enum kafka_error error;
 
     message_init(&list_offsets_request_partition_schema, &part);
     part.partition_index = partition;

@@ -5,6 +5,7 @@
 #ifndef PENSTOCK_PROTOCOL_OPS_REDRIVE_REQUESTS_H
 #define PENSTOCK_PROTOCOL_OPS_REDRIVE_REQUESTS_H
 
+#include "protocol/error_codes.h"
 #include "protocol/ops/redrive/redrive_types.h"
 
 #define REDRIVE_ARENA_BYTES (272u << 20)
@@ -33,7 +34,7 @@ struct redrive_topic {
 
 struct redrive_request {
     struct redrive_exchange exchange; /* without `broker`; a NULL arena stands for the client's scratch */
-    int16_t (*error_of)(const void *response);
+    enum kafka_error (*error_of)(const void *response);
     struct redrive_topic *topic; /* if set, the request goes to the leader of `partition` */
     int32_t partition;
     bool is_for_coordinator;
@@ -41,10 +42,11 @@ struct redrive_request {
 };
 
 /* Returns the Kafka error code of the last attempt. */
-int16_t redrive_request(struct redrive_client *client, struct redrive_request *request);
+enum kafka_error redrive_request(struct redrive_client *client, struct redrive_request *request);
 
 /* Describes a failure, followed by the text of `error` unless that is 0. Returns false. */
-bool redrive_fail(struct redrive_client *client, int16_t error, const char *format, ...) PRINTF_LIKE(3, 4);
+bool redrive_fail(struct redrive_client *client, enum kafka_error error, const char *format, ...)
+    PRINTF_LIKE(3, 4);
 bool redrive_out_of_memory(struct redrive_client *client);
 
 bool redrive_topic_open(struct redrive_client *client, struct str name, struct redrive_topic *ret);

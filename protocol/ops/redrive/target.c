@@ -54,7 +54,7 @@ enum pst_status target_read_original(struct redrive_target *target, const struct
 
 /* ---- appending ---- */
 
-static int16_t error_of_producer_id(const void *response)
+static enum kafka_error error_of_producer_id(const void *response)
 {
     return ((const struct init_producer_id_response *)response)->error_code;
 }
@@ -67,7 +67,7 @@ static bool start_target_producer(struct redrive_target *target)
     struct redrive_request request = {
         {.api_key = API_INIT_PRODUCER_ID, .version = 2, .request = &body, .response = &response},
         .error_of = error_of_producer_id};
-    int16_t error = redrive_request(target->client, &request);
+    enum kafka_error error = redrive_request(target->client, &request);
 
     if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) /* the user may write to no topic at all */
         error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
@@ -98,7 +98,7 @@ bool target_identify_batch(struct redrive_target *target, int32_t count, struct 
     return true;
 }
 
-static int16_t error_of_target_append(const void *message)
+static enum kafka_error error_of_target_append(const void *message)
 {
     const struct produce_response *response = message;
 
@@ -109,7 +109,7 @@ static int16_t error_of_target_append(const void *message)
     return response->responses->partition_responses->error_code;
 }
 
-static bool is_append_refusal(int16_t error)
+static bool is_append_refusal(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_MESSAGE_TOO_LARGE:
@@ -141,7 +141,7 @@ struct append_outcome target_append(struct redrive_target *target, const struct 
         .topic = &target->topic,
         .partition = data.index};
     struct str bytes;
-    int16_t error;
+    enum kafka_error error;
 
     record_batch_builder_set_producer(builder, batch->producer_id, (int16_t)batch->producer_epoch,
                                       (int32_t)batch->sequence);

@@ -3,9 +3,10 @@
 #ifndef PENSTOCK_PROTOCOL_OPS_REDRIVE_TARGET_H
 #define PENSTOCK_PROTOCOL_OPS_REDRIVE_TARGET_H
 
-#include "protocol/record_batch_builder.h"
+#include "protocol/error_codes.h"
 #include "protocol/ops/redrive/fetch_cursor.h"
 #include "protocol/ops/redrive/progress.h"
+#include "protocol/record_batch_builder.h"
 
 struct redrive_target {
     struct redrive_client *client;
@@ -32,7 +33,7 @@ MUST_CHECK enum pst_status target_read_original(struct redrive_target *target,
 bool target_identify_batch(struct redrive_target *target, int32_t count, struct pending_batch *batch);
 
 struct append_outcome {
-    int16_t error;
+    enum kafka_error error;
     bool is_refused; /* the last attempt has certainly appended nothing */
     bool was_retried;
     int32_t throttle_ms;

@@ -1,4 +1,5 @@
-/* The record headers of delayed delivery (broker/services/relay/README.md). Numbers are decimal text. Thread: any. */
+/* The record headers of delayed delivery (broker/services/relay/README.md). Numbers are decimal text. Thread:
+ * any. */
 #ifndef PENSTOCK_PROTOCOL_OPS_SCHEDULED_HEADERS_H
 #define PENSTOCK_PROTOCOL_OPS_SCHEDULED_HEADERS_H
 

@@ -23,7 +23,7 @@ const char *scheduled_state_name(int8_t state)
     return state >= SCHEDULED_WAITING && state <= SCHEDULED_CANCELLED ? names[state] : "unknown";
 }
 
-const char *scheduled_error_text(int16_t error)
+const char *scheduled_error_text(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_INVALID_CONFIG:
@@ -49,8 +49,8 @@ static void enter_walk_partition(struct scheduled_walk *walk, enum scheduled_mod
 }
 
 /* `offset` names the record instead of walk->id unless it is negative. */
-static int16_t ask_walk_leader(struct scheduled_walk *walk, int64_t offset, int64_t limit,
-                               scheduled_answer *ret)
+static enum kafka_error ask_walk_leader(struct scheduled_walk *walk, int64_t offset, int64_t limit,
+                                        scheduled_answer *ret)
 {
     struct list_offsets_request_partition partition = {.partition_index = walk->partition,
                                                        .current_leader_epoch = -1,
@@ -60,7 +60,7 @@ static int16_t ask_walk_leader(struct scheduled_walk *walk, int64_t offset, int6
         .name = walk->topic, .partitions = &partition, .partitions_count = 1};
     struct list_offsets_response response;
     struct list_offsets_request request;
-    int16_t error;
+    enum kafka_error error;
 
     message_init(&list_offsets_request_schema, &request);
     request.replica_id = -1;
@@ -97,11 +97,11 @@ static bool pause_walk(struct scheduled_walk *walk, int64_t patience_us)
 }
 
 /* The first question to a partition waits for the records that were acknowledged before it. */
-static int16_t ask_when_current(struct scheduled_walk *walk, int64_t limit, scheduled_answer *ret,
-                                bool *ret_is_behind)
+static enum kafka_error ask_when_current(struct scheduled_walk *walk, int64_t limit, scheduled_answer *ret,
+                                         bool *ret_is_behind)
 {
     int64_t wanted = walk->cursor[CURSOR_NEXT] == 0 ? INT64_MAX : 0;
-    int16_t error;
+    enum kafka_error error;
 
     do {
         error = ask_walk_leader(walk, walk->offset, limit, ret);
@@ -138,7 +138,7 @@ static void leave_walk_partition(struct scheduled_walk *walk)
         enter_walk_partition(walk, walk->mode, walk->partition + 1);
 }
 
-int16_t scheduled_walk_read(struct scheduled_walk *walk, int64_t limit, int64_t duration_us)
+enum kafka_error scheduled_walk_read(struct scheduled_walk *walk, int64_t limit, int64_t duration_us)
 {
     int64_t began_us = clock_monotonic_us(&real_clock);
 
@@ -149,7 +149,7 @@ int16_t scheduled_walk_read(struct scheduled_walk *walk, int64_t limit, int64_t 
            clock_monotonic_us(&real_clock) - began_us < duration_us) {
         scheduled_answer answer;
         bool is_behind;
-        int16_t error = ask_when_current(walk, limit - walk->count, &answer, &is_behind);
+        enum kafka_error error = ask_when_current(walk, limit - walk->count, &answer, &is_behind);
 
         if (error != KAFKA_NONE)
             return error;
@@ -193,7 +193,7 @@ bool scheduled_walk_resume(struct scheduled_walk *walk, struct str place)
 
 /* ---- changing ---- */
 
-static int16_t send_walk_change(struct scheduled_walk *walk, int64_t due_ms, int64_t *ret_offset)
+static enum kafka_error send_walk_change(struct scheduled_walk *walk, int64_t due_ms, int64_t *ret_offset)
 {
     bool cancels = due_ms == SCHEDULED_CANCEL;
     struct record_header headers[2];
@@ -240,12 +240,12 @@ static bool show_changed_record(struct scheduled_walk *walk, scheduled_answer *a
     return answer->scheduled_count > 0;
 }
 
-static int16_t change_in_partition(struct scheduled_walk *walk, int64_t due_ms)
+static enum kafka_error change_in_partition(struct scheduled_walk *walk, int64_t due_ms)
 {
     scheduled_answer answer;
     int64_t change_offset;
     bool may_be_unread;
-    int16_t error = ask_when_current(walk, 1, &answer, &may_be_unread);
+    enum kafka_error error = ask_when_current(walk, 1, &answer, &may_be_unread);
 
     if (error != KAFKA_NONE)
         return error;
@@ -265,13 +265,13 @@ static int16_t change_in_partition(struct scheduled_walk *walk, int64_t due_ms)
     return error;
 }
 
-int16_t scheduled_walk_change(struct scheduled_walk *walk, int64_t due_ms)
+enum kafka_error scheduled_walk_change(struct scheduled_walk *walk, int64_t due_ms)
 {
     int32_t failed_partition = walk->end_partition;
-    int16_t first_error = KAFKA_NONE;
+    enum kafka_error first_error = KAFKA_NONE;
 
     for (int32_t i = walk->first_partition; i < walk->end_partition; i++) {
-        int16_t error;
+        enum kafka_error error;
 
         enter_walk_partition(walk, SCHEDULED_FIND, i);
         error = change_in_partition(walk, due_ms);

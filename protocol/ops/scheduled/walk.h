@@ -4,8 +4,9 @@
 #ifndef PENSTOCK_PROTOCOL_OPS_SCHEDULED_WALK_H
 #define PENSTOCK_PROTOCOL_OPS_SCHEDULED_WALK_H
 
-#include "protocol/record_batch.h"
+#include "protocol/error_codes.h"
 #include "protocol/ops/scheduled/messages.h"
+#include "protocol/record_batch.h"
 
 #define SCHEDULED_PLACE_BYTES 160
 #define SCHEDULED_CANCEL      (-1) /* instead of a due time */
@@ -15,11 +16,11 @@ struct scheduled_walk;
 /* Each concerns walk->partition. The first two return a Kafka error code. */
 struct scheduled_transport {
     /* The data of *ret stays valid until the next call. */
-    int16_t (*ask)(struct scheduled_walk *walk, struct list_offsets_request *request,
-                   struct list_offsets_response *ret);
+    enum kafka_error (*ask)(struct scheduled_walk *walk, struct list_offsets_request *request,
+                            struct list_offsets_response *ret);
     /* Produces a record without a key and a value, with acks=all. */
-    int16_t (*send)(struct scheduled_walk *walk, struct record_header *headers, int32_t count,
-                    int64_t *ret_offset);
+    enum kafka_error (*send)(struct scheduled_walk *walk, struct record_header *headers, int32_t count,
+                             int64_t *ret_offset);
     void (*show)(struct scheduled_walk *walk, const scheduled_record *record);
 };
 
@@ -48,7 +49,8 @@ struct scheduled_walk {
 
 /* Shows the undelivered records, or the one that is wanted in any state. Stops after `limit` records, or soon
  * after `duration_us`. Returns a Kafka error code. */
-MUST_CHECK int16_t scheduled_walk_read(struct scheduled_walk *walk, int64_t limit, int64_t duration_us);
+MUST_CHECK enum kafka_error scheduled_walk_read(struct scheduled_walk *walk, int64_t limit,
+                                                int64_t duration_us);
 /* Says where the read has stopped. Returns `text`, or NULL at the end. */
 const char *scheduled_walk_place(const struct scheduled_walk *walk, char text[SCHEDULED_PLACE_BYTES]);
 /* Makes a new walk continue at such a place. Returns false if the text is not from a walk like this one. */
@@ -56,10 +58,10 @@ MUST_CHECK bool scheduled_walk_resume(struct scheduled_walk *walk, struct str pl
 
 /* Cancels the wanted record or gives it another due time, in each partition where it waits, and shows the
  * result. Returns the first Kafka error code; the other partitions are changed nevertheless. */
-MUST_CHECK int16_t scheduled_walk_change(struct scheduled_walk *walk, int64_t due_ms);
+MUST_CHECK enum kafka_error scheduled_walk_change(struct scheduled_walk *walk, int64_t due_ms);
 
 const char *scheduled_state_name(int8_t state);
 /* Returns a static text that explains an error of a walk. */
-const char *scheduled_error_text(int16_t error);
+const char *scheduled_error_text(enum kafka_error error);
 
 #endif

@@ -206,7 +206,7 @@ void network_respond_fetch(int32_t broker, struct fetch_response_partition_data 
     network_respond(broker, API_FETCH, &(struct fetch_response){.responses = &topic, .responses_count = 1});
 }
 
-void network_respond_offset(int32_t broker, int64_t timestamp, int16_t error, int64_t offset)
+void network_respond_offset(int32_t broker, int64_t timestamp, enum kafka_error error, int64_t offset)
 {
     const struct list_offsets_request *request = network_request(broker, API_LIST_OFFSETS);
     struct list_offsets_response_partition_response partition = {.error_code = error, .offset = offset};
@@ -220,7 +220,7 @@ void network_respond_offset(int32_t broker, int64_t timestamp, int16_t error, in
                     &(struct list_offsets_response){.topics = &topic, .topics_count = 1});
 }
 
-struct wire_records network_respond_produce(int32_t broker, int16_t error)
+struct wire_records network_respond_produce(int32_t broker, enum kafka_error error)
 {
     const struct produce_request *request = network_request(broker, API_PRODUCE);
     struct produce_response_partition_produce_response partition = {.error_code = error};

@@ -5,6 +5,7 @@
 #include "tests/sim/node/node.h"
 
 #include "msg/fetch.h"
+#include "protocol/error_codes.h"
 
 #define CONTROLLER 0 /* in place of a broker id */
 
@@ -23,9 +24,9 @@ const struct fetch_request_partition *network_fetched(int32_t broker);
 /* Responds for that partition alone. A diverging epoch without an end offset counts as none. */
 void network_respond_fetch(int32_t broker, struct fetch_response_partition_data data);
 /* Responds to a ListOffsets for one partition, which must ask for this timestamp. */
-void network_respond_offset(int32_t broker, int64_t timestamp, int16_t error, int64_t offset);
+void network_respond_offset(int32_t broker, int64_t timestamp, enum kafka_error error, int64_t offset);
 /* Responds to a Produce for one partition, and returns its batch. */
-struct wire_records network_respond_produce(int32_t broker, int16_t error);
+struct wire_records network_respond_produce(int32_t broker, enum kafka_error error);
 
 /* ---- for node.c ---- */
 

@@ -146,7 +146,8 @@ struct partition *node_partition(const char *topic, int32_t index)
 {
     struct partition *partition = NULL;
 
-    assert_int_equal(partition_table_find(node.env.partition_table, str_of(topic), index, &partition), PST_OK);
+    assert_int_equal(partition_table_find(node.env.partition_table, str_of(topic), index, &partition),
+                     PST_OK);
     partition_unref(partition);
     return partition;
 }

@@ -17,8 +17,8 @@ static struct sharing_member {
 } members[SHARING_MEMBERS];
 static unsigned open_count; /* of requests and calls */
 
-static int16_t find_shared_partition(struct share_request *request, const struct partition_key *key,
-                                     struct partition **ret)
+static enum kafka_error find_shared_partition(struct share_request *request, const struct partition_key *key,
+                                              struct partition **ret)
 {
     (void)request;
     return partition_table_find_by_id(node.env.partition_table, &key->topic_id, key->index, ret) == PST_OK

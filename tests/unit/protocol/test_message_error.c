@@ -48,7 +48,7 @@ static void throttle_time_is_set_in_versions_that_have_it(void **state)
     assert_int_equal(response.throttle_time_ms, 70);
 }
 
-static void add_error(void *arg, int16_t error)
+static void add_error(void *arg, enum kafka_error error)
 {
     *(int *)arg += error;
 }

@@ -140,9 +140,9 @@ static struct str name_of(unsigned number, char to[16])
     return str_of(to);
 }
 
-static int16_t any_config(void *arg, enum metadata_resource type, struct str name,
-                          const struct metadata_config *configs, unsigned count, struct arena *arena,
-                          const char **ret_text)
+static enum kafka_error any_config(void *arg, enum metadata_resource type, struct str name,
+                                   const struct metadata_config *configs, unsigned count, struct arena *arena,
+                                   const char **ret_text)
 {
     (void)arg;
     (void)type;

@@ -257,7 +257,7 @@ static int64_t pending_timestamp(void)
 }
 
 static void respond_fetch_of(struct stage *stage, struct peer_connection *connection, int32_t index,
-                             int16_t whole, int32_t session_id, int16_t error)
+                             int16_t whole, int32_t session_id, enum kafka_error error)
 {
     struct fetch_response_partition_data part = {
         .partition_index = index, .error_code = error, .diverging_epoch = {-1, -1}};
@@ -271,7 +271,7 @@ static void respond_fetch_of(struct stage *stage, struct peer_connection *connec
     respond_on(stage, connection, LINK_ERR_NONE, &response);
 }
 
-static void respond_fetch(struct stage *stage, int16_t whole, int32_t session_id, int16_t error)
+static void respond_fetch(struct stage *stage, int16_t whole, int32_t session_id, enum kafka_error error)
 {
     respond_fetch_of(stage, &connections[0], 0, whole, session_id, error);
 }
@@ -394,7 +394,8 @@ static void a_new_partition_is_fetched_at_once(void **state)
     struct stage *stage = *state;
 
     assert_int_equal(connection_count, 1);
-    assert_int_equal(partition_table_add(stage->partition_table, partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
+    assert_int_equal(partition_table_add(stage->partition_table,
+                                         partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
                      PST_OK);
     assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 1), PST_OK);
     run_jobs(stage);
@@ -465,7 +466,8 @@ static void partitions_take_turns_without_a_session(void **state)
 {
     struct stage *stage = *state;
 
-    assert_int_equal(partition_table_add(stage->partition_table, partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
+    assert_int_equal(partition_table_add(stage->partition_table,
+                                         partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
                      PST_OK);
     assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 1), PST_OK);
     run_jobs(stage);
@@ -478,7 +480,7 @@ static void partitions_take_turns_without_a_session(void **state)
 
 /* Responds with `error` until the partition has been requested `times` times; returns the number of log
  * lines. */
-static unsigned count_error_lines(struct stage *stage, int16_t error, unsigned times)
+static unsigned count_error_lines(struct stage *stage, enum kafka_error error, unsigned times)
 {
     FILE *log = tmpfile();
     char connection[512];

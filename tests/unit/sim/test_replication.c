@@ -1,7 +1,7 @@
 /* Several brokers replicate one partition under random faults, and no acknowledged record may be lost.
  *
- * The rules are the broker's (isr.h and leader_eligibility.h in broker/core/partition); clock, network, disks and
- * the controller are models. A seed drives all decisions, and the printed seed repeats a run. */
+ * The rules are the broker's (isr.h and leader_eligibility.h in broker/core/partition); clock, network, disks
+ * and the controller are models. A seed drives all decisions, and the printed seed repeats a run. */
 #include "common/minmax.h"
 #include "tests/sim/model_world.h"
 

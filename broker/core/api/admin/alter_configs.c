@@ -13,9 +13,9 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "msg/alter_configs.h"
 #include "msg/incremental_alter_configs.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 
@@ -41,10 +41,11 @@ static const char *broker_name_fault(const struct call *call,
 }
 
 /* Validates a broker's settings. As in Kafka, this happens before authorization. */
-static int16_t check_broker_values(const struct call *call, const struct metadata_altered_resource *resource,
-                                   const char **ret_text)
+static enum kafka_error check_broker_values(const struct call *call,
+                                            const struct metadata_altered_resource *resource,
+                                            const char **ret_text)
 {
-    int16_t error = metadata_changes_fault(resource, call->arena, ret_text);
+    enum kafka_error error = metadata_changes_fault(resource, call->arena, ret_text);
     struct metadata_config *configs;
     struct buf reason;
     unsigned count = 0;
@@ -262,8 +263,8 @@ static int compare_awaited_resources(const void *a, const void *b)
                                        : str_compare(first->name, second->name);
 }
 
-static void settle_resource(struct alteration *alteration, int8_t type, struct str name, int16_t error,
-                            struct str message)
+static void settle_resource(struct alteration *alteration, int8_t type, struct str name,
+                            enum kafka_error error, struct str message)
 {
     const struct metadata_altered_resource named = {.type = (enum metadata_resource)type, .name = name};
     const struct metadata_altered_resource *key = &named;
@@ -315,7 +316,7 @@ static void alter_loggers(struct alteration *alteration, size_t index)
 /* ---- serving either API ---- */
 
 /* A resource that is missing from the controller's response counts as failed. */
-static void alteration_forwarded(struct forwarding *forwarding, int16_t error, const void *response)
+static void alteration_forwarded(struct forwarding *forwarding, enum kafka_error error, const void *response)
 {
     struct alteration *alteration = CONTAINER_OF(forwarding, struct alteration, forwarding);
 
@@ -423,8 +424,9 @@ void api_handle_alter_configs(struct call *call)
         return;
     }
     alteration->extras = (struct extra_changes){.call = call, .stored = respond_to_alteration};
-    alteration->checks = (struct stepped){.visit = admit_altered_resource,
-                                          .end = in_cluster(call->env->peers) ? forward_alteration : alter_here,
-                                          .count = (uint32_t)alteration->count};
+    alteration->checks =
+        (struct stepped){.visit = admit_altered_resource,
+                         .end = in_cluster(call->env->peers) ? forward_alteration : alter_here,
+                         .count = (uint32_t)alteration->count};
     stepped_begin(call, &alteration->checks);
 }

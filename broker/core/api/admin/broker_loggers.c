@@ -57,9 +57,9 @@ static unsigned find_logger(struct str name)
 }
 
 /* Computes the logger's new level, or returns an error with its message in *ret_text. */
-static int16_t check_change(struct arena *arena,
-                            const struct incremental_alter_configs_request_alterable_config *change,
-                            int *ret_level, const char **ret_text)
+static enum kafka_error check_change(struct arena *arena,
+                                     const struct incremental_alter_configs_request_alterable_config *change,
+                                     int *ret_level, const char **ret_text)
 {
     unsigned logger = find_logger(change->name);
 
@@ -91,11 +91,12 @@ static int16_t check_change(struct arena *arena,
     return KAFKA_INVALID_CONFIG;
 }
 
-int16_t broker_loggers_alter(struct call *call,
-                             const struct incremental_alter_configs_request_alter_configs_resource *resource,
-                             bool validate_only, const char **ret_text)
+enum kafka_error
+broker_loggers_alter(struct call *call,
+                     const struct incremental_alter_configs_request_alter_configs_resource *resource,
+                     bool validate_only, const char **ret_text)
 {
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
     int level;
 
     for (int32_t i = 0; i < resource->configs_count && error == KAFKA_NONE; i++)

@@ -6,13 +6,15 @@
 
 #include "msg/describe_configs.h"
 #include "msg/incremental_alter_configs.h"
+#include "protocol/error_codes.h"
 
 /* Returns false if memory runs out. */
 bool broker_loggers_describe(struct call *call, const struct describe_configs_request_resource *resource,
                              struct describe_configs_response_result *result);
 /* Applies all changes or none. Returns the error code, with its message in *ret_text. */
-int16_t broker_loggers_alter(struct call *call,
-                             const struct incremental_alter_configs_request_alter_configs_resource *resource,
-                             bool validate_only, const char **ret_text);
+enum kafka_error
+broker_loggers_alter(struct call *call,
+                     const struct incremental_alter_configs_request_alter_configs_resource *resource,
+                     bool validate_only, const char **ret_text);
 
 #endif

@@ -3,10 +3,11 @@
 #include "broker/core/metadata/image/image.h"
 #include "protocol/error_codes.h"
 
-int16_t config_resource_authorize(const struct call *call, int type, struct str name, const char **ret_text)
+enum kafka_error config_resource_authorize(const struct call *call, int type, struct str name,
+                                           const char **ret_text)
 {
     enum acl_operation operation = call->row->operation;
-    int16_t error;
+    enum kafka_error error;
 
     *ret_text = NULL;
     if (type == METADATA_RESOURCE_TOPIC)

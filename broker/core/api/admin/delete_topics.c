@@ -32,11 +32,12 @@ static const struct metadata_topic *find_deleted(const struct metadata_image *im
 /* Authorizes the deletion. A principal that may not describe the topic either learns nothing from the
  * response: neither whether a name exists nor which name an id has. The metadata operation reports missing
  * topics. */
-static int16_t authorize_deletion(const struct call *call, enum acl_operation operation,
-                                  const struct metadata_image *image, struct metadata_deleted_topic *item)
+static enum kafka_error authorize_deletion(const struct call *call, enum acl_operation operation,
+                                           const struct metadata_image *image,
+                                           struct metadata_deleted_topic *item)
 {
     const struct metadata_topic *topic = find_deleted(image, item);
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     if (operation == ACL_NOTHING)
         return KAFKA_NONE;

@@ -47,7 +47,7 @@ bool derived_growth_is_refused(struct call *call)
     return false;
 }
 
-static void partial_growth_forwarded(struct forwarding *forwarding, int16_t error, const void *body)
+static void partial_growth_forwarded(struct forwarding *forwarding, enum kafka_error error, const void *body)
 {
     struct partial_growth *growth = CONTAINER_OF(forwarding, struct partial_growth, forwarding);
     const struct create_partitions_response *theirs = body;

@@ -5,18 +5,19 @@
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/change_log.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/share/dead_letter_topic.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #define REASON_BYTES_MAX  4096
 /* A controller writes at most 10,000 records for one request, and a setting and its notes take four. */
 #define EXTRA_CHANGES_MAX 2500
 
 /* Always returns false. */
-static bool refuse_extras(struct metadata_altered_resource *resource, int16_t error, const char *text)
+static bool refuse_extras(struct metadata_altered_resource *resource, enum kafka_error error,
+                          const char *text)
 {
     resource->error = error;
     resource->error_text = text;
@@ -478,7 +479,7 @@ static bool admit_extra_alteration(const struct extra_changes *changes, struct e
     bool of_topic = resource->type == METADATA_RESOURCE_TOPIC;
     const struct metadata_topic *topic =
         of_topic ? metadata_topic_find(changes->image, resource->name) : NULL;
-    int16_t error =
+    enum kafka_error error =
         call_authorize(changes->call, ACL_ALTER_CONFIGS, of_topic ? ACL_TOPIC : ACL_GROUP, resource->name);
 
     if (error != KAFKA_NONE)

@@ -7,8 +7,8 @@
 
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/extra_room.h"
-#include "broker/services/relay/links.h"
 #include "broker/core/request/call.h"
+#include "broker/services/relay/links.h"
 
 /* The changes of one topic or group. */
 struct extra_change {

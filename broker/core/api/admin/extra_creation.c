@@ -133,7 +133,8 @@ void extra_creation_begin(struct call *call,
     stepped_begin(call, &creation->checks);
 }
 
-int16_t extra_creation_fault(const struct extra_creation *creation, uint32_t index, const char **ret_text)
+enum kafka_error extra_creation_fault(const struct extra_creation *creation, uint32_t index,
+                                      const char **ret_text)
 {
     *ret_text = creation->topics[index].resource.error_text;
     return creation->topics[index].resource.error;
@@ -240,7 +241,7 @@ static void end_forwarded_creation(struct call *call)
     extra_creation_end(creation, response);
 }
 
-static void topics_forwarded(struct forwarding *forwarding, int16_t error, const void *response)
+static void topics_forwarded(struct forwarding *forwarding, enum kafka_error error, const void *response)
 {
     struct extra_creation *creation = CONTAINER_OF(forwarding, struct extra_creation, forwarding);
     struct call *call = forwarding->call;

@@ -4,6 +4,7 @@
 #define PENSTOCK_BROKER_CORE_API_ADMIN_EXTRA_CREATION_H
 
 #include "broker/core/request/call.h"
+#include "protocol/error_codes.h"
 
 struct create_topics_response;
 struct extra_creation;
@@ -15,7 +16,8 @@ bool extra_creation_is_needed(const struct call *call);
 void extra_creation_begin(struct call *call,
                           void (*taken)(struct call *call, struct extra_creation *creation));
 /* Returns KAFKA_NONE, or why the request's topic with this index must not be created. */
-int16_t extra_creation_fault(const struct extra_creation *creation, uint32_t index, const char **ret_text);
+enum kafka_error extra_creation_fault(const struct extra_creation *creation, uint32_t index,
+                                      const char **ret_text);
 /* Stores the settings of the topics that `response` reports as created, and responds. `response` lives in the
  * call's arena. */
 void extra_creation_end(struct extra_creation *creation, struct create_topics_response *response);

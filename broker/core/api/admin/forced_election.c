@@ -118,7 +118,7 @@ static void add_elected_partitions(const struct forced_election *election,
 }
 
 /* The chosen replica asks for its election itself, so the controller finds nothing left to do. */
-static void respond_elected(struct forwarding *forwarding, int16_t error, const void *message)
+static void respond_elected(struct forwarding *forwarding, enum kafka_error error, const void *message)
 {
     const struct forced_election *election = CONTAINER_OF(forwarding, struct forced_election, forwarding);
     const struct elect_leaders_response *response = message;

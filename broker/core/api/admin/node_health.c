@@ -1,12 +1,12 @@
 #include "broker/core/api/admin/node_health.h"
 
-#include "broker/services/controller/supervisor.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/health.h"
+#include "broker/services/controller/supervisor.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

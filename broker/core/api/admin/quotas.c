@@ -42,7 +42,7 @@ static const char *component_fault(const component *wanted, struct arena *arena)
     }
 }
 
-static const char *filter_fault(struct call *call, int16_t *ret_error)
+static const char *filter_fault(struct call *call, enum kafka_error *ret_error)
 {
     const struct describe_client_quotas_request *request = call->request;
     int32_t of_ip = 0;

@@ -12,14 +12,14 @@
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "msg/create_partitions.h"
 #include "msg/create_topics.h"
-#include "broker/core/peers/in_cluster.h"
 
 /* Charges the new partitions to the client's controller mutation quota, and sets an error if it is
  * exceeded. Clients know that error from version `strict_from` on. */
-static void count_new_partitions(struct call *call, int32_t partitions, int16_t strict_from, int16_t *error,
-                                 const char **error_text)
+static void count_new_partitions(struct call *call, int32_t partitions, int16_t strict_from,
+                                 enum kafka_error *error, const char **error_text)
 {
     if (*error != KAFKA_NONE ||
         throttle_mutate(&call->throttle, (uint32_t)partitions, call->version >= strict_from))
@@ -216,7 +216,8 @@ fail:
 void api_handle_create_topics(struct call *call)
 {
     if (extra_creation_is_needed(call))
-        extra_creation_begin(call, in_cluster(call->env->peers) ? extra_creation_forward : create_topics_here);
+        extra_creation_begin(call,
+                             in_cluster(call->env->peers) ? extra_creation_forward : create_topics_here);
     else
         create_topics_here(call, NULL);
 }

@@ -6,8 +6,8 @@
 #include "broker/core/security/audit.h"
 #include "protocol/error_codes.h"
 
-#include "msg/delete_records.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/delete_records.h"
 
 #include <inttypes.h>
 
@@ -31,12 +31,12 @@ struct record_deletion {
     int64_t deadline_us;
 };
 
-static int16_t delete_from(struct call *call, struct str topic,
-                           const struct delete_records_request_partition *want, int64_t *ret_start)
+static enum kafka_error delete_from(struct call *call, struct str topic,
+                                    const struct delete_records_request_partition *want, int64_t *ret_start)
 {
     struct partition *partition;
     struct log_config config;
-    int16_t error;
+    enum kafka_error error;
 
     error = call_partition(call, ACL_DELETE, topic, want->partition_index, &partition);
     if (error != KAFKA_NONE)

@@ -11,8 +11,8 @@
 
 #include <stdlib.h>
 
-static int16_t list_producers(struct call *call, struct partition *partition,
-                              struct describe_producers_response_partition_response *ret)
+static enum kafka_error list_producers(struct call *call, struct partition *partition,
+                                       struct describe_producers_response_partition_response *ret)
 {
     struct log_producer *producers = NULL;
     unsigned count = 0;

@@ -16,8 +16,8 @@
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 
-#include "msg/fetch.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/fetch.h"
 
 #define READ_COMMITTED            1
 #define VERSION_OF_REPLICA_CHOICE 11
@@ -44,14 +44,14 @@ struct fetch_part {
     struct fetch_part *next;
     struct fetch *fetch;
     const struct fetch_want *want;
-    int16_t error;
+    enum kafka_error error;
     bool noted; /* the follower's position was recorded, or a preferred read replica was looked for */
     int32_t preferred_replica; /* the preferred read replica, in the consumer's rack; -1: this broker */
     bool diverging;
     int32_t diverging_epoch;
     int64_t diverging_end_offset;
     /* the result of recording the follower's position */
-    int16_t noted_error;
+    enum kafka_error noted_error;
     bool noted_diverging;
 };
 
@@ -74,7 +74,7 @@ struct fetch {
 /* ---- reading ---- */
 
 /* Checks whether the client's log has diverged from this one (KIP-595; version 12 and later). */
-static int16_t check_divergence(struct fetch_part *part)
+static enum kafka_error check_divergence(struct fetch_part *part)
 {
     struct partition *partition = part->reader_part.partition;
     int32_t last = part->want->last_fetched_epoch;
@@ -97,7 +97,7 @@ static int16_t check_divergence(struct fetch_part *part)
 /* Handles a partition of a follower, which may read up to the log end offset. The follower's position is
  * recorded once per fetch, and the result holds however often the partition is read: a follower that got
  * records instead of its divergence would append them to the wrong log. */
-static int16_t note_replica(struct fetch_part *part)
+static enum kafka_error note_replica(struct fetch_part *part)
 {
     const struct fetch_want *want = part->want;
     struct follower_fetch fetch = {.replica_id = part->fetch->replica_id,
@@ -126,9 +126,9 @@ static int16_t note_replica(struct fetch_part *part)
 }
 
 /* Consumers whose version supports preferred read replicas may fetch from followers. */
-static int16_t check_role(const struct fetch_part *part)
+static enum kafka_error check_role(const struct fetch_part *part)
 {
-    int16_t error = partition_check_leader(part->reader_part.partition, part->want->leader_epoch);
+    enum kafka_error error = partition_check_leader(part->reader_part.partition, part->want->leader_epoch);
     struct follow_position position;
 
     if (error != KAFKA_NOT_LEADER_OR_FOLLOWER || part->fetch->replica_id >= 0 ||
@@ -176,7 +176,7 @@ static bool may_read(struct reader_part *reader_part)
     return part->error == KAFKA_NONE && !part->diverging && !redirects_to_replica(part);
 }
 
-static int16_t error_of_read(const struct fetch_part *part)
+static enum kafka_error error_of_read(const struct fetch_part *part)
 {
     enum pst_status status = part->reader_part.status;
     bool is_consumer = part->fetch->replica_id < 0 && part->fetch->replica_id != REPAIR_REPLICA_ID;
@@ -195,8 +195,8 @@ static int16_t error_of_read(const struct fetch_part *part)
 }
 
 /* Consumers need READ on each topic. Followers need CLUSTER_ACTION on the cluster instead. */
-static int16_t find_partition(const struct fetch *fetch, enum acl_operation operation,
-                              struct fetch_part *part)
+static enum kafka_error find_partition(const struct fetch *fetch, enum acl_operation operation,
+                                       struct fetch_part *part)
 {
     const struct fetch_want *want = part->want;
     struct partition **ret = &part->reader_part.partition;
@@ -564,8 +564,8 @@ static void prepare_rack(struct fetch *fetch, const struct fetch_request *reques
 {
     const struct call *call = fetch->call;
 
-    if (!in_cluster(call->env->peers) || fetch->replica_id >= 0 || call->version < VERSION_OF_REPLICA_CHOICE ||
-        request->rack_id.length == 0 ||
+    if (!in_cluster(call->env->peers) || fetch->replica_id >= 0 ||
+        call->version < VERSION_OF_REPLICA_CHOICE || request->rack_id.length == 0 ||
         strcmp(call->env->options->replica_selector_class, RACK_SELECTOR) != 0)
         return;
     fetch->hints.image = call_image(fetch->call);

@@ -20,6 +20,7 @@
 #include "common/status.h"
 #include "common/str.h"
 #include "common/uuid.h"
+#include "protocol/error_codes.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -44,7 +45,7 @@ struct fetch_want {
 
 /* How one fetch relates to a session. */
 struct fetch_context {
-    int16_t error; /* top-level error 70, 71 or 106; the fields below are then not valid */
+    enum kafka_error error; /* top-level error 70, 71 or 106; the fields below are then not valid */
     bool incremental;
     bool new_session; /* a session is created together with the response */
     bool topic_ids;   /* version 13 and later */

@@ -41,8 +41,9 @@ static enum pst_status find_in_either_tier(const struct call *call, struct parti
 }
 
 /* Uses up a part of lookup->found and lookup->limit. */
-static int16_t find_in_log(const struct call *call, struct partition *partition, struct log_lookup *lookup,
-                           struct list_offsets_response_partition_response *ret)
+static enum kafka_error find_in_log(const struct call *call, struct partition *partition,
+                                    struct log_lookup *lookup,
+                                    struct list_offsets_response_partition_response *ret)
 {
     const struct list_offsets_request *request = call->request;
     struct log_offsets offsets;
@@ -66,12 +67,13 @@ static int16_t find_in_log(const struct call *call, struct partition *partition,
     return KAFKA_NONE;
 }
 
-static int16_t find_in_partition(const struct call *call, struct str topic,
-                                 const struct list_offsets_request_partition *want, struct log_lookup *lookup,
-                                 struct list_offsets_response_partition_response *ret)
+static enum kafka_error find_in_partition(const struct call *call, struct str topic,
+                                          const struct list_offsets_request_partition *want,
+                                          struct log_lookup *lookup,
+                                          struct list_offsets_response_partition_response *ret)
 {
     struct partition *partition;
-    int16_t error = call_partition(call, ACL_READ, topic, want->partition_index, &partition);
+    enum kafka_error error = call_partition(call, ACL_READ, topic, want->partition_index, &partition);
 
     if (error != KAFKA_NONE)
         return error;

@@ -4,10 +4,10 @@
 #include "broker/core/api/data/scheduled_records.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/chunk_wait.h"
-#include "broker/services/relay/relay.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/handlers.h"
+#include "broker/services/relay/relay.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 #include "protocol/offset_times.h"
@@ -62,9 +62,9 @@ static bool is_last_write_enough(struct partition *partition, int64_t timestamp,
            partition_offsets(partition, &offsets) && offsets.start < offsets.local_start;
 }
 
-static int16_t find_partition_offset(struct partition *partition, int64_t timestamp,
-                                     const struct list_offsets_request *request,
-                                     struct list_offsets_response_partition_response *ret)
+static enum kafka_error find_partition_offset(struct partition *partition, int64_t timestamp,
+                                              const struct list_offsets_request *request,
+                                              struct list_offsets_response_partition_response *ret)
 {
     enum partition_view view =
         request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE : VIEW_HIGH_WATERMARK;
@@ -91,12 +91,12 @@ static int16_t find_partition_offset(struct partition *partition, int64_t timest
 /* Version 0 returns a list of offsets, newest first, from which a consumer can start. Kafka 3 lists
  * segment boundaries. This list has the exact offset, followed by the log start offset if the client wants
  * more than one. */
-static int16_t list_old_style(struct call *call, struct partition *partition,
-                              const struct list_offsets_request_partition *want,
-                              struct list_offsets_response_partition_response *ret)
+static enum kafka_error list_old_style(struct call *call, struct partition *partition,
+                                       const struct list_offsets_request_partition *want,
+                                       struct list_offsets_response_partition_response *ret)
 {
     int64_t *offsets = arena_array(call->arena, 2, sizeof *offsets);
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     if (offsets == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;

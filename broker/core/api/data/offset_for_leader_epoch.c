@@ -8,14 +8,15 @@
 
 #include "msg/offset_for_leader_epoch.h"
 
-static int16_t fill_epoch_end(struct call *call, enum acl_operation operation, struct str topic,
-                              const struct offset_for_leader_epoch_request_offset_for_leader_partition *want,
-                              struct offset_for_leader_epoch_response_epoch_end_offset *ret)
+static enum kafka_error
+fill_epoch_end(struct call *call, enum acl_operation operation, struct str topic,
+               const struct offset_for_leader_epoch_request_offset_for_leader_partition *want,
+               struct offset_for_leader_epoch_response_epoch_end_offset *ret)
 {
     struct partition *partition;
     int32_t epoch, found_epoch;
     int64_t end_offset;
-    int16_t error;
+    enum kafka_error error;
 
     error = call_partition(call, operation, topic, want->partition, &partition);
     if (error != KAFKA_NONE)
@@ -34,8 +35,8 @@ static int16_t fill_epoch_end(struct call *call, enum acl_operation operation, s
     return error;
 }
 
-static int16_t describe_replica_log(struct call *call, struct partition *partition,
-                                    struct offset_for_leader_epoch_response_replica_log *ret)
+static enum kafka_error describe_replica_log(struct call *call, struct partition *partition,
+                                             struct offset_for_leader_epoch_response_replica_log *ret)
 {
     struct replica_log log;
 
@@ -63,7 +64,7 @@ fill_replica_log(struct call *call, enum acl_operation operation, struct str top
     const struct offset_for_leader_epoch_request *request = call->request;
     int32_t epoch = want->current_leader_epoch;
     struct partition *partition;
-    int16_t error = call_partition(call, operation, topic, want->partition, &partition);
+    enum kafka_error error = call_partition(call, operation, topic, want->partition, &partition);
 
     if (error != KAFKA_NONE)
         return error;

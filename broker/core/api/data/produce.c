@@ -15,11 +15,11 @@
 #include "broker/core/api/data/produce_round.h"
 #include "broker/core/api/data/produce_txn.h"
 #include "broker/core/partition/partition_log.h"
-#include "broker/services/schemas/schema_gate.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/session.h"
 #include "broker/core/request/user_memory.h"
+#include "broker/services/schemas/schema_gate.h"
 #include "common/bug.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -41,7 +41,7 @@ struct produce_ack {
 
 /* Checks the rules of the request, as opposed to those of the log: exactly one batch with magic 2, and no
  * zstd before version 7. */
-static int16_t check_produce_records(const struct wire_records *records, int16_t version)
+static enum kafka_error check_produce_records(const struct wire_records *records, int16_t version)
 {
     struct record_batch_info info;
     enum pst_status status;
@@ -60,14 +60,15 @@ static int16_t check_produce_records(const struct wire_records *records, int16_t
     return KAFKA_NONE;
 }
 
-static int16_t check_partition(const struct call *call, const struct partition *partition, int16_t acks)
+static enum kafka_error check_partition(const struct call *call, const struct partition *partition,
+                                        int16_t acks)
 {
     if (partition->internal && !str_equal_text(call->client_id, "__admin_client"))
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     return partition_check_write(partition, acks == ACKS_ALL);
 }
 
-void produce_set_error(partition_produce_response *response, int16_t error)
+void produce_set_error(partition_produce_response *response, enum kafka_error error)
 {
     response->error_code = error;
     response->base_offset = -1;
@@ -78,7 +79,7 @@ void produce_set_error(partition_produce_response *response, int16_t error)
 static void finish_produce(struct call *call);
 
 /* Thread: a worker, or the loop if there was nothing to wait for. */
-static void produce_ack_ended(struct pending_ack *ended, int16_t error)
+static void produce_ack_ended(struct pending_ack *ended, enum kafka_error error)
 {
     struct produce_ack *ack = CONTAINER_OF(ended, struct produce_ack, ack);
     struct produce *produce = ack->produce;
@@ -331,11 +332,11 @@ void produce_take_outcome(struct produce *produce, struct partition *partition,
         settle_produced(produce, partition, append, response);
 }
 
-static int16_t find_produced_partition(const struct call *call,
-                                       const struct produce_request_topic_produce_data *topic, int32_t index,
-                                       struct partition **ret)
+static enum kafka_error find_produced_partition(const struct call *call,
+                                                const struct produce_request_topic_produce_data *topic,
+                                                int32_t index, struct partition **ret)
 {
-    int16_t error;
+    enum kafka_error error;
 
     if (call->version < PRODUCE_BY_ID_FROM)
         return call_partition(call, ACL_WRITE, topic->name, index, ret);
@@ -360,8 +361,8 @@ static void append_partition(struct produce *produce, const struct produce_reque
     };
     struct partition *partition = NULL;
     bool needs_verification = false;
-    int16_t lookup_error = find_produced_partition(call, topic, data->index, &partition);
-    int16_t error;
+    enum kafka_error lookup_error = find_produced_partition(call, topic, data->index, &partition);
+    enum kafka_error error;
 
     if (lookup_error != KAFKA_NONE && lookup_error != KAFKA_NOT_LEADER_OR_FOLLOWER) {
         produce_set_error(response, lookup_error);
@@ -389,7 +390,7 @@ static void append_partition(struct produce *produce, const struct produce_reque
 
 /* `refusal` is an error that applies to the whole request, or KAFKA_NONE. */
 static bool append_topic(struct produce *produce, const struct produce_request_topic_produce_data *data,
-                         int16_t refusal, struct produce_response_topic_produce_response *response)
+                         enum kafka_error refusal, struct produce_response_topic_produce_response *response)
 {
     struct arena *arena = produce->call->arena;
 
@@ -572,7 +573,7 @@ void api_handle_produce(struct call *call)
 {
     const struct produce_request *request = call->request;
     struct produce *produce = produce_begin(call, request);
-    int16_t refusal = produce_check_txns(call, request);
+    enum kafka_error refusal = produce_check_txns(call, request);
 
     if (produce == NULL || !produce_round_join(call_api_loop(call), produce)) {
         call_fail(call, "out of memory");

@@ -6,6 +6,7 @@
 #include "broker/core/request/call.h"
 
 #include "msg/produce.h"
+#include "protocol/error_codes.h"
 
 #define PRODUCE_BY_ID_FROM 13 /* from this version on, requests and responses have topic ids, not names */
 
@@ -52,7 +53,7 @@ void produce_take_outcome(struct produce *produce, struct partition *partition,
 /* Finishes the requests, linked by `next`, after an append has been attempted for each of their batches.
  * Complete requests get their response; delayed ones continue one after the other. Loop thread. */
 void produce_end_all(struct produce *first);
-void produce_set_error(partition_produce_response *response, int16_t error);
+void produce_set_error(partition_produce_response *response, enum kafka_error error);
 /* Appends delayed batches in order and fills their responses, until the budget is used up. May
  * block: any thread but a loop, with exclusive use of the call. `end` is the first batch to leave, or NULL.
  */

@@ -23,7 +23,7 @@ static bool may_write_txn(const struct call *call, struct str txn_id)
     return !str_is_null(txn_id) && call_authorize(call, ACL_WRITE, ACL_TXN_ID, txn_id) == KAFKA_NONE;
 }
 
-int16_t produce_check_txns(const struct call *call, const struct produce_request *request)
+enum kafka_error produce_check_txns(const struct call *call, const struct produce_request *request)
 {
     struct record_batch_info batch;
     struct record_batch_info first;
@@ -49,8 +49,8 @@ int16_t produce_check_txns(const struct call *call, const struct produce_request
     return KAFKA_NONE;
 }
 
-int16_t produce_check_txn(const struct call *call, struct partition *partition, struct log_append *append,
-                          bool *ret_needs_verification)
+enum kafka_error produce_check_txn(const struct call *call, struct partition *partition,
+                                   struct log_append *append, bool *ret_needs_verification)
 {
     struct record_batch_info batch;
     enum log_txn_state state;
@@ -93,7 +93,8 @@ struct verification {
 
 /* Sets an error that the client's version knows, and a retriable one if a retry can help. Returns true in
  * that case. */
-static bool refuse_unverified(const struct call *call, int16_t error, partition_produce_response *response)
+static bool refuse_unverified(const struct call *call, enum kafka_error error,
+                              partition_produce_response *response)
 {
     bool again = error == KAFKA_NETWORK_EXCEPTION || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
                  error == KAFKA_COORDINATOR_NOT_AVAILABLE || error == KAFKA_NOT_COORDINATOR ||
@@ -126,7 +127,8 @@ static void unref_delayed_partitions(struct produce_delayed *first)
 
 /* Sets the errors of the rejected batches and puts the others in front of the delayed ones, in their order.
  */
-static void take_verified(struct produce *produce, const struct txn_partitions_wanted *wanted, int16_t error)
+static void take_verified(struct produce *produce, const struct txn_partitions_wanted *wanted,
+                          enum kafka_error error)
 {
     struct produce_delayed **end = &produce->delayed;
     struct produce_delayed *next;
@@ -136,8 +138,8 @@ static void take_verified(struct produce *produce, const struct txn_partitions_w
         int16_t own = error != KAFKA_NONE ? error : wanted->partitions[at].error;
 
         next = d->next;
-        if (partition_table_find_by_id(produce->call->env->partition_table, &d->topic_id, d->index, &d->partition) !=
-            PST_OK) { /* deleted, or moved away */
+        if (partition_table_find_by_id(produce->call->env->partition_table, &d->topic_id, d->index,
+                                       &d->partition) != PST_OK) { /* deleted, or moved away */
             bool is_replaced =
                 produce->call->version >= PRODUCE_BY_ID_FROM &&
                 produce_has_other_log(produce->call, wanted->partitions[at].topic, &d->topic_id, d->index);
@@ -162,7 +164,7 @@ static void take_verified(struct produce *produce, const struct txn_partitions_w
 
 /* Thread: the local coordinator's, the loop if there is no coordinator, or the peers' if the coordinator
  * is remote. In the last case a worker has to do the append. */
-static void produce_verified(struct add_partitions_call *txn_request, int16_t error)
+static void produce_verified(struct add_partitions_call *txn_request, enum kafka_error error)
 {
     struct produce *produce = CONTAINER_OF(txn_request, struct verification, txn_request)->produce;
     const struct produce_delayed *others = produce->delayed;

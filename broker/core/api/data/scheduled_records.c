@@ -3,16 +3,16 @@
 
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/partition/partition_log.h"
-#include "broker/services/relay/query.h"
-#include "broker/services/relay/relay.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/lookup.h"
+#include "broker/services/relay/query.h"
+#include "broker/services/relay/relay.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/scheduled/headers.h"
 
-static void respond_with_scheduled(struct call *call, int16_t error, int64_t high_watermark)
+static void respond_with_scheduled(struct call *call, enum kafka_error error, int64_t high_watermark)
 {
     const struct list_offsets_request *request = call->request;
     struct relay_query *query = call->state;
@@ -69,13 +69,14 @@ static bool is_scheduled_request_valid(const struct list_offsets_request *reques
            request->find_value.length <= SCHEDULE_ID_BYTES_MAX && request->scheduled_offset >= 0;
 }
 
-static int16_t find_waiting_partition(struct call *call, struct relay_query *query)
+static enum kafka_error find_waiting_partition(struct call *call, struct relay_query *query)
 {
     const struct list_offsets_request *request = call->request;
     const struct list_offsets_request_partition *want = request->topics->partitions;
     const struct metadata_image *image = call_image(call);
     struct partition *partition;
-    int16_t error = call_partition(call, ACL_READ, request->topics->name, want->partition_index, &partition);
+    enum kafka_error error =
+        call_partition(call, ACL_READ, request->topics->name, want->partition_index, &partition);
 
     if (error != KAFKA_NONE)
         return error;
@@ -93,7 +94,7 @@ void scheduled_records_respond(struct call *call)
     int32_t room = (int32_t)min_i64(max_i64(request->find_limit, 1), SCHEDULED_RECORDS_MAX);
     struct relay_query *query = arena_alloc(call->arena, sizeof *query);
     scheduled_record *records = arena_array(call->arena, (size_t)room, sizeof *records);
-    int16_t error;
+    enum kafka_error error;
 
     if (query == NULL || records == NULL) {
         call_fail(call, "out of memory");

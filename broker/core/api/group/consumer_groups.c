@@ -9,7 +9,7 @@
 #include "msg/consumer_group_describe.h"
 #include "msg/consumer_group_heartbeat.h"
 
-static void refuse_consumer_heartbeat(struct call *call, int16_t error)
+static void refuse_consumer_heartbeat(struct call *call, enum kafka_error error)
 {
     CALL_RESPONSE(consumer_group_heartbeat_response, response);
     response.error_code = error;
@@ -18,10 +18,10 @@ static void refuse_consumer_heartbeat(struct call *call, int16_t error)
 
 /* Authorizes the topic names that a member subscribes to. Topics that match a pattern are filtered where
  * the pattern is resolved. */
-static int16_t authorize_subscription(const struct call *call)
+static enum kafka_error authorize_subscription(const struct call *call)
 {
     const struct consumer_group_heartbeat_request *request = call->request;
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     for (int32_t i = 0; i < request->subscribed_topic_names_count && error == KAFKA_NONE; i++)
         error = call_authorize(call, ACL_DESCRIBE, ACL_TOPIC, request->subscribed_topic_names[i]);
@@ -31,7 +31,7 @@ static int16_t authorize_subscription(const struct call *call)
 void api_handle_consumer_group_heartbeat(struct call *call)
 {
     const struct consumer_group_heartbeat_request *request = call->request;
-    int16_t error = authorize_subscription(call);
+    enum kafka_error error = authorize_subscription(call);
 
     if (error == KAFKA_NONE)
         group_call(call, request->group_id, consumer_heartbeat, refuse_consumer_heartbeat);
@@ -52,7 +52,7 @@ static void consumer_describe_prepare(struct call_series *series)
     series->id = request->group_ids[series->index];
 }
 
-static void consumer_describe_refused(struct call_series *series, int16_t error)
+static void consumer_describe_refused(struct call_series *series, enum kafka_error error)
 {
     const struct consumer_group_describe_request *request = series->call->request;
     described_group *group = &((described_group *)series->response)[series->index];

@@ -45,7 +45,7 @@ static bool is_share_key(struct str key)
 
 /* Finding a coordinator requires DESCRIBE on the group or transactional id. Only brokers look for share
  * coordinators. */
-static int16_t authorize_key(const struct call *call, struct str key, int8_t key_type)
+static enum kafka_error authorize_key(const struct call *call, struct str key, int8_t key_type)
 {
     if (key_type == KEY_SHARE && call->version >= VERSION_OF_SHARE_KEYS)
         return call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
@@ -82,7 +82,7 @@ static void fill_coordinator(struct call *call, const struct metadata_image *ima
                              int8_t key_type, struct find_coordinator_response_coordinator *ret)
 {
     const struct metadata_endpoint *endpoint;
-    int16_t refusal = authorize_key(call, key, key_type);
+    enum kafka_error refusal = authorize_key(call, key, key_type);
     int32_t id;
 
     message_init(&find_coordinator_response_coordinator_schema, ret);

@@ -10,7 +10,7 @@
 #include "msg/leave_group.h"
 #include "msg/sync_group.h"
 
-static void refuse_join(struct call *call, int16_t error)
+static void refuse_join(struct call *call, enum kafka_error error)
 {
     const struct join_group_request *request = call->request;
 
@@ -30,7 +30,7 @@ void api_handle_join_group(struct call *call)
     group_call(call, request->group_id, group_join, refuse_join);
 }
 
-static void refuse_sync(struct call *call, int16_t error)
+static void refuse_sync(struct call *call, enum kafka_error error)
 {
     CALL_RESPONSE(sync_group_response, response);
     response.error_code = error;
@@ -45,7 +45,7 @@ void api_handle_sync_group(struct call *call)
 }
 
 /* While the group is being loaded the member may well exist, so its heartbeat succeeds. */
-static void refuse_classic_heartbeat(struct call *call, int16_t error)
+static void refuse_classic_heartbeat(struct call *call, enum kafka_error error)
 {
     CALL_RESPONSE(heartbeat_response, response);
     response.error_code = error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ? KAFKA_NONE : error;
@@ -59,7 +59,7 @@ void api_handle_heartbeat(struct call *call)
     group_call(call, request->group_id, group_heartbeat, refuse_classic_heartbeat);
 }
 
-static void refuse_leave(struct call *call, int16_t error)
+static void refuse_leave(struct call *call, enum kafka_error error)
 {
     CALL_RESPONSE(leave_group_response, response);
     response.error_code = error;

@@ -25,7 +25,7 @@ static void describe_groups_prepare(struct call_series *series)
     series->id = request->groups[series->index];
 }
 
-static void describe_groups_refused(struct call_series *series, int16_t error)
+static void describe_groups_refused(struct call_series *series, enum kafka_error error)
 {
     const struct describe_groups_request *request = series->call->request;
     struct describe_groups_response *response = series->response;
@@ -101,7 +101,7 @@ static void on_share_group_to_delete(struct call_series *series, const void *id)
     ((struct groups_deletion *)series->response)->is_share_group[series->index] = true;
 }
 
-static void delete_refused(struct call_series *series, int16_t error)
+static void delete_refused(struct call_series *series, enum kafka_error error)
 {
     struct groups_deletion *deletion = series->response;
 
@@ -109,7 +109,7 @@ static void delete_refused(struct call_series *series, int16_t error)
     deletion->is_share_group[series->index] = false;
 }
 
-static void share_group_deleted(struct share_change_run *run, int16_t error);
+static void share_group_deleted(struct share_change_run *run, enum kafka_error error);
 
 static void delete_share_groups(struct groups_deletion *deletion)
 {
@@ -118,7 +118,7 @@ static void delete_share_groups(struct groups_deletion *deletion)
     struct audit_text group;
 
     for (; deletion->index < response->results_count; deletion->index++) {
-        int16_t error;
+        enum kafka_error error;
 
         if (!deletion->is_share_group[deletion->index])
             continue;
@@ -140,7 +140,7 @@ static void delete_share_groups(struct groups_deletion *deletion)
     call_respond(call, response);
 }
 
-static void share_group_deleted(struct share_change_run *run, int16_t error)
+static void share_group_deleted(struct share_change_run *run, enum kafka_error error)
 {
     struct groups_deletion *deletion = CONTAINER_OF(run, struct groups_deletion, run);
 
@@ -197,7 +197,7 @@ void api_handle_delete_groups(struct call *call)
 
 struct group_list_parts {
     struct list_groups_response *parts; /* one per shard */
-    int16_t error;
+    enum kafka_error error;
 };
 
 static void list_groups_prepare(struct call_series *series)
@@ -206,7 +206,7 @@ static void list_groups_prepare(struct call_series *series)
     series->partition = series->index;
 }
 
-static void list_groups_refused(struct call_series *series, int16_t error)
+static void list_groups_refused(struct call_series *series, enum kafka_error error)
 {
     struct group_list_parts *list = series->response;
 

@@ -18,7 +18,7 @@
 
 /* Adds the request's topics up to index `end`, with the error on each partition. */
 static bool add_commit_errors(struct call *call, struct offset_commit_response *response, int32_t end,
-                              int16_t error)
+                              enum kafka_error error)
 {
     const struct offset_commit_request *request = call->request;
 
@@ -43,7 +43,7 @@ static int32_t sort_commit_topics(struct call *call)
     return call_sort_topics(call, ACL_READ, request->topics, request->topics_count, sizeof *request->topics);
 }
 
-static void refuse_commit(struct call *call, int16_t error)
+static void refuse_commit(struct call *call, enum kafka_error error)
 {
     const struct offset_commit_request *request = call->request;
     int32_t count = request->topics_count;
@@ -96,7 +96,7 @@ void api_handle_offset_commit(struct call *call)
 
 /* ---- OffsetDelete ---- */
 
-static void refuse_delete(struct call *call, int16_t error)
+static void refuse_delete(struct call *call, enum kafka_error error)
 {
     CALL_RESPONSE(offset_delete_response, response);
     response.error_code = error;
@@ -191,7 +191,7 @@ static void fetch_prepare(struct call_series *series)
 
 /* Consumers before 3.9 do not expect COORDINATOR_NOT_AVAILABLE from a coordinator that exists.
  * NOT_COORDINATOR makes them retry. */
-static void fetch_refused(struct call_series *series, int16_t error)
+static void fetch_refused(struct call_series *series, enum kafka_error error)
 {
     const struct offset_fetching *fetching = series->response;
 
@@ -203,8 +203,8 @@ static void fetch_refused(struct call_series *series, int16_t error)
 
 /* Adds the wanted topics from index `from` on, with `error` on each partition. Returns false if memory runs
  * out. */
-static bool add_refused_topics(struct call *call, const wanted_group *wanted, int32_t from, int16_t error,
-                               fetched_group *group)
+static bool add_refused_topics(struct call *call, const wanted_group *wanted, int32_t from,
+                               enum kafka_error error, fetched_group *group)
 {
     struct offset_fetch_response_topics *topics =
         arena_array(call->arena, (size_t)wanted->topics_count, sizeof *topics);
@@ -275,7 +275,7 @@ static bool fill_single(struct call *call, const fetched_group *group, struct of
 }
 
 /* Before version 2 there is no top-level error code, so each partition carries the error. */
-static bool fill_errors(struct call *call, const wanted_group *wanted, int16_t error,
+static bool fill_errors(struct call *call, const wanted_group *wanted, enum kafka_error error,
                         struct offset_fetch_response *response)
 {
     fetched_group group = {0};

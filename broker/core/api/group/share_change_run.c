@@ -2,17 +2,18 @@
 
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/group/core/share_config.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/lookup.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #define STATE_TIMEOUT_MS     15000 /* half of the clients' default request.timeout.ms */
 #define INITIALIZE_BYTES_MAX (256u << 20)
 #define SHARE_VERSION        "share.version"
 
-static int16_t submit_change_step(struct share_change_run *run,
-                                  void (*step)(struct shard *shard, struct shard_request *request),
-                                  void (*sent)(struct shard_request *request, int16_t error))
+static enum kafka_error submit_change_step(struct share_change_run *run,
+                                           void (*step)(struct shard *shard, struct shard_request *request),
+                                           void (*sent)(struct shard_request *request,
+                                                        enum kafka_error error))
 {
     struct coordinator *groups = run->env->groups;
 
@@ -21,7 +22,7 @@ static int16_t submit_change_step(struct share_change_run *run,
     return coordinator_submit(groups, coordinator_partition_of(groups, run->change.group_id), &run->request);
 }
 
-static void share_change_ended(struct shard_request *request, int16_t error)
+static void share_change_ended(struct shard_request *request, enum kafka_error error)
 {
     struct share_change_run *run = CONTAINER_OF(request, struct share_change_run, request);
 
@@ -31,13 +32,13 @@ static void share_change_ended(struct shard_request *request, int16_t error)
 static void share_state_changed(struct share_state_call *state)
 {
     struct share_change_run *run = CONTAINER_OF(state, struct share_change_run, state);
-    int16_t error = submit_change_step(run, share_change_end, share_change_ended);
+    enum kafka_error error = submit_change_step(run, share_change_end, share_change_ended);
 
     if (error != KAFKA_NONE)
         share_change_ended(&run->request, error);
 }
 
-static void share_change_begun(struct shard_request *request, int16_t error)
+static void share_change_begun(struct shard_request *request, enum kafka_error error)
 {
     struct share_change_run *run = CONTAINER_OF(request, struct share_change_run, request);
     const struct share_change *change = &run->change;
@@ -59,12 +60,12 @@ static void share_change_begun(struct shard_request *request, int16_t error)
         share_state_submit(run->env->shares, &run->state);
 }
 
-int16_t share_change_start(struct share_change_run *run)
+enum kafka_error share_change_start(struct share_change_run *run)
 {
     return submit_change_step(run, share_change_begin, share_change_begun);
 }
 
-static void share_initialization_ended(struct share_change_run *run, int16_t error)
+static void share_initialization_ended(struct share_change_run *run, enum kafka_error error)
 {
     (void)error;
     arena_free(run->arena);
@@ -88,7 +89,7 @@ void share_change_initialize(const struct api_env *env, struct str group_id)
 
 /* ---- share.version ---- */
 
-int16_t call_check_share_version(struct call *call)
+enum kafka_error call_check_share_version(struct call *call)
 {
     const struct metadata_image *image = call_image(call);
 

@@ -5,27 +5,28 @@
 
 #include "broker/core/group/share/share_change.h"
 #include "broker/core/request/call.h"
+#include "protocol/error_codes.h"
 
 struct share_change_run {
     struct share_change change;
     const struct api_env *env;
     struct arena *arena; /* the run may use it until `done` */
     /* Runs on any thread, and must not block. With KAFKA_NONE, the items have their results. */
-    void (*done)(struct share_change_run *run, int16_t error);
+    void (*done)(struct share_change_run *run, enum kafka_error error);
 
     /* private */
     struct shard_request request;
     struct share_state_call state;
-    int16_t error;
+    enum kafka_error error;
 };
 
 /* Returns an error, and never calls `done`, if the group coordinator does not take the request. */
-MUST_CHECK int16_t share_change_start(struct share_change_run *run);
+MUST_CHECK enum kafka_error share_change_start(struct share_change_run *run);
 /* Initializes the group's new partitions in the background. After a failure, a later heartbeat asks again. */
 void share_change_initialize(const struct api_env *env, struct str group_id);
 
 /* Returns KAFKA_NONE, or UNSUPPORTED_VERSION if share.version is 0 in a cluster. */
-int16_t call_check_share_version(struct call *call);
+enum kafka_error call_check_share_version(struct call *call);
 /* Runs `next` on any thread. A standalone broker first finalizes share.version if it has not yet, so that
  * Kafka serves the groups after it takes over the directory. Until then older releases of Kafka can open it.
  */

@@ -12,7 +12,7 @@
 
 /* ---- ShareGroupHeartbeat ---- */
 
-static void prepare_share_refusal(struct call *call, int16_t error)
+static void prepare_share_refusal(struct call *call, enum kafka_error error)
 {
     CALL_RESPONSE(share_group_heartbeat_response, response);
     response.error_code = error;
@@ -33,7 +33,7 @@ static void on_share_heartbeat_response(struct call_series *series, const void *
     call_prepare(series->call, response);
 }
 
-static void share_heartbeat_refused(struct call_series *series, int16_t error)
+static void share_heartbeat_refused(struct call_series *series, enum kafka_error error)
 {
     prepare_share_refusal(series->call, error);
 }
@@ -66,7 +66,7 @@ static void send_share_heartbeat(struct call *call)
 void api_handle_share_group_heartbeat(struct call *call)
 {
     const struct share_group_heartbeat_request *request = call->request;
-    int16_t error = call_check_share_version(call);
+    enum kafka_error error = call_check_share_version(call);
 
     if (error == KAFKA_NONE)
         error = call_authorize(call, call->row->operation, ACL_GROUP, request->group_id);
@@ -87,7 +87,7 @@ void api_handle_share_group_heartbeat(struct call *call)
 typedef struct share_group_describe_response_described_group described_group;
 
 static void set_share_group_error(const struct call *call, described_group *groups, int32_t index,
-                                  int16_t error)
+                                  enum kafka_error error)
 {
     const struct share_group_describe_request *request = call->request;
 
@@ -105,7 +105,7 @@ static void share_describe_prepare(struct call_series *series)
     series->id = request->group_ids[series->index];
 }
 
-static void share_describe_refused(struct call_series *series, int16_t error)
+static void share_describe_refused(struct call_series *series, enum kafka_error error)
 {
     if (series->id.length == 0 && error != KAFKA_GROUP_AUTHORIZATION_FAILED)
         error = KAFKA_INVALID_GROUP_ID;
@@ -150,7 +150,7 @@ void api_handle_share_group_describe(struct call *call)
                                                  .end = share_describe_end};
     const struct share_group_describe_request *request = call->request;
     described_group *groups = arena_array(call->arena, (size_t)request->group_ids_count, sizeof *groups);
-    int16_t error = call_check_share_version(call);
+    enum kafka_error error = call_check_share_version(call);
 
     if (groups == NULL) {
         call_fail(call, "out of memory");

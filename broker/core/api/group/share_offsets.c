@@ -21,15 +21,15 @@ struct offsets_change {
     void *topics; /* of the response, one for each topic of the request */
 };
 
-static struct str share_error_text(int16_t error)
+static struct str share_error_text(enum kafka_error error)
 {
     return error == KAFKA_NONE ? str_null() : str_of(kafka_error_text(error));
 }
 
 /* Returns the error for the whole request. */
-static int16_t check_offsets_change(struct call *call, struct str group_id)
+static enum kafka_error check_offsets_change(struct call *call, struct str group_id)
 {
-    int16_t error = call_check_share_version(call);
+    enum kafka_error error = call_check_share_version(call);
 
     if (error == KAFKA_NONE)
         error = call_authorize(call, call->row->operation, ACL_GROUP, group_id);
@@ -37,9 +37,9 @@ static int16_t check_offsets_change(struct call *call, struct str group_id)
 }
 
 /* Returns NULL if memory runs out. */
-static struct offsets_change *offsets_change_new(struct call *call, enum share_change_kind kind,
-                                                 struct str group_id, int32_t topic_count, size_t topic_bytes,
-                                                 void (*done)(struct share_change_run *run, int16_t error))
+static struct offsets_change *
+offsets_change_new(struct call *call, enum share_change_kind kind, struct str group_id, int32_t topic_count,
+                   size_t topic_bytes, void (*done)(struct share_change_run *run, enum kafka_error error))
 {
     struct offsets_change *change = arena_alloc(call->arena, sizeof *change);
 
@@ -56,7 +56,7 @@ static struct offsets_change *offsets_change_new(struct call *call, enum share_c
 
 static void start_offsets_change(struct offsets_change *change)
 {
-    int16_t error = share_change_start(&change->run);
+    enum kafka_error error = share_change_start(&change->run);
 
     if (error != KAFKA_NONE)
         change->run.done(&change->run, error);
@@ -65,7 +65,7 @@ static void start_offsets_change(struct offsets_change *change)
 /* ---- AlterShareGroupOffsets ---- */
 
 /* The items are in the order of the response's partitions that have no error yet. */
-static void share_offsets_altered(struct share_change_run *run, int16_t error)
+static void share_offsets_altered(struct share_change_run *run, enum kafka_error error)
 {
     const struct offsets_change *change = CONTAINER_OF(run, struct offsets_change, run);
     const struct alter_share_group_offsets_request *request = change->call->request;
@@ -105,7 +105,7 @@ static bool plan_altered_topic(struct call *call, const struct metadata_image *i
                                struct share_change *change)
 {
     const struct metadata_topic *topic = NULL;
-    int16_t error = call_topic(call, image, ACL_READ, want->topic_name, &topic);
+    enum kafka_error error = call_topic(call, image, ACL_READ, want->topic_name, &topic);
 
     ret->topic_name = want->topic_name;
     if (error == KAFKA_NONE)
@@ -157,7 +157,7 @@ static void alter_share_offsets(struct call *call)
 void api_handle_alter_share_group_offsets(struct call *call)
 {
     const struct alter_share_group_offsets_request *request = call->request;
-    int16_t error = check_offsets_change(call, request->group_id);
+    enum kafka_error error = check_offsets_change(call, request->group_id);
 
     if (error == KAFKA_NONE)
         call_with_share_version(call, alter_share_offsets);
@@ -191,7 +191,7 @@ static void set_deleted_topic_result(const struct share_change *change, deleted_
     topic->error_message = share_error_text(topic->error_code);
 }
 
-static void share_offsets_deleted(struct share_change_run *run, int16_t error)
+static void share_offsets_deleted(struct share_change_run *run, enum kafka_error error)
 {
     const struct offsets_change *change = CONTAINER_OF(run, struct offsets_change, run);
     const struct delete_share_group_offsets_request *request = change->call->request;
@@ -246,7 +246,7 @@ static void delete_share_offsets(struct call *call)
 void api_handle_delete_share_group_offsets(struct call *call)
 {
     const struct delete_share_group_offsets_request *request = call->request;
-    int16_t error = check_offsets_change(call, request->group_id);
+    enum kafka_error error = check_offsets_change(call, request->group_id);
 
     if (error == KAFKA_NONE)
         delete_share_offsets(call);

@@ -29,7 +29,7 @@ struct offsets_description {
  * memory runs out. */
 static bool add_described_share_topic(struct arena *arena, described_group *group, struct share_lag *lag,
                                       const struct metadata_topic *topic, struct str name,
-                                      const int32_t *partitions, int32_t count, int16_t error)
+                                      const int32_t *partitions, int32_t count, enum kafka_error error)
 {
     described_topic *to = &group->topics[group->topics_count++];
 
@@ -65,7 +65,7 @@ static bool list_wanted_share_topics(struct offsets_description *description, co
     for (int32_t i = 0; i < want->topics_count && fits; i++) {
         const struct metadata_topic *topic = NULL;
         struct str name = want->topics[i].topic_name;
-        int16_t error = call_topic(call, description->query.image, ACL_DESCRIBE, name, &topic);
+        enum kafka_error error = call_topic(call, description->query.image, ACL_DESCRIBE, name, &topic);
 
         fits = add_described_share_topic(call->arena, group, lag, error == KAFKA_NONE ? topic : NULL, name,
                                          want->topics[i].partitions, want->topics[i].partitions_count,
@@ -101,7 +101,8 @@ static const wanted_group *wanted_share_group(const struct call *call, int32_t i
     return &((const struct describe_share_group_offsets_request *)call->request)->groups[index];
 }
 
-static void refuse_share_offsets(struct offsets_description *description, int32_t index, int16_t error)
+static void refuse_share_offsets(struct offsets_description *description, int32_t index,
+                                 enum kafka_error error)
 {
     description->groups[index] = (described_group){
         .group_id = wanted_share_group(description->call, index)->group_id, .error_code = error};
@@ -131,7 +132,7 @@ static void on_share_partitions(struct call_series *series, const void *all)
         refuse_share_offsets(description, series->index, KAFKA_UNKNOWN_SERVER_ERROR);
 }
 
-static void share_partitions_refused(struct call_series *series, int16_t error)
+static void share_partitions_refused(struct call_series *series, enum kafka_error error)
 {
     refuse_share_offsets(series->response, series->index, error);
 }
@@ -193,7 +194,7 @@ void api_handle_describe_share_group_offsets(struct call *call)
     struct share_lag *lags = arena_array(call->arena, (size_t)count, sizeof *lags);
     described_group *groups = arena_array(call->arena, (size_t)count, sizeof *groups);
     const struct metadata_image *image = call_image(call);
-    int16_t error = call_check_share_version(call);
+    enum kafka_error error = call_check_share_version(call);
 
     if (description == NULL || lags == NULL || groups == NULL || image == NULL) {
         call_fail(call, "out of memory");

@@ -1,5 +1,5 @@
-/* ShareFetch and ShareAcknowledge. The share thread does the work (broker/core/share/share_request.h), and the
- * loop sends the response, which refers to slices of the segment files. */
+/* ShareFetch and ShareAcknowledge. The share thread does the work (broker/core/share/share_request.h), and
+ * the loop sends the response, which refers to slices of the segment files. */
 #include "broker/core/api/data/response_slice.h"
 #include "broker/core/options/options.h"
 #include "broker/core/request/handlers.h"
@@ -11,8 +11,8 @@
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
-#include "msg/share_acknowledge.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/share_acknowledge.h"
 
 #define MEMBER_ID_BYTES_MAX 36
 #define MODE_RECORD_LIMIT   1
@@ -25,7 +25,7 @@ struct share_call {
 
 /* ---- responses ---- */
 
-static bool is_leader_error(int16_t error)
+static bool is_leader_error(enum kafka_error error)
 {
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER || error == KAFKA_FENCED_LEADER_EPOCH;
 }
@@ -44,7 +44,7 @@ static void find_share_leader(struct share_call *share, const struct share_part 
                       ret_id, ret_epoch);
 }
 
-static struct str ack_error_text(int16_t error)
+static struct str ack_error_text(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_INVALID_RECORD_STATE:
@@ -199,17 +199,18 @@ static void share_call_done(struct share_request *request)
 
 /* ---- requests ---- */
 
-static int16_t find_share_source(struct share_request *request, const struct partition_key *key,
-                                 struct partition **ret)
+static enum kafka_error find_share_source(struct share_request *request, const struct partition_key *key,
+                                          struct partition **ret)
 {
     return call_partition_by_id(CONTAINER_OF(request, struct share_call, request)->call, ACL_READ,
                                 &key->topic_id, key->index, ret);
 }
 
-static int16_t check_share_call(struct call *call, struct str group_id, struct str member_id, bool by_receipt)
+static enum kafka_error check_share_call(struct call *call, struct str group_id, struct str member_id,
+                                         bool by_receipt)
 {
     const struct metadata_image *image = in_cluster(call->env->peers) ? call_image(call) : NULL;
-    int16_t error;
+    enum kafka_error error;
 
     if (!by_receipt) /* the requests of a session run one after the other */
         call_set_exclusive(call);
@@ -229,7 +230,8 @@ static int16_t check_share_call(struct call *call, struct str group_id, struct s
 /* Declares `share` and fills in what the two requests have in common, or ends the call and returns. */
 #define BEGIN_SHARE_CALL(body)                                                                               \
     struct share_call *share = arena_alloc_zero(call->arena, sizeof *share);                                 \
-    int16_t error = check_share_call(call, (body)->group_id, (body)->member_id, (body)->by_receipt);         \
+    enum kafka_error error =                                                                                 \
+        check_share_call(call, (body)->group_id, (body)->member_id, (body)->by_receipt);                     \
     struct share_part *part;                                                                                 \
     uint32_t count = 0;                                                                                      \
                                                                                                              \

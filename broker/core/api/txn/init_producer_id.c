@@ -7,12 +7,12 @@
 #include "broker/core/txn/requests.h"
 #include "protocol/error_codes.h"
 
-#include "msg/init_producer_id.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/init_producer_id.h"
 
 #define VERSION_OF_FENCED 4 /* older clients know only INVALID_PRODUCER_EPOCH */
 
-static void respond_producer_id(struct call *call, int16_t error, int64_t producer_id, int16_t epoch)
+static void respond_producer_id(struct call *call, enum kafka_error error, int64_t producer_id, int16_t epoch)
 {
     CALL_RESPONSE(init_producer_id_response, response);
 
@@ -22,7 +22,7 @@ static void respond_producer_id(struct call *call, int16_t error, int64_t produc
     call_respond(call, &response);
 }
 
-static void refuse_producer_id(struct call *call, int16_t error)
+static void refuse_producer_id(struct call *call, enum kafka_error error)
 {
     if (error == KAFKA_PRODUCER_FENCED && call->version < VERSION_OF_FENCED)
         error = KAFKA_INVALID_PRODUCER_EPOCH;
@@ -48,7 +48,7 @@ struct refill {
     struct call *call;
 };
 
-static void refilled(struct producer_ids_refill *ids, int16_t error)
+static void refilled(struct producer_ids_refill *ids, enum kafka_error error)
 {
     struct call *call = CONTAINER_OF(ids, struct refill, ids)->call;
 
@@ -71,15 +71,15 @@ static void refill(struct call *call)
     producer_ids_refill(call->env->producer_ids, &refill->ids);
 }
 
-static int16_t check_init(const struct call *call)
+static enum kafka_error check_init(const struct call *call)
 {
     const struct init_producer_id_request *request = call->request;
     struct str id = request->transactional_id;
-    int16_t error = (request->producer_id == -1) != (request->producer_epoch == -1) ||
-                            (!str_is_null(id) && id.length == 0)
-                        ? KAFKA_INVALID_REQUEST
-                        : KAFKA_NONE;
-    int16_t refusal;
+    enum kafka_error error = (request->producer_id == -1) != (request->producer_epoch == -1) ||
+                                     (!str_is_null(id) && id.length == 0)
+                                 ? KAFKA_INVALID_REQUEST
+                                 : KAFKA_NONE;
+    enum kafka_error refusal;
 
     if (!str_is_null(id)) /* txn_call authorizes a valid request */
         return error == KAFKA_NONE ? KAFKA_NONE : call_first_error(call, id, error);
@@ -89,7 +89,7 @@ static int16_t check_init(const struct call *call)
 
 void api_handle_init_producer_id(struct call *call)
 {
-    int16_t error = check_init(call);
+    enum kafka_error error = check_init(call);
 
     if (error != KAFKA_NONE)
         refuse_producer_id(call, error);

@@ -18,9 +18,9 @@
 #include "protocol/error_codes.h"
 #include "protocol/message_array.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "msg/offset_commit.h"
 #include "msg/txn_offset_commit.h"
-#include "broker/core/peers/in_cluster.h"
 
 #define VERSION_OF_LOADING   2 /* older clients fail on COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296) */
 #define VERSION_OF_ABORTABLE 4
@@ -44,7 +44,7 @@ struct txn_commit {
 
 /* Builds a response with `error` on every partition, except that unknown and unauthorized partitions get
  * their own errors. Topics without partitions are omitted, as in Kafka. */
-static bool fill_response(const struct txn_commit *commit, int16_t error,
+static bool fill_response(const struct txn_commit *commit, enum kafka_error error,
                           struct txn_offset_commit_response *ret)
 {
     struct call *call = commit->call;
@@ -80,7 +80,7 @@ static bool fill_response(const struct txn_commit *commit, int16_t error,
     return true;
 }
 
-static void refuse_txn_commit(const struct txn_commit *commit, int16_t error)
+static void refuse_txn_commit(const struct txn_commit *commit, enum kafka_error error)
 {
     struct call *call = commit->call;
     struct txn_offset_commit_response response;
@@ -121,7 +121,7 @@ static void committed(struct shard_request *request, const void *shard_response)
     call_prepare(commit->call, &response);
 }
 
-static void commit_sent(struct shard_request *request, int16_t error)
+static void commit_sent(struct shard_request *request, enum kafka_error error)
 {
     const struct txn_commit *commit = CONTAINER_OF(request, struct txn_commit, request);
 
@@ -166,7 +166,7 @@ static bool translate(struct txn_commit *commit)
 static void commit_txn_offsets(struct txn_commit *commit)
 {
     struct call *call = commit->call;
-    int16_t error;
+    enum kafka_error error;
 
     commit->in_txn =
         (struct offset_commit_in_txn){.commit = &commit->commit,
@@ -187,7 +187,7 @@ static void commit_txn_offsets(struct txn_commit *commit)
 /* ---- the transaction coordinator ---- */
 
 /* Thread: the transaction coordinator's, or the peers'. */
-static void commit_verified(struct add_partitions_call *txn_request, int16_t error)
+static void commit_verified(struct add_partitions_call *txn_request, enum kafka_error error)
 {
     struct txn_commit *commit = CONTAINER_OF(txn_request, struct txn_commit, txn_request);
 
@@ -238,8 +238,8 @@ static void verify_commit(struct txn_commit *commit)
         commit_txn_offsets(commit);
         return;
     }
-    if (partition_table_find(call->env->partition_table, STR_LITERAL(OFFSETS_TOPIC), commit->partition, &partition) ==
-        PST_OK) {
+    if (partition_table_find(call->env->partition_table, STR_LITERAL(OFFSETS_TOPIC), commit->partition,
+                             &partition) == PST_OK) {
         is_stalled = partition_appends_hang(partition); /* begin_guard would block the event loop */
         if (!is_stalled)
             state = begin_guard(commit, partition);
@@ -267,10 +267,10 @@ static bool has_some_partition(const struct txn_commit *commit, const struct met
     return false;
 }
 
-static int16_t authorize_txn_commit(const struct call *call)
+static enum kafka_error authorize_txn_commit(const struct call *call)
 {
     const struct txn_offset_commit_request *request = call->request;
-    int16_t error = call_authorize(call, ACL_WRITE, ACL_TXN_ID, request->transactional_id);
+    enum kafka_error error = call_authorize(call, ACL_WRITE, ACL_TXN_ID, request->transactional_id);
 
     return error != KAFKA_NONE ? error : call_authorize(call, ACL_READ, ACL_GROUP, request->group_id);
 }
@@ -280,7 +280,7 @@ void api_handle_txn_offset_commit(struct call *call)
     const struct txn_offset_commit_request *request = call->request;
     const struct metadata_image *image = call_image(call);
     struct txn_commit *commit = arena_alloc_zero(call->arena, sizeof *commit);
-    int16_t refusal;
+    enum kafka_error refusal;
 
     if (commit == NULL || image == NULL) {
         call_fail(call, "out of memory");

@@ -16,7 +16,7 @@
 #define VERSION_OF_FENCED  2 /* older clients know only INVALID_PRODUCER_EPOCH */
 #define VERSION_OF_BATCHES 4 /* this and later versions are for brokers */
 
-static int16_t error_for(const struct call *call, int16_t error)
+static enum kafka_error error_for(const struct call *call, enum kafka_error error)
 {
     return error == KAFKA_PRODUCER_FENCED && call->version < VERSION_OF_FENCED ? KAFKA_INVALID_PRODUCER_EPOCH
                                                                                : error;
@@ -28,22 +28,23 @@ typedef struct add_partitions_to_txn_request_topic wanted_topic;
 typedef struct add_partitions_to_txn_response_topic_result topic_result;
 
 /* Returns KAFKA_NONE, or the error that keeps all partitions of the topic out of a transaction. */
-static int16_t find_written_topic(const struct call *call, const struct metadata_image *image,
-                                  struct str name, const struct metadata_topic **ret)
+static enum kafka_error find_written_topic(const struct call *call, const struct metadata_image *image,
+                                           struct str name, const struct metadata_topic **ret)
 {
-    int16_t error = call_topic(call, image, ACL_WRITE, name, ret);
+    enum kafka_error error = call_topic(call, image, ACL_WRITE, name, ret);
 
     return error == KAFKA_NONE && (*ret)->internal ? KAFKA_TOPIC_AUTHORIZATION_FAILED : error;
 }
 
-static int16_t check_written_partition(const struct metadata_topic *topic, int32_t index)
+static enum kafka_error check_written_partition(const struct metadata_topic *topic, int32_t index)
 {
     return index >= 0 && index < topic->partition_count ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
 /* If one partition is unknown or unauthorized, none is added. If `image` is NULL, every partition gets
  * `error`. */
-static void respond_add_partitions(struct call *call, const struct metadata_image *image, int16_t error)
+static void respond_add_partitions(struct call *call, const struct metadata_image *image,
+                                   enum kafka_error error)
 {
     const struct add_partitions_to_txn_request *request = call->request;
 
@@ -55,7 +56,8 @@ static void respond_add_partitions(struct call *call, const struct metadata_imag
         const wanted_topic *topic = &request->v3_and_below_topics[i];
         topic_result *result = &response.results_by_topic_v3_and_below[i];
         const struct metadata_topic *found = NULL;
-        int16_t of_topic = image == NULL ? error : find_written_topic(call, image, topic->name, &found);
+        enum kafka_error of_topic =
+            image == NULL ? error : find_written_topic(call, image, topic->name, &found);
 
         result->name = topic->name;
         if (!MESSAGE_ARRAY(call->arena, result->results_by_partition, topic->partitions_count))
@@ -76,7 +78,7 @@ fail:
     call_fail(call, "out of memory");
 }
 
-static void refuse_partitions(struct call *call, int16_t error)
+static void refuse_partitions(struct call *call, enum kafka_error error)
 {
     respond_add_partitions(call, NULL, error_for(call, error));
 }
@@ -89,7 +91,7 @@ static void partitions_added(struct call *call)
 static void refuse_some_partitions(struct call *call, const struct metadata_image *image)
 {
     const struct add_partitions_to_txn_request *request = call->request;
-    int16_t error =
+    enum kafka_error error =
         call_first_error(call, request->v3_and_below_transactional_id, KAFKA_OPERATION_NOT_ATTEMPTED);
 
     respond_add_partitions(call, error == KAFKA_OPERATION_NOT_ATTEMPTED ? image : NULL, error);
@@ -116,7 +118,7 @@ static void add_partitions_for_client(struct call *call)
     for (int32_t i = 0; i < request->v3_and_below_topics_count; i++) {
         const wanted_topic *topic = &request->v3_and_below_topics[i];
         const struct metadata_topic *found = NULL;
-        int16_t error = find_written_topic(call, image, topic->name, &found);
+        enum kafka_error error = find_written_topic(call, image, topic->name, &found);
 
         for (int32_t k = 0; k < topic->partitions_count; k++) {
             if (error == KAFKA_NONE)
@@ -142,7 +144,7 @@ void api_handle_add_partitions_to_txn(struct call *call)
 
 /* ---- AddOffsetsToTxn ---- */
 
-static void respond_add_offsets(struct call *call, int16_t error)
+static void respond_add_offsets(struct call *call, enum kafka_error error)
 {
     CALL_RESPONSE(add_offsets_to_txn_response, response);
 
@@ -170,7 +172,7 @@ void api_handle_add_offsets_to_txn(struct call *call)
     const struct add_offsets_to_txn_request *request = call->request;
     struct txn_partitions_wanted *wanted = arena_alloc_zero(call->arena, sizeof *wanted);
     struct txn_named_partition *partition = arena_alloc_zero(call->arena, sizeof *partition);
-    int16_t error = call_authorize(call, ACL_READ, ACL_GROUP, request->group_id);
+    enum kafka_error error = call_authorize(call, ACL_READ, ACL_GROUP, request->group_id);
 
     if (wanted == NULL || partition == NULL) {
         call_fail(call, "out of memory");
@@ -192,7 +194,7 @@ void api_handle_add_offsets_to_txn(struct call *call)
 
 /* ---- EndTxn ---- */
 
-static void refuse_end(struct call *call, int16_t error)
+static void refuse_end(struct call *call, enum kafka_error error)
 {
     CALL_RESPONSE(end_txn_response, response);
 

@@ -23,7 +23,7 @@ static void describe_txns_prepare(struct call_series *series)
     series->id = request->transactional_ids[series->index];
 }
 
-static void describe_txns_refused(struct call_series *series, int16_t error)
+static void describe_txns_refused(struct call_series *series, enum kafka_error error)
 {
     const struct describe_transactions_request *request = series->call->request;
     struct describe_transactions_response *response = series->response;
@@ -90,7 +90,7 @@ static void list_txns_prepare(struct call_series *series)
     series->partition = series->index;
 }
 
-static void list_txns_refused(struct call_series *series, int16_t error)
+static void list_txns_refused(struct call_series *series, enum kafka_error error)
 {
     struct txn_list_parts *list = series->response;
 
@@ -203,7 +203,7 @@ static void txn_verdicts_prepare(struct call_series *series)
     series->partition = series->index;
 }
 
-static void txn_verdicts_refused(struct call_series *series, int16_t error)
+static void txn_verdicts_refused(struct call_series *series, enum kafka_error error)
 {
     struct list_transactions_response *response = series->response;
 

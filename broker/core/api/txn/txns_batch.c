@@ -19,7 +19,7 @@ struct batched_txn {
     struct shard_request request;
     struct txn_partitions_wanted wanted;
     struct txns_batch *batch;
-    int16_t error; /* applies to all its partitions */
+    enum kafka_error error; /* applies to all its partitions */
 };
 
 struct txns_batch {
@@ -83,7 +83,7 @@ static void release_txns_batch(struct txns_batch *batch)
 
 /* ---- the shard requests ---- */
 
-static void batched_txn_sent(struct shard_request *request, int16_t error)
+static void batched_txn_sent(struct shard_request *request, enum kafka_error error)
 {
     struct batched_txn *txn = CONTAINER_OF(request, struct batched_txn, request);
 
@@ -128,7 +128,7 @@ static bool take_txn(struct call *call, const struct metadata_image *image, cons
 static void submit_txn(struct coordinator *txns, struct batched_txn *txn)
 {
     int32_t partition = coordinator_partition_of(txns, txn->wanted.txn_id);
-    int16_t error = txn->error;
+    enum kafka_error error = txn->error;
 
     txn->request =
         (struct shard_request){.run = txn_add_partitions, .body = &txn->wanted, .sent = batched_txn_sent};
@@ -143,7 +143,7 @@ void add_partitions_of_txns(struct call *call)
     const struct add_partitions_to_txn_request *request = call->request;
     const struct metadata_image *image = call_image(call);
     struct txns_batch *batch = arena_alloc_zero(call->arena, sizeof *batch);
-    int16_t refusal = call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    enum kafka_error refusal = call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
 
     if (refusal != KAFKA_NONE) {
         refuse_request(call, refusal);

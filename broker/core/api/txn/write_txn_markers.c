@@ -13,8 +13,8 @@
 #include "protocol/error_codes.h"
 #include "protocol/message_array.h"
 
-#include "msg/write_txn_markers.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/write_txn_markers.h"
 
 #include <inttypes.h>
 
@@ -74,7 +74,7 @@ static void release_marker_writes(struct marker_writes *writes)
 /* ---- partitions ---- */
 
 /* Any thread. */
-static void marker_replicated(struct pending_ack *ack, int16_t error)
+static void marker_replicated(struct pending_ack *ack, enum kafka_error error)
 {
     struct sent_marker *sent = CONTAINER_OF(ack, struct sent_marker, ack);
 
@@ -98,7 +98,7 @@ static void write_log_marker(struct sent_marker *sent, struct partition *partiti
 }
 
 /* Thread: the group coordinator's. */
-static void group_marker_written(struct shard_request *request, int16_t error)
+static void group_marker_written(struct shard_request *request, enum kafka_error error)
 {
     struct sent_marker *sent = CONTAINER_OF(request, struct sent_marker, request);
 
@@ -114,7 +114,7 @@ static void group_marker_written(struct shard_request *request, int16_t error)
 static void write_group_marker(struct sent_marker *sent)
 {
     const struct call *call = sent->writes->call;
-    int16_t error;
+    enum kafka_error error;
 
     sent->request = (struct shard_request){
         .run = offset_write_marker, .body = &sent->marker, .sent = group_marker_written};

@@ -87,8 +87,8 @@ static bool is_classic_group_subscribed(const struct group *group, struct str to
     return false;
 }
 
-int16_t classic_check_member(const struct classic_group *classic, struct str member_id,
-                             struct str instance_id)
+enum kafka_error classic_check_member(const struct classic_group *classic, struct str member_id,
+                                      struct str instance_id)
 {
     if (classic == NULL)
         return KAFKA_UNKNOWN_MEMBER_ID;
@@ -103,12 +103,12 @@ int16_t classic_check_member(const struct classic_group *classic, struct str mem
     return classic_member_find(classic, member_id) == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
 }
 
-static int16_t check_classic_commit(struct shard *shard, struct group *group,
-                                    const struct group_caller *caller)
+static enum kafka_error check_classic_commit(struct shard *shard, struct group *group,
+                                             const struct group_caller *caller)
 {
     enum classic_state state = state_of(group);
     struct classic_member *member;
-    int16_t error;
+    enum kafka_error error;
 
     if (caller->generation < 0 && state == CLASSIC_EMPTY)
         return KAFKA_NONE; /* an admin client, or a consumer with manual assignment */
@@ -131,14 +131,14 @@ static int16_t check_classic_commit(struct shard *shard, struct group *group,
     return KAFKA_NONE;
 }
 
-static int16_t check_classic_fetch(const struct group *group, const struct group_caller *caller)
+static enum kafka_error check_classic_fetch(const struct group *group, const struct group_caller *caller)
 {
     (void)group;
     (void)caller;
     return KAFKA_NONE;
 }
 
-static int16_t check_classic_offset_delete(const struct group *group)
+static enum kafka_error check_classic_offset_delete(const struct group *group)
 {
     return is_classic_group_empty(group) || is_consumer_type(group) ? KAFKA_NONE : KAFKA_NON_EMPTY_GROUP;
 }
@@ -320,7 +320,7 @@ static void classic_group_loaded(struct shard *shard, struct group *group)
         classic_rebalance(shard, group); /* the limit was lowered, so some members will be rejected */
 }
 
-static void clear_classic_group(struct shard *shard, struct group *group, int16_t error)
+static void clear_classic_group(struct shard *shard, struct group *group, enum kafka_error error)
 {
     struct classic_group *classic = group->classic;
 

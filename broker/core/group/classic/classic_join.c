@@ -18,7 +18,7 @@
 /* ---- responses ---- */
 
 void classic_refuse_join(struct shard *shard, struct shard_request *request, struct str member_id,
-                         int16_t error)
+                         enum kafka_error error)
 {
     struct join_group_response response;
 
@@ -276,7 +276,7 @@ static void join_known(struct shard *shard, struct group *group, struct shard_re
     struct classic_group *classic = group->classic;
     struct classic_pending *pending = classic_pending_find(classic, spec->id);
     struct classic_member *member;
-    int16_t error;
+    enum kafka_error error;
 
     if (pending != NULL && str_is_null(spec->instance_id)) {
         shard_timer_stop(shard, &pending->expiry);

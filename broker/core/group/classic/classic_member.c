@@ -28,9 +28,10 @@ static bool contradicts(struct str claimed, struct str actual)
     return !str_is_null(claimed) && !str_is_null(actual) && !str_equal(claimed, actual);
 }
 
-static int16_t check_classic_sync(const struct classic_group *classic, const struct sync_group_request *sync)
+static enum kafka_error check_classic_sync(const struct classic_group *classic,
+                                           const struct sync_group_request *sync)
 {
-    int16_t error = classic_check_member(classic, sync->member_id, sync->group_instance_id);
+    enum kafka_error error = classic_check_member(classic, sync->member_id, sync->group_instance_id);
 
     if (error != KAFKA_NONE)
         return error;
@@ -77,7 +78,7 @@ void classic_sync(struct shard *shard, struct group *group, struct shard_request
 {
     const struct sync_group_request *sync = request->body;
     struct classic_group *classic = group->classic;
-    int16_t error = check_classic_sync(classic, sync);
+    enum kafka_error error = check_classic_sync(classic, sync);
     struct classic_member *member;
 
     if (error != KAFKA_NONE) {
@@ -105,7 +106,8 @@ void classic_heartbeat(struct shard *shard, struct group *group, struct shard_re
 {
     const struct heartbeat_request *heartbeat = request->body;
     struct classic_group *classic = group->classic;
-    int16_t error = classic_check_member(classic, heartbeat->member_id, heartbeat->group_instance_id);
+    enum kafka_error error =
+        classic_check_member(classic, heartbeat->member_id, heartbeat->group_instance_id);
     struct heartbeat_response response;
     struct classic_member *member;
 
@@ -127,13 +129,13 @@ void classic_heartbeat(struct shard *shard, struct group *group, struct shard_re
 
 #define VERSION_SEVERAL_MEMBERS 3
 
-static int16_t remove_member(struct shard *shard, struct group *group,
-                             const struct leave_group_request_member_identity *identity)
+static enum kafka_error remove_member(struct shard *shard, struct group *group,
+                                      const struct leave_group_request_member_identity *identity)
 {
     struct classic_group *classic = group->classic;
     struct classic_pending *pending = classic_pending_find(classic, identity->member_id);
     struct classic_member *member;
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     if (pending != NULL) {
         shard_timer_stop(shard, &pending->expiry);

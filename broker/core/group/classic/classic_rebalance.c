@@ -10,7 +10,7 @@
 
 /* ---- sessions ---- */
 
-void classic_drop_member(struct shard *shard, struct classic_member *member, int16_t error)
+void classic_drop_member(struct shard *shard, struct classic_member *member, enum kafka_error error)
 {
     if (member->join != NULL)
         classic_refuse_join(shard, member->join, STR_LITERAL(""), error);
@@ -78,7 +78,7 @@ void classic_clear_assignments(struct classic_group *classic)
     }
 }
 
-void classic_respond_syncs(struct shard *shard, struct group *group, int16_t error)
+void classic_respond_syncs(struct shard *shard, struct group *group, enum kafka_error error)
 {
     LIST_FOR_EACH (link, &group->classic->members) {
         struct classic_member *member = CONTAINER_OF(link, struct classic_member, link);

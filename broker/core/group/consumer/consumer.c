@@ -53,8 +53,8 @@ static bool is_consumer_group_subscribed(const struct group *group, struct str t
     return consumer_group_subscribes(group->consumer, topic);
 }
 
-int16_t consumer_check_member(const struct consumer_group *consumer, struct str id, struct str instance_id,
-                              struct consumer_member **ret)
+enum kafka_error consumer_check_member(const struct consumer_group *consumer, struct str id,
+                                       struct str instance_id, struct consumer_member **ret)
 {
     if (str_is_null(instance_id)) {
         *ret = consumer_member_find(consumer, id);
@@ -66,13 +66,13 @@ int16_t consumer_check_member(const struct consumer_group *consumer, struct str 
     return str_equal((*ret)->id, id) ? KAFKA_NONE : KAFKA_FENCED_INSTANCE_ID;
 }
 
-static int16_t stale_epoch(const struct consumer_member *member)
+static enum kafka_error stale_epoch(const struct consumer_member *member)
 {
     return member->classic ? KAFKA_ILLEGAL_GENERATION : KAFKA_STALE_MEMBER_EPOCH;
 }
 
-static int16_t check_consumer_commit(struct shard *shard, struct group *group,
-                                     const struct group_caller *caller)
+static enum kafka_error check_consumer_commit(struct shard *shard, struct group *group,
+                                              const struct group_caller *caller)
 {
     const struct consumer_member *member;
 
@@ -92,8 +92,9 @@ static int16_t check_consumer_commit(struct shard *shard, struct group *group,
 
 /* A commit may race with the heartbeat that bumps the member epoch. So an older epoch may still commit for
  * partitions that the member has owned ever since that epoch. */
-static int16_t check_commit_partition(const struct shard *shard, const struct group *group,
-                                      const struct group_caller *caller, struct str topic, int32_t partition)
+static enum kafka_error check_commit_partition(const struct shard *shard, const struct group *group,
+                                               const struct group_caller *caller, struct str topic,
+                                               int32_t partition)
 {
     const struct consumer_member *member = consumer_member_find(group->consumer, caller->member_id);
     const struct metadata_topic *known;
@@ -110,7 +111,7 @@ static int16_t check_commit_partition(const struct shard *shard, const struct gr
     return owned == NULL || caller->generation < owned->epoch ? stale_epoch(member) : KAFKA_NONE;
 }
 
-static int16_t check_consumer_fetch(const struct group *group, const struct group_caller *caller)
+static enum kafka_error check_consumer_fetch(const struct group *group, const struct group_caller *caller)
 {
     const struct consumer_member *member;
 
@@ -122,7 +123,7 @@ static int16_t check_consumer_fetch(const struct group *group, const struct grou
     return caller->generation == member->epoch ? KAFKA_NONE : stale_epoch(member);
 }
 
-static int16_t check_consumer_offset_delete(const struct group *group)
+static enum kafka_error check_consumer_offset_delete(const struct group *group)
 {
     (void)group;
     return KAFKA_NONE;
@@ -164,7 +165,7 @@ static void consumer_group_loaded(struct shard *shard, struct group *group)
     }
 }
 
-static void clear_consumer_group(struct shard *shard, struct group *group, int16_t error)
+static void clear_consumer_group(struct shard *shard, struct group *group, enum kafka_error error)
 {
     (void)error;
     consumer_group_free(shard, group->consumer);

@@ -17,6 +17,7 @@
 #define PENSTOCK_BROKER_CORE_GROUP_CONSUMER_CONSUMER_H
 
 #include "broker/core/group/consumer/consumer_group.h"
+#include "protocol/error_codes.h"
 #include "protocol/wire.h"
 
 struct assignor;
@@ -61,10 +62,10 @@ void consumer_write_tombstones(struct shard *shard, struct group *group);
 
 /* Returns KAFKA_NONE with the member in *ret, UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member
  * has the instance id. */
-int16_t consumer_check_member(const struct consumer_group *consumer, struct str id, struct str instance_id,
-                              struct consumer_member **ret);
+enum kafka_error consumer_check_member(const struct consumer_group *consumer, struct str id,
+                                       struct str instance_id, struct consumer_member **ret);
 /* Returns KAFKA_NONE if the classic group, which has members, may be upgraded to a consumer group. */
-int16_t consumer_check_upgrade(const struct shard *shard, const struct group *group);
+enum kafka_error consumer_check_upgrade(const struct shard *shard, const struct group *group);
 /* Upgrades a classic group, which may be empty or new. Returns false if memory runs out. */
 bool consumer_upgrade(struct shard *shard, struct group *group);
 /* Returns true if classic members may join consumer groups. */

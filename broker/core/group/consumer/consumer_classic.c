@@ -63,7 +63,7 @@ static bool is_join_too_large(const struct joining *joining)
 
 /* Returns KAFKA_NONE if the member may join. *ret is the existing member with its id or instance id, or
  * NULL if it is new. */
-static int16_t check_consumer_join(const struct joining *joining, struct consumer_member **ret)
+static enum kafka_error check_consumer_join(const struct joining *joining, struct consumer_member **ret)
 {
     const struct consumer_group *consumer = joining->group->consumer;
     const struct join_group_request *body = joining->body;
@@ -187,7 +187,7 @@ void consumer_classic_join(struct shard *shard, struct group *group, struct shar
     char new_id[UUID_TEXT_LENGTH + 1];
     struct consumer_member *member;
     struct uuid uuid = uuid_random();
-    int16_t error;
+    enum kafka_error error;
 
     joining.id = joining.body->member_id;
     joining.is_new = joining.id.length == 0;
@@ -210,10 +210,10 @@ void consumer_classic_join(struct shard *shard, struct group *group, struct shar
 
 /* ---- SyncGroup, Heartbeat ---- */
 
-static int16_t find_classic(const struct consumer_group *consumer, struct str id, struct str instance_id,
-                            int32_t generation, struct consumer_member **ret)
+static enum kafka_error find_classic(const struct consumer_group *consumer, struct str id,
+                                     struct str instance_id, int32_t generation, struct consumer_member **ret)
 {
-    int16_t error = consumer_check_member(consumer, id, instance_id, ret);
+    enum kafka_error error = consumer_check_member(consumer, id, instance_id, ret);
 
     if (error != KAFKA_NONE)
         return error;
@@ -229,10 +229,11 @@ static void expect_join(struct shard *shard, struct consumer_member *member)
         shard_timer_start(shard, &member->rebalance, member->rebalance_timeout_ms);
 }
 
-static int16_t check_consumer_sync(struct shard *shard, const struct consumer_group *consumer,
-                                   const struct sync_group_request *sync, struct consumer_member **ret)
+static enum kafka_error check_consumer_sync(struct shard *shard, const struct consumer_group *consumer,
+                                            const struct sync_group_request *sync,
+                                            struct consumer_member **ret)
 {
-    int16_t error =
+    enum kafka_error error =
         find_classic(consumer, sync->member_id, sync->group_instance_id, sync->generation_id, ret);
 
     if (error != KAFKA_NONE)
@@ -252,7 +253,7 @@ void consumer_classic_sync(struct shard *shard, struct group *group, struct shar
     struct classic_subscription subscription;
     struct sync_group_response response;
     struct consumer_member *member;
-    int16_t error = check_consumer_sync(shard, group->consumer, sync, &member);
+    enum kafka_error error = check_consumer_sync(shard, group->consumer, sync, &member);
 
     message_init(&sync_group_response_schema, &response);
     if (error == KAFKA_NONE) {
@@ -293,8 +294,8 @@ void consumer_classic_heartbeat(struct shard *shard, struct group *group, struct
     const struct heartbeat_request *heartbeat = request->body;
     struct heartbeat_response response;
     struct consumer_member *member;
-    int16_t error = find_classic(group->consumer, heartbeat->member_id, heartbeat->group_instance_id,
-                                 heartbeat->generation_id, &member);
+    enum kafka_error error = find_classic(group->consumer, heartbeat->member_id, heartbeat->group_instance_id,
+                                          heartbeat->generation_id, &member);
 
     if (error != KAFKA_NONE) {
         shard_refuse(shard, request, error);
@@ -312,9 +313,9 @@ void consumer_classic_heartbeat(struct shard *shard, struct group *group, struct
 
 /* ---- LeaveGroup ---- */
 
-static int16_t find_leaving(const struct consumer_group *consumer,
-                            const struct leave_group_request_member_identity *identity,
-                            struct consumer_member **ret)
+static enum kafka_error find_leaving(const struct consumer_group *consumer,
+                                     const struct leave_group_request_member_identity *identity,
+                                     struct consumer_member **ret)
 {
     if (identity->member_id.length > 0 || str_is_null(identity->group_instance_id))
         return consumer_check_member(consumer, identity->member_id, identity->group_instance_id, ret);
@@ -342,7 +343,7 @@ void consumer_classic_leave(struct shard *shard, struct group *group, struct sha
     }
     for (int32_t i = 0; i < count; i++) {
         struct consumer_member *member;
-        int16_t error = find_leaving(group->consumer, &identity[i], &member);
+        enum kafka_error error = find_leaving(group->consumer, &identity[i], &member);
 
         response.members[i] =
             (struct leave_group_response_member_response){.member_id = identity[i].member_id,

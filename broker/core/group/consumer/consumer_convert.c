@@ -81,7 +81,7 @@ static enum pst_status convert_members(const struct shard *shard, const struct c
     return status;
 }
 
-int16_t consumer_check_upgrade(const struct shard *shard, const struct group *group)
+enum kafka_error consumer_check_upgrade(const struct shard *shard, const struct group *group)
 {
     const struct classic_group *classic = group->classic;
     struct converted *members;

@@ -26,7 +26,7 @@ struct heartbeat {
 
 /* ---- responses ---- */
 
-static void refuse_member(struct heartbeat *heartbeat, int16_t error, const char *text)
+static void refuse_member(struct heartbeat *heartbeat, enum kafka_error error, const char *text)
 {
     heartbeat_response response;
 
@@ -113,11 +113,11 @@ static bool epoch_is_valid(const struct heartbeat *heartbeat, const struct consu
 
 /* Returns KAFKA_NONE or the error. *ret is the existing member with this id or instance id, or NULL if the
  * member is new. */
-static int16_t find_member(const struct heartbeat *heartbeat, const struct consumer_group *consumer,
-                           struct consumer_member **ret)
+static enum kafka_error find_member(const struct heartbeat *heartbeat, const struct consumer_group *consumer,
+                                    struct consumer_member **ret)
 {
     const heartbeat_request *body = heartbeat->body;
-    int16_t error;
+    enum kafka_error error;
 
     if (body->member_epoch != EPOCH_JOIN) {
         error = consumer_check_member(consumer, heartbeat->member_id, body->instance_id, ret);
@@ -139,7 +139,7 @@ static bool is_consumer_group_full(const struct heartbeat *heartbeat, const stru
            consumer_member_find(consumer, heartbeat->member_id) == NULL;
 }
 
-static int16_t check_pattern(struct heartbeat *heartbeat, const struct group *group)
+static enum kafka_error check_pattern(struct heartbeat *heartbeat, const struct group *group)
 {
     struct str text = heartbeat->body->subscribed_topic_regex;
     struct regex *regex = NULL;
@@ -156,10 +156,10 @@ static int16_t check_pattern(struct heartbeat *heartbeat, const struct group *gr
 }
 
 /* Runs before any state changes, so an error leaves the group untouched. */
-static int16_t check_heartbeat(struct heartbeat *heartbeat, struct group *group)
+static enum kafka_error check_heartbeat(struct heartbeat *heartbeat, struct group *group)
 {
     struct consumer_member *member;
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     if (group != NULL && group->protocol == &consumer_protocol) {
         if (is_consumer_group_full(heartbeat, group->consumer))
@@ -220,7 +220,7 @@ static struct consumer_member *join_consumer_member(struct heartbeat *heartbeat,
                                                     bool *is_new)
 {
     struct consumer_member *member;
-    int16_t error = find_member(heartbeat, group->consumer, &member);
+    enum kafka_error error = find_member(heartbeat, group->consumer, &member);
 
     *is_new = member == NULL;
     if (error != KAFKA_NONE) /* cannot happen: check_heartbeat has passed */
@@ -318,7 +318,7 @@ static void leave_consumer_group(struct heartbeat *heartbeat)
     struct group *group = group_find(shard, body->group_id);
     struct consumer_member *member;
     heartbeat_response response;
-    int16_t error;
+    enum kafka_error error;
 
     if (group == NULL || group->protocol != &consumer_protocol) {
         refuse_member(heartbeat, KAFKA_GROUP_ID_NOT_FOUND, "there is no such consumer group");
@@ -350,7 +350,7 @@ static void run_heartbeat(struct heartbeat *heartbeat)
     const heartbeat_request *body = heartbeat->body;
     const char *mistake = validate_heartbeat_request(body, heartbeat->request->version);
     struct group *group;
-    int16_t error;
+    enum kafka_error error;
 
     if (mistake != NULL) {
         refuse_member(heartbeat, KAFKA_INVALID_REQUEST, mistake);

@@ -52,7 +52,7 @@ struct group *group_get(struct shard *shard, struct str id)
     return group;
 }
 
-void group_clear_members(struct shard *shard, struct group *group, int16_t error)
+void group_clear_members(struct shard *shard, struct group *group, enum kafka_error error)
 {
     group->protocol->clear(shard, group, error);
     group->protocol = group_table(shard)->default_protocol;
@@ -67,7 +67,7 @@ void txn_offsets_free(struct txn_offsets *txn)
     free(txn);
 }
 
-void group_free(struct shard *shard, struct group *group, int16_t error)
+void group_free(struct shard *shard, struct group *group, enum kafka_error error)
 {
     group_clear_members(shard, group, error);
     LIST_FOR_EACH (link, &group->txns)

@@ -10,6 +10,7 @@
 
 #include "broker/core/group/core/offsets.h"
 #include "broker/core/group/core/table.h"
+#include "protocol/error_codes.h"
 
 /* From this version on, a failed JoinGroup response has a null protocol name instead of an empty one. */
 #define JOIN_VERSION_NULL_PROTOCOL 7
@@ -42,12 +43,14 @@ struct group_protocol {
     bool (*is_subscribed)(const struct group *group, struct str topic);
     /* Returns KAFKA_NONE if this client may commit offsets. A classic member's commit counts as a
      * heartbeat. */
-    int16_t (*check_commit)(struct shard *shard, struct group *group, const struct group_caller *caller);
+    enum kafka_error (*check_commit)(struct shard *shard, struct group *group,
+                                     const struct group_caller *caller);
     /* The same check for one partition, called after check_commit. NULL if the protocol has no such check. */
-    int16_t (*check_commit_partition)(const struct shard *shard, const struct group *group,
-                                      const struct group_caller *caller, struct str topic, int32_t partition);
-    int16_t (*check_fetch)(const struct group *group, const struct group_caller *caller);
-    int16_t (*check_offset_delete)(const struct group *group);
+    enum kafka_error (*check_commit_partition)(const struct shard *shard, const struct group *group,
+                                               const struct group_caller *caller, struct str topic,
+                                               int32_t partition);
+    enum kafka_error (*check_fetch)(const struct group *group, const struct group_caller *caller);
+    enum kafka_error (*check_offset_delete)(const struct group *group);
     /* Returns when the retention period began for an offset committed at commit_ms, or INT64_MAX if the
      * offset cannot expire in the group's current state. */
     int64_t (*offset_idle_since_ms)(const struct group *group, int64_t commit_ms);
@@ -72,7 +75,7 @@ struct group_protocol {
     /* Writes tombstones for all of the group's records except its offsets. */
     void (*write_tombstones)(struct shard *shard, struct group *group);
     /* Frees the protocol's state and members. Their waiting requests fail with `error`. */
-    void (*clear)(struct shard *shard, struct group *group, int16_t error);
+    void (*clear)(struct shard *shard, struct group *group, enum kafka_error error);
 };
 
 struct group {
@@ -117,9 +120,9 @@ struct group *group_find(const struct shard *shard, struct str id);
 struct group *group_get(struct shard *shard, struct str id);
 /* Removes all members. The group keeps its offsets and reverts to the default protocol. This is the first
  * step of a conversion, and the effect of replaying the group's tombstone. Writes no records. */
-void group_clear_members(struct shard *shard, struct group *group, int16_t error);
+void group_clear_members(struct shard *shard, struct group *group, enum kafka_error error);
 /* Frees a group that has been removed from the table. */
-void group_free(struct shard *shard, struct group *group, int16_t error);
+void group_free(struct shard *shard, struct group *group, enum kafka_error error);
 /* Frees the group if it has no offsets, no members and no generation. Returns true if it did. */
 bool group_drop_if_unused(struct shard *shard, struct group *group);
 

@@ -134,7 +134,8 @@ void offset_delete_stale_topics(struct shard *shard)
 
 /* ---- OffsetDelete ---- */
 
-static int16_t delete_one(struct shard *shard, struct group *group, struct str topic, int32_t partition)
+static enum kafka_error delete_one(struct shard *shard, struct group *group, struct str topic,
+                                   int32_t partition)
 {
     if (!offset_partition_exists(shard, topic, partition))
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -151,7 +152,8 @@ void offset_delete(struct shard *shard, struct shard_request *request)
     const struct offset_delete_request *want = request->body;
     struct group *group = group_find(shard, want->group_id);
     struct offset_delete_response response;
-    int16_t error = group == NULL ? KAFKA_GROUP_ID_NOT_FOUND : group->protocol->check_offset_delete(group);
+    enum kafka_error error =
+        group == NULL ? KAFKA_GROUP_ID_NOT_FOUND : group->protocol->check_offset_delete(group);
 
     if (error == KAFKA_NONE && !shard_is_writable(shard))
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;

@@ -112,10 +112,11 @@ bool offset_partition_exists(const struct shard *shard, struct str topic, int32_
     return shard->image == NULL || metadata_has_partition(shard->image, topic, partition);
 }
 
-static int16_t check_partitions(const struct shard *shard, const struct group *group,
-                                const struct group_caller *caller, const struct offset_commit_request *commit)
+static enum kafka_error check_partitions(const struct shard *shard, const struct group *group,
+                                         const struct group_caller *caller,
+                                         const struct offset_commit_request *commit)
 {
-    int16_t error = KAFKA_NONE;
+    enum kafka_error error = KAFKA_NONE;
 
     if (group->protocol->check_commit_partition == NULL)
         return KAFKA_NONE;
@@ -141,15 +142,15 @@ static bool has_known_partition(const struct shard *shard, const struct offset_c
     return false;
 }
 
-static int16_t find_committing_group(struct shard *shard, const struct offset_commit_request *commit,
-                                     bool transactional, int16_t version, struct group **ret)
+static enum kafka_error find_committing_group(struct shard *shard, const struct offset_commit_request *commit,
+                                              bool transactional, int16_t version, struct group **ret)
 {
     struct group_caller caller = {.member_id = commit->member_id,
                                   .instance_id = commit->group_instance_id,
                                   .generation = commit->generation_id_or_member_epoch,
                                   .transactional = transactional,
                                   .version = version};
-    int16_t error;
+    enum kafka_error error;
 
     *ret = group_find(shard, commit->group_id);
     if (*ret != NULL) {
@@ -236,9 +237,9 @@ static void apply_commits(struct shard *shard, struct group *group,
 
 /* Ends the operation. A transactional commit is written at once, because only the log knows whether its
  * producer is fenced. */
-static int16_t end_commit(struct shard *shard, const struct offset_commit_in_txn *txn)
+static enum kafka_error end_commit(struct shard *shard, const struct offset_commit_in_txn *txn)
 {
-    int16_t error;
+    enum kafka_error error;
 
     if (txn == NULL)
         return shard_commit(shard) ? KAFKA_NONE : KAFKA_INVALID_COMMIT_OFFSET_SIZE;
@@ -253,9 +254,9 @@ static void commit_group_offsets(struct shard *shard, struct shard_request *requ
     int64_t now_ms = shard_now_ms(shard);
     struct offset_commit_response response;
     struct group *group = NULL;
-    int16_t error = has_known_partition(shard, commit)
-                        ? find_committing_group(shard, commit, txn != NULL, request->version, &group)
-                        : KAFKA_NONE;
+    enum kafka_error error = has_known_partition(shard, commit)
+                                 ? find_committing_group(shard, commit, txn != NULL, request->version, &group)
+                                 : KAFKA_NONE;
 
     message_init(&offset_commit_response_schema, &response);
     if (error == KAFKA_NONE && group != NULL && !shard_is_writable(shard))
@@ -291,7 +292,7 @@ void offset_commit_in_txn(struct shard *shard, struct shard_request *request)
 void offset_write_marker(struct shard *shard, struct shard_request *request)
 {
     const struct txn_marker *marker = request->body;
-    int16_t error =
+    enum kafka_error error =
         shard_is_writable(shard) ? shard_write_marker(shard, marker) : KAFKA_COORDINATOR_NOT_AVAILABLE;
 
     if (error == KAFKA_NONE && txn_offsets_settle(shard, marker->producer_id, marker->commit) != PST_OK) {
@@ -375,7 +376,7 @@ void offset_fetch(struct shard *shard, struct shard_request *request)
     const struct group *group = group_find(shard, fetch->group_id);
     int32_t known = group == NULL ? 0 : (int32_t)group->offsets.count;
     int32_t count = fetch->topics_count < 0 ? known : fetch->topics_count;
-    int16_t error = group == NULL ? KAFKA_NONE : group->protocol->check_fetch(group, &caller);
+    enum kafka_error error = group == NULL ? KAFKA_NONE : group->protocol->check_fetch(group, &caller);
 
     response.topics = arena_array(request->arena, (size_t)count, sizeof *response.topics);
     if (error == KAFKA_NONE && response.topics == NULL)

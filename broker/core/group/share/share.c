@@ -54,7 +54,8 @@ static void list_share_partitions(const struct group *group, const struct metada
 
 /* ---- a share group has no committed offsets and no classic members ---- */
 
-static int16_t check_share_commit(struct shard *shard, struct group *group, const struct group_caller *caller)
+static enum kafka_error check_share_commit(struct shard *shard, struct group *group,
+                                           const struct group_caller *caller)
 {
     (void)shard;
     (void)group;
@@ -62,14 +63,14 @@ static int16_t check_share_commit(struct shard *shard, struct group *group, cons
     return KAFKA_GROUP_ID_NOT_FOUND;
 }
 
-static int16_t check_share_offset_fetch(const struct group *group, const struct group_caller *caller)
+static enum kafka_error check_share_offset_fetch(const struct group *group, const struct group_caller *caller)
 {
     (void)group;
     (void)caller;
     return KAFKA_NONE;
 }
 
-static int16_t check_share_offset_delete(const struct group *group)
+static enum kafka_error check_share_offset_delete(const struct group *group)
 {
     (void)group;
     return KAFKA_GROUP_ID_NOT_FOUND;
@@ -158,7 +159,7 @@ static void forget_deleted_share_topics(struct shard *shard, struct group *group
     arena_clear(shard->scratch);
 }
 
-static void clear_share_group(struct shard *shard, struct group *group, int16_t error)
+static void clear_share_group(struct shard *shard, struct group *group, enum kafka_error error)
 {
     (void)error;
     share_group_free(shard, group->share);

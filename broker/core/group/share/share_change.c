@@ -129,8 +129,8 @@ static bool deletes_state(const struct share_change *change)
     return change->kind == SHARE_CHANGE_DELETE_TOPICS || change->kind == SHARE_CHANGE_DELETE_GROUP;
 }
 
-static int16_t check_share_change(const struct shard *shard, const struct share_group *share,
-                                  const struct share_change *change)
+static enum kafka_error check_share_change(const struct shard *shard, const struct share_group *share,
+                                           const struct share_change *change)
 {
     if (share == NULL && (change->kind != SHARE_CHANGE_RESET || group_find(shard, change->group_id) != NULL))
         return KAFKA_GROUP_ID_NOT_FOUND;
@@ -183,10 +183,11 @@ static void record_intention(struct shard *shard, struct share_group *share, str
     change->has_begun = true;
 }
 
-static int16_t begin_share_change(struct shard *shard, struct share_change *change, struct arena *arena)
+static enum kafka_error begin_share_change(struct shard *shard, struct share_change *change,
+                                           struct arena *arena)
 {
     struct share_group *share = share_group_find(shard, change->group_id);
-    int16_t error = check_share_change(shard, share, change);
+    enum kafka_error error = check_share_change(shard, share, change);
 
     if (error != KAFKA_NONE)
         return error;
@@ -203,7 +204,7 @@ static int16_t begin_share_change(struct shard *shard, struct share_change *chan
     return KAFKA_NONE;
 }
 
-static void end_change_step(struct shard *shard, struct shard_request *request, int16_t error)
+static void end_change_step(struct shard *shard, struct shard_request *request, enum kafka_error error)
 {
     arena_clear(shard->scratch);
     if (error == KAFKA_NONE)
@@ -220,7 +221,7 @@ void share_change_begin(struct shard *shard, struct shard_request *request)
 
 /* ---- step 3 ---- */
 
-static int16_t first_item_error(const struct shard *shard, const struct share_change *change)
+static enum kafka_error first_item_error(const struct shard *shard, const struct share_change *change)
 {
     for (uint32_t i = 0; i < change->item_count; i++)
         if (change->items[i].error != KAFKA_NONE &&
@@ -235,7 +236,7 @@ static void record_initialized(struct shard *shard, struct share_group *share,
 {
     struct partition_set done = set_of_items(shard, change, ITEMS_SUCCEEDED, false);
     struct partition_set topics = set_of_items(shard, change, ITEMS_SUCCEEDED, true);
-    int16_t error = first_item_error(shard, change);
+    enum kafka_error error = first_item_error(shard, change);
     struct audit_text name;
 
     if (error != KAFKA_NONE && change->kind == SHARE_CHANGE_INITIALIZE) {
@@ -264,10 +265,10 @@ static void record_deleted(struct shard *shard, struct share_group *share, const
     share_write_partitions(shard, share);
 }
 
-static int16_t end_share_change(struct shard *shard, const struct share_change *change)
+static enum kafka_error end_share_change(struct shard *shard, const struct share_change *change)
 {
     struct share_group *share = share_group_find(shard, change->group_id);
-    int16_t error;
+    enum kafka_error error;
 
     if (share == NULL || share->change != change)
         return KAFKA_NOT_COORDINATOR;

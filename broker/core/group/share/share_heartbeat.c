@@ -23,7 +23,8 @@ struct served_heartbeat {
 
 /* ---- responses ---- */
 
-static void refuse_share_member(const struct served_heartbeat *heartbeat, int16_t error, const char *text)
+static void refuse_share_member(const struct served_heartbeat *heartbeat, enum kafka_error error,
+                                const char *text)
 {
     heartbeat_response response;
 
@@ -99,7 +100,7 @@ static const char *validate_share_heartbeat(const struct served_heartbeat *heart
     return NULL;
 }
 
-static int16_t check_share_join(const struct served_heartbeat *heartbeat)
+static enum kafka_error check_share_join(const struct served_heartbeat *heartbeat)
 {
     const struct share_group *share = heartbeat->share;
 
@@ -115,7 +116,7 @@ static int16_t check_share_join(const struct served_heartbeat *heartbeat)
     return KAFKA_NONE;
 }
 
-static int16_t check_share_member(const struct served_heartbeat *heartbeat)
+static enum kafka_error check_share_member(const struct served_heartbeat *heartbeat)
 {
     const struct share_member *member = heartbeat->member;
     int32_t epoch = heartbeat->body->member_epoch;
@@ -132,7 +133,7 @@ static int16_t check_share_member(const struct served_heartbeat *heartbeat)
                : KAFKA_FENCED_MEMBER_EPOCH;
 }
 
-static const char *share_refusal_text(const struct served_heartbeat *heartbeat, int16_t error)
+static const char *share_refusal_text(const struct served_heartbeat *heartbeat, enum kafka_error error)
 {
     if (error == KAFKA_GROUP_ID_NOT_FOUND && group_find(heartbeat->shard, heartbeat->body->group_id) != NULL)
         return "this group is not a share group: choose another group id, or delete the group first";
@@ -215,7 +216,7 @@ void share_group_heartbeat(struct shard *shard, struct shard_request *request)
     struct share_heartbeat *call = (struct share_heartbeat *)request->body;
     struct served_heartbeat heartbeat = {.shard = shard, .request = request, .body = call->request};
     const char *mistake = validate_share_heartbeat(&heartbeat);
-    int16_t error;
+    enum kafka_error error;
 
     heartbeat.share = share_group_find(shard, heartbeat.body->group_id);
     heartbeat.member =

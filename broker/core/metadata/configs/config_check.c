@@ -310,7 +310,8 @@ bool config_option_is_valid(const struct option_row *option, struct str value, s
 
 /* ---- a whole resource ---- */
 
-static int16_t refuse_config_name(enum metadata_resource resource, struct str name, struct buf *reason)
+static enum kafka_error refuse_config_name(enum metadata_resource resource, struct str name,
+                                           struct buf *reason)
 {
     if (resource == METADATA_RESOURCE_CLIENT_METRICS) {
         buf_printf(reason, "Unknown client metrics configuration: %.*s", STR_FORMAT(name));
@@ -321,8 +322,9 @@ static int16_t refuse_config_name(enum metadata_resource resource, struct str na
     return KAFKA_INVALID_CONFIG;
 }
 
-static int16_t check_one_config(enum metadata_resource resource, const struct metadata_config *config,
-                                const struct broker_options *options, struct buf *reason)
+static enum kafka_error check_one_config(enum metadata_resource resource,
+                                         const struct metadata_config *config,
+                                         const struct broker_options *options, struct buf *reason)
 {
     const struct config_row *row = config_row_find(resource, config->name);
     int64_t number = 0;
@@ -379,11 +381,11 @@ static bool configs_agree(const struct metadata_configs *own, const struct broke
                            reason));
 }
 
-int16_t config_check(const struct metadata_configs *own, const struct broker_options *options,
-                     struct buf *reason)
+enum kafka_error config_check(const struct metadata_configs *own, const struct broker_options *options,
+                              struct buf *reason)
 {
     for (unsigned i = 0; i < own->count; i++) {
-        int16_t error = check_one_config(own->type, &own->configs[i], options, reason);
+        enum kafka_error error = check_one_config(own->type, &own->configs[i], options, reason);
 
         if (error != KAFKA_NONE)
             return error;

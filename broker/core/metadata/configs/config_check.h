@@ -4,6 +4,7 @@
 #define PENSTOCK_BROKER_CORE_METADATA_CONFIGS_CONFIG_CHECK_H
 
 #include "broker/core/metadata/configs/config_rows.h"
+#include "protocol/error_codes.h"
 
 #define EXTRA_VALUE_BYTES_MAX 1024
 #define EXTRA_LIST_ITEMS_MAX  32
@@ -16,7 +17,7 @@ bool config_value_is_valid(const struct config_row *row, struct str value, struc
 bool config_option_is_valid(const struct option_row *option, struct str value, struct buf *reason);
 /* Checks all that a resource stores as Kafka does: each name and value, the limits that broker options set,
  * and contradictions. Returns a Kafka error code. Thread: control. */
-int16_t config_check(const struct metadata_configs *own, const struct broker_options *options,
-                     struct buf *reason);
+enum kafka_error config_check(const struct metadata_configs *own, const struct broker_options *options,
+                              struct buf *reason);
 
 #endif

@@ -422,7 +422,8 @@ bool ack_batches_are_valid(const struct ack_batch *batches, uint32_t count, enum
     return true;
 }
 
-static int16_t check_ack_batch(struct in_flight *flight, uint64_t owner, const struct ack_batch *batch)
+static enum kafka_error check_ack_batch(struct in_flight *flight, uint64_t owner,
+                                        const struct ack_batch *batch)
 {
     if (batch->last >= flight->end)
         return flight->spans.head == NULL ? KAFKA_INVALID_RECORD_STATE : KAFKA_INVALID_REQUEST;
@@ -482,11 +483,11 @@ static void apply_ack_batch(struct in_flight *flight, const struct ack_batch *ba
     }
 }
 
-int16_t in_flight_acknowledge(struct in_flight *flight, uint64_t owner, const struct ack_batch *batches,
-                              uint32_t count, int64_t now_ms)
+enum kafka_error in_flight_acknowledge(struct in_flight *flight, uint64_t owner,
+                                       const struct ack_batch *batches, uint32_t count, int64_t now_ms)
 {
     for (uint32_t i = 0; i < count; i++) {
-        int16_t error = check_ack_batch(flight, owner, &batches[i]);
+        enum kafka_error error = check_ack_batch(flight, owner, &batches[i]);
 
         if (error != KAFKA_NONE)
             return error;

@@ -10,6 +10,7 @@
 #include "broker/core/share/spans/counts.h"
 #include "broker/core/share/spans/span_tree.h"
 #include "broker/core/share/spans/state_batch.h"
+#include "protocol/error_codes.h"
 
 #define BACKOFF_STEPS_MAX   32
 
@@ -112,8 +113,9 @@ bool ack_batches_are_valid(const struct ack_batch *batches, uint32_t count, enum
 /* Applies all of the valid batches or none. Offsets below the start offset are ignored. Returns KAFKA_NONE,
  * INVALID_REQUEST for an offset that was never acquired, or INVALID_RECORD_STATE for one that `owner` does
  * not hold. */
-MUST_CHECK int16_t in_flight_acknowledge(struct in_flight *flight, uint64_t owner,
-                                         const struct ack_batch *batches, uint32_t count, int64_t now_ms);
+MUST_CHECK enum kafka_error in_flight_acknowledge(struct in_flight *flight, uint64_t owner,
+                                                  const struct ack_batch *batches, uint32_t count,
+                                                  int64_t now_ms);
 
 #define ACK_UNDO      (-1) /* for in_flight_acknowledge_held: no worker has got the records */
 #define GROUP_BACKOFF (-1) /* as a delay */

@@ -1,14 +1,14 @@
 #include "broker/services/admin/access/api_acls.h"
 
-#include "broker/services/http/api_read.h"
-#include "broker/services/http/context.h"
-#include "broker/services/http/local_client.h"
 #include "broker/core/metadata/acls.h"
 #include "broker/core/request/env.h"
 #include "broker/core/security/acl/acl_authorizer.h"
 #include "broker/core/security/acl/acl_rules.h"
-#include "common/os/peer_address.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
+#include "broker/services/http/local_client.h"
 #include "common/json/json_writer.h"
+#include "common/os/peer_address.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -195,11 +195,12 @@ static bool lacks_acl_entry(const struct metadata_image *image, const void *acl)
 struct acl_outcome {
     int32_t failed;
     int32_t first; /* the index of the first ACL that has failed */
-    int16_t error;
+    enum kafka_error error;
     struct str text;
 };
 
-static void note_acl_result(struct acl_outcome *outcome, int32_t index, int16_t error, struct str text)
+static void note_acl_result(struct acl_outcome *outcome, int32_t index, enum kafka_error error,
+                            struct str text)
 {
     if (error != KAFKA_NONE && outcome->failed++ == 0)
         *outcome =

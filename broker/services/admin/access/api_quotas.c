@@ -1,8 +1,8 @@
 #include "broker/services/admin/access/api_quotas.h"
 
+#include "broker/core/metadata/quotas.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/local_client.h"
-#include "broker/core/metadata/quotas.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

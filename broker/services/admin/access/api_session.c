@@ -1,9 +1,9 @@
 #include "broker/services/admin/access/api_session.h"
 
+#include "broker/core/request/env.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_login.h"
-#include "broker/core/request/env.h"
 #include "common/json/json_writer.h"
 
 void handle_post_session(struct http_call *call)

@@ -1,9 +1,9 @@
 #include "broker/services/admin/access/api_users.h"
 
-#include "broker/services/http/api_read.h"
-#include "broker/services/http/local_client.h"
 #include "broker/core/metadata/credentials.h"
 #include "broker/core/security/sasl/logins.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/local_client.h"
 #include "common/auth/scram.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
@@ -109,7 +109,7 @@ static bool alter_one_credential(struct http_call *call, const struct user_chang
     struct alter_user_scram_credentials_request request;
     struct alter_user_scram_credentials_response response;
     struct str text;
-    int16_t error;
+    enum kafka_error error;
     bool sent;
 
     message_init(&alter_user_scram_credentials_request_schema, &request);

@@ -1,7 +1,7 @@
 #include "broker/services/admin/console/console.h"
 
-#include "broker/services/http/http_call.h"
 #include "broker/core/options/options.h"
+#include "broker/services/http/http_call.h"
 
 #include <errno.h>
 #include <stdio.h>

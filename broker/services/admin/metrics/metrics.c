@@ -1,5 +1,15 @@
 #include "broker/services/admin/metrics/metrics.h"
 
+#include "broker/core/api/dispatch.h"
+#include "broker/core/coordinator/coordinator.h"
+#include "broker/core/quota/quotas.h"
+#include "broker/core/quota/user_workers.h"
+#include "broker/core/request/env.h"
+#include "broker/core/request/health.h"
+#include "broker/core/request/request_errors.h"
+#include "broker/core/request/session.h"
+#include "broker/core/server/socket_server.h"
+#include "broker/core/txn/txn_snapshot.h"
 #include "broker/services/admin/metrics/metrics_dirs.h"
 #include "broker/services/admin/metrics/metrics_groups.h"
 #include "broker/services/admin/metrics/metrics_leaders.h"
@@ -12,19 +22,9 @@
 #include "broker/services/admin/search/search.h"
 #include "broker/services/admin/stats/health_checks.h"
 #include "broker/services/admin/stats/series.h"
-#include "broker/core/api/dispatch.h"
-#include "broker/core/coordinator/coordinator.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_call.h"
-#include "broker/core/quota/quotas.h"
-#include "broker/core/quota/user_workers.h"
-#include "broker/core/request/env.h"
-#include "broker/core/request/health.h"
-#include "broker/core/request/request_errors.h"
-#include "broker/core/request/session.h"
-#include "broker/core/server/socket_server.h"
-#include "broker/core/txn/txn_snapshot.h"
 #include "common/text/prometheus.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -214,7 +214,7 @@ static void write_errors(struct buf *to)
     metric_family(to, "penstock_request_errors_total", "counter",
                   "Responses with this error. The class says whether the broker or the client is at fault.");
     for (unsigned i = 0; i < row_count; i++) {
-        for (int16_t error = -1; strcmp(kafka_error_name(error), "UNKNOWN") != 0; error++) {
+        for (enum kafka_error error = -1; strcmp(kafka_error_name(error), "UNKNOWN") != 0; error++) {
             uint64_t count = request_errors_count(rows[i].key, error);
 
             if (count == 0)

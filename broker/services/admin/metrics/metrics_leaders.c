@@ -1,8 +1,8 @@
 #include "broker/services/admin/metrics/metrics_leaders.h"
 
-#include "broker/services/admin/stats/replica_facts.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/env.h"
+#include "broker/services/admin/stats/replica_facts.h"
 #include "common/text/prometheus.h"
 
 enum leader_metric { LEADER, IS_PREFERRED, REPLICAS, IN_SYNC, IS_UNDER_REPLICATED, LEADER_METRIC_COUNT };

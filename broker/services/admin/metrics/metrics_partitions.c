@@ -1,12 +1,12 @@
 #include "broker/services/admin/metrics/metrics_partitions.h"
 
-#include "broker/services/http/context.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
 #include "broker/core/request/store_health.h"
+#include "broker/services/http/context.h"
 #include "common/text/prometheus.h"
 
 #include <stdlib.h>
@@ -43,7 +43,8 @@ static void snapshot_one_partition(const struct api_env *api, struct seen_partit
     struct partition *partition;
     struct log_summary log;
 
-    if (partition_table_find(api->partition_table, metadata_topic_name(seen->topic), seen->index, &partition) != PST_OK)
+    if (partition_table_find(api->partition_table, metadata_topic_name(seen->topic), seen->index,
+                             &partition) != PST_OK)
         return;
     seen->written_bytes = (int64_t)atomic_load_explicit(&partition->written_bytes, memory_order_relaxed);
     seen->read_bytes = (int64_t)atomic_load_explicit(&partition->read_bytes, memory_order_relaxed);

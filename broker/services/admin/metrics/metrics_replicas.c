@@ -1,15 +1,15 @@
 #include "broker/services/admin/metrics/metrics_replicas.h"
 
-#include "broker/services/admin/stats/replica_facts.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/isr_counts.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/peers/peers.h"
 #include "broker/core/replication/limits.h"
 #include "broker/core/request/env.h"
+#include "broker/services/admin/stats/replica_facts.h"
 #include "common/text/prometheus.h"
 #include "protocol/error_codes.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 

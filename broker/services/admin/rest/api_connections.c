@@ -1,13 +1,13 @@
 #include "broker/services/admin/rest/api_connections.h"
 
-#include "broker/services/http/api_read.h"
-#include "broker/services/http/context.h"
 #include "broker/core/net/conn.h"
 #include "broker/core/request/session.h"
 #include "broker/core/security/audit.h"
 #include "broker/core/server/socket_server.h"
-#include "common/os/completion.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
 #include "common/json/json_writer.h"
+#include "common/os/completion.h"
 
 #include <inttypes.h>
 

@@ -1,14 +1,14 @@
 /* /api/v1/dirs: the log directories with their topics, and the object store. */
-#include "broker/services/admin/rest/api_overview.h"
-#include "broker/services/admin/stats/topic_facts.h"
-#include "broker/services/http/api_read.h"
-#include "broker/services/http/context.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/request/env.h"
 #include "broker/core/request/store_health.h"
+#include "broker/services/admin/rest/api_overview.h"
+#include "broker/services/admin/stats/topic_facts.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
 #include "common/json/json_writer.h"
 
 #define TOPICS_SHOWN 20

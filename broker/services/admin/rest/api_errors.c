@@ -1,13 +1,13 @@
 #include "broker/services/admin/rest/api_errors.h"
 
-#include "broker/services/http/api_read.h"
 #include "broker/core/request/failed_requests.h"
 #include "broker/core/request/request_errors.h"
+#include "broker/services/http/api_read.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-static void put_failure_kind(struct buf *to, int16_t api_key, int16_t error)
+static void put_failure_kind(struct buf *to, int16_t api_key, enum kafka_error error)
 {
     json_put_text(to, "request", str_of(api_find(api_key)->name));
     json_put_text(to, "error", str_of(kafka_error_name(error)));
@@ -35,7 +35,7 @@ static void put_failure_totals(struct buf *to)
 {
     json_open(to, "totals", '[');
     for (int16_t key = 0; key < (int)REQUEST_KEYS; key++) {
-        for (int16_t error = -1; error <= REQUEST_ERROR_MAX; error++) {
+        for (enum kafka_error error = -1; error <= REQUEST_ERROR_MAX; error++) {
             uint64_t count = request_errors_count(key, error);
 
             if (count == 0)

@@ -1,6 +1,9 @@
 /* Asks each partition's leader for the offsets, and then reads those records as a consumer would. */
 #include "broker/services/admin/rest/api_find.h"
 
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/options/options.h"
+#include "broker/core/request/env.h"
 #include "broker/services/admin/rest/api_topics.h"
 #include "broker/services/admin/search/record_display.h"
 #include "broker/services/admin/search/record_json.h"
@@ -9,9 +12,6 @@
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
 #include "broker/services/http/other_brokers.h"
-#include "broker/core/metadata/configs/extra_configs.h"
-#include "broker/core/options/options.h"
-#include "broker/core/request/env.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -42,7 +42,7 @@ struct find {
     int64_t offset;
     int64_t partition_end;
     int32_t left_out;
-    int16_t first_error;
+    enum kafka_error first_error;
 };
 
 /* ---- the parameters ---- */
@@ -98,7 +98,8 @@ static bool read_find_position(struct find *find)
 /* ---- the records ---- */
 
 /* Returns a Kafka error code. */
-static int16_t find_at_leader(const struct find *find, struct list_offsets_response_partition_response *ret)
+static enum kafka_error find_at_leader(const struct find *find,
+                                       struct list_offsets_response_partition_response *ret)
 {
     int32_t leader = find->topic->partitions[find->partition]->leader;
     struct list_offsets_request_partition partition;
@@ -210,7 +211,7 @@ static bool put_next_finds(struct find *find, const int64_t **next, const int64_
 static void continue_find(struct find *find)
 {
     struct list_offsets_response_partition_response found;
-    int16_t error = find_at_leader(find, &found);
+    enum kafka_error error = find_at_leader(find, &found);
 
     if (error == KAFKA_NONE && found.found_offsets_count > 0) {
         const int64_t *next = found.found_offsets, *end = next + found.found_offsets_count;

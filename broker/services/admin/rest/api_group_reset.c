@@ -3,6 +3,8 @@
  * A reset takes two requests. The first returns a plan. The second repeats the first with the plan's
  * digest, and changes nothing if the group has committed in between. The digest leaves out the partitions'
  * end offsets, which never stand still on a busy topic. */
+#include "broker/core/metadata/image/image.h"
+#include "broker/core/request/env.h"
 #include "broker/services/admin/rest/api_groups.h"
 #include "broker/services/admin/rest/group_offsets.h"
 #include "broker/services/admin/rest/group_view.h"
@@ -12,10 +14,8 @@
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
-#include "broker/core/metadata/image/image.h"
-#include "broker/core/request/env.h"
-#include "common/minmax.h"
 #include "common/json/json_writer.h"
+#include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/offset_reset.h"
@@ -436,7 +436,7 @@ void handle_delete_group_offsets(struct http_call *call)
     struct offset_delete_request request;
     struct offset_delete_response response;
     struct group_lag lags;
-    int16_t error;
+    enum kafka_error error;
 
     message_init(&offset_delete_request_topic_schema, &topic);
     if (!api_body_text(call, "topic", "\"topic\" must name the topic whose offsets to delete", &topic.name) ||

@@ -1,5 +1,6 @@
 #include "broker/services/admin/rest/api_groups.h"
 
+#include "broker/core/request/env.h"
 #include "broker/services/admin/rest/group_offsets.h"
 #include "broker/services/admin/rest/group_view.h"
 #include "broker/services/admin/stats/lag_series.h"
@@ -7,7 +8,6 @@
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
-#include "broker/core/request/env.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

@@ -1,18 +1,18 @@
 #include "broker/services/admin/rest/api_partitions.h"
 
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/metadata/image/image.h"
+#include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/core/request/env.h"
 #include "broker/services/admin/rest/api_replicas.h"
 #include "broker/services/admin/rest/api_topics.h"
 #include "broker/services/admin/stats/remote_logs.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
-#include "broker/core/log/files/log_dir.h"
-#include "broker/core/metadata/image/image.h"
-#include "broker/core/partition/partition_log.h"
-#include "broker/core/partition/partition_table.h"
-#include "broker/core/request/env.h"
-#include "common/minmax.h"
 #include "common/json/json_writer.h"
+#include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -97,7 +97,8 @@ static void put_partition_facts(struct http_call *call, const struct metadata_im
 
     json_open(&call->response_body, NULL, '{');
     json_put_number(&call->response_body, "partition", index);
-    if (partition_table_find(call->admin->api->partition_table, metadata_topic_name(topic), index, &partition) == PST_OK &&
+    if (partition_table_find(call->admin->api->partition_table, metadata_topic_name(topic), index,
+                             &partition) == PST_OK &&
         partition_summarize_log(partition, &log)) {
         put_log(&call->response_body, partition, &log, clock_wall_ms(call->admin->api->clock),
                 api_may_cluster(call, ACL_DESCRIBE));

@@ -1,16 +1,16 @@
 #include "broker/services/admin/rest/api_record.h"
 
+#include "broker/core/options/options.h"
+#include "broker/core/partition/chunk_wait.h"
+#include "broker/core/request/env.h"
 #include "broker/services/admin/search/readable.h"
 #include "broker/services/admin/search/record_json.h"
 #include "broker/services/admin/search/record_scan.h"
 #include "broker/services/admin/stats/store_wait.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
-#include "broker/core/options/options.h"
-#include "broker/core/partition/chunk_wait.h"
-#include "broker/core/request/env.h"
-#include "common/minmax.h"
 #include "common/json/json_writer.h"
+#include "common/minmax.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,8 @@
 #include "broker/services/admin/rest/api_records.h"
 
+#include "broker/core/metadata/image/image.h"
+#include "broker/core/options/options.h"
+#include "broker/core/request/env.h"
 #include "broker/services/admin/rest/api_topics.h"
 #include "broker/services/admin/search/bookmarks.h"
 #include "broker/services/admin/search/readable.h"
@@ -7,9 +10,6 @@
 #include "broker/services/admin/stats/store_wait.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
-#include "broker/core/metadata/image/image.h"
-#include "broker/core/options/options.h"
-#include "broker/core/request/env.h"
 #include "common/minmax.h"
 
 #define VALUE_BYTES     4096

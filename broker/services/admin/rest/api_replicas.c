@@ -1,12 +1,12 @@
 #include "broker/services/admin/rest/api_replicas.h"
 
-#include "broker/services/admin/stats/replica_facts.h"
-#include "broker/services/http/api_read.h"
-#include "broker/services/http/context.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
+#include "broker/services/admin/stats/replica_facts.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
 #include "common/json/json_writer.h"
 
 #define LOST_DIRECTORY 2

@@ -2,8 +2,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_REST_API_REPLICAS_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_REST_API_REPLICAS_H
 
-#include "broker/services/http/http_call.h"
 #include "broker/core/metadata/image/image.h"
+#include "broker/services/http/http_call.h"
 
 /* Writes the fields "leader", "replicas", "isr", "adding" and "removing" into an open JSON object. */
 void put_replicas(struct http_call *call, const struct metadata_image *image,

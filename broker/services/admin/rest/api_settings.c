@@ -1,20 +1,20 @@
 #include "broker/services/admin/rest/api_settings.h"
 
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/options/options.h"
+#include "broker/core/request/env.h"
 #include "broker/services/admin/rest/retention_plan.h"
 #include "broker/services/admin/rest/topic_defaults.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
-#include "broker/core/metadata/configs/extra_configs.h"
-#include "broker/core/options/options.h"
-#include "broker/core/request/env.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
+#include "broker/core/peers/in_cluster.h"
 #include "msg/describe_configs.h"
 #include "msg/incremental_alter_configs.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

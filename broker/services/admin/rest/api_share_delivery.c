@@ -1,11 +1,11 @@
 #include "broker/services/admin/rest/api_share_delivery.h"
 
 #include "broker/core/group/core/share_config.h"
-#include "broker/services/http/api_read.h"
-#include "broker/services/http/context.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/request/env.h"
 #include "broker/core/share/share_stats.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
 #include "common/json/json_writer.h"
 #include "protocol/error_codes.h"
 
@@ -38,7 +38,7 @@ static void put_share_rules(struct http_call *call, const struct metadata_image 
 
 static void put_delivered_partition(struct buf *to, const struct share_partition_stats *partition)
 {
-    int16_t error = partition->dead_letter_error;
+    enum kafka_error error = partition->dead_letter_error;
 
     json_open(to, NULL, '{');
     json_put_text(to, "topic", partition->topic);

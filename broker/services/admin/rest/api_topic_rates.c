@@ -2,14 +2,14 @@
  * survive restarts, and every broker of a cluster gives the same answer. */
 #include "broker/services/admin/rest/api_topic_rates.h"
 
+#include "broker/core/request/env.h"
 #include "broker/services/admin/rest/api_topics.h"
 #include "broker/services/admin/stats/group_lag.h"
 #include "broker/services/admin/stats/topic_facts.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
-#include "broker/core/request/env.h"
-#include "common/minmax.h"
 #include "common/json/json_writer.h"
+#include "common/minmax.h"
 
 #include <math.h>
 
@@ -31,8 +31,8 @@ struct rate_grid {
 static int64_t offset_for_rate(const struct api_env *env, const struct partition_lag *range, int64_t time_ms,
                                int64_t *wait_us)
 {
-    int64_t offset =
-        topic_offset_at(env->partition_table, range->topic, range->partition, time_ms, range->offsets.end, wait_us);
+    int64_t offset = topic_offset_at(env->partition_table, range->topic, range->partition, time_ms,
+                                     range->offsets.end, wait_us);
 
     return offset < 0 ? UNKNOWN_OFFSET : offset;
 }

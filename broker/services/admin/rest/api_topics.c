@@ -1,14 +1,14 @@
 #include "broker/services/admin/rest/api_topics.h"
 
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/request/env.h"
+#include "broker/core/security/authorizer.h"
 #include "broker/services/admin/rest/topic_relay.h"
 #include "broker/services/admin/stats/remote_logs.h"
 #include "broker/services/admin/stats/series.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
-#include "broker/core/metadata/metadata.h"
-#include "broker/core/request/env.h"
-#include "broker/core/security/authorizer.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -297,7 +297,7 @@ static bool read_topic_to_make(struct http_call *call, struct create_topics_requ
     return true;
 }
 
-static const char *wrong_field_of(int16_t error)
+static const char *wrong_field_of(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_INVALID_TOPIC_EXCEPTION:

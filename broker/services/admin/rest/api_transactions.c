@@ -2,14 +2,14 @@
 #include "broker/services/admin/rest/api_transactions.h"
 
 #include "broker/core/coordinator/coordinator.h"
-#include "broker/services/http/api_read.h"
-#include "broker/services/http/context.h"
-#include "broker/services/http/local_client.h"
-#include "broker/services/http/other_brokers.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/request/env.h"
 #include "broker/core/security/audit.h"
 #include "broker/core/txn/table.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
+#include "broker/services/http/local_client.h"
+#include "broker/services/http/other_brokers.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -170,7 +170,7 @@ struct txn_abort {
 };
 
 /* Returns a Kafka error code. */
-static int16_t describe_aborted_txn(const struct txn_abort *job, described_txn *ret)
+static enum kafka_error describe_aborted_txn(const struct txn_abort *job, described_txn *ret)
 {
     struct str id = job->id;
     const struct describe_transactions_request request = {.transactional_ids = &id,
@@ -185,7 +185,7 @@ static int16_t describe_aborted_txn(const struct txn_abort *job, described_txn *
     return ret->error_code;
 }
 
-static void refuse_txn_abort(const struct txn_abort *job, int16_t error)
+static void refuse_txn_abort(const struct txn_abort *job, enum kafka_error error)
 {
     if (error == KAFKA_TRANSACTIONAL_ID_NOT_FOUND)
         http_problem(job->call, 404, kafka_error_name(error), NULL, "there is no transactional id '%.*s'",
@@ -203,7 +203,7 @@ static bool find_txn_to_abort(struct txn_abort *job, int64_t started_ms, describ
     const struct metadata_image *image = api_image(job->call);
     const struct metadata_topic *topic =
         image == NULL ? NULL : metadata_topic_find(image, STR_LITERAL(TXN_TOPIC));
-    int16_t error = KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
+    enum kafka_error error = KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
 
     if (image == NULL)
         return false;

@@ -2,12 +2,12 @@
 
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/group_snapshot.h"
+#include "broker/core/request/env.h"
+#include "broker/core/request/peer_calls.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
 #include "broker/services/http/other_brokers.h"
-#include "broker/core/request/env.h"
-#include "broker/core/request/peer_calls.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -3,6 +3,7 @@
 #define PENSTOCK_BROKER_SERVICES_ADMIN_REST_GROUP_VIEW_H
 
 #include "broker/services/http/http_call.h"
+#include "protocol/error_codes.h"
 
 struct member_part {
     struct str topic;
@@ -27,7 +28,7 @@ struct group_view {
     struct str name;
     struct str protocol; /* "classic", "consumer" or "share" */
     struct str state;    /* Kafka's name: "Stable", "Empty", ... */
-    int16_t error;
+    enum kafka_error error;
     struct str error_text;
     struct member_view *members;
     int32_t member_count;

@@ -1,10 +1,10 @@
 #include "broker/services/admin/rest/retention_plan.h"
 
-#include "broker/services/admin/stats/topic_facts.h"
-#include "broker/services/http/context.h"
 #include "broker/core/metadata/configs/config_rows.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/env.h"
+#include "broker/services/admin/stats/topic_facts.h"
+#include "broker/services/http/context.h"
 #include "common/json/json_writer.h"
 
 #include <stdio.h>

@@ -1,9 +1,9 @@
 #include "broker/services/admin/rest/share_offsets.h"
 
-#include "broker/services/http/api_read.h"
-#include "broker/services/http/local_client.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/share/state_call.h"
+#include "broker/services/http/api_read.h"
+#include "broker/services/http/local_client.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -65,7 +65,7 @@ bool share_offsets_set(struct http_call *call, struct str group, const struct pa
     struct alter_share_group_offsets_request request = {
         .group_id = group, .topics = arena_array(call->arena, (size_t)count, sizeof *request.topics)};
     struct alter_share_group_offsets_response response;
-    int16_t error;
+    enum kafka_error error;
 
     if (wanted == NULL || request.topics == NULL) {
         api_no_memory(call);
@@ -94,7 +94,7 @@ bool share_offsets_delete(struct http_call *call, struct str group, struct str t
     struct delete_share_group_offsets_request_topic wanted = {topic};
     const struct delete_share_group_offsets_request request = {group, &wanted, 1};
     struct delete_share_group_offsets_response response;
-    int16_t error;
+    enum kafka_error error;
 
     if (!local_client_send_or_fail(call, API_DELETE_SHARE_GROUP_OFFSETS, 0, &request, &response))
         return false;

@@ -1,11 +1,11 @@
 #include "broker/services/admin/rest/topic_defaults.h"
 
 #include "broker/core/api/admin/config_entries.h"
-#include "broker/services/http/context.h"
-#include "broker/services/http/http_call.h"
 #include "broker/core/metadata/configs/config_rows.h"
 #include "broker/core/options/options.h"
 #include "broker/core/request/env.h"
+#include "broker/services/http/context.h"
+#include "broker/services/http/http_call.h"
 #include "common/os/workers.h"
 
 #define TEXT_BYTES_MAX 65536

@@ -1,13 +1,13 @@
 #include "broker/services/admin/rest/topic_relay.h"
 
+#include "broker/core/metadata/configs/topic_links.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/services/admin/stats/delivery_state.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_call.h"
-#include "broker/core/metadata/configs/topic_links.h"
 #include "broker/services/relay/problems.h"
 #include "broker/services/relay/relay.h"
 #include "common/json/json_writer.h"
-#include "broker/core/peers/in_cluster.h"
 
 #include <stdlib.h>
 

@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_NEW_PART_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_NEW_PART_H
 
-#include "protocol/decode/encoder.h"
 #include "common/json/json_reader.h"
+#include "protocol/decode/encoder.h"
 
 struct http_call;
 

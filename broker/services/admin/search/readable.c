@@ -1,10 +1,10 @@
 #include "broker/services/admin/search/readable.h"
 
-#include "broker/services/admin/stats/topic_facts.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
 #include "broker/core/request/leader_offsets.h"
+#include "broker/services/admin/stats/topic_facts.h"
 
 #define NOT_ANSWERED (-2)
 

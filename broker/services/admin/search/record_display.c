@@ -1,10 +1,10 @@
 #include "broker/services/admin/search/record_display.h"
 
-#include "common/json/emit.h"
+#include "broker/core/options/options.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
-#include "broker/core/options/options.h"
 #include "broker/services/schemas/rest/schema_source.h"
+#include "common/json/emit.h"
 
 static bool read_part_format(struct http_call *call, const char *name, enum decode_format *ret)
 {

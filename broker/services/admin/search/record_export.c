@@ -2,9 +2,9 @@
 
 #include "common/json/emit.h"
 #include "common/json/json_scan.h"
+#include "common/json/json_writer.h"
 #include "protocol/decode/decoded_line.h"
 #include "protocol/decode/header_value.h"
-#include "common/json/json_writer.h"
 
 #include <inttypes.h>
 #include <stdio.h>

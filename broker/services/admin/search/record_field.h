@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_FIELD_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_FIELD_H
 
-#include "protocol/decode/decoder.h"
 #include "common/json/json_path.h"
+#include "protocol/decode/decoder.h"
 
 enum field_source {
     FIELD_OF_KEY = RECORD_KEY,

@@ -1,7 +1,7 @@
 #include "broker/services/admin/search/record_filter.h"
 
-#include "common/json/json_scan.h"
 #include "common/json/json_reader.h"
+#include "common/json/json_scan.h"
 
 #include <stdio.h>
 

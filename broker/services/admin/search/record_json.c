@@ -1,8 +1,8 @@
 #include "broker/services/admin/search/record_json.h"
 
 #include "common/json/emit.h"
-#include "protocol/decode/header_value.h"
 #include "common/json/json_writer.h"
+#include "protocol/decode/header_value.h"
 
 #define SCHEMA_ID_BYTES 5u
 #define FIELD_BYTES_MAX 1024u

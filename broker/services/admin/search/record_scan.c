@@ -1,13 +1,13 @@
 #include "broker/services/admin/search/record_scan.h"
 
-#include "broker/services/admin/search/readable.h"
-#include "broker/services/admin/stats/store_wait.h"
-#include "broker/services/http/http_path.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/chunk_wait.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
 #include "broker/core/request/leader_fetch.h"
+#include "broker/services/admin/search/readable.h"
+#include "broker/services/admin/stats/store_wait.h"
+#include "broker/services/http/http_path.h"
 
 bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncommitted)
 {

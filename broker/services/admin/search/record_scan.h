@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_SCAN_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_SCAN_H
 
-#include "broker/services/admin/search/slice_read.h"
 #include "broker/core/partition/batch_reader.h"
+#include "broker/services/admin/search/slice_read.h"
 
 enum batch_state {
     BATCH_COMMITTED, /* also batches outside transactions */

@@ -1,14 +1,14 @@
 #include "broker/services/admin/search/search.h"
 
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/options/options.h"
+#include "broker/core/request/env.h"
 #include "broker/services/admin/search/bookmarks.h"
 #include "broker/services/admin/search/record_json.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
-#include "broker/core/metadata/metadata.h"
-#include "broker/core/options/options.h"
-#include "broker/core/request/env.h"
-#include "common/os/thread.h"
 #include "common/json/json_writer.h"
+#include "common/os/thread.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 #include "broker/services/admin/stats/group_lag.h"
 
-#include "broker/services/admin/stats/record_age.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
+#include "broker/services/admin/stats/record_age.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -48,7 +48,8 @@ bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *
     return true;
 }
 
-void partition_lag_set_share(struct partition_lag *entry, int16_t error, int64_t start_offset, int64_t lag)
+void partition_lag_set_share(struct partition_lag *entry, enum kafka_error error, int64_t start_offset,
+                             int64_t lag)
 {
     entry->offsets.committed = error == KAFKA_NONE ? start_offset : -1;
     entry->has_share_lag = error != KAFKA_NONE || start_offset >= 0;
@@ -67,8 +68,8 @@ static void measure_partition_range(struct partition_lag *entry, struct leader_o
     is_remote =
         leader_offsets_want(offsets, entry->topic, entry->partition, TIME_EARLIEST, &entry->offsets.start) &&
         leader_offsets_want(offsets, entry->topic, entry->partition, TIME_LATEST, &entry->offsets.end);
-    if (is_remote ||
-        partition_table_find(offsets->api->partition_table, entry->topic, entry->partition, &partition) != PST_OK)
+    if (is_remote || partition_table_find(offsets->api->partition_table, entry->topic, entry->partition,
+                                          &partition) != PST_OK)
         return;
     if (partition_summarize_log(partition, &log)) {
         entry->offsets.start = log.offsets.start;

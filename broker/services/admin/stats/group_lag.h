@@ -8,6 +8,7 @@
 #include "broker/core/group/core/partition_set.h"
 #include "broker/core/request/leader_offsets.h"
 #include "protocol/consumer_lag.h"
+#include "protocol/error_codes.h"
 
 #define AGES_US_MAX 1000000 /* time per response for reading markers, and again for reading ages */
 
@@ -25,7 +26,7 @@ struct partition_lag {
 struct group_lag {
     struct partition_lag *at;
     int32_t count;
-    int16_t error; /* a Kafka error code: the user is not authorized, or the group does not exist */
+    enum kafka_error error; /* a Kafka error code: the user is not authorized, or the group does not exist */
     bool is_share;
     struct lag_total total;
 };
@@ -35,7 +36,8 @@ struct group_lag {
 bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *assigned,
                             const struct metadata_image *image, struct arena *arena);
 /* Sets a share group's position from the partition's result in DescribeShareGroupOffsets. */
-void partition_lag_set_share(struct partition_lag *entry, int16_t error, int64_t start_offset, int64_t lag);
+void partition_lag_set_share(struct partition_lag *entry, enum kafka_error error, int64_t start_offset,
+                             int64_t lag);
 /* Looks up the range of each partition. The ranges are complete after leader_offsets_end. */
 void group_lag_measure(struct group_lag *lags, struct leader_offsets *offsets);
 /* Then sets `has_only_markers` and `total`. After deadline_us (monotonic) it reads no more logs, and

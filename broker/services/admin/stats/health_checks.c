@@ -1,6 +1,5 @@
 #include "broker/services/admin/stats/health_checks.h"
 
-#include "broker/services/admin/stats/series.h"
 #include "broker/core/api/admin/node_health.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/image/image.h"
@@ -12,12 +11,13 @@
 #include "broker/core/request/health.h"
 #include "broker/core/request/peer_calls.h"
 #include "broker/core/request/store_health.h"
+#include "broker/services/admin/stats/series.h"
 #include "common/text/prometheus.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-#include "msg/describe_log_dirs.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/describe_log_dirs.h"
 
 #define FAILING_STEPS       6 /* consecutive samples with failed requests */
 #define HEALTH_DIRS_VERSION 4 /* the first with the free space */

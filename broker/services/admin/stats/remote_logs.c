@@ -7,8 +7,8 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-#include "msg/describe_log_dirs.h"
 #include "broker/core/peers/in_cluster.h"
+#include "msg/describe_log_dirs.h"
 
 #define DIRS_VERSION 3 /* the first with a top-level error */
 

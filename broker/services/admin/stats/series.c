@@ -1,18 +1,18 @@
 #include "broker/services/admin/stats/series.h"
 
-#include "broker/services/admin/stats/disks.h"
-#include "broker/services/admin/stats/lag_series.h"
-#include "broker/services/admin/stats/topic_facts.h"
-#include "broker/services/http/context.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/env.h"
 #include "broker/core/request/request_errors.h"
 #include "broker/core/request/session.h"
 #include "broker/core/server/socket_server.h"
-#include "common/os/ticker.h"
+#include "broker/services/admin/stats/disks.h"
+#include "broker/services/admin/stats/lag_series.h"
+#include "broker/services/admin/stats/topic_facts.h"
+#include "broker/services/http/context.h"
 #include "common/hashmap.h"
 #include "common/meter/histogram.h"
+#include "common/os/ticker.h"
 #include "protocol/api.h"
 
 #include <math.h>

@@ -1,7 +1,7 @@
 #include "broker/services/admin/stats/topic_facts.h"
 
-#include "broker/services/admin/stats/store_wait.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/services/admin/stats/store_wait.h"
 #include "common/minmax.h"
 
 int32_t topic_each_log(struct partition_table *partition_table, const struct metadata_topic *topic,
@@ -77,7 +77,8 @@ static void take_config(void *arg, struct partition *partition, const struct log
         found->found = partition_log_config(partition, found->config);
 }
 
-bool topic_log_config(struct partition_table *partition_table, const struct metadata_topic *topic, struct log_config *ret)
+bool topic_log_config(struct partition_table *partition_table, const struct metadata_topic *topic,
+                      struct log_config *ret)
 {
     struct found_config found = {.config = ret};
 
@@ -85,8 +86,8 @@ bool topic_log_config(struct partition_table *partition_table, const struct meta
     return found.found;
 }
 
-int64_t topic_offset_at(struct partition_table *partition_table, struct str topic, int32_t index, int64_t time_ms,
-                        int64_t end_offset, int64_t *wait_us)
+int64_t topic_offset_at(struct partition_table *partition_table, struct str topic, int32_t index,
+                        int64_t time_ms, int64_t end_offset, int64_t *wait_us)
 {
     struct partition *partition;
     enum pst_status status;

@@ -24,11 +24,12 @@ struct topic_facts topic_facts(struct partition_table *partition_table, const st
 /* Returns the topic's newest record timestamp, or -1 if there is none. */
 int64_t topic_written_ms(struct partition_table *partition_table, const struct metadata_topic *topic);
 /* Gets the log settings in effect. Returns false if no partition has a local log. */
-bool topic_log_config(struct partition_table *partition_table, const struct metadata_topic *topic, struct log_config *ret);
+bool topic_log_config(struct partition_table *partition_table, const struct metadata_topic *topic,
+                      struct log_config *ret);
 
 /* Returns the offset of the first record at or after time_ms, or end_offset if there is none below that.
  * Returns -1 if the search fails. Reads from disk, and passes wait_us to store_wait. */
-int64_t topic_offset_at(struct partition_table *partition_table, struct str topic, int32_t partition, int64_t time_ms,
-                        int64_t end_offset, int64_t *wait_us);
+int64_t topic_offset_at(struct partition_table *partition_table, struct str topic, int32_t partition,
+                        int64_t time_ms, int64_t end_offset, int64_t *wait_us);
 
 #endif

@@ -1,7 +1,7 @@
 #include "broker/services/schemas/rest/schema_lookups.h"
 
-#include "common/json/json_scan.h"
 #include "broker/services/http/api_read.h"
+#include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
 
 #include <stdlib.h>

@@ -1,16 +1,16 @@
 #include "broker/services/schemas/rest/schema_routes.h"
 
-#include "common/json/json_scan.h"
+#include "broker/core/options/options.h"
+#include "broker/core/request/env.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
-#include "broker/core/options/options.h"
 #include "broker/services/schemas/rest/schema_deletion.h"
 #include "broker/services/schemas/rest/schema_lookups.h"
 #include "broker/services/schemas/rest/schema_register.h"
 #include "broker/services/schemas/rest/schema_run.h"
 #include "broker/services/schemas/rest/schema_settings.h"
-#include "broker/core/request/env.h"
 #include "common/json/json_escape.h"
+#include "common/json/json_scan.h"
 
 #define LONG_WAIT_US 100000
 

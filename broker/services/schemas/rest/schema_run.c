@@ -1,13 +1,13 @@
 #include "broker/services/schemas/rest/schema_run.h"
 
-#include "broker/services/http/context.h"
-#include "broker/services/http/http_quota.h"
 #include "broker/core/options/options.h"
-#include "broker/services/schemas/schema_store.h"
-#include "broker/services/schemas/schema_topic.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/health.h"
 #include "broker/core/security/audit.h"
+#include "broker/services/http/context.h"
+#include "broker/services/http/http_quota.h"
+#include "broker/services/schemas/schema_store.h"
+#include "broker/services/schemas/schema_topic.h"
 #include "common/json/json_escape.h"
 #include "protocol/error_codes.h"
 
@@ -47,7 +47,7 @@ static bool has_schema_change(const struct schema_call *call)
     return call->error == SR_OK && (call->records.builder != NULL || call->records.status != PST_OK);
 }
 
-static void fail_for_schema_store(struct schema_call *call, int16_t error)
+static void fail_for_schema_store(struct schema_call *call, enum kafka_error error)
 {
     const char *name = kafka_error_name(error);
 
@@ -111,11 +111,11 @@ static bool allows_schema_change(struct schema_call *call)
     return flaw == NULL || schema_fail(call, SR_STORE_FAILED, "The topic _schemas %s.", flaw);
 }
 
-static int16_t admit_schema_change(struct schema_call *call)
+static enum kafka_error admit_schema_change(struct schema_call *call)
 {
     const struct api_env *api = env_of_schema_call(call);
     bool is_owned;
-    int16_t error;
+    enum kafka_error error;
 
     if (!allows_schema_change(call))
         return KAFKA_NONE;
@@ -129,9 +129,9 @@ static int16_t admit_schema_change(struct schema_call *call)
 }
 
 /* After most errors the records may be in the log, and a second deletion could take another version. */
-static int16_t append_schema_change(struct schema_call *call, struct schema_store *store)
+static enum kafka_error append_schema_change(struct schema_call *call, struct schema_store *store)
 {
-    int16_t error = schema_log_append(&store->log, call->state, &call->records);
+    enum kafka_error error = schema_log_append(&store->log, call->state, &call->records);
     struct audit_text subject;
 
     if (error == KAFKA_OFFSET_OUT_OF_RANGE)
@@ -149,11 +149,11 @@ static int16_t append_schema_change(struct schema_call *call, struct schema_stor
 }
 
 /* The first run has done the slow work, so a second one holds up the other changes only briefly. */
-static int16_t commit_in_turn(struct schema_call *call, const struct schema_operation *operation,
-                              struct schema_store *store)
+static enum kafka_error commit_in_turn(struct schema_call *call, const struct schema_operation *operation,
+                                       struct schema_store *store)
 {
     struct schema_state *state;
-    int16_t error = schema_store_read(store, schema_call_now_us(call), &state);
+    enum kafka_error error = schema_store_read(store, schema_call_now_us(call), &state);
 
     if (error == KAFKA_NONE && state != call->state)
         run_on_schema_state(call, operation, schema_state_hold(state));
@@ -167,10 +167,11 @@ static int16_t commit_in_turn(struct schema_call *call, const struct schema_oper
     return allows_schema_change(call) ? append_schema_change(call, store) : KAFKA_NONE;
 }
 
-static int16_t commit_schema_change(struct schema_call *call, const struct schema_operation *operation,
-                                    struct schema_store *store)
+static enum kafka_error commit_schema_change(struct schema_call *call,
+                                             const struct schema_operation *operation,
+                                             struct schema_store *store)
 {
-    int16_t error = admit_schema_change(call);
+    enum kafka_error error = admit_schema_change(call);
     struct schema_state *state = NULL;
 
     if (error != KAFKA_NONE || call->error != SR_OK)
@@ -199,10 +200,11 @@ static bool names_fixed_version(const struct schema_call *call, const struct sch
 
 /* Requests queue for the threads, so their waits for a stalled disk would add up. One that has no time left
  * therefore shares the timeout of another. */
-static int16_t commit_unless_overdue(struct schema_call *call, const struct schema_operation *operation,
-                                     struct schema_store *store)
+static enum kafka_error commit_unless_overdue(struct schema_call *call,
+                                              const struct schema_operation *operation,
+                                              struct schema_store *store)
 {
-    int16_t error;
+    enum kafka_error error;
 
     if (store->timed_out_us - call->begun_us > RETRIES_US)
         return KAFKA_REQUEST_TIMED_OUT;
@@ -212,12 +214,12 @@ static int16_t commit_unless_overdue(struct schema_call *call, const struct sche
     return error;
 }
 
-static int16_t attempt_schema_operation(struct schema_call *call, const struct schema_operation *operation,
-                                        int64_t since_us)
+static enum kafka_error attempt_schema_operation(struct schema_call *call,
+                                                 const struct schema_operation *operation, int64_t since_us)
 {
     struct schema_store *store = env_of_schema_call(call)->schema_store;
     struct schema_state *state;
-    int16_t error = schema_store_read(store, since_us, &state);
+    enum kafka_error error = schema_store_read(store, since_us, &state);
 
     if (error != KAFKA_NONE && !names_fixed_version(call, operation)) {
         schema_state_release(state);
@@ -228,7 +230,7 @@ static int16_t attempt_schema_operation(struct schema_call *call, const struct s
     return has_schema_change(call) ? commit_unless_overdue(call, operation, store) : KAFKA_NONE;
 }
 
-static bool pause_for_schema_retry(const struct schema_call *call, int16_t error)
+static bool pause_for_schema_retry(const struct schema_call *call, enum kafka_error error)
 {
     bool is_conflict = error == KAFKA_OFFSET_OUT_OF_RANGE;
 
@@ -242,7 +244,7 @@ static bool pause_for_schema_retry(const struct schema_call *call, int16_t error
 
 static void run_on_current_schemas(struct schema_call *call, const struct schema_operation *operation)
 {
-    int16_t error = attempt_schema_operation(call, operation, call->begun_us);
+    enum kafka_error error = attempt_schema_operation(call, operation, call->begun_us);
 
     while (error != KAFKA_NONE && pause_for_schema_retry(call, error))
         error = attempt_schema_operation(call, operation, schema_call_now_us(call));

@@ -1,10 +1,10 @@
 #include "broker/services/schemas/rest/schema_source.h"
 
-#include "protocol/decode/schema_cache.h"
-#include "broker/services/http/context.h"
 #include "broker/core/options/options.h"
+#include "broker/services/http/context.h"
 #include "broker/services/schemas/rest/schema_routes.h"
 #include "broker/services/schemas/schema_topic.h"
+#include "protocol/decode/schema_cache.h"
 
 static int get_from_own_registry(void *call, const char *path, struct buf *body, struct buf *reason)
 {

@@ -11,6 +11,8 @@
 #include "broker/services/tier/remote/catalog.h"
 #include "broker/services/tier/remote/object_part.h"
 
+struct broker_options;
+
 /* ---- lifecycle ---- */
 
 /* Borrows all but the path, which is the default of penstock.tier.cache.dir. */
@@ -28,6 +30,7 @@ void chunk_cache_stop(struct chunk_cache *cache);
 /* Call store_cancel first. Slices may outlive the cache. This and chunk_cache_stop accept NULL. */
 void chunk_cache_free(struct chunk_cache *cache);
 
+struct broker_options;
 struct chunk_cache_status {
     int64_t used_bytes;
     int64_t limit_bytes;

@@ -1,6 +1,6 @@
 /* A directory on a failing disk, and those parts of the S3 driver that send nothing. */
-#include "common/store/s3.h"
 #include "common/os/file_ops.h"
+#include "common/store/s3.h"
 #include "tests/support/temp_dir.h"
 
 #include <errno.h>

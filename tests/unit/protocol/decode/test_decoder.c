@@ -1,7 +1,7 @@
 #include "protocol/decode/decoder.h"
 
-#include "common/json/emit.h"
 #include "common/base64.h"
+#include "common/json/emit.h"
 #include "common/json/json_writer.h"
 #include "tests/support/lines.h"
 #include "tests/support/manual_clock.h"

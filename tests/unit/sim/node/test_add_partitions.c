@@ -11,7 +11,7 @@
 struct addition {
     struct add_partitions_call call;
     struct txn_named_partition partitions[3];
-    int16_t error;
+    enum kafka_error error;
 };
 
 static struct add_partitions_manager *manager;
@@ -39,7 +39,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void keep_error(struct add_partitions_call *call, int16_t error)
+static void keep_error(struct add_partitions_call *call, enum kafka_error error)
 {
     struct addition *addition = CONTAINER_OF(call, struct addition, call);
 

@@ -196,9 +196,9 @@ static void an_unreachable_leader_is_tried_again_after_the_backoff(void **state)
 
 static void errors_of_a_partition_pause_it_ever_longer(void **state)
 {
-    static const int16_t errors[] = {KAFKA_NOT_LEADER_OR_FOLLOWER, KAFKA_UNKNOWN_LEADER_EPOCH,
-                                     KAFKA_UNKNOWN_TOPIC_ID,       KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-                                     KAFKA_INCONSISTENT_TOPIC_ID,  KAFKA_OFFSET_NOT_AVAILABLE};
+    static const enum kafka_error errors[] = {KAFKA_NOT_LEADER_OR_FOLLOWER, KAFKA_UNKNOWN_LEADER_EPOCH,
+                                              KAFKA_UNKNOWN_TOPIC_ID,       KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                                              KAFKA_INCONSISTENT_TOPIC_ID,  KAFKA_OFFSET_NOT_AVAILABLE};
 
     (void)state;
     for (int i = 0; i <= 10; i++) {

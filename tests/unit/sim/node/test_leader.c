@@ -16,7 +16,7 @@
 
 struct write {
     struct internal_produce produce;
-    int16_t error;
+    enum kafka_error error;
 };
 
 static struct partition *partition;
@@ -61,7 +61,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void note_result(struct internal_produce *produce, int16_t error)
+static void note_result(struct internal_produce *produce, enum kafka_error error)
 {
     struct write *write = CONTAINER_OF(produce, struct write, produce);
 
@@ -172,7 +172,7 @@ static void a_write_says_why_it_has_failed(void **state)
     assert_int_equal(partition_check_write(partition, false), KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
 }
 
-static void expect_storage_error(struct pending_ack *ack, int16_t error)
+static void expect_storage_error(struct pending_ack *ack, enum kafka_error error)
 {
     (void)ack;
     assert_int_equal(error, KAFKA_KAFKA_STORAGE_ERROR);
@@ -455,7 +455,8 @@ static void the_registry_knows_a_topic_until_its_last_replica_is_taken(void **st
     assert_int_equal(write_to(0, "a")->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     partition_unref(partition_table_take(node.env.partition_table, id, 2));
     assert_int_equal(find_replica(id, 2), PST_NOT_FOUND);
-    assert_int_equal(partition_table_find(node.env.partition_table, STR_LITERAL("t"), 2, &taken), PST_NOT_FOUND);
+    assert_int_equal(partition_table_find(node.env.partition_table, STR_LITERAL("t"), 2, &taken),
+                     PST_NOT_FOUND);
     assert_null(partition_table_take(node.env.partition_table, id, 2));
 }
 

@@ -676,8 +676,9 @@ static void a_repeated_request_for_a_move_learns_that_the_source_has_failed(void
     struct dir_moves *moves;
 
     (void)state;
-    assert_int_equal(partition_table_add(node.env.partition_table, partition_new(NULL, TOPIC, &topic_id, 0, stored)),
-                     PST_OK);
+    assert_int_equal(
+        partition_table_add(node.env.partition_table, partition_new(NULL, TOPIC, &topic_id, 0, stored)),
+        PST_OK);
     assert_int_equal(dir_moves_start(&settings, &moves), PST_OK);
     assert_int_equal(dir_moves_begin(moves, TOPIC, 0, str_of(dirs[1])), KAFKA_NONE);
     log_dir_fail(log_dir_of(stored), "a test");

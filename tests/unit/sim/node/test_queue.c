@@ -377,8 +377,8 @@ static void dead_letters_stand_in_for_records_that_cannot_be_read(void **state)
 static void rejected_records_wait_while_their_topic_is_unusable(void **state)
 {
     static const char *const names[] = {"no name", "other", "dlq.missing", "dlq.closed"};
-    static const int16_t errors[] = {KAFKA_POLICY_VIOLATION, KAFKA_POLICY_VIOLATION,
-                                     KAFKA_UNKNOWN_TOPIC_OR_PARTITION, KAFKA_INVALID_CONFIG};
+    static const enum kafka_error errors[] = {KAFKA_POLICY_VIOLATION, KAFKA_POLICY_VIOLATION,
+                                              KAFKA_UNKNOWN_TOPIC_OR_PARTITION, KAFKA_INVALID_CONFIG};
 
     (void)state;
     node_add_topic("dlq.closed", "1");

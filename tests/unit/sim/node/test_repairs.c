@@ -76,7 +76,7 @@ static void supply(int32_t broker, int64_t offset)
                               .records = {.at = intact.at + offset * size_bytes, .length = size_bytes}});
 }
 
-static void refuse(const char *brokers, int16_t error)
+static void refuse(const char *brokers, enum kafka_error error)
 {
     for (; *brokers != '\0'; brokers++)
         network_respond_fetch(*brokers - '0', (struct fetch_response_partition_data){.error_code = error});

@@ -39,7 +39,7 @@ static void lead_again(const char *replicas)
     node_assign("w", 0, replicas, replicas);
 }
 
-static struct record_batch_info receive(const char *text, int16_t error)
+static struct record_batch_info receive(const char *text, enum kafka_error error)
 {
     struct wire_records batch = network_respond_produce(2, error);
 

@@ -1,4 +1,5 @@
-/* The leader of a share partition whose coordinator is on broker 2 (broker/core/share/README.md, "Invariants"). */
+/* The leader of a share partition whose coordinator is on broker 2 (broker/core/share/README.md,
+ * "Invariants"). */
 #include "broker/core/share/state_messages.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/sharing.h"
@@ -94,7 +95,7 @@ static void records_and_acknowledgements_wait_for_a_write_that_began_after_them(
 static void a_refused_write_delivers_and_confirms_nothing(void **state)
 {
     static const struct {
-        int16_t error;
+        enum kafka_error error;
         const char *of_fetch, *of_ack;
     } cases[] = {{KAFKA_FENCED_LEADER_EPOCH, "NOT_LEADER_OR_FOLLOWER", "NOT_LEADER_OR_FOLLOWER"},
                  {KAFKA_INVALID_REQUEST, "UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_OR_PARTITION"},
@@ -215,8 +216,8 @@ static void the_first_start_offset_is_stored_as_soon_as_it_is_certain(void **sta
 
 static void a_call_is_retried_ever_more_rarely_until_its_timeout(void **state)
 {
-    static const int16_t errors[] = {KAFKA_NOT_COORDINATOR, KAFKA_COORDINATOR_LOAD_IN_PROGRESS,
-                                     KAFKA_UNKNOWN_TOPIC_OR_PARTITION};
+    static const enum kafka_error errors[] = {KAFKA_NOT_COORDINATOR, KAFKA_COORDINATOR_LOAD_IN_PROGRESS,
+                                              KAFKA_UNKNOWN_TOPIC_OR_PARTITION};
     const struct share_state_item *result = CALL(SUMMARIZE, "g", .partition = 1);
 
     (void)state;

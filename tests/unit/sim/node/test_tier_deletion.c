@@ -571,7 +571,7 @@ static void a_restored_broker_claims_no_copy_of_its_bucket(void **state)
 
 /* ---- an old copy of a single node's data ---- */
 
-static void end_pause_attempt(int16_t error)
+static void end_pause_attempt(enum kafka_error error)
 {
     struct metadata_op *op = tiering.pause;
 

@@ -28,7 +28,7 @@ struct txn_call {
     struct shard_request request;
     const struct message_schema *schema;
     void *response;
-    int16_t error;
+    enum kafka_error error;
 };
 
 struct producer {
@@ -69,7 +69,7 @@ static void keep_response(struct shard_request *request, const void *response)
     faults_allow(were_allowed);
 }
 
-static void keep_error(struct shard_request *request, int16_t error)
+static void keep_error(struct shard_request *request, enum kafka_error error)
 {
     CONTAINER_OF(request, struct txn_call, request)->error = error;
 }
@@ -93,7 +93,7 @@ static const struct txn_call *submit(void (*run)(struct shard *shard, struct sha
 }
 
 /* On success, `producer` is the new one. */
-static int16_t init(const char *txn_id, int64_t claimed_id, int16_t claimed_epoch)
+static enum kafka_error init(const char *txn_id, int64_t claimed_id, int16_t claimed_epoch)
 {
     struct init_producer_id_request request = {.transactional_id = str_of(txn_id),
                                                .transaction_timeout_ms = TIMEOUT_MS,
@@ -107,7 +107,7 @@ static int16_t init(const char *txn_id, int64_t claimed_id, int16_t claimed_epoc
     return call->error;
 }
 
-static int16_t add_or_verify(const char *topic, int32_t index, bool verify_only)
+static enum kafka_error add_or_verify(const char *topic, int32_t index, bool verify_only)
 {
     struct txn_named_partition partition = {.topic = str_of(topic), .index = index};
     struct txn_partitions_wanted wanted = {.txn_id = str_of(producer.txn_id),
@@ -202,7 +202,8 @@ static void reload_coordinator(void)
 }
 
 /* Responds for the first partition of the last marker only, and returns that marker. */
-static const struct write_txn_markers_request_writable_txn_marker *respond(int32_t broker, int16_t error)
+static const struct write_txn_markers_request_writable_txn_marker *respond(int32_t broker,
+                                                                           enum kafka_error error)
 {
     const struct write_txn_markers_request *request = network_request(broker, API_WRITE_TXN_MARKERS);
     const struct write_txn_markers_request_writable_txn_marker *marker =
@@ -302,8 +303,9 @@ static void a_marker_waits_for_a_replica_that_is_not_created_yet(void **state)
 
 static void some_errors_settle_a_marker_and_a_fenced_coordinator_gives_up(void **state)
 {
-    static const int16_t errors[] = {KAFKA_INVALID_PRODUCER_EPOCH, KAFKA_UNSUPPORTED_FOR_MESSAGE_FORMAT,
-                                     KAFKA_UNSUPPORTED_VERSION, KAFKA_TRANSACTION_COORDINATOR_FENCED};
+    static const enum kafka_error errors[] = {KAFKA_INVALID_PRODUCER_EPOCH,
+                                              KAFKA_UNSUPPORTED_FOR_MESSAGE_FORMAT, KAFKA_UNSUPPORTED_VERSION,
+                                              KAFKA_TRANSACTION_COORDINATOR_FENCED};
 
     (void)state;
     for (int i = 0; i < 4; i++) {
@@ -481,7 +483,7 @@ static void open_transactions_are_listed_and_counted_and_only_idle_ids_expire(vo
     for (int attempt = 0; (error) != KAFKA_NONE; attempt++, node_pass_ms(1000))                              \
     assert_true(attempt < 2)
 
-static int16_t commit_and_wait(void)
+static enum kafka_error commit_and_wait(void)
 {
     const struct txn_call *call = end(true, 4);
 

@@ -137,7 +137,7 @@ static void metadata_omits_unreachable_brokers_and_leaders(void **state)
 {
     static const struct {
         int16_t version;
-        int16_t error;
+        enum kafka_error error;
     } rows[] = {{1, KAFKA_LEADER_NOT_AVAILABLE},
                 {5, KAFKA_LEADER_NOT_AVAILABLE},
                 {6, KAFKA_LISTENER_NOT_FOUND},

@@ -80,7 +80,7 @@ static struct fixture_call *send_describe(const char *id)
                        &describe_transactions_response_transaction_state_schema);
 }
 
-static void check_end(struct fixture_call *call, int16_t error)
+static void check_end(struct fixture_call *call, enum kafka_error error)
 {
     assert_true(call->sent);
     assert_int_equal(call->error, error);

@@ -163,7 +163,7 @@ struct pending {
     struct shard_request request;
     struct arena *arena;
     _Atomic bool sent;
-    int16_t error;
+    enum kafka_error error;
 };
 
 static void keep_nothing(struct shard_request *request, const void *response)
@@ -172,7 +172,7 @@ static void keep_nothing(struct shard_request *request, const void *response)
     (void)response;
 }
 
-static void note_sent(struct shard_request *request, int16_t error)
+static void note_sent(struct shard_request *request, enum kafka_error error)
 {
     struct pending *pending = CONTAINER_OF(request, struct pending, request);
 
@@ -193,7 +193,7 @@ static void submit(const struct cluster *cluster, struct pending *pending,
     assert_int_equal(coordinator_submit(cluster->coordinator, 0, &pending->request), KAFKA_NONE);
 }
 
-static int16_t await_response(struct pending *pending)
+static enum kafka_error await_response(struct pending *pending)
 {
     for (int i = 0; i < WAITS_MAX && !atomic_load(&pending->sent); i++)
         usleep(WAIT_US);
@@ -203,10 +203,10 @@ static int16_t await_response(struct pending *pending)
 }
 
 /* Retries until the coordinator has seen the change. */
-static int16_t send_describe(const struct cluster *cluster, const char *txn_id, int16_t passing)
+static enum kafka_error send_describe(const struct cluster *cluster, const char *txn_id, int16_t passing)
 {
     struct str body = str_of(txn_id);
-    int16_t error = passing;
+    enum kafka_error error = passing;
 
     for (int i = 0; i < WAITS_MAX && (error == passing || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS); i++) {
         struct pending pending;

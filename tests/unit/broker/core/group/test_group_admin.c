@@ -55,17 +55,17 @@ static bool has_offset(const char *group, const char *topic, int32_t partition)
     return found != NULL && offsets_find(&found->offsets, str_of(topic), partition) != NULL;
 }
 
-static int16_t delete_group(const char *id)
+static enum kafka_error delete_group(const char *id)
 {
     struct str body = str_of(id);
     struct fixture_call *call = fixture_run(&fixture, group_delete, &body, 2, NULL);
-    int16_t error = call->error;
+    enum kafka_error error = call->error;
 
     fixture_call_free(call);
     return error;
 }
 
-static int16_t delete_offset(const char *group, const char *topic, int32_t partition)
+static enum kafka_error delete_offset(const char *group, const char *topic, int32_t partition)
 {
     struct offset_delete_request_partition one = {partition};
     struct offset_delete_request_topic list = {
@@ -74,7 +74,8 @@ static int16_t delete_offset(const char *group, const char *topic, int32_t parti
     struct fixture_call *call =
         fixture_run(&fixture, offset_delete, &request, 0, &offset_delete_response_schema);
     const struct offset_delete_response *response = call->response;
-    int16_t error = call->error == KAFKA_NONE ? response->topics[0].partitions[0].error_code : call->error;
+    enum kafka_error error =
+        call->error == KAFKA_NONE ? response->topics[0].partitions[0].error_code : call->error;
 
     fixture_call_free(call);
     return error;

@@ -56,7 +56,7 @@ static int32_t iterations_of(struct metadata *md, const char *user, int8_t mecha
     return iterations;
 }
 
-static int16_t alter(struct metadata *md, struct metadata_altered_credential credential)
+static enum kafka_error alter(struct metadata *md, struct metadata_altered_credential credential)
 {
     metadata_alter_credentials(md, &credential, 1, metadata_op_new());
     assert_true((credential.error == KAFKA_NONE) == (credential.error_text == NULL));
@@ -67,7 +67,7 @@ static void credentials_are_checked_as_by_kafkas_controller(void **state)
 {
     static const struct {
         struct metadata_altered_credential credential;
-        int16_t error;
+        enum kafka_error error;
     } rows[] = {
         {{.user = {"", 0}, .mechanism = 1}, KAFKA_UNACCEPTABLE_CREDENTIAL},
         {{.user = {"a", 1}, .mechanism = 0}, KAFKA_UNSUPPORTED_SASL_MECHANISM},

@@ -28,9 +28,9 @@ struct fixture {
 };
 
 /* Only retention.ms and cleanup.policy exist. The first must not be "bad", and the second is a list. */
-static int16_t check(void *arg, enum metadata_resource type, struct str name,
-                     const struct metadata_config *configs, unsigned count, struct arena *arena,
-                     const char **ret_text)
+static enum kafka_error check(void *arg, enum metadata_resource type, struct str name,
+                              const struct metadata_config *configs, unsigned count, struct arena *arena,
+                              const char **ret_text)
 {
     (void)arg;
     (void)name;
@@ -127,7 +127,7 @@ static void reopen(struct fixture *f)
     open_md(f);
 }
 
-static int16_t create(struct fixture *f, const char *name, int32_t partitions)
+static enum kafka_error create(struct fixture *f, const char *name, int32_t partitions)
 {
     struct metadata_new_topic topic = {
         .name = str_of(name), .partition_count = partitions, .replication_factor = -1};
@@ -164,7 +164,7 @@ static void create_topics_refuses_what_kafka_refuses(void **state)
         const struct metadata_assignment *assignments;
         int32_t assignment_count;
         const struct metadata_config *configs;
-        int16_t error;
+        enum kafka_error error;
         const char *text;
     } rows[] = {
         {"", 1, 1, NULL, 0, NULL, KAFKA_INVALID_TOPIC_EXCEPTION,
@@ -289,7 +289,7 @@ static void partitions_grow_but_never_shrink(void **state)
     static const struct {
         const char *name;
         int32_t count;
-        int16_t error;
+        enum kafka_error error;
         const char *text;
     } rows[] = {
         {"nobody", 5, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, NULL},
@@ -347,7 +347,7 @@ static void alter_configs_keeps_to_the_operation(void **state)
         const char *config;
         const char *value;
         int8_t op;
-        int16_t error;
+        enum kafka_error error;
         const char *after; /* the config's value; NULL: not set */
     } rows[] = {
         {"retention.ms", "5", METADATA_CONFIG_SET, KAFKA_NONE, "5"},
@@ -413,7 +413,7 @@ static void resources_that_are_not_there_are_refused(void **state)
     static const struct {
         enum metadata_resource type;
         const char *name;
-        int16_t error;
+        enum kafka_error error;
         const char *text;
     } rows[] = {
         {METADATA_RESOURCE_TOPIC, "none", KAFKA_UNKNOWN_TOPIC_OR_PARTITION,

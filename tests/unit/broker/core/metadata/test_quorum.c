@@ -77,7 +77,7 @@ static void begin_step(struct fixture *f, struct step *step, void (*send)(struct
     workers_submit(f->control, &step->job);
 }
 
-static int16_t end_step(struct fixture *f, struct step *step)
+static enum kafka_error end_step(struct fixture *f, struct step *step)
 {
     sem_wait(&step->done);
     sem_destroy(&step->done);

@@ -101,12 +101,12 @@ static int tear_down(void **state)
 
 struct sent {
     struct pending_ack ack;
-    int16_t error; /* WAITS while the ack is pending */
+    enum kafka_error error; /* WAITS while the ack is pending */
     uint32_t crc;
     int64_t base_offset;
 };
 
-static void note_end(struct pending_ack *ack, int16_t error)
+static void note_end(struct pending_ack *ack, enum kafka_error error)
 {
     CONTAINER_OF(ack, struct sent, ack)->error = error;
 }

@@ -27,7 +27,7 @@
 struct node {
     struct fake_node fake;
     int number;
-    _Atomic int16_t error; /* the error code of its responses */
+    _Atomic enum kafka_error error; /* the error code of its responses */
     _Atomic bool silent;
 };
 

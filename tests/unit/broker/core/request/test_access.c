@@ -75,21 +75,22 @@ static void authorized_operations_depend_on_the_resource_type(void **state)
     assert_int_equal(call_operations(&call, ACL_TOPIC, TOPIC), 0);
 }
 
-static int16_t find(const struct call *call, enum acl_operation operation, struct str topic, int32_t index)
+static enum kafka_error find(const struct call *call, enum acl_operation operation, struct str topic,
+                             int32_t index)
 {
     struct partition *partition = NULL;
-    int16_t error = call_partition(call, operation, topic, index, &partition);
+    enum kafka_error error = call_partition(call, operation, topic, index, &partition);
 
     assert_true((partition != NULL) == (error == KAFKA_NONE));
     partition_unref(partition);
     return error;
 }
 
-static int16_t find_by_id(const struct call *call, enum acl_operation operation, const struct uuid *id,
-                          int32_t index)
+static enum kafka_error find_by_id(const struct call *call, enum acl_operation operation,
+                                   const struct uuid *id, int32_t index)
 {
     struct partition *partition = NULL;
-    int16_t error = call_partition_by_id(call, operation, id, index, &partition);
+    enum kafka_error error = call_partition_by_id(call, operation, id, index, &partition);
 
     assert_true((partition != NULL) == (error == KAFKA_NONE));
     partition_unref(partition);

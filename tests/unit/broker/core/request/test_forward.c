@@ -25,7 +25,7 @@ static const struct api_versions_response_api_version apis[] = {
 static struct api_stage stage;
 static char *root; /* of the metadata */
 static struct fake_node controller;
-static _Atomic int16_t envelope_error;
+static _Atomic enum kafka_error envelope_error;
 static _Atomic bool silent;
 
 static void fill_unregistered(const struct request_header *header, struct wire_reader *body,

@@ -45,7 +45,7 @@ void call_fail(struct call *call, const char *why)
     fail_msg("%s", why);
 }
 
-void call_refuse(struct call *call, int16_t error)
+void call_refuse(struct call *call, enum kafka_error error)
 {
     (void)call;
     fail_msg("refused with error %d", error);
@@ -241,7 +241,7 @@ static void settings_are_refused_with_the_error_of_their_resource(void **state)
     static const struct {
         enum metadata_resource type;
         const char *name;
-        int16_t error;
+        enum kafka_error error;
     } rows[] = {
         {METADATA_RESOURCE_TOPIC, "t", KAFKA_TOPIC_AUTHORIZATION_FAILED},
         {METADATA_RESOURCE_TOPIC, "none", KAFKA_TOPIC_AUTHORIZATION_FAILED},

@@ -22,9 +22,9 @@ static void assign_reluctantly(struct metadata *md, const struct metadata_direct
                                "a test says so");
 }
 
-static int16_t accept_configs(void *arg, enum metadata_resource type, struct str name,
-                              const struct metadata_config *configs, unsigned count, struct arena *arena,
-                              const char **ret_text)
+static enum kafka_error accept_configs(void *arg, enum metadata_resource type, struct str name,
+                                       const struct metadata_config *configs, unsigned count,
+                                       struct arena *arena, const char **ret_text)
 {
     (void)arg;
     (void)type;
@@ -87,10 +87,10 @@ static void an_assignment_is_repeated_until_it_has_taken_effect(void **state)
     metadata_release(image);
     log_manager_open(env.logs, STR_LITERAL("t"), &id, &fixture.config, &wanted, 1);
     assert_int_equal(partition_table_new(&env.partition_table), PST_OK);
-    assert_int_equal(
-        partition_table_add(env.partition_table, partition_new(NULL, STR_LITERAL("t"), &id, 0,
-                                                 log_manager_find(env.logs, STR_LITERAL("t"), 0))),
-        PST_OK);
+    assert_int_equal(partition_table_add(env.partition_table,
+                                         partition_new(NULL, STR_LITERAL("t"), &id, 0,
+                                                       log_manager_find(env.logs, STR_LITERAL("t"), 0))),
+                     PST_OK);
     assert_int_equal(workers_new("control", 1, &env.control), PST_OK);
 
     replica_dirs_init(&dirs, &env);

@@ -25,7 +25,7 @@ void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, str
     allocated_first = ret_first;
 }
 
-static void finish_allocation(int16_t error)
+static void finish_allocation(enum kafka_error error)
 {
     struct metadata_op *op = in_flight;
 
@@ -49,11 +49,11 @@ static struct workers *control;
 struct caller {
     struct producer_ids_refill refill;
     struct producer_ids *ids;
-    int16_t error;
+    enum kafka_error error;
     bool retries; /* retries after an error */
 };
 
-static void refilled(struct producer_ids_refill *refill, int16_t error)
+static void refilled(struct producer_ids_refill *refill, enum kafka_error error)
 {
     struct caller *caller = CONTAINER_OF(refill, struct caller, refill);
 

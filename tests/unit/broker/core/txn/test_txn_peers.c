@@ -75,10 +75,10 @@ static int teardown(void **state)
 struct tracked {
     struct remote_marker remote;
     int results;
-    int16_t error;
+    enum kafka_error error;
 };
 
-static void note_marker(struct remote_marker *remote, int16_t error)
+static void note_marker(struct remote_marker *remote, enum kafka_error error)
 {
     struct tracked *tracked = CONTAINER_OF(remote, struct tracked, remote);
 
@@ -235,10 +235,10 @@ struct caller {
     struct add_partitions_call call;
     struct txn_named_partition partitions[3];
     int results;
-    int16_t error;
+    enum kafka_error error;
 };
 
-static void note_result(struct add_partitions_call *call, int16_t error)
+static void note_result(struct add_partitions_call *call, enum kafka_error error)
 {
     struct caller *caller = CONTAINER_OF(call, struct caller, call);
 
@@ -261,7 +261,7 @@ static void start_call(const struct node *node, struct caller *caller, const cha
 }
 
 /* The coordinator responds with `error` for t-1 and success for the others. */
-static void respond_with(struct peer_request *request, int16_t error)
+static void respond_with(struct peer_request *request, enum kafka_error error)
 {
     const struct add_partitions_to_txn_request *body = request->body;
     struct add_partitions_to_txn_response response = {.results_by_transaction_count =

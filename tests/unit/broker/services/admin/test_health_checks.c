@@ -2,8 +2,8 @@
  * test includes the module's source and stores the samples itself. */
 #include "broker/services/admin/stats/series.c"
 
-#include "broker/services/admin/stats/health_checks.h"
 #include "broker/broker_internal.h"
+#include "broker/services/admin/stats/health_checks.h"
 #include "tests/support/temp_dir.h"
 
 #include <setjmp.h>

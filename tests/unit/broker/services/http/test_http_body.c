@@ -1,7 +1,7 @@
 /* The server frees a request's body before it delays the response, as it does after a failed login. */
+#include "broker/core/options/options.h"
 #include "broker/services/http/http.h"
 #include "broker/services/http/http_call.h"
-#include "broker/core/options/options.h"
 
 #include <arpa/inet.h>
 #include <malloc.h>

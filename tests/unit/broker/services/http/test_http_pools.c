@@ -1,10 +1,10 @@
 /* API handlers that block do not delay health checks, metrics or record searches. */
+#include "broker/core/options/listeners.h"
+#include "broker/core/request/env.h"
 #include "broker/services/admin/routes.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http.h"
 #include "broker/services/http/http_call.h"
-#include "broker/core/options/listeners.h"
-#include "broker/core/request/env.h"
 
 #include <arpa/inet.h>
 #include <poll.h>

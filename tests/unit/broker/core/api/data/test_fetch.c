@@ -72,10 +72,12 @@ static int set_up(void **state)
     assert_int_equal(partition_table_new(&stage.env.partition_table), PST_OK);
     assert_int_equal(fetch_sessions_new(&real_clock, 10, &stage.env.fetch_sessions), PST_OK);
     for (int i = WHOLE; i <= OFFLINE; i++)
-        assert_int_equal(partition_table_add(stage.env.partition_table, partition_new(NULL, STR_LITERAL("t"), &topic_id, i,
-                                                                        i == WHOLE ? fixture.log : NULL)),
-                         PST_OK);
-    assert_int_equal(partition_table_find(stage.env.partition_table, STR_LITERAL("t"), WHOLE, &whole), PST_OK);
+        assert_int_equal(
+            partition_table_add(stage.env.partition_table, partition_new(NULL, STR_LITERAL("t"), &topic_id, i,
+                                                                         i == WHOLE ? fixture.log : NULL)),
+            PST_OK);
+    assert_int_equal(partition_table_find(stage.env.partition_table, STR_LITERAL("t"), WHOLE, &whole),
+                     PST_OK);
     api_stage_open(&stage);
     return 0;
 }

@@ -215,7 +215,7 @@ static void a_restarted_coordinator_knows_members_generation_and_assignment(void
 
 /* ---- commits of members ---- */
 
-static int16_t commit(const char *member, const char *instance, int32_t generation)
+static enum kafka_error commit(const char *member, const char *instance, int32_t generation)
 {
     struct offset_commit_request_partition partition = {
         .committed_offset = 5, .committed_leader_epoch = -1, .committed_metadata = STR_LITERAL("")};
@@ -231,7 +231,8 @@ static int16_t commit(const char *member, const char *instance, int32_t generati
     struct fixture_call *call =
         fixture_run(&fixture, offset_commit, &request, 9, &offset_commit_response_schema);
     const struct offset_commit_response *response = call->response;
-    int16_t error = call->error == KAFKA_NONE ? response->topics[0].partitions[0].error_code : call->error;
+    enum kafka_error error =
+        call->error == KAFKA_NONE ? response->topics[0].partitions[0].error_code : call->error;
 
     fixture_call_free(call);
     return error;

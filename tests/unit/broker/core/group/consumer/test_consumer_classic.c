@@ -107,10 +107,10 @@ static void begin_join(struct classic *classic)
     buf_free(&bytes);
 }
 
-static int16_t end_join(struct classic *classic)
+static enum kafka_error end_join(struct classic *classic)
 {
     const struct join_group_response *response;
-    int16_t error;
+    enum kafka_error error;
 
     group_fixture_wait(&fixture, 0); /* the initial rebalance uses a timer even with a delay of 0 ms */
     assert_true(classic->joining->sent);
@@ -125,9 +125,9 @@ static int16_t end_join(struct classic *classic)
     return error;
 }
 
-static int16_t join(struct classic *classic)
+static enum kafka_error join(struct classic *classic)
 {
-    int16_t error;
+    enum kafka_error error;
 
     begin_join(classic);
     error = end_join(classic);
@@ -138,7 +138,7 @@ static int16_t join(struct classic *classic)
 }
 
 /* `given` is the assignment that it makes for itself as the leader, or NULL. */
-static int16_t sync_group(struct classic *classic, const struct partition_set *given)
+static enum kafka_error sync_group(struct classic *classic, const struct partition_set *given)
 {
     struct arena *arena = arena_new(1u << 20);
     struct sync_group_request_assignment assignment = {.member_id = str_of(classic->id)};
@@ -149,7 +149,7 @@ static int16_t sync_group(struct classic *classic, const struct partition_set *g
                                          .assignments = &assignment};
     struct partition_set set;
     struct fixture_call *call;
-    int16_t error;
+    enum kafka_error error;
 
     if (given != NULL) {
         assignment.assignment = consumer_protocol_write_assignment(given, 1, fixture.shard->image, arena);
@@ -171,7 +171,7 @@ static int16_t sync_group(struct classic *classic, const struct partition_set *g
     return error;
 }
 
-static int16_t beat(struct classic *classic)
+static enum kafka_error beat(struct classic *classic)
 {
     struct heartbeat_request request = {.group_id = STR_LITERAL("g"),
                                         .generation_id = classic->generation,
@@ -179,7 +179,7 @@ static int16_t beat(struct classic *classic)
                                         .group_instance_id = str_of(classic->instance)};
     struct fixture_call *call =
         fixture_run(&fixture, group_heartbeat, &request, 3, &heartbeat_response_schema);
-    int16_t error = call->error;
+    enum kafka_error error = call->error;
 
     if (error == KAFKA_NONE)
         error = ((const struct heartbeat_response *)call->response)->error_code;
@@ -187,7 +187,7 @@ static int16_t beat(struct classic *classic)
     return error;
 }
 
-static int16_t leave(const char *id, const char *instance)
+static enum kafka_error leave(const char *id, const char *instance)
 {
     struct leave_group_request_member_identity identity = {.member_id = str_of(id),
                                                            .group_instance_id = str_of(instance)};
@@ -195,7 +195,7 @@ static int16_t leave(const char *id, const char *instance)
         .group_id = STR_LITERAL("g"), .members = &identity, .members_count = 1};
     struct fixture_call *call = fixture_run(&fixture, group_leave, &request, 4, &leave_group_response_schema);
     const struct leave_group_response *response = call->response;
-    int16_t error = response->members[0].error_code;
+    enum kafka_error error = response->members[0].error_code;
 
     fixture_call_free(call);
     return error;
@@ -443,7 +443,7 @@ static void record_step(struct transcript *transcript, const char *what, int err
 
 static void record_beat(struct transcript *transcript, struct reader *member)
 {
-    int16_t error = reader_beat(member);
+    enum kafka_error error = reader_beat(member);
 
     record_step(transcript, "modern beats", error, member->epoch, member->owned.count);
 }

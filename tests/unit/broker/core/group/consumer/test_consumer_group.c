@@ -438,7 +438,7 @@ static void wrong_epochs_are_fenced(void **state)
     reader_free(&m);
 }
 
-static int16_t commit(int32_t epoch, const char *member_id, int32_t partition, int16_t version)
+static enum kafka_error commit(int32_t epoch, const char *member_id, int32_t partition, int16_t version)
 {
     struct offset_commit_request_partition p = {.partition_index = partition,
                                                 .committed_offset = 5,
@@ -454,7 +454,7 @@ static int16_t commit(int32_t epoch, const char *member_id, int32_t partition, i
                                             .topics_count = 1};
     struct fixture_call *call =
         fixture_run(&fixture, offset_commit, &request, version, &offset_commit_response_schema);
-    int16_t error = call->error;
+    enum kafka_error error = call->error;
 
     fixture_call_free(call);
     return error;

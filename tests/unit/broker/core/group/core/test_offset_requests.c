@@ -34,7 +34,7 @@ struct commit {
 };
 
 /* Returns the error of the commit's only partition. */
-static int16_t commit(struct group_fixture *fixture, struct commit want)
+static enum kafka_error commit(struct group_fixture *fixture, struct commit want)
 {
     struct offset_commit_request_partition partition = {.partition_index = want.partition,
                                                         .committed_offset = want.offset,
@@ -56,7 +56,7 @@ static int16_t commit(struct group_fixture *fixture, struct commit want)
         fixture_run(fixture, in_txn ? offset_commit_in_txn : offset_commit, in_txn ? (void *)&txn : &request,
                     want.version == 0 ? 8 : want.version, &offset_commit_response_schema);
     const struct offset_commit_response *response = call->response;
-    int16_t error = call->error;
+    enum kafka_error error = call->error;
 
     if (error == KAFKA_NONE)
         error = response->topics[0].partitions[0].error_code;

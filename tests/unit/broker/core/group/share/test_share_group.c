@@ -49,7 +49,7 @@ static struct share_group *the_group(void)
     return share_group_find(fixture.shard, STR_LITERAL("g"));
 }
 
-static int16_t beat(struct worker *worker)
+static enum kafka_error beat(struct worker *worker)
 {
     struct str topic = STR_LITERAL("foo");
     struct share_group_heartbeat_request request = {.group_id = STR_LITERAL("g"),
@@ -62,7 +62,7 @@ static int16_t beat(struct worker *worker)
     struct fixture_call *call =
         fixture_run(&fixture, share_group_heartbeat, &heartbeat, 1, &share_group_heartbeat_response_schema);
     const struct share_group_heartbeat_response *response = call->response;
-    int16_t error = response == NULL ? call->error : response->error_code;
+    enum kafka_error error = response == NULL ? call->error : response->error_code;
 
     if (error == KAFKA_NONE && response != NULL) {
         worker->epoch = response->member_epoch;
@@ -77,9 +77,9 @@ static int16_t beat(struct worker *worker)
     return error;
 }
 
-static int16_t begin_change(struct step *step, enum share_change_kind kind)
+static enum kafka_error begin_change(struct step *step, enum share_change_kind kind)
 {
-    int16_t error;
+    enum kafka_error error;
 
     *step = (struct step){.change = {.kind = kind, .group_id = STR_LITERAL("g")}};
     step->begun = fixture_run(&fixture, share_change_begin, &step->change, 0, NULL);
@@ -90,10 +90,10 @@ static int16_t begin_change(struct step *step, enum share_change_kind kind)
 }
 
 /* The first `failures` items fail. */
-static int16_t end_change(struct step *step, uint32_t failures)
+static enum kafka_error end_change(struct step *step, uint32_t failures)
 {
     struct fixture_call *call;
-    int16_t error;
+    enum kafka_error error;
 
     for (uint32_t i = failures; i < step->change.item_count; i++)
         step->change.items[i].error = KAFKA_NONE;

@@ -1,6 +1,6 @@
 /* The test replaces the system calls, and plays a file of four slices and its page cache. */
-#include "broker/services/admin/search/slice_read.h"
 #include "broker/core/log/files/segment.h"
+#include "broker/services/admin/search/slice_read.h"
 
 #include <errno.h>
 #include <fcntl.h>
