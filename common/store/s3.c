@@ -1,6 +1,7 @@
 /* A store in a bucket. It uses only what all S3 servers have: PUT, GET, ListObjectsV2 and a single DELETE. */
 #include "common/store/s3.h"
 
+#include "common/array.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
@@ -13,6 +14,9 @@
 
 #define ATTEMPTS         4
 #define FIRST_BACKOFF_MS 100
+#define LAST_BACKOFF_MS  10000
+#define PROBE_PAUSE_MS   600000
+#define WRONG_PROBE_KEY  PROBE_KEY "-wrong" /* some servers allow one write per key and second */
 #define PROBE_KEY        STORE_UPLOADS_DIR "/checksum-probe"
 #define DIGEST_TEXT      32
 
@@ -25,6 +29,9 @@ struct s3 {
     struct s3_http *http;
     struct s3_credentials *credentials;
     _Atomic enum crc_support crc_support;
+    _Atomic int64_t next_probe_ms;
+    atomic_bool has_responded; /* until then, a failure more likely means a wrong endpoint */
+    atomic_bool lists_out_of_order;
 };
 
 struct s3_request {
@@ -91,8 +98,13 @@ static bool prepare_exchange(const struct s3_address *address, const struct s3_r
     return true;
 }
 
+static bool is_web_page(struct str body)
+{
+    return body.length > 0 && memmem(body.at, body.length, "<html", strlen("<html")) != NULL;
+}
+
 /* Any web server may say 200, so a success must also look like one of S3. */
-static enum pst_status read_success(const struct s3_request *request, const struct s3_exchange *exchange,
+static enum pst_status read_success(const struct s3_request *request, struct s3_exchange *exchange,
                                     struct store_error *error)
 {
     enum pst_status status;
@@ -103,7 +115,10 @@ static enum pst_status read_success(const struct s3_request *request, const stru
         return store_fail_with(error, PST_OUT_OF_RANGE);
     if (request->page == NULL)
         return PST_OK;
+    s3_page_free(request->page);
     status = s3_parse_page(buf_view(&exchange->response), request->page);
+    /* Amazon may send invalid XML with a 200. A web page will not change. */
+    exchange->may_retry = status == PST_INVALID && !is_web_page(buf_view(&exchange->response));
     if (status == PST_INVALID)
         return store_fail(error, PST_IO, endpoint_advice, "the response is not a complete listing");
     return status == PST_OK ? PST_OK : store_fail_with(error, status);
@@ -128,6 +143,8 @@ static enum pst_status try_s3_request(struct s3 *s3, struct s3_request *request,
         status = exchange.code / 100 == 2 ? read_success(request, &exchange, error)
                                           : s3_explain(&exchange, &keys, error);
     request->code = exchange.code;
+    if (exchange.code != 0)
+        s3->has_responded = true;
     request->may_retry =
         status == PST_DENIED ? s3_credentials_refused(s3->credentials, &keys) : exchange.may_retry;
     s3_exchange_free(&exchange);
@@ -139,16 +156,26 @@ static enum pst_status send_s3_request(struct store *store, struct s3_request *r
                                        struct store_error *error)
 {
     uint64_t jitter = (uint64_t)clock_monotonic_us(&real_clock) | 1;
-    uint64_t backoff_ms = FIRST_BACKOFF_MS;
+    struct s3 *s3 = store->state;
+    int64_t backoff_ms = FIRST_BACKOFF_MS;
+    int64_t spent_ms = 0;
 
     for (int attempt = 1;; attempt++) {
-        enum pst_status status = try_s3_request(store->state, request, error);
+        int64_t started_ms = store_now_ms();
+        enum pst_status status = try_s3_request(s3, request, error);
+        int64_t pause_ms = (int64_t)(random_next(&jitter) % (uint64_t)backoff_ms);
+        bool is_patient;
 
-        if (status == PST_OK || !request->may_retry || attempt == ATTEMPTS)
+        spent_ms += store_now_ms() - started_ms;
+        is_patient = spent_ms < store->patience_ms && s3->has_responded && status != PST_DENIED;
+        if (status == PST_OK || !request->may_retry || (attempt >= ATTEMPTS && !is_patient))
             return status;
-        if (!store_sleep(store, (int64_t)(random_next(&jitter) % backoff_ms)))
+        if (attempt == ATTEMPTS && store->on_delay != NULL)
+            store->on_delay(store->context, error);
+        if (!store->pause(store, pause_ms))
             return store_fail_with(error, PST_CLOSED);
-        backoff_ms *= 2;
+        spent_ms += pause_ms;
+        backoff_ms = min_i64(2 * backoff_ms, LAST_BACKOFF_MS);
         store->retries++;
     }
 }
@@ -181,7 +208,8 @@ static void set_crc(struct s3_request *request, uint32_t crc)
 static long put_probe(struct s3 *s3, bool is_crc_right)
 {
     struct store_body body = {.tail = STR_LITERAL("x")};
-    struct s3_request request = {.method = "PUT", .key = PROBE_KEY, .body = &body};
+    struct s3_request request = {
+        .method = "PUT", .key = is_crc_right ? PROBE_KEY : WRONG_PROBE_KEY, .body = &body};
     struct store_error ignored;
 
     set_crc(&request, is_crc_right ? crc32c(0, "x", 1) : crc32c(0, "y", 1));
@@ -201,6 +229,7 @@ static enum crc_support probe_crc_support(struct s3 *s3)
     try_s3_request(s3, &(struct s3_request){.method = "DELETE", .key = PROBE_KEY}, &ignored);
     if (code == 400)
         return CRC_CHECKED;
+    try_s3_request(s3, &(struct s3_request){.method = "DELETE", .key = WRONG_PROBE_KEY}, &ignored);
     return code == 200 ? CRC_NOT_CHECKED : CRC_UNKNOWN;
 }
 
@@ -209,8 +238,11 @@ static bool checks_crc(struct s3 *s3)
     enum crc_support unknown = CRC_UNKNOWN;
 
     /* The other threads use MD5 during the probe. */
-    if (atomic_compare_exchange_strong(&s3->crc_support, &unknown, CRC_NOT_CHECKED))
+    if (store_now_ms() >= s3->next_probe_ms &&
+        atomic_compare_exchange_strong(&s3->crc_support, &unknown, CRC_NOT_CHECKED)) {
+        s3->next_probe_ms = store_now_ms() + PROBE_PAUSE_MS;
         s3->crc_support = probe_crc_support(s3);
+    }
     return s3->crc_support == CRC_CHECKED;
 }
 
@@ -296,11 +328,6 @@ static enum pst_status s3_put(struct store *store, const char *key, const struct
 
 /* --- list --- */
 
-struct list_cursor {
-    char token[sizeof((struct s3_page *)0)->next_token];
-    char last_key[STORE_KEY_MAX + 1];
-};
-
 static void add_parameter(struct buf *query, const char *name, const char *prefix, const char *value)
 {
     buf_printf(query, "%s%s=", query->length > 0 ? "&" : "", name);
@@ -323,7 +350,8 @@ static enum pst_status fetch_page(struct store *store, const struct store_listin
         add_parameter(&query, "delimiter", "", "/");
     add_parameter(&query, "list-type", "", "2");
     add_parameter(&query, "prefix", s3->address.prefix, listing->prefix);
-    if (token[0] == '\0' && strcmp(listing->after, listing->prefix) >= 0 && listing->after[0] != '\0')
+    if (token[0] == '\0' && strcmp(listing->after, listing->prefix) >= 0 && listing->after[0] != '\0' &&
+        !s3->lists_out_of_order)
         add_parameter(&query, "start-after", s3->address.prefix, listing->after);
     request.query = buf_view(&query);
     status =
@@ -333,45 +361,70 @@ static enum pst_status fetch_page(struct store *store, const struct store_listin
 }
 
 static enum pst_status visit_entry(const struct s3 *s3, const struct store_listing *listing,
-                                   const struct s3_page_entry *listed, struct list_cursor *cursor,
-                                   struct store_error *error)
+                                   const struct s3_page_entry *listed, struct store_error *error)
 {
-    struct store_entry entry = {listed->key, listed->is_folder, listed->size_bytes, listed->modified_ms};
+    struct store_entry entry = {listed->key, listed->is_folder, listed->size_bytes, listed->modified_ms,
+                                listed->is_archived};
     struct str name;
 
     if (!str_take_prefix(&entry.key, s3->address.prefix) || !str_starts_with(entry.key, listing->prefix))
         return store_fail(error, PST_IO, endpoint_advice, "the listing has a key with another prefix");
-    if (strcmp(entry.key.at, cursor->last_key) < 0)
-        return store_fail(error, PST_IO, "use a general purpose bucket",
-                          "the server does not list keys in order");
     name = entry.key;
     if (entry.is_folder && name.length > 0)
         name.length--;
-    /* Web consoles create an empty object for each folder, and a folder may appear on two pages. */
-    if (!store_is_valid_key(name) || strcmp(entry.key.at, listing->after) <= 0 ||
-        strcmp(entry.key.at, cursor->last_key) == 0)
+    /* Web consoles create an empty object for each folder. */
+    if (!store_is_valid_key(name) || strcmp(entry.key.at, listing->after) <= 0)
         return PST_OK;
-    snprintf(cursor->last_key, sizeof cursor->last_key, "%s", entry.key.at);
     return store_visit(listing, &entry, error);
+}
+
+/* Moves the entries and the token of the next page into `all`. */
+static enum pst_status append_next_page(struct store *store, const struct store_listing *listing,
+                                        struct s3_page *all, struct store_error *error)
+{
+    struct s3_page page = {0};
+    enum pst_status status = fetch_page(store, listing, all->next_token, &page, error);
+
+    if (status == PST_OK && page.next_token[0] != '\0' && strcmp(all->next_token, page.next_token) == 0)
+        status = store_fail(error, PST_IO, endpoint_advice, "the server repeats a page of the listing");
+    if (status == PST_OK && !ARRAY_RESERVE(all->entries, all->capacity, all->count + page.count))
+        status = store_fail_with(error, PST_NOMEM);
+    if (status == PST_OK) {
+        for (size_t i = 0; i < page.count; i++)
+            all->entries[all->count++] = page.entries[i];
+        page.count = 0;
+        strcpy(all->next_token, page.next_token);
+    }
+    s3_page_free(&page);
+    return status;
+}
+
+static void sort_listing(struct s3 *s3, struct s3_page *all)
+{
+    for (size_t i = 1; i < all->count; i++) {
+        const struct s3_page_entry *entry = &all->entries[i];
+
+        if (entry[-1].is_folder == entry->is_folder && strcmp(entry[-1].key.at, entry->key.at) > 0)
+            s3->lists_out_of_order = true;
+    }
+    if (all->count > 1)
+        qsort(all->entries, all->count, sizeof all->entries[0], str_compare_elements);
 }
 
 static enum pst_status s3_list(struct store *store, const struct store_listing *listing,
                                struct store_error *error)
 {
-    struct list_cursor cursor = {0};
+    struct s3_page all = {0};
     enum pst_status status;
 
-    do {
-        struct s3_page page = {0};
-
-        status = fetch_page(store, listing, cursor.token, &page, error);
-        for (size_t i = 0; i < page.count && status == PST_OK; i++)
-            status = visit_entry(store->state, listing, &page.entries[i], &cursor, error);
-        if (status == PST_OK && cursor.token[0] != '\0' && strcmp(cursor.token, page.next_token) == 0)
-            status = store_fail(error, PST_IO, endpoint_advice, "the server repeats a page of the listing");
-        strcpy(cursor.token, page.next_token);
-        s3_page_free(&page);
-    } while (status == PST_OK && cursor.token[0] != '\0');
+    do
+        status = append_next_page(store, listing, &all, error);
+    while (status == PST_OK && all.next_token[0] != '\0');
+    sort_listing(store->state, &all);
+    for (size_t i = 0; i < all.count && status == PST_OK; i++)
+        if (i == 0 || !str_equal(all.entries[i - 1].key, all.entries[i].key)) /* a folder may span pages */
+            status = visit_entry(store->state, listing, &all.entries[i], error);
+    s3_page_free(&all);
     return status;
 }
 

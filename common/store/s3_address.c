@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HOST_LABEL "abcdefghijklmnopqrstuvwxyz0123456789-"
-#define NAME       HOST_LABEL "ABCDEFGHIJKLMNOPQRSTUVWXYZ._"
-#define BUCKET_MAX 255
+#define HOST_LABEL   "abcdefghijklmnopqrstuvwxyz0123456789-"
+#define NAME         HOST_LABEL "ABCDEFGHIJKLMNOPQRSTUVWXYZ._"
+#define BUCKET_MAX   255
+#define BUCKET_LABEL "{bucket}."
 
 const char *s3_setting(const char *value, const char *variable)
 {
@@ -77,11 +78,30 @@ static bool is_endpoint(const char *url)
            has_only_characters(host.at + host.length, NAME "/");
 }
 
-static void use_own_server(const char *bucket, const char *endpoint, struct s3_address *address)
+/* If the host begins with BUCKET_LABEL, copies the endpoint without that. `endpoint` may be NULL. */
+static bool remove_bucket_label(const char *endpoint, char to[S3_ENDPOINT_MAX + 1])
+{
+    const char *found = endpoint == NULL ? NULL : strstr(endpoint, "://" BUCKET_LABEL);
+
+    if (found == NULL || strlen(endpoint) + BUCKET_MAX > S3_ENDPOINT_MAX)
+        return false;
+    snprintf(to, S3_ENDPOINT_MAX + 1, "%.*s://%s", (int)(found - endpoint), endpoint,
+             found + strlen("://" BUCKET_LABEL));
+    return true;
+}
+
+static void use_own_server(const char *bucket, const char *endpoint, bool is_bucket_in_host,
+                           struct s3_address *address)
 {
     struct str host = s3_host_of(endpoint);
     struct str path = without_final_slash(host.at + host.length);
 
+    if (is_bucket_in_host) {
+        snprintf(address->origin, sizeof address->origin, "%.*s%s.%.*s", (int)(host.at - endpoint), endpoint,
+                 bucket, STR_FORMAT(host));
+        snprintf(address->bucket_path, sizeof address->bucket_path, "%.*s", STR_FORMAT(path));
+        return;
+    }
     snprintf(address->origin, sizeof address->origin, "%.*s", (int)(path.at - endpoint), endpoint);
     snprintf(address->bucket_path, sizeof address->bucket_path, "%.*s/%s", STR_FORMAT(path), bucket);
 }
@@ -93,9 +113,12 @@ enum pst_status s3_address_of(const char *location, const struct store_settings 
     const char *endpoint =
         s3_setting(s3_setting(settings->endpoint, "AWS_ENDPOINT_URL_S3"), "AWS_ENDPOINT_URL");
     const char *sts_url = s3_setting(NULL, "AWS_ENDPOINT_URL_STS");
-    char bucket[BUCKET_MAX + 1];
+    char bucket[BUCKET_MAX + 1], plain_endpoint[S3_ENDPOINT_MAX + 1];
+    bool is_bucket_in_host = remove_bucket_label(endpoint, plain_endpoint);
 
     *ret = (struct s3_address){0};
+    if (is_bucket_in_host)
+        endpoint = plain_endpoint;
     if (region == NULL)
         region = "us-east-1";
     if (!parse_location(location, bucket, ret))
@@ -112,7 +135,7 @@ enum pst_status s3_address_of(const char *location, const struct store_settings 
     if (endpoint == NULL)
         use_amazon(bucket, region, ret);
     else
-        use_own_server(bucket, endpoint, ret);
+        use_own_server(bucket, endpoint, is_bucket_in_host, ret);
     /* A token that is meant for another server must not go to Amazon. */
     if (sts_url == NULL && strstr(ret->origin, ".amazonaws.com") == NULL)
         sts_url = endpoint;

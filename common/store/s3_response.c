@@ -120,10 +120,19 @@ static bool parse_size_and_time(struct str xml, struct s3_page_entry *entry)
     return s3_xml_text(xml, "LastModified", text, sizeof text) && parse_time(text, &entry->modified_ms);
 }
 
+/* GLACIER_IR allows downloads at once. */
+static bool has_archive_class(struct str xml)
+{
+    char name[32];
+
+    s3_xml_text(xml, "StorageClass", name, sizeof name);
+    return strcmp(name, "GLACIER") == 0 || strcasestr(name, "archive") != NULL;
+}
+
 static enum pst_status add_page_entry(struct s3_page *page, struct str xml, bool is_folder)
 {
     const char *name = is_folder ? "Prefix" : "Key";
-    struct s3_page_entry entry = {.is_folder = is_folder};
+    struct s3_page_entry entry = {.is_folder = is_folder, .is_archived = has_archive_class(xml)};
     struct str rest = xml;
     struct str content;
     char key[KEY_BYTES];
@@ -174,8 +183,6 @@ enum pst_status s3_parse_page(struct str xml, struct s3_page *ret)
     status = add_entries(ret, result, false);
     if (status == PST_OK)
         status = add_entries(ret, result, true);
-    if (status == PST_OK && ret->count > 1)
-        qsort(ret->entries, ret->count, sizeof ret->entries[0], str_compare_elements);
     return status;
 }
 

@@ -14,11 +14,12 @@ struct s3_page_entry {
     bool is_folder;
     int64_t size_bytes;
     int64_t modified_ms;
+    bool is_archived;
 };
 
 /* One response to ListObjectsV2. */
 struct s3_page {
-    struct s3_page_entry *entries; /* sorted by key */
+    struct s3_page_entry *entries; /* the objects in the server's order, and then the folders */
     size_t count;
     size_t capacity;
     char next_token[4096]; /* empty on the last page */

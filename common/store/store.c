@@ -76,6 +76,11 @@ enum pst_status store_open(const struct store_settings *settings, struct store *
     strcpy(store->url, settings->url);
     store->driver = driver_of(store->url);
     store->files = settings->files != NULL ? settings->files : &posix_files;
+    store->is_read_only = settings->is_read_only;
+    store->patience_ms = settings->patience_ms;
+    store->on_delay = settings->on_delay;
+    store->context = settings->context;
+    store->pause = store_sleep;
     pthread_mutex_init(&store->lock, NULL);
     store_set_rates(store, INT64_MAX, INT64_MAX);
     store->cancel_fd = eventfd(0, EFD_CLOEXEC);
@@ -150,6 +155,9 @@ static enum pst_status begin_store_call(struct store *store, enum store_call cal
     if (!is_valid)
         return store_fail(error, PST_INVALID, "check the cluster id and the store's URL",
                           "the key is not valid");
+    if (store->is_read_only && (call == STORE_PUT || call == STORE_DELETE))
+        return store_fail(error, PST_DENIED, "restore without --rehearse for a broker that writes there",
+                          "this program only reads the store");
     return store->is_cancelled ? store_fail_with(error, PST_CLOSED) : PST_OK;
 }
 
@@ -235,7 +243,7 @@ enum pst_status store_list(struct store *store, const struct store_listing *list
 
 enum pst_status store_sync(struct store *store, const char *prefix, struct store_error *error)
 {
-    if (store->driver->sync == NULL)
+    if (store->driver->sync == NULL || store->is_read_only)
         return PST_OK;
     return end_store_call(store, STORE_PUT, prefix, store->driver->sync(store, prefix, error), error);
 }

@@ -2,14 +2,14 @@
  *
  * Keys are relative to the store's URL. Slashes separate their parts, and no part may be empty, "." or
  * "..". Any number of threads may use a store at once. The calls that
- * take a store_error block, and repeat a request a few times after a temporary failure. They fill the error
+ * take a store_error block, and repeat a request after a temporary failure. They fill the error
  * whenever they fail, and return:
  *
  *   PST_NOT_FOUND      the store works, and lacks the object; never for a missing bucket or directory
  *   PST_OUT_OF_RANGE   the object ends before the requested range does
  *   PST_FULL           the object does not fit into the caller's buffer
  *   PST_CORRUPT        the bytes of a put do not match its CRC, or its file is too short
- *   PST_DENIED         the credentials are missing or refused
+ *   PST_DENIED         the credentials are missing or refused, or the store was opened only for reading
  *   PST_CLOSED         after store_cancel
  *   another status     such as PST_IO or PST_TIMEOUT, for all else. It says nothing about a log's disk. */
 #ifndef PENSTOCK_COMMON_STORE_STORE_H
@@ -22,6 +22,7 @@
 
 struct file_ops;
 struct store;
+struct store_error;
 
 /* A NULL, empty or zero field means the default. Each is described at its option, penstock.tier.*. */
 struct store_settings {
@@ -34,6 +35,12 @@ struct store_settings {
     bool asks_instance_metadata;
     int64_t timeout_ms;
     const struct file_ops *files; /* writes the downloads, and the files of a directory */
+    bool is_read_only;
+    /* A request gets four attempts. Once the server has responded to anything, it gets more for this long. */
+    int64_t patience_ms;
+    /* Is called on a request's thread before its fifth attempt. May be NULL. */
+    void (*on_delay)(const void *context, const struct store_error *error);
+    const void *context;
 };
 
 struct store_error {
@@ -98,18 +105,22 @@ struct store_entry {
     bool is_folder; /* then the key ends with a slash, and the rest is 0 */
     int64_t size_bytes;
     int64_t modified_ms; /* by the store's wall clock */
+    bool is_archived;    /* its storage class allows no download until the object has been retrieved */
 };
 
 struct store_listing {
     const char *prefix; /* of the keys; may be empty, and need not end with a slash */
-    const char *after;  /* only keys greater than this whole key; may be NULL */
-    bool is_shallow;    /* keys with a slash after the prefix appear as one folder each, which may be empty */
+    /* Only keys greater than this whole key; may be NULL. A server with another order may leave out some of
+     * them, unless an earlier listing has revealed that order. */
+    const char *after;
+    bool is_shallow; /* keys with a slash after the prefix appear as one folder each, which may be empty */
     /* May call the store. PST_EOF ends the listing with PST_OK; any other failure ends it with itself. */
     enum pst_status (*visit)(void *context, const struct store_entry *entry);
     void *context;
 };
 
-/* Visits each key once, in ascending order of bytes. After a failure, only the first keys were visited. */
+/* Visits each key once, in ascending order of bytes, whatever the server's order is. The listing of a bucket
+ * is therefore in memory before the first visit. After a failure, only the first keys were visited. */
 MUST_CHECK enum pst_status store_list(struct store *store, const struct store_listing *listing,
                                       struct store_error *error);
 

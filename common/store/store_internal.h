@@ -45,6 +45,11 @@ struct store {
     const struct store_driver *driver;
     void *state;
     const struct file_ops *files;
+    bool is_read_only;
+    int64_t patience_ms;
+    void (*on_delay)(const void *context, const struct store_error *error);
+    const void *context;
+    bool (*pause)(struct store *store, int64_t duration_ms); /* between attempts; tests replace store_sleep */
     atomic_bool is_cancelled;
     int cancel_fd; /* readable once the store is cancelled */
     pthread_mutex_t lock;

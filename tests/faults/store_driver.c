@@ -3,7 +3,7 @@
  *
  * Each line of the input is a call, with tabs between its fields. The program prints the call's results, and
  * then "=" with the outcome. SIGUSR1 cancels the store. */
-#include "common/store/store.h"
+#include "common/store/store_internal.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -61,6 +61,13 @@ static enum pst_status print_entry(void *context, const struct store_entry *entr
     return PST_OK;
 }
 
+static bool print_pause(struct store *paused, int64_t duration_ms)
+{
+    (void)paused;
+    printf("%lld\n", (long long)duration_ms);
+    return true;
+}
+
 static enum pst_status call(const char *name, char **fields)
 {
     if (strcmp(name, "put") == 0)
@@ -72,6 +79,11 @@ static enum pst_status call(const char *name, char **fields)
                           &error);
     if (strcmp(name, "delete") == 0)
         return store_delete(store, fields[0], &error);
+    if (strcmp(name, "patience") == 0) { /* the pauses are printed, and take no time */
+        store->patience_ms = atoll(fields[0]);
+        store->pause = print_pause;
+        return PST_OK;
+    }
     store_set_rates(store, atoll(fields[0]), atoll(fields[1]));
     return PST_OK;
 }

@@ -11,7 +11,7 @@ static void check_page(const struct s3_page *page)
         const struct s3_page_entry *entry = &page->entries[i];
 
         BUG_ON(strlen(entry->key.at) != entry->key.length || entry->size_bytes < 0);
-        BUG_ON(i > 0 && strcmp(entry[-1].key.at, entry->key.at) > 0);
+        BUG_ON(i > 0 && entry[-1].is_folder && !entry->is_folder);
     }
 }
 

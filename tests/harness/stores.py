@@ -192,6 +192,8 @@ class S3Mock(S3Server):
         self.requests: list[Request] = []
         self.accounts: dict[str, tuple[str, str | None]] = {KEY_ID: (SECRET, None)}  # secrets and session tokens
         self.page_size = 1000
+        self.order: Callable[[str], str] = str  # gives what a listing sorts a key by
+        self.archived: set[str] = set()
         self.checks_crc = False  # which is slow in Python
         self.released = threading.Event()
         self.lock = threading.RLock()
@@ -275,6 +277,8 @@ class S3Mock(S3Server):
     def get(self, request: Request) -> Response:
         if request.key not in self.objects:
             return error(404, "NoSuchKey")
+        if request.key in self.archived:
+            return error(403, "InvalidObjectState")
         status, headers, body = 200, {}, self.objects[request.key]
         if "range" in request.headers:
             low, high = request.headers["range"].removeprefix("bytes=").split("-")
@@ -289,7 +293,7 @@ class S3Mock(S3Server):
         names = {key for key in list(self.objects) if key.startswith(request.key)}
         if "delimiter" in request.query:
             names = {key[:key.find("/", len(request.key)) + 1] or key for key in names}
-        rest = sorted(name for name in names if name > after)
+        rest = sorted((name for name in names if not after or self.order(name) > self.order(after)), key=self.order)
         page = rest[:self.page_size]
         parts = ["<IsTruncated>%s</IsTruncated>" % str(page != rest).lower()]
         if page != rest:
@@ -301,5 +305,5 @@ class S3Mock(S3Server):
         if name not in self.objects:
             return "<CommonPrefixes><Prefix>%s/%s</Prefix></CommonPrefixes>" % (PREFIX, escape(name))
         modified = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(self.modified.get(name)))
-        size = len(self.objects[name])
-        return "<Contents><Key>%s/%s</Key><LastModified>%s</LastModified><Size>%d</Size></Contents>" % (PREFIX, escape(name), modified, size)
+        return "<Contents><Key>%s/%s</Key><LastModified>%s</LastModified><Size>%d</Size><StorageClass>%s</StorageClass></Contents>" % (
+            PREFIX, escape(name), modified, len(self.objects[name]), "GLACIER" if name in self.archived else "STANDARD")

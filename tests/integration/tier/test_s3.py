@@ -6,7 +6,7 @@ import time
 
 from tests.harness.certificates import make_self_signed
 from tests.harness.penstock import TMP, run, wait_for
-from tests.harness.store_driver import LARGE, Store, check_store, fails
+from tests.harness.store_driver import LARGE, Store, check_listings, check_store, fails
 from tests.harness.stores import FLIPPED_BIT, HALF_BODY, KEY_ID, LOST_RESPONSE, SILENCE, SLOW_DOWN, TRICKLE, S3Mock, isolate
 
 
@@ -36,15 +36,16 @@ def a_flipped_bit_is_never_stored():
             mock.fail(FLIPPED_BIT, "PUT", "large", 1)
             store.put("large", LARGE)
             assert mock.objects == {"large": LARGE} and header in mock.requests[-1].headers and mock.count("PUT", "large") == 2
+            assert len({request.key for request in mock.requests if request.method == "PUT"}) == 3, "the probe writes no key twice"
 
 
 def a_failed_probe_means_md5():
-    for fault, probes in (((400, "InvalidArgument"), 1), (SLOW_DOWN, 2)):
+    for fault in (400, "InvalidArgument"), (429, "TooManyRequests"), SLOW_DOWN:
         with mocked() as (mock, store):
             mock.fail(fault, "PUT", "probe")
             for _ in range(2):
                 store.put("large", LARGE)
-            assert "content-md5" in mock.requests[-1].headers and mock.count("PUT", "probe") == probes
+            assert "content-md5" in mock.requests[-1].headers and mock.count("PUT", "probe") == 1
 
 
 def temporary_faults_are_retried_a_few_times():
@@ -59,6 +60,34 @@ def temporary_faults_are_retried_a_few_times():
         mock.fail(SLOW_DOWN)
         fails(lambda: store.get("other"), "PST_IO", "cannot get s3://bucket/prefix/other: HTTP 503 SlowDown")
         assert mock.count("GET", "other") == 4
+
+
+def a_server_may_list_in_any_order():
+    for order in lambda key: key.replace("/", "\0"), lambda key: key[::-1]:
+        with mocked() as (mock, store):
+            mock.page_size, mock.order = 2, order
+            check_listings(store)
+
+
+def a_listing_with_invalid_xml_is_repeated():
+    with mocked() as (mock, store):
+        mock.objects["k"] = b""
+        for body in b"", b"<ListBucketResult><Contents>", b"<Error><Code>InternalError</Code></Error>":
+            mock.fail(body, times=1)
+            assert store.keys() == ["k"]
+
+
+def a_patient_request_outlasts_a_minute_of_errors():
+    with mocked() as (mock, store):
+        store.call("patience", 600_000)
+        mock.fail(LOST_RESPONSE)
+        fails(lambda: store.delete("first"))
+        assert mock.count("DELETE", "first") == 4, "a server that has never responded gets no patience"
+        mock.fail(SLOW_DOWN, times=50)
+        pauses_ms = [int(line) for line in store.call("delete", "k")]
+        assert sum(pauses_ms) > 60_000 and max(pauses_ms) <= 10_000
+        mock.fail(SLOW_DOWN)
+        fails(lambda: store.delete("k"), "503")
 
 
 def a_silent_or_slow_server_times_out():
@@ -144,4 +173,5 @@ isolate()
 run(a_bucket_is_a_store_on_one_connection, a_flipped_bit_is_never_stored, a_failed_probe_means_md5, temporary_faults_are_retried_a_few_times,
     a_silent_or_slow_server_times_out, a_cancellation_ends_every_wait, transfers_obey_the_rates,
     a_lasting_error_gets_advice_and_no_second_request, a_200_alone_is_no_success, the_certificate_and_its_name_are_verified,
-    no_error_quotes_the_password_of_a_proxy)
+    no_error_quotes_the_password_of_a_proxy, a_server_may_list_in_any_order, a_listing_with_invalid_xml_is_repeated,
+    a_patient_request_outlasts_a_minute_of_errors)

@@ -159,6 +159,8 @@ static void addresses_follow_the_settings(void **state)
         {"b/p/q/", "", "https://b.s3.r.amazonaws.com  p/q/ https://sts.r.amazonaws.com/"},
         {"b.c", "", "https://s3.r.amazonaws.com /b.c  https://sts.r.amazonaws.com/"},
         {"b/", "http://[::1]:9/s3/", "http://[::1]:9 /s3/b  http://[::1]:9/s3/"},
+        {"b/p", "https://{bucket}.s3.invalid", "https://b.s3.invalid  p/ https://s3.invalid"},
+        {"b", "https://s3.{bucket}.invalid", ""},
         {"", "", ""},
         {"id:secret@b/p", "", ""},
         {"b/../p", "", ""},
