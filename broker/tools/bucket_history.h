@@ -37,8 +37,8 @@ struct partition_history {
 struct bucket_histories {
     struct partition_history *at; /* by topic and index */
     size_t count;
-    size_t damaged_count; /* those with problems */
-    size_t unfinished_count;
+    size_t damaged_count;    /* those with problems */
+    size_t unfinished_count; /* of the others, those whose first backup has not finished */
     int64_t object_bytes;
     int64_t copy_bytes;
 };

@@ -357,7 +357,7 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
     if (strcmp(topic, SCHEMAS_TOPIC) != 0 || history->index != 0)
         return PST_OK;
     return restored_log_skip_schema_ids(
-        log, SKIPPED_SCHEMA_IDS * max_i64(1, files->bucket->generation - writer->generation),
+        log, schema_ids_to_skip(max_i64(1, files->bucket->generation - writer->generation)),
         &files->next_schema_id);
 }
 

@@ -77,7 +77,7 @@ const char *pst_err_name(pst_err_t code)
 
     if (local != NULL)
         return local->name;
-    return code < INT16_MIN || code > INT16_MAX ? "UNKNOWN" : kafka_error_name((int16_t)code);
+    return code < INT16_MIN || code > INT16_MAX ? "UNKNOWN" : kafka_error_name((enum kafka_error)code);
 }
 
 const char *pst_err_text(pst_err_t code)
@@ -86,7 +86,7 @@ const char *pst_err_text(pst_err_t code)
 
     if (local != NULL)
         return local->text;
-    return code < INT16_MIN || code > INT16_MAX ? "unknown error" : kafka_error_text((int16_t)code);
+    return code < INT16_MIN || code > INT16_MAX ? "unknown error" : kafka_error_text((enum kafka_error)code);
 }
 
 bool pst_err_is_retriable(pst_err_t code)
@@ -95,7 +95,7 @@ bool pst_err_is_retriable(pst_err_t code)
 
     if (local != NULL)
         return local->retriable;
-    return code >= INT16_MIN && code <= INT16_MAX && kafka_error_is_retriable((int16_t)code);
+    return code >= INT16_MIN && code <= INT16_MAX && kafka_error_is_retriable((enum kafka_error)code);
 }
 
 enum error_action error_action(pst_err_t code)

@@ -48,12 +48,6 @@ static enum pst_status read_local_voters(void *arg, struct str value, char *reas
     return status;
 }
 
-static enum pst_status read_local_batch(void *arg, const void *batch, const struct record_batch_info *info,
-                                        bool from_snapshot, char *reason)
-{
-    return replay_batch(arg, batch, info, from_snapshot, reason);
-}
-
 /* No image has been published yet, so the changes so far simply become the base. */
 static enum pst_status settle_locally(struct replay *replay)
 {
@@ -67,7 +61,7 @@ static enum pst_status replay_scanned(struct replay *replay, const struct local_
     enum pst_status status = PST_OK;
 
     if (!str_is_null(snapshot))
-        status = snapshot_read(snapshot.at, snapshot.length, read_local_batch, replay, reason);
+        status = snapshot_read(snapshot.at, snapshot.length, replay_on_batch, replay, reason);
     for (size_t i = 0; i < scan->count && status == PST_OK; i++) {
         const struct local_batch *batch = &scan->batches[i];
         struct record_batch_info info;

@@ -115,12 +115,6 @@ static enum pst_status apply_batches(struct quorum_metadata *quorum, struct list
     return status;
 }
 
-static enum pst_status read_quorum_batch(void *arg, const void *batch, const struct record_batch_info *info,
-                                         bool from_snapshot, char *reason)
-{
-    return replay_batch(arg, batch, info, from_snapshot, reason);
-}
-
 /* Replaces the image with the snapshot's content. */
 static enum pst_status apply_snapshot(struct quorum_metadata *quorum, struct snapshot_id id,
                                       struct buf *content, char *reason)
@@ -142,7 +136,7 @@ static enum pst_status apply_snapshot(struct quorum_metadata *quorum, struct sna
     if (status == PST_OK)
         status = image_change_clear(&quorum->replay.change);
     if (status == PST_OK && content->length > 0)
-        status = snapshot_read((const char *)content->at, content->length, read_quorum_batch, &quorum->replay,
+        status = snapshot_read((const char *)content->at, content->length, replay_on_batch, &quorum->replay,
                                reason);
     if (status != PST_OK)
         return status;
@@ -282,7 +276,7 @@ static enum pst_status load_copy(struct quorum_metadata *quorum, struct snapshot
 
     replay->snapshot_end = id.offset;
     if (status == PST_OK)
-        status = snapshot_file_read(quorum->copy_dir, id, read_quorum_batch, replay, reason);
+        status = snapshot_file_read(quorum->copy_dir, id, replay_on_batch, replay, reason);
     if (status == PST_OK) {
         quorum->applied = id;
         quorum->copied_offset = id.offset;

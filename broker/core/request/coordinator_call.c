@@ -112,7 +112,7 @@ void txn_call(struct call *call, struct str txn_id, shard_handler run, const voi
 
 enum kafka_error call_first_error(const struct call *call, struct str id, enum kafka_error error)
 {
-    int16_t first = call_authorize(call, call->row->operation, call->row->resource, id);
+    enum kafka_error first = call_authorize(call, call->row->operation, call->row->resource, id);
 
     return first != KAFKA_NONE ? first : error;
 }

@@ -16,7 +16,7 @@ struct errors_seen {
     bool any;
 };
 
-static bool is_countable(int16_t key, int error)
+static bool is_countable(int16_t key, enum kafka_error error)
 {
     return key >= 0 && key < (int)REQUEST_KEYS && error >= -1 && error < ERRORS_MAX - 1;
 }
@@ -43,7 +43,7 @@ void request_errors_note(int16_t key, const struct message_schema *schema, int16
         if ((seen.bits[at / WORD_BITS] >> (at % WORD_BITS) & 1) == 0)
             continue;
         atomic_fetch_add_explicit(&counts[key][at], 1, memory_order_relaxed);
-        counted(arg, (int16_t)(at - 1));
+        counted(arg, (enum kafka_error)(at - 1));
     }
 }
 

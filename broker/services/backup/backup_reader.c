@@ -70,13 +70,6 @@ static enum pst_status refuse_snapshot_transaction(struct replay *replay)
     return PST_CORRUPT;
 }
 
-static enum pst_status replay_backed_up_batch(void *arg, const void *batch,
-                                              const struct record_batch_info *info, bool from_snapshot,
-                                              char *reason)
-{
-    return replay_batch(arg, batch, info, from_snapshot, reason);
-}
-
 enum pst_status backup_load_image(const struct stored_snapshot *stored, const struct metadata_image **ret,
                                   struct store_error *error)
 {
@@ -88,7 +81,7 @@ enum pst_status backup_load_image(const struct stored_snapshot *stored, const st
 
     metadata_release(empty);
     if (status == PST_OK)
-        status = snapshot_read(snapshot.at, snapshot.length, replay_backed_up_batch, &replay, reason);
+        status = snapshot_read(snapshot.at, snapshot.length, replay_on_batch, &replay, reason);
     if (status == PST_OK)
         status = image_change_finish(&replay.change);
     if (status == PST_OK) {

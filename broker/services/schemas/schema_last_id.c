@@ -127,7 +127,7 @@ static int32_t count_ids_before_restore(const struct api_env *api)
 {
     int64_t restores = api->tier == NULL ? 0 : tier_generation(api->tier) - TIER_FIRST_GENERATION;
 
-    return (int32_t)min_i64(restores, INT32_MAX / 2 / SKIPPED_SCHEMA_IDS) * SKIPPED_SCHEMA_IDS;
+    return schema_ids_to_skip(restores);
 }
 
 int32_t schema_last_id_check(struct schema_last_id *last, int32_t topic_last_id)

@@ -7,10 +7,19 @@
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_STATE_H
 
 #include "broker/services/schemas/schema_version.h"
+#include "common/minmax.h"
 #include "common/persistent_map.h"
 
 #define SCHEMAS_TOPIC      "_schemas"
-#define SKIPPED_SCHEMA_IDS 100000 /* for each generation whose last schemas a bucket may lack */
+#define SKIPPED_SCHEMA_IDS 100000
+
+/* Returns how many ids to leave unused after so many restores, each of which may have lost the newest
+ * schemas. The restore records that in _schemas. If the bucket has no schema, the broker starts its ids there
+ * instead. */
+static inline int32_t schema_ids_to_skip(int64_t restores)
+{
+    return (int32_t)min_i64(restores, INT32_MAX / 2 / SKIPPED_SCHEMA_IDS) * SKIPPED_SCHEMA_IDS;
+}
 
 /* The versions with one subject, id or GUID, sorted by subject and number. */
 struct version_list {

@@ -135,7 +135,7 @@ static void take_verified(struct produce *produce, const struct txn_partitions_w
     uint32_t at = 0;
 
     for (struct produce_delayed *d = produce->unverified; d != NULL; d = next, at++) {
-        int16_t own = error != KAFKA_NONE ? error : wanted->partitions[at].error;
+        enum kafka_error own = error != KAFKA_NONE ? error : wanted->partitions[at].error;
 
         next = d->next;
         if (partition_table_find_by_id(produce->call->env->partition_table, &d->topic_id, d->index,

@@ -63,9 +63,9 @@ static void respond_add_partitions(struct call *call, const struct metadata_imag
         if (!MESSAGE_ARRAY(call->arena, result->results_by_partition, topic->partitions_count))
             goto fail;
         for (int32_t k = 0; k < topic->partitions_count; k++) {
-            int16_t own = of_topic != KAFKA_NONE || found == NULL
-                              ? of_topic
-                              : check_written_partition(found, topic->partitions[k]);
+            enum kafka_error own = of_topic != KAFKA_NONE || found == NULL
+                                       ? of_topic
+                                       : check_written_partition(found, topic->partitions[k]);
 
             result->results_by_partition[k].partition_index = topic->partitions[k];
             result->results_by_partition[k].partition_error_code = own == KAFKA_NONE ? error : own;

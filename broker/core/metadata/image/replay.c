@@ -111,3 +111,9 @@ enum pst_status replay_batch(struct replay *replay, const void *batch, const str
     record_walker_close(walker);
     return status == PST_EOF ? PST_OK : status;
 }
+
+enum pst_status replay_on_batch(void *replay, const void *batch, const struct record_batch_info *info,
+                                bool from_snapshot, char *reason)
+{
+    return replay_batch(replay, batch, info, from_snapshot, reason);
+}

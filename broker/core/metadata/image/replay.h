@@ -36,5 +36,9 @@ MUST_CHECK enum pst_status replay_from(struct replay *replay, const struct metad
 MUST_CHECK enum pst_status replay_batch(struct replay *replay, const void *batch,
                                         const struct record_batch_info *info, bool from_snapshot,
                                         char *reason);
+/* replay_batch as the callback of a reader of snapshots or of the log. `replay` is a struct replay. */
+MUST_CHECK enum pst_status replay_on_batch(void *replay, const void *batch,
+                                           const struct record_batch_info *info, bool from_snapshot,
+                                           char *reason);
 
 #endif
