@@ -1,9 +1,10 @@
-/* A thread that calls one function again and again, for work that must go on while other threads hang or are
- * busy. The thread that starts a ticker also stops it. */
+/* A periodic job with a pool of one thread to itself, for work that must go on while other threads hang or
+ * are busy. The thread that starts a ticker also stops it. */
 #ifndef PENSTOCK_COMMON_OS_TICKER_H
 #define PENSTOCK_COMMON_OS_TICKER_H
 
-#include <pthread.h>
+#include "common/os/workers.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -14,14 +15,14 @@ struct ticker {
     int64_t due_us;             /* in: the time of the first call; 0 means at once */
 
     /* private */
-    pthread_t thread;
-    pthread_mutex_t lock;
-    pthread_cond_t stopped;
-    bool is_running; /* written under `lock` */
+    struct workers *thread; /* NULL unless the ticker is running */
+    struct worker_job job;
 };
 
 /* Returns false if the thread could not be started. */
 bool ticker_start(struct ticker *ticker, const char *thread_name);
+/* Brings the next call forward to `due_us`, unless it is due earlier. Any thread, while the ticker runs. */
+void ticker_advance(struct ticker *ticker, int64_t due_us);
 /* Waits for a call in progress. Does nothing if the ticker is not running. */
 void ticker_stop(struct ticker *ticker);
 

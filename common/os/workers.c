@@ -1,7 +1,9 @@
 #include "common/os/workers.h"
 
 #include "common/bug.h"
+#include "common/os/assertions.h"
 #include "common/os/completion.h"
+#include "common/os/monotonic_cond.h"
 #include "common/os/time_slice.h"
 
 #include <pthread.h>
@@ -9,6 +11,9 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+
+#define THREAD_NAME_BYTES 16
 
 enum worker_activity { WORKER_IDLE, WORKER_BUSY, WORKER_BUSY_AT_LAST_CHECK };
 
@@ -18,15 +23,17 @@ struct workers {
     pthread_cond_t needed; /* for the spare threads */
     pthread_cond_t idle;   /* signalled when the backlog reaches 0 */
     struct list queue;
+    struct list delayed;                /* the earliest first */
     uint64_t running_keys[WORKERS_MAX]; /* per thread: the running job's ordering key, or 0 */
     uint8_t activity[WORKERS_MAX];      /* per thread: enum worker_activity */
     unsigned thread_count;
     unsigned replaced; /* threads from thread_count + replaced on are spare */
     unsigned started;
+    unsigned ended; /* the pool is closed once all threads have ended */
     _Atomic unsigned backlog;
     _Atomic unsigned signalling; /* threads in workers_submit that have yet to signal `work` */
     bool stopping;
-    char name[11];
+    char name[THREAD_NAME_BYTES];
     pthread_t threads[WORKERS_MAX];
 };
 
@@ -79,6 +86,33 @@ static void wake_all(struct workers *workers)
     pthread_cond_broadcast(&workers->needed);
 }
 
+static void take_worker_job(struct worker_job *job)
+{
+    list_remove(&job->link);
+    job->state = WORKER_JOB_IDLE;
+}
+
+static void queue_worker_job(struct workers *workers, struct worker_job *job)
+{
+    list_push_back(&workers->queue, &job->link);
+    job->state = WORKER_JOB_QUEUED;
+    workers->backlog++;
+}
+
+/* Returns the time at which the next delayed job is due, or INT64_MAX. */
+static int64_t queue_due_jobs(struct workers *workers)
+{
+    LIST_FOR_EACH (link, &workers->delayed) {
+        struct worker_job *job = CONTAINER_OF(link, struct worker_job, link);
+
+        if (job->due_us > clock_monotonic_us(&real_clock))
+            return job->due_us;
+        take_worker_job(job);
+        queue_worker_job(workers, job);
+    }
+    return INT64_MAX;
+}
+
 static void *worker_main(void *arg)
 {
     struct worker_start start = *(struct worker_start *)arg;
@@ -86,14 +120,16 @@ static void *worker_main(void *arg)
     bool has_freed_key = false;
 
     free(arg);
+    THREAD_OWNS(workers);
     time_slice_set_short(false); /* an event loop may have started this thread */
     pthread_mutex_lock(&workers->lock);
     for (;;) {
         bool is_active = start.index < workers->thread_count + workers->replaced;
+        int64_t due_us = queue_due_jobs(workers);
         struct worker_job *job = next_job(workers, is_active);
 
         if (job != NULL) {
-            list_remove(&job->link);
+            take_worker_job(job);
             workers->running_keys[start.index] = job->ordering_key;
             workers->activity[start.index] = WORKER_BUSY;
         }
@@ -104,7 +140,10 @@ static void *worker_main(void *arg)
         if (job == NULL) {
             if (workers->stopping && (list_is_empty(&workers->queue) || !is_active))
                 break;
-            pthread_cond_wait(is_active ? &workers->work : &workers->needed, &workers->lock);
+            if (is_active)
+                monotonic_cond_wait(&workers->work, &workers->lock, due_us);
+            else
+                pthread_cond_wait(&workers->needed, &workers->lock);
             continue;
         }
         pthread_mutex_unlock(&workers->lock);
@@ -116,6 +155,8 @@ static void *worker_main(void *arg)
         workers->running_keys[start.index] = 0;
         workers->activity[start.index] = WORKER_IDLE;
     }
+    workers->ended++;
+    THREAD_OWNS(NULL);
     pthread_cond_broadcast(&workers->work);
     pthread_mutex_unlock(&workers->lock);
     return NULL;
@@ -124,7 +165,8 @@ static void *worker_main(void *arg)
 static enum pst_status start_worker(struct workers *workers)
 {
     struct worker_start *start = malloc(sizeof *start);
-    char thread_name[16];
+    char thread_name[2 * THREAD_NAME_BYTES];
+    int length = snprintf(thread_name, sizeof thread_name, "%s-%u", workers->name, workers->started);
 
     if (start == NULL)
         return PST_NOMEM;
@@ -133,8 +175,8 @@ static enum pst_status start_worker(struct workers *workers)
         free(start);
         return PST_IO;
     }
-    snprintf(thread_name, sizeof thread_name, "%s-%u", workers->name, workers->started % 1000);
-    pthread_setname_np(workers->threads[workers->started], thread_name);
+    pthread_setname_np(workers->threads[workers->started],
+                       length < THREAD_NAME_BYTES ? thread_name : workers->name);
     workers->started++;
     return PST_OK;
 }
@@ -147,10 +189,12 @@ enum pst_status workers_new(const char *name, unsigned thread_count, struct work
     if (workers == NULL)
         return PST_NOMEM;
     pthread_mutex_init(&workers->lock, NULL);
-    pthread_cond_init(&workers->work, NULL);
+    monotonic_cond_init(&workers->work);
     pthread_cond_init(&workers->needed, NULL);
-    pthread_cond_init(&workers->idle, NULL);
+    monotonic_cond_init(&workers->idle);
     list_init(&workers->queue);
+    list_init(&workers->delayed);
+    ASSERT(strlen(name) < THREAD_NAME_BYTES);
     snprintf(workers->name, sizeof workers->name, "%s", name);
     status = workers_resize(workers, thread_count);
     if (status != PST_OK) {
@@ -167,7 +211,7 @@ enum pst_status workers_resize(struct workers *workers, unsigned thread_count)
 
     BUG_ON(thread_count == 0 || thread_count > WORKERS_MAX);
     pthread_mutex_lock(&workers->lock);
-    while (workers->started < thread_count && status == PST_OK)
+    while (workers->started < thread_count && status == PST_OK && !workers->stopping)
         status = start_worker(workers);
     workers->thread_count = thread_count < workers->started ? thread_count : workers->started;
     wake_all(workers);
@@ -186,7 +230,7 @@ void workers_replace_stuck(struct workers *workers)
             workers->activity[i] = WORKER_BUSY_AT_LAST_CHECK;
     }
     while (workers->started < workers->thread_count + stuck && workers->started < WORKERS_MAX) {
-        if (start_worker(workers) != PST_OK)
+        if (workers->stopping || start_worker(workers) != PST_OK)
             break; /* the next call tries again */
     }
     workers->replaced = stuck;
@@ -202,16 +246,25 @@ void workers_resume(struct workers *workers)
     pthread_mutex_unlock(&workers->lock);
 }
 
-void workers_free(struct workers *workers)
+void workers_close(struct workers *workers)
 {
-    if (workers == NULL)
+    if (workers == NULL || workers->stopping)
         return;
     pthread_mutex_lock(&workers->lock);
     workers->stopping = true;
+    LIST_FOR_EACH (link, &workers->delayed)
+        take_worker_job(CONTAINER_OF(link, struct worker_job, link));
     wake_all(workers);
     pthread_mutex_unlock(&workers->lock);
     for (unsigned i = 0; i < workers->started; i++)
         pthread_join(workers->threads[i], NULL);
+}
+
+void workers_free(struct workers *workers)
+{
+    if (workers == NULL)
+        return;
+    workers_close(workers);
     while (workers->signalling > 0) /* a job can end before its workers_submit */
         sched_yield();
     pthread_cond_destroy(&workers->idle);
@@ -235,13 +288,11 @@ static bool provide_spare_worker(struct workers *workers)
 }
 
 /* It signals without the lock. Otherwise a worker on the same CPU wakes up only to wait for that lock. */
-void workers_submit(struct workers *workers, struct worker_job *job)
+static void submit_and_unlock(struct workers *workers, struct worker_job *job)
 {
     bool needs_spare;
 
-    pthread_mutex_lock(&workers->lock);
-    list_push_back(&workers->queue, &job->link);
-    workers->backlog++;
+    queue_worker_job(workers, job);
     workers->signalling++;
     needs_spare = job->may_use_spare && provide_spare_worker(workers);
     pthread_mutex_unlock(&workers->lock);
@@ -249,6 +300,60 @@ void workers_submit(struct workers *workers, struct worker_job *job)
     if (needs_spare)
         pthread_cond_signal(&workers->needed);
     workers->signalling--;
+}
+
+void workers_submit(struct workers *workers, struct worker_job *job)
+{
+    bool is_closed;
+
+    pthread_mutex_lock(&workers->lock);
+    is_closed = workers->ended == workers->started;
+    ASSERT(!is_closed);
+    ASSERT(job->state == WORKER_JOB_IDLE);
+    if (is_closed) /* the job would never run, and workers_drain would wait for it */
+        pthread_mutex_unlock(&workers->lock);
+    else
+        submit_and_unlock(workers, job);
+}
+
+bool workers_submit_unless_queued(struct workers *workers, struct worker_job *job)
+{
+    pthread_mutex_lock(&workers->lock);
+    if (workers->stopping || job->state == WORKER_JOB_QUEUED) {
+        pthread_mutex_unlock(&workers->lock);
+        return false;
+    }
+    if (job->state == WORKER_JOB_DELAYED)
+        take_worker_job(job);
+    submit_and_unlock(workers, job);
+    return true;
+}
+
+static void delay_worker_job(struct workers *workers, struct worker_job *job, int64_t due_us)
+{
+    struct list *before = workers->delayed.previous;
+
+    while (before != &workers->delayed && CONTAINER_OF(before, struct worker_job, link)->due_us > due_us)
+        before = before->previous;
+    list_insert_after(before, &job->link);
+    job->state = WORKER_JOB_DELAYED;
+    job->due_us = due_us;
+    /* Every idle thread must know the earliest time, because any other may be busy by then. */
+    if (before == &workers->delayed)
+        pthread_cond_broadcast(&workers->work);
+}
+
+void workers_submit_after(struct workers *workers, struct worker_job *job, int64_t delay_us)
+{
+    int64_t now_us = clock_monotonic_us(&real_clock);
+    int64_t due_us = delay_us > INT64_MAX - now_us ? INT64_MAX : now_us + delay_us;
+
+    pthread_mutex_lock(&workers->lock);
+    if (job->state == WORKER_JOB_DELAYED && due_us < job->due_us)
+        take_worker_job(job);
+    if (job->state == WORKER_JOB_IDLE && !workers->stopping)
+        delay_worker_job(workers, job, due_us);
+    pthread_mutex_unlock(&workers->lock);
 }
 
 struct worker_call {
@@ -276,12 +381,22 @@ void workers_call(struct workers *workers, uint64_t ordering_key, void (*fn)(voi
     completion_wait(&call.returned);
 }
 
+bool workers_drain_until(struct workers *workers, int64_t deadline_us)
+{
+    bool is_drained;
+
+    pthread_mutex_lock(&workers->lock);
+    while (workers->backlog > 0 && clock_monotonic_us(&real_clock) < deadline_us)
+        monotonic_cond_wait(&workers->idle, &workers->lock, deadline_us);
+    is_drained = workers->backlog == 0;
+    pthread_mutex_unlock(&workers->lock);
+    return is_drained;
+}
+
 void workers_drain(struct workers *workers)
 {
-    pthread_mutex_lock(&workers->lock);
-    while (workers->backlog > 0)
-        pthread_cond_wait(&workers->idle, &workers->lock);
-    pthread_mutex_unlock(&workers->lock);
+    while (!workers_drain_until(workers, INT64_MAX))
+        continue;
 }
 
 unsigned workers_thread_count(struct workers *workers)

@@ -23,11 +23,15 @@ struct worker_job {
     /* If all active threads are busy, a spare one runs the job. This is for syncs, because those that run at
      * the same time share the disk's flushes. The pool starts up to WORKERS_SPARE such threads on demand. */
     bool may_use_spare;
-    struct list link; /* used by the pool while the job is queued */
+
+    /* The rest belongs to the pool, and starts as zero. Do not assign to a job that is queued or delayed. */
+    enum { WORKER_JOB_IDLE, WORKER_JOB_DELAYED, WORKER_JOB_QUEUED } state; /* a running job is idle */
+    int64_t due_us;
+    struct list link;
 };
 
-/* Starts threads named "NAME-0" and so on. Returns PST_NOMEM or PST_IO if not all of them could be
- * started. */
+/* Starts threads named "NAME-0" and so on. Linux keeps 15 bytes, so a number that does not fit is left out.
+ * Returns PST_NOMEM or PST_IO if not all of them could be started. */
 MUST_CHECK enum pst_status workers_new(const char *name, unsigned thread_count, struct workers **ret);
 #define WORKERS_MAX   256u
 #define WORKERS_SPARE 32u
@@ -42,14 +46,26 @@ void workers_replace_stuck(struct workers *workers);
 void workers_resume(struct workers *workers);
 /* Returns the number of active threads, without the additional ones. Any thread. */
 unsigned workers_thread_count(struct workers *workers);
-/* Runs all queued jobs, then joins the threads. No job may be submitted after the call starts. Accepts
- * NULL. */
+/* Drops the delayed jobs, runs the queued ones and those that they submit, and joins the threads. The pool
+ * stays valid, but runs nothing more. Accepts NULL and a closed pool. */
+void workers_close(struct workers *workers);
+/* Closes the pool and frees it. Accepts NULL. */
 void workers_free(struct workers *workers);
-/* Any thread.  Never blocks on the work, never fails. */
+/* Any thread. Never blocks on the work, never fails. The job must not be queued or delayed, and the pool must
+ * not be closed. Sanitizer builds assert both. */
 void workers_submit(struct workers *workers, struct worker_job *job);
+/* Makes sure that the job starts once more after this call. A delayed job is queued at once. A running job is
+ * queued again, so it needs an ordering key if the pool has several threads. Returns false, and does nothing,
+ * if the job is queued already or workers_close has begun. The job always uses the same pool. Any thread. */
+bool workers_submit_unless_queued(struct workers *workers, struct worker_job *job);
+/* Does the same after a delay in real time. If the job is delayed already, the earlier time holds. A periodic
+ * job calls this as its last step. Until it is due, neither the backlog nor workers_drain counts the job. */
+void workers_submit_after(struct workers *workers, struct worker_job *job, int64_t delay_us);
 /* Waits until no job is queued or running, after which the jobs' data may be freed. Do not call it from a
  * job. */
 void workers_drain(struct workers *workers);
+/* Like workers_drain, but returns false at this time of real_clock's monotonic clock. */
+MUST_CHECK bool workers_drain_until(struct workers *workers, int64_t deadline_us);
 /* Runs fn(arg) as a job with this ordering key, and waits until it has returned. Do not call it from a job.
  */
 void workers_call(struct workers *workers, uint64_t ordering_key, void (*fn)(void *arg), void *arg);

@@ -8,5 +8,7 @@
 
 /* Runs one job; jobs with the same ordering key keep their order. Returns false if there is no job. */
 bool inline_workers_run(struct workers *workers, struct dice *dice);
+/* Queues all delayed jobs. These pools have no clock, so nothing else ends a delay. */
+void inline_workers_end_delays(struct workers *workers);
 
 #endif

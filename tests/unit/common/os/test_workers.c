@@ -1,11 +1,16 @@
 #include "common/os/workers.h"
 
+#include "common/os/clock.h"
+#include "common/os/completion.h"
+#include "common/os/ticker.h"
+
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <sys/resource.h>
 
 #include <cmocka.h>
@@ -229,6 +234,140 @@ static void a_call_runs_after_the_jobs_of_its_key_only(void **state)
     workers_free(workers);
 }
 
+#define HOUR_US     INT64_C(3600000000)
+#define PATIENCE_US 60000000
+
+struct counted_job {
+    struct worker_job job;
+    struct completion has_run;
+    unsigned runs;
+    char thread_name[16];
+};
+
+static void run_counted_job(struct worker_job *job)
+{
+    struct counted_job *counted = CONTAINER_OF(job, struct counted_job, job);
+
+    counted->runs++;
+    pthread_getname_np(pthread_self(), counted->thread_name, sizeof counted->thread_name);
+    completion_signal(&counted->has_run);
+}
+
+static void init_counted_job(struct counted_job *counted)
+{
+    *counted = (struct counted_job){.job.run = run_counted_job};
+    completion_init(&counted->has_run);
+}
+
+static void a_queued_job_is_not_queued_again(void **state)
+{
+    _Atomic bool is_held = true;
+    struct counted_job counted;
+    struct workers *workers;
+
+    (void)state;
+    init_counted_job(&counted);
+    counted.job.held_while = &is_held;
+    assert_int_equal(workers_new("http-registry", 1, &workers), PST_OK);
+    workers_submit_after(workers, &counted.job, HOUR_US);
+    assert_true(workers_submit_unless_queued(workers, &counted.job));
+    assert_false(workers_submit_unless_queued(workers, &counted.job));
+    workers_submit_after(workers, &counted.job, 0);
+    assert_false(workers_drain_until(workers, clock_monotonic_us(&real_clock) + 1000));
+    is_held = false;
+    workers_resume(workers);
+    assert_true(workers_drain_until(workers, clock_monotonic_us(&real_clock) + PATIENCE_US));
+    assert_int_equal(counted.runs, 1);
+    assert_true(workers_submit_unless_queued(workers, &counted.job));
+    workers_free(workers);
+    assert_int_equal(counted.runs, 2);
+    assert_string_equal(counted.thread_name, "http-registry-0");
+}
+
+static void delayed_jobs_run_when_due_and_the_earlier_time_holds(void **state)
+{
+    int64_t began_us = clock_monotonic_us(&real_clock);
+    struct counted_job soon, never;
+    struct workers *workers;
+
+    (void)state;
+    init_counted_job(&soon);
+    init_counted_job(&never);
+    assert_int_equal(workers_new("fifteen-letters", 2, &workers), PST_OK);
+    workers_submit_after(workers, &never.job, INT64_MAX);
+    workers_submit_after(workers, &soon.job, HOUR_US);
+    assert_int_equal(workers_backlog(workers), 0);
+    assert_false(completion_wait_for(&soon.has_run, 1000));
+    workers_submit_after(workers, &soon.job, 20000);
+    workers_submit_after(workers, &soon.job, HOUR_US);
+    assert_true(completion_wait_for(&soon.has_run, PATIENCE_US));
+    assert_true(clock_monotonic_us(&real_clock) - began_us >= 20000);
+    workers_free(workers);
+    assert_int_equal(soon.runs, 1);
+    assert_int_equal(never.runs, 0);
+    assert_string_equal(soon.thread_name, "fifteen-letters");
+}
+
+static void a_closed_pool_runs_nothing_more(void **state)
+{
+    struct counted_job counted;
+    struct workers *workers;
+
+    (void)state;
+    init_counted_job(&counted);
+    assert_int_equal(workers_new("test", 1, &workers), PST_OK);
+    workers_submit(workers, &counted.job);
+    workers_close(workers);
+    assert_int_equal(counted.runs, 1);
+    assert_false(workers_submit_unless_queued(workers, &counted.job));
+    workers_submit_after(workers, &counted.job, 0);
+    assert_int_equal(workers_resize(workers, 4), PST_OK);
+    assert_int_equal(workers_thread_count(workers), 1);
+    workers_drain(workers);
+    workers_free(workers);
+    assert_int_equal(counted.runs, 1);
+}
+
+static int64_t tick_three_times(void *arg)
+{
+    struct counted_job *counted = arg;
+
+    if (++counted->runs < 3)
+        return 0;
+    completion_signal(&counted->has_run);
+    return INT64_MAX;
+}
+
+static void a_ticker_repeats_and_can_be_brought_forward(void **state)
+{
+    struct counted_job counted;
+    struct ticker ticker = {.tick = tick_three_times, .arg = &counted, .due_us = INT64_MAX};
+
+    (void)state;
+    init_counted_job(&counted);
+    assert_true(ticker_start(&ticker, "test"));
+    ticker_advance(&ticker, 0);
+    assert_true(completion_wait_for(&counted.has_run, PATIENCE_US));
+    ticker_stop(&ticker);
+    ticker_stop(&ticker);
+    assert_int_equal(counted.runs, 3);
+}
+
+/* ASan reports the leak or the second free. */
+static void the_signal_frees_an_abandoned_completion(void **state)
+{
+    struct completion *late = malloc(sizeof *late), *early = malloc(sizeof *early);
+
+    (void)state;
+    completion_init(late);
+    assert_false(completion_wait_or_abandon(late, 0, late));
+    completion_signal(late);
+    completion_init(early);
+    completion_signal(early);
+    assert_true(completion_wait_or_abandon(early, 0, early));
+    free(early);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -238,6 +377,11 @@ int main(void)
         cmocka_unit_test(the_pool_grows_and_shrinks_while_jobs_run),
         cmocka_unit_test(freeing_runs_what_is_queued_first),
         cmocka_unit_test(a_call_runs_after_the_jobs_of_its_key_only),
+        cmocka_unit_test(a_queued_job_is_not_queued_again),
+        cmocka_unit_test(delayed_jobs_run_when_due_and_the_earlier_time_holds),
+        cmocka_unit_test(a_closed_pool_runs_nothing_more),
+        cmocka_unit_test(a_ticker_repeats_and_can_be_brought_forward),
+        cmocka_unit_test(the_signal_frees_an_abandoned_completion),
     };
 
     workers_free(NULL);
