@@ -75,7 +75,8 @@ COMMON_SRC   := $(call sources,common)
 PROTOCOL_SRC := $(filter-out protocol/msgc.c,$(call sources,protocol))
 BROKER_SRC   := $(filter-out broker/main.c broker/tools/%,$(call sources,broker))
 CLIENT_SRC   := $(filter-out client/cli/% client/examples/%,$(call sources,client))
-CLI_SRC      := $(call sources,client/cli broker/tools)
+TOOLS_SRC    := $(call sources,broker/tools)
+CLI_SRC      := $(call sources,client/cli) $(TOOLS_SRC)
 SUPPORT_SRC  := $(wildcard tests/support/*.c)
 # C test programs: the unit tests, and the integration tests that run the library against a daemon.
 UNIT_SRC     := $(call sources,tests/unit tests/integration,test_*)
@@ -98,6 +99,7 @@ FUZZ_BIN     := $(patsubst %.c,$(BUILD)/%,$(FUZZ_SRC))
 BASE_LIB   := $(BUILD)/libbase.a
 BROKER_LIB := $(BUILD)/libbroker.a
 SUPPORT_LIB := $(BUILD)/tests/libsupport.a
+TOOLS_LIB  := $(BUILD)/tests/libtools.a
 CLI_LIB    := $(BUILD)/tests/libcli.a
 CLIENT_LIB := $(BUILD)/libclient.a
 CLIENT_A   := $(BUILD)/libpenstock.a
@@ -183,6 +185,12 @@ $(CLI_LIB): $(filter-out %/main.o,$(CLI_OBJ))
 	$(call say,AR)
 	$(Q)$(AR) rcs $@ $^
 
+$(TOOLS_LIB): $(call objects,$(TOOLS_SRC))
+	@mkdir -p $(@D)
+	@rm -f $@
+	$(call say,AR)
+	$(Q)$(AR) rcs $@ $^
+
 $(SUPPORT_LIB): $(SUPPORT_OBJ)
 	@rm -f $@
 	$(call say,AR)
@@ -251,9 +259,9 @@ $(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) broker
 $(BUILD)/tests/integration/library/test_client_mock $(filter $(BUILD)/tests/integration/library/test_mock_%,$(UNIT_BIN)): TEST_LIBS += $(MOCK_LIBS)
 
 TEST_OBJ = $(SUPPORT_OBJ) $(CLIENT_OBJ) $(CLI_TEST_OBJ)
-$(UNIT_BIN): $(BUILD)/%: $(BUILD)/%.o $(SUPPORT_OBJ) $(BROKER_LIB) $(BUILD)/client.objs $(BASE_LIB)
+$(UNIT_BIN): $(BUILD)/%: $(BUILD)/%.o $(SUPPORT_OBJ) $(TOOLS_LIB) $(BROKER_LIB) $(BUILD)/client.objs $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $< $(TEST_OBJ) $(BROKER_LIB) $(BASE_LIB) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+	$(Q)$(CC) -o $@ $< $(TEST_OBJ) $(TOOLS_LIB) $(BROKER_LIB) $(BASE_LIB) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 
 # The daemon uses protocol/link without the client library, so these tests are linked without it too.
 $(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): TEST_OBJ :=

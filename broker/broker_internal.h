@@ -3,12 +3,12 @@
 #define PENSTOCK_BROKER_BROKER_INTERNAL_H
 
 #include "broker/broker.h"
+#include "broker/core/acl/acl_authorizer.h"
 #include "broker/core/reconfig/config_rules.h"
 #include "broker/core/reconfig/extra_sweep.h"
 #include "broker/core/reconfig/unused_settings.h"
 #include "broker/core/reconfig/user_files.h"
 #include "broker/core/request/health.h"
-#include "broker/core/security/acl/acl_authorizer.h"
 #include "broker/core/server/cluster.h"
 #include "broker/core/server/disk_watch.h"
 #include "broker/core/server/metadata_home.h"

@@ -11,7 +11,7 @@
 #include "broker/core/reconfig/initial_users.h"
 #include "broker/core/reconfig/option_rules.h"
 #include "broker/core/reconfig/stored_settings.h"
-#include "broker/core/security/sasl/logins.h"
+#include "broker/core/sasl/logins.h"
 #include "broker/core/server/leader_epochs.h"
 #include "broker/core/server/power_loss.h"
 #include "broker/core/share/shares.h"

@@ -1,5 +1,6 @@
 /* penstock: the command line client, with subcommands like git's. */
 #include "client/cli/core/cli.h"
+#include "client/cli/core/offline.h"
 #include "common/os/output.h"
 
 #include <fcntl.h>

@@ -162,3 +162,12 @@ enum pst_status properties_each(struct str text,
     free(value);
     return status;
 }
+
+struct str properties_trim(struct str value)
+{
+    while (value.length > 0 && (unsigned char)value.at[0] <= ' ')
+        value = str_of_bytes(value.at + 1, value.length - 1);
+    while (value.length > 0 && (unsigned char)value.at[value.length - 1] <= ' ')
+        value.length--;
+    return value;
+}

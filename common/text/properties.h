@@ -15,4 +15,7 @@ MUST_CHECK enum pst_status properties_each(struct str text,
                                                                  const char *value, unsigned line),
                                            void *arg);
 
+/* Removes leading and trailing whitespace, as Kafka does with every value. */
+struct str properties_trim(struct str value);
+
 #endif

@@ -3,6 +3,7 @@
  *
  * Input: one byte that selects the name, one that selects the options, then the file. */
 #include "client/cli/core/cli.h"
+#include "client/cli/core/offline.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"

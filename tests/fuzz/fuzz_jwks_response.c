@@ -1,7 +1,7 @@
 /* An identity provider's response to the daemon's request for token keys: a key set, or a redirect.
  *
  * Input: the response. */
-#include "broker/core/security/sasl/jwks.h"
+#include "broker/core/sasl/jwks.h"
 #include "common/bug.h"
 #include "common/http/http_client.h"
 #include "tests/fuzz/fuzz.h"

@@ -2,8 +2,8 @@
  * credentials and keys.
  *
  * Input: one byte that selects the kind. The tokens of one exchange are parts. */
-#include "broker/core/security/sasl/sasl_oauth.h"
-#include "broker/core/security/sasl/sasl_plain.h"
+#include "broker/core/sasl/sasl_oauth.h"
+#include "broker/core/sasl/sasl_plain.h"
 #include "common/auth/scram.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"

@@ -7,8 +7,8 @@
  * other bits choose. */
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/metadata/files/local_copy.h"
-#include "broker/core/metadata/repair.h"
 #include "broker/core/reconfig/config_rules.h"
+#include "broker/tools/recover/metadata_repair.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"

@@ -4,7 +4,7 @@
  *   t  a token as a client sends it
  *   s  a header, a newline, claims: the target signs them, so that mutations reach the checks of claims
  *   k  a key set, a newline, a token */
-#include "broker/core/security/sasl/oauth_tokens.h"
+#include "broker/core/sasl/oauth_tokens.h"
 #include "common/base64.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"

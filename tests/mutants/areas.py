@@ -5,7 +5,7 @@ from tests.mutants.operators import find_mutants
 from tests.mutants.tree import ROOT
 
 AREAS = {name: ["broker/" + name] for name in ("log", "partition", "replication", "txn", "relay", "share")}
-AREAS["acl"] = ["broker/core/security/acl", "broker/core/security/authorizer.c", "broker/core/request/call_access.c", "broker/core/request/peer_access.c"]
+AREAS["acl"] = ["broker/core/acl", "broker/core/security/authorizer.c", "broker/core/request/call_access.c", "broker/core/request/peer_access.c"]
 # The area "acl" also has the mutants in request handlers that change one of these calls.
 HANDLERS = "broker/core/api"
 ACL_CALL = re.compile(r"\b(call_may|call_authorize\w*|call_sort_topics|may_see_group_members|acls_lock_out|acls_may_be_stale)\(")
@@ -18,7 +18,7 @@ REMOTE_PART = re.compile(r"remote|local_retention|locally_expired|local_excess|u
 
 # Patterns below tests/.
 TESTS = """unit/broker/core/log/**/test_* unit/broker/core/partition/test_* unit/broker/core/txn/test_*
-    unit/broker/services/relay/**/test_* unit/broker/core/share/**/test_* unit/broker/core/security/acl/test_* unit/broker/core/request/test_* unit/broker/core/api/**/test_*
+    unit/broker/services/relay/**/test_* unit/broker/core/share/**/test_* unit/broker/core/acl/test_* unit/broker/core/request/test_* unit/broker/core/api/**/test_*
     unit/broker/core/coordinator/test_* unit/broker/core/server/test_* unit/broker/core/peers/test_peer_access.c unit/sim/**/test_*
     fuzz/fuzz_relay.c fuzz/fuzz_share_* fuzz/fuzz_txn_log.c fuzz/fuzz_log_recovery.c fuzz/fuzz_small_files.c fuzz/fuzz_key_index.c
     integration/relay/test_* integration/storage/test_* integration/groups/test_share_* integration/groups/test_transaction*

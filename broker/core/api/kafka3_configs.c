@@ -4,6 +4,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/security/audit.h"
 #include "common/os/logger.h"
+#include "common/text/properties.h"
 #include "protocol/api.h"
 
 #include "msg/alter_configs.h"
@@ -24,7 +25,7 @@ static void raise_segment_bytes(struct call *call, struct str topic, struct str 
     const char *raised;
     int64_t bytes;
 
-    if (str_is_null(*value) || !str_parse_i64(option_trim(*value), &bytes) ||
+    if (str_is_null(*value) || !str_parse_i64(properties_trim(*value), &bytes) ||
         bytes < KAFKA3_SEGMENT_BYTES_MIN || bytes >= minimum)
         return;
     raised = arena_printf(call->arena, "%" PRId64, minimum);

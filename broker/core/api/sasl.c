@@ -1,9 +1,9 @@
 #include "broker/core/api/sasl.h"
 
 #include "broker/core/request/handlers.h"
+#include "broker/core/sasl/logins.h"
 #include "broker/core/security/audit.h"
 #include "broker/core/security/certificates.h"
-#include "broker/core/security/sasl/logins.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -1,4 +1,4 @@
-/* ACLs. The metadata stores them as Kafka's records, and broker/core/security/acl enforces them. */
+/* ACLs. The metadata stores them as Kafka's records, and broker/core/acl enforces them. */
 #ifndef PENSTOCK_BROKER_CORE_METADATA_ACLS_H
 #define PENSTOCK_BROKER_CORE_METADATA_ACLS_H
 

@@ -283,8 +283,10 @@ static enum pst_status open_local(const struct metadata_settings *settings, bool
     return PST_OK;
 }
 
-enum pst_status local_open(const struct metadata_settings *settings, struct metadata **ret, char **ret_text)
+enum pst_status metadata_open_standalone(const struct metadata_settings *settings, struct metadata **ret,
+                                         char **ret_text)
 {
+    *ret_text = NULL;
     return open_local(settings, true, ret, ret_text);
 }
 

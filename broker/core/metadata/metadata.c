@@ -12,14 +12,6 @@
 
 /* ---- lifecycle ---- */
 
-enum pst_status metadata_open(const struct metadata_settings *settings, struct metadata **ret,
-                              char **ret_text)
-{
-    *ret_text = NULL;
-    return in_cluster(settings->peers) ? quorum_open(settings, ret, ret_text)
-                                       : local_open(settings, ret, ret_text);
-}
-
 void metadata_close(struct metadata *md)
 {
     if (md != NULL)

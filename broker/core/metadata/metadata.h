@@ -80,12 +80,15 @@ struct metadata_settings {
  * metadata_close.
  *
  * Errors, with details in *ret_text (may be NULL; the caller frees it):
- * - PST_CORRUPT: changes are lost; see repair.h.
+ * - PST_CORRUPT: changes are lost; `penstock recover` can repair the log.
  * - PST_UNSUPPORTED: an unknown record or feature level, or a voter other than this node.
  * - PST_INVALID: the directory belongs to the other provider, or a setting is invalid.
  * - PST_IO, PST_NOSPACE, PST_DENIED, PST_NOMEM. */
 MUST_CHECK enum pst_status metadata_open(const struct metadata_settings *settings, struct metadata **ret,
                                          char **ret_text);
+/* Like metadata_open, for settings without `peers`. */
+MUST_CHECK enum pst_status metadata_open_standalone(const struct metadata_settings *settings,
+                                                    struct metadata **ret, char **ret_text);
 /* Reads the newest image from the directory of a standalone broker. Writes nothing.
  * Fails like metadata_open. */
 MUST_CHECK enum pst_status metadata_read(const struct metadata_settings *settings,

@@ -68,10 +68,7 @@ struct metadata {
     struct list extra_reservations; /* extra_room.c; also guarded by image_lock */
 };
 
-/* Open a provider. The parameters and errors are those of metadata_open. */
-MUST_CHECK enum pst_status local_open(const struct metadata_settings *settings, struct metadata **ret,
-                                      char **ret_text);
-
+/* Opens the quorum provider. The parameters and errors are those of metadata_open. */
 MUST_CHECK enum pst_status quorum_open(const struct metadata_settings *settings, struct metadata **ret,
                                        char **ret_text);
 

@@ -1,6 +1,7 @@
 #include "broker/core/options/cluster_options.h"
 
 #include "broker/core/options/listeners.h"
+#include "common/text/properties.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -17,7 +18,7 @@
 
 static bool has_role_of_broker(const struct broker_options *options)
 {
-    struct str roles = option_trim(str_of(options->process_roles));
+    struct str roles = properties_trim(str_of(options->process_roles));
 
     return str_equal_text(roles, "broker");
 }
@@ -48,7 +49,7 @@ bool options_run_broker(const struct broker_options *options)
     struct buf ignored;
     bool runs;
 
-    if (!str_equal_text(option_trim(str_of(options->process_roles)), "controller"))
+    if (!str_equal_text(properties_trim(str_of(options->process_roles)), "controller"))
         return true;
     buf_init(&ignored, 0);
     runs = listeners_parse(options->listeners, &listeners, &ignored) != PST_OK;

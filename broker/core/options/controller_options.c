@@ -5,6 +5,7 @@
 #include "common/auth/tls_store.h"
 #include "common/minmax.h"
 #include "common/os/file_ops.h"
+#include "common/text/properties.h"
 
 #include <inttypes.h>
 #include <openssl/err.h>
@@ -100,7 +101,7 @@ int64_t controller_session_timeout_ms(const struct broker_options *options)
         controller_heartbeat_interval_ms(options) * 9 / 2; /* the ratio of Kafka's defaults */
 
     if (written != NULL)
-        return str_parse_i64(option_trim(str_of(written)), &session_ms) ? session_ms : -1;
+        return str_parse_i64(properties_trim(str_of(written)), &session_ms) ? session_ms : -1;
     return clamp_i64(session_ms, SESSION_MS, INT32_MAX);
 }
 

@@ -2,6 +2,7 @@
 
 #include "broker/core/options/kafka_keys.h"
 #include "common/os/file_ops.h"
+#include "common/text/properties.h"
 #include "common/text/units.h"
 
 #include <ctype.h>
@@ -198,7 +199,7 @@ static char *respell(char *text, const char *list)
         bool leaves_option = false;
 
         if (colon != NULL)
-            item = option_trim(str_of_bytes(item.at, (size_t)(colon - item.at)));
+            item = properties_trim(str_of_bytes(item.at, (size_t)(colon - item.at)));
         if (item.length <= best.length || !begins_loosely(text, item))
             continue;
         for (const char *dot = text + item.length; dot != NULL; dot = strchr(dot + 1, '.'))

@@ -2,6 +2,7 @@
 
 #include "broker/core/options/config_providers.h"
 #include "broker/core/options/listener_options.h"
+#include "common/text/properties.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -195,7 +196,7 @@ static enum pst_status resolve_reference(struct listener_tls *tls, size_t i, str
     status = config_providers_resolve(&providers, str_of(tls->references[i]), &value, &found, reason);
     if (status == PST_OK)
         reason->length = start;
-    text = str_dup(status == PST_OK ? option_trim(buf_view(&value)) : STR_LITERAL(""));
+    text = str_dup(status == PST_OK ? properties_trim(buf_view(&value)) : STR_LITERAL(""));
     if (value.at != NULL)
         explicit_bzero(value.at, value.length);
     buf_free(&value);

@@ -1,4 +1,5 @@
 #include "broker/core/options/listeners.h"
+#include "common/text/properties.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -54,7 +55,7 @@ enum pst_status listeners_parse(const char *text, struct listener_addresses *ret
     ret->count = 0;
     while (*text != '\0') {
         size_t length = strcspn(text, ",");
-        struct str entry = option_trim(str_of_bytes(text, length));
+        struct str entry = properties_trim(str_of_bytes(text, length));
         enum pst_status status;
 
         if (ret->count == LISTENERS_MAX) {

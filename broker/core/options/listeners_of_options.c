@@ -1,5 +1,6 @@
 /* Derives the listeners, their security protocols and their advertised addresses from the options. */
 #include "broker/core/options/listeners.h"
+#include "common/text/properties.h"
 
 #include <arpa/inet.h>
 #include <netdb.h>
@@ -108,9 +109,9 @@ static bool read_mapping(struct str entry, struct str *ret_name, enum listener_p
     const char *colon = memchr(entry.at, ':', entry.length);
     size_t length = colon == NULL ? entry.length : (size_t)(colon - entry.at);
 
-    *ret_name = option_trim(str_of_bytes(entry.at, length));
+    *ret_name = properties_trim(str_of_bytes(entry.at, length));
     return colon != NULL &&
-           find_listener_protocol(option_trim(str_of_bytes(colon + 1, entry.length - length - 1)), ret);
+           find_listener_protocol(properties_trim(str_of_bytes(colon + 1, entry.length - length - 1)), ret);
 }
 
 /* Validates every entry, not only the one for `name`: otherwise an error would stay hidden until its
@@ -184,7 +185,7 @@ static enum pst_status find_listeners(const struct broker_options *options, stru
     if (status != PST_OK)
         return status;
     remove_controller_listeners(options, ret);
-    if (ret->count == 0 && !str_equal_text(option_trim(str_of(options->process_roles)), "controller"))
+    if (ret->count == 0 && !str_equal_text(properties_trim(str_of(options->process_roles)), "controller"))
         return options_refuse(options, "listeners", reason,
                               "every listener is in controller.listener.names; add one for clients, such as "
                               "PLAINTEXT://HOST:9092");

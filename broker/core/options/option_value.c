@@ -1,17 +1,9 @@
 #include "broker/core/options/option_value.h"
+#include "common/text/properties.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
-
-struct str option_trim(struct str value)
-{
-    while (value.length > 0 && (unsigned char)value.at[0] <= ' ')
-        value = str_of_bytes(value.at + 1, value.length - 1);
-    while (value.length > 0 && (unsigned char)value.at[value.length - 1] <= ' ')
-        value.length--;
-    return value;
-}
 
 void option_put_range(const struct option_row *row, const char *unit, struct buf *out)
 {
@@ -27,7 +19,7 @@ void option_put_range(const struct option_row *row, const char *unit, struct buf
 static void option_begin_message(const struct option_row *row, const struct option_source *source,
                                  const char *kind, struct buf *messages)
 {
-    struct str text = (row->flags & SECRET) != 0 ? STR_LITERAL("[hidden]") : option_trim(source->text);
+    struct str text = (row->flags & SECRET) != 0 ? STR_LITERAL("[hidden]") : properties_trim(source->text);
 
     buf_printf(messages, "%s: %s: %s=%.*s", kind, source->where, source->key, STR_FORMAT(text));
 }
@@ -78,7 +70,7 @@ static bool put_text(const struct option_row *row, struct str value, struct buf 
     if ((row->flags & LIST) == 0)
         return put_word(row, value, out);
     for (struct str rest = value; str_next_item(&rest, &item);) {
-        item = option_trim(item);
+        item = properties_trim(item);
         if (item.length == 0)
             continue;
         if (out->length > 0)
@@ -149,7 +141,7 @@ enum pst_status option_value_read(const struct option_row *row, struct str text,
                                   const struct option_source *source, union option_value *ret,
                                   struct buf *messages)
 {
-    struct str value = option_trim(text);
+    struct str value = properties_trim(text);
     enum pst_status status = PST_OK;
     int64_t given;
 

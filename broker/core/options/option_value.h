@@ -61,8 +61,6 @@ union option_value {
     char *text; /* on the heap */
 };
 
-/* Removes leading and trailing whitespace, as Kafka does with every value. */
-struct str option_trim(struct str value);
 /* Whether `text` is one of the row's allowed values. Sets *ret to the table's spelling. */
 bool option_find_word(const struct option_row *row, struct str text, struct str *ret);
 

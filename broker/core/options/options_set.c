@@ -116,7 +116,7 @@ bool options_is_refused(const char *key, struct str value)
 {
     const struct kafka_key *verdict = find_verdict(key);
 
-    return verdict != NULL && kafka_key_refuses(verdict, option_trim(value));
+    return verdict != NULL && kafka_key_refuses(verdict, properties_trim(value));
 }
 
 enum pst_status options_check_ignored(const struct broker_options *options, bool uses_tls, struct buf *reason)
@@ -124,7 +124,7 @@ enum pst_status options_check_ignored(const struct broker_options *options, bool
     for (unsigned i = 0; i < options->written_count; i++) {
         const struct written_text *setting = &options->written[i];
         const struct kafka_key *row = find_verdict(setting->key);
-        struct str value = option_trim(str_of(setting->text));
+        struct str value = properties_trim(str_of(setting->text));
 
         if (row == NULL || !kafka_key_refuses(row, value))
             continue;
@@ -302,7 +302,7 @@ enum pst_status options_set(struct broker_options *options, const char *key, con
     const struct kafka_key *verdict;
 
     if (strncmp(key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0)
-        return keep_provider_setting(options, key, option_trim(source.text));
+        return keep_provider_setting(options, key, properties_trim(source.text));
     for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
         if (strcmp(key, synonyms[i].of) == 0)
             options->set_by_synonym &= (uint8_t) ~(1u << i);
@@ -313,14 +313,14 @@ enum pst_status options_set(struct broker_options *options, const char *key, con
         return listener != NULL ? set_of_listener(options, row, has_mechanism, &source, messages)
                                 : set_row(options, row, &source, messages);
     if (strcmp(key, "zookeeper.connect") == 0)
-        options->names_zookeeper = option_trim(source.text).length > 0;
+        options->names_zookeeper = properties_trim(source.text).length > 0;
     verdict = find_verdict(key);
     if (verdict != NULL &&
         (verdict->condition != KAFKA_KEY_ALWAYS || kafka_key_is_for_controllers(verdict)) &&
         options_keep_written(options, key, value) != PST_OK)
         return PST_NOMEM;
     if (verdict != NULL)
-        return kafka_key_report(verdict, key, option_trim(source.text), where, messages);
+        return kafka_key_report(verdict, key, properties_trim(source.text), where, messages);
     warn_unknown(key, where, messages);
     return PST_OK;
 }
@@ -339,7 +339,7 @@ static enum pst_status load_provider_setting(void *arg, const char *key, const c
 
     (void)line;
     return strncmp(key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0
-               ? keep_provider_setting(loading->options, key, option_trim(str_of(value)))
+               ? keep_provider_setting(loading->options, key, properties_trim(str_of(value)))
                : PST_OK;
 }
 

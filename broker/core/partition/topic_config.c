@@ -1,6 +1,7 @@
 #include "broker/core/partition/topic_config.h"
 
 #include "broker/core/metadata/configs/tier_configs.h"
+#include "common/text/properties.h"
 
 #define SCRATCH_BYTES_MAX 65536
 #define LZ4_LEVEL_FAST    9
@@ -10,7 +11,7 @@ static struct str topic_text(enum config_id which, const struct metadata_configs
 {
     buf_reset(scratch);
     config_format(&config_rows[which], config_own_value(which, own), options, scratch);
-    return option_trim(buf_view(scratch));
+    return properties_trim(buf_view(scratch));
 }
 
 /* In Kafka the default lz4 level selects the fast compressor, and all other levels the high-compression

@@ -12,8 +12,8 @@
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/options.h"
 #include "broker/core/quota/limits.h"
-#include "broker/core/security/principal.h"
 #include "common/os/clock.h"
+#include "protocol/access/principal.h"
 
 #include <sys/socket.h>
 

@@ -3,6 +3,7 @@
 #include "broker/core/metadata/configs/config_check.h"
 #include "broker/core/reconfig/option_rules.h"
 #include "broker/core/security/certificates.h"
+#include "common/text/properties.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -73,7 +74,7 @@ static enum kafka_error check_word(const struct altered_config *config, struct b
     const struct option_row *row = config->row;
     struct str word;
 
-    if (row->words[0] == '\0' || option_find_word(row, option_trim(str_of(config->value)), &word))
+    if (row->words[0] == '\0' || option_find_word(row, properties_trim(str_of(config->value)), &word))
         return KAFKA_NONE;
     buf_printf(reason, "Invalid value %s for configuration %s: String must be one of: %s", config->value,
                config->key, row->words);
@@ -97,7 +98,7 @@ static enum kafka_error check_altered_value(const struct altered_config *config,
         return check_word(config, reason);
     if (!config_option_is_valid(row, str_of(config->value), reason))
         return KAFKA_INVALID_REQUEST;
-    if ((row->flags & PER_LISTENER) == 0 || !str_parse_i64(option_trim(str_of(config->value)), &number) ||
+    if ((row->flags & PER_LISTENER) == 0 || !str_parse_i64(properties_trim(str_of(config->value)), &number) ||
         number != 0)
         return KAFKA_NONE;
     buf_printf(reason, "Invalid %s 0: an administrator might be unable to connect and change it back",

@@ -1,7 +1,7 @@
 #include "broker/core/request/change_log.h"
 
+#include "broker/core/acl/acl_audit.h"
 #include "broker/core/options/options.h"
-#include "broker/core/security/acl/acl_audit.h"
 #include "broker/core/security/audit.h"
 #include "common/auth/scram.h"
 #include "common/hashmap.h"

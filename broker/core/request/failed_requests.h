@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_CORE_REQUEST_FAILED_REQUESTS_H
 #define PENSTOCK_BROKER_CORE_REQUEST_FAILED_REQUESTS_H
 
-#include "broker/core/security/principal.h"
 #include "common/os/peer_address.h"
+#include "protocol/access/principal.h"
 #include "protocol/error_codes.h"
 
 #include <stdint.h>

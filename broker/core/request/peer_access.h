@@ -6,7 +6,7 @@
 #define PENSTOCK_BROKER_CORE_REQUEST_PEER_ACCESS_H
 
 #include "broker/core/request/env.h"
-#include "broker/core/security/principal.h"
+#include "protocol/access/principal.h"
 #include "protocol/message.h"
 
 struct peer_access {

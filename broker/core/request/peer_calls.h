@@ -7,8 +7,8 @@
 
 #include "broker/core/peers/peers.h"
 #include "broker/core/request/env.h"
-#include "broker/core/security/principal.h"
 #include "common/arena.h"
+#include "protocol/access/principal.h"
 
 #define PEER_CALL_MS 2000 /* the usual timeout, for requests that a broker serves from memory */
 

@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_CORE_REQUEST_USER_MEMORY_H
 #define PENSTOCK_BROKER_CORE_REQUEST_USER_MEMORY_H
 
-#include "broker/core/security/principal.h"
 #include "common/buf.h"
+#include "protocol/access/principal.h"
 
 /* The limits follow from the memory that one response may take. */
 void user_memory_set_limits(size_t response_bytes_max);

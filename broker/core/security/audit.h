@@ -8,8 +8,8 @@
 #ifndef PENSTOCK_BROKER_CORE_SECURITY_AUDIT_H
 #define PENSTOCK_BROKER_CORE_SECURITY_AUDIT_H
 
-#include "broker/core/security/principal.h"
 #include "common/status.h"
+#include "protocol/access/principal.h"
 
 #include <stdint.h>
 

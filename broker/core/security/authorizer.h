@@ -4,7 +4,7 @@
 #ifndef PENSTOCK_BROKER_CORE_SECURITY_AUTHORIZER_H
 #define PENSTOCK_BROKER_CORE_SECURITY_AUTHORIZER_H
 
-#include "broker/core/security/principal.h"
+#include "protocol/access/principal.h"
 #include "protocol/acl.h"
 
 #include <stdbool.h>

@@ -21,6 +21,7 @@
 #include "common/os/logger.h"
 #include "common/os/notify.h"
 #include "common/os/workers.h"
+#include "common/text/properties.h"
 #include "protocol/ops/scheduled/headers.h"
 
 #include <inttypes.h>
@@ -101,7 +102,7 @@ static bool names_replica(struct str list, int32_t partition, int32_t broker)
 {
     struct str item;
 
-    if (str_equal_text(option_trim(list), "*"))
+    if (str_equal_text(properties_trim(list), "*"))
         return true;
     for (struct str rest = str_items(list); str_next_item(&rest, &item);) {
         const char *colon = memchr(item.at, ':', item.length);

@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_CORE_SHARE_SERVED_GROUP_H
 #define PENSTOCK_BROKER_CORE_SHARE_SERVED_GROUP_H
 
-#include "broker/core/group/core/share_config.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/share/share_config.h"
 #include "broker/core/share/share_thread.h"
 #include "broker/core/share/spans/in_flight.h"
 

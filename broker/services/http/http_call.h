@@ -6,11 +6,11 @@
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_HTTP_CALL_H
 #define PENSTOCK_BROKER_SERVICES_HTTP_HTTP_CALL_H
 
-#include "broker/core/security/principal.h"
 #include "broker/services/http/http_path.h"
 #include "common/arena.h"
 #include "common/buf.h"
 #include "common/list.h"
+#include "protocol/access/principal.h"
 
 #include <stdbool.h>
 

@@ -3,6 +3,7 @@
 
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/metadata/metadata.h"
+#include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
 
 #include <errno.h>

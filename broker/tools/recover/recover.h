@@ -3,9 +3,9 @@
 #define PENSTOCK_BROKER_TOOLS_RECOVER_RECOVER_H
 
 #include "broker/core/log/repair/repair.h"
-#include "broker/core/metadata/repair.h"
 #include "broker/tools/file_tree.h"
 #include "broker/tools/mirror.h"
+#include "broker/tools/recover/metadata_repair.h"
 #include "client/cli/core/ownership.h"
 
 #define RECOVER_DIRS_MAX 256

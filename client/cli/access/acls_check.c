@@ -4,7 +4,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 
-#include "broker/core/security/acl/acl_rules.h"
+#include "protocol/access/acl_rules.h"
 #include "protocol/error_codes.h"
 
 #include <string.h>

@@ -5,7 +5,7 @@
 #include "client/cli/core/print.h"
 #include "common/os/file_ops.h"
 
-#include "broker/tools/offline_user.h"
+#include "client/cli/core/offline.h"
 #include "client/cli/core/password.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"

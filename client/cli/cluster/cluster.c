@@ -1,12 +1,11 @@
 /* penstock cluster: the flags and verbs, and ping, describe and api-versions. */
-#include "broker/tools/promote.h"
-#include "broker/tools/recover_quorum.h"
 #include "client/cli/cluster/cluster_members.h"
 #include "client/cli/cluster/cluster_settings.h"
 #include "client/cli/cluster/cluster_status.h"
 #include "client/cli/cluster/node_label.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
+#include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
 
 #include <string.h>

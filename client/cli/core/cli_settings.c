@@ -5,7 +5,6 @@
 #include "client/core/config.h"
 #include "common/auth/jaas.h"
 
-#include "broker/core/options/option_value.h"
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
 
@@ -244,7 +243,7 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
     struct settings_loader *loading = arg;
     struct cli *cli = loading->cli;
     struct pst_error error;
-    char *text = str_dup(option_trim(str_of(value))), number[UNITS_TEXT_BYTES];
+    char *text = str_dup(properties_trim(str_of(value))), number[UNITS_TEXT_BYTES];
 
     if (text == NULL)
         return PST_NOMEM;

@@ -9,6 +9,7 @@
 #include "broker/core/request/change_log.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/share/dead_letter_topic.h"
+#include "common/text/properties.h"
 #include "protocol/error_codes.h"
 
 #define REASON_BYTES_MAX  4096
@@ -297,7 +298,8 @@ static bool requests_tiering(const struct metadata_altered_resource *resource, b
 
         if (!str_equal_text(change->name, config_rows[TOPIC_REMOTE_STORAGE_ENABLE].name))
             continue;
-        if (change->op != METADATA_CONFIG_SET || !config_parse_bool(option_trim(change->value), &is_tiered))
+        if (change->op != METADATA_CONFIG_SET ||
+            !config_parse_bool(properties_trim(change->value), &is_tiered))
             is_tiered = false;
     }
     return is_tiered;

@@ -1,9 +1,9 @@
 #include "broker/core/api/group/share_change_run.h"
 
 #include "broker/core/coordinator/coordinator.h"
-#include "broker/core/group/core/share_config.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/lookup.h"
+#include "broker/core/share/share_config.h"
 #include "protocol/error_codes.h"
 
 #define STATE_TIMEOUT_MS     15000 /* half of the clients' default request.timeout.ms */

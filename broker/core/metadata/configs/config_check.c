@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "broker/core/options/options.h"
+#include "common/text/properties.h"
 #include "common/text/regex.h"
 #include "protocol/error_codes.h"
 
@@ -25,7 +26,7 @@ static bool refuse_config_value(const struct config_row *row, struct str value, 
 /* Kafka ignores spaces around a value. Earlier releases, which read the same extra settings, do not. */
 static struct str bare_value(const struct config_row *row, struct str value)
 {
-    return row->storage == STORAGE_KAFKA ? option_trim(value) : value;
+    return row->storage == STORAGE_KAFKA ? properties_trim(value) : value;
 }
 
 static bool word_fits(const struct config_row *row, struct str value, struct buf *reason)
@@ -163,7 +164,7 @@ static bool replicas_fit(const struct config_row *row, struct str value, struct 
     if (str_equal_text(value, "*"))
         return true;
     for (struct str rest = str_items(value); fit && str_next_item(&rest, &item);)
-        fit = is_throttled_replica(option_trim(item));
+        fit = is_throttled_replica(properties_trim(item));
     if (fit)
         return true;
     buf_append_text(reason, "Invalid value [");

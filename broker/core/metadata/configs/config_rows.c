@@ -3,6 +3,7 @@
 #include "broker/core/options/options.h"
 #include "common/minmax.h"
 #include "common/text/iso_duration.h"
+#include "common/text/properties.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -105,7 +106,7 @@ static int64_t default_number(const struct config_row *row, const struct broker_
 
 struct str config_own_value(enum config_id which, const struct metadata_configs *own)
 {
-    return option_trim(metadata_config_get(own, str_of(config_rows[which].name)));
+    return properties_trim(metadata_config_get(own, str_of(config_rows[which].name)));
 }
 
 int64_t config_number(enum config_id which, const struct metadata_configs *own,
@@ -140,7 +141,7 @@ static void put_normal_list(const struct config_row *row, struct str list, struc
         struct str earlier = str_of_bytes(list.at, (size_t)(item.at - list.at));
 
         if (!is_set || !str_list_has(earlier, item))
-            buf_printf(out, "%s%.*s", earlier.length == 0 ? "" : ",", STR_FORMAT(option_trim(item)));
+            buf_printf(out, "%s%.*s", earlier.length == 0 ? "" : ",", STR_FORMAT(properties_trim(item)));
     }
 }
 
@@ -169,7 +170,7 @@ void config_format(const struct config_row *row, struct str stored, const struct
     if (!str_is_null(stored) && row->storage == STORAGE_EXTRA)
         buf_append_str(out, stored);
     else if (!str_is_null(stored))
-        put_normal_value(row, option_trim(stored), out);
+        put_normal_value(row, properties_trim(stored), out);
     else if (row->option == NULL)
         buf_append_text(out, row->initial);
     else if (is_whole_number(row))

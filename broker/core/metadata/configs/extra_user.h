@@ -6,8 +6,8 @@
 #ifndef PENSTOCK_BROKER_CORE_METADATA_CONFIGS_EXTRA_USER_H
 #define PENSTOCK_BROKER_CORE_METADATA_CONFIGS_EXTRA_USER_H
 
-#include "broker/core/security/principal.h"
 #include "common/arena.h"
+#include "protocol/access/principal.h"
 
 #define EXTRA_USER_BYTES_MAX 2048 /* of a principal's host, type and name together */
 

@@ -1,14 +1,14 @@
 #include "broker/services/admin/access/api_acls.h"
 
+#include "broker/core/acl/acl_authorizer.h"
 #include "broker/core/metadata/acls.h"
 #include "broker/core/request/env.h"
-#include "broker/core/security/acl/acl_authorizer.h"
-#include "broker/core/security/acl/acl_rules.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
 #include "common/json/json_writer.h"
 #include "common/os/peer_address.h"
+#include "protocol/access/acl_rules.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -1,7 +1,7 @@
 #include "broker/services/admin/access/api_users.h"
 
 #include "broker/core/metadata/credentials.h"
-#include "broker/core/security/sasl/logins.h"
+#include "broker/core/sasl/logins.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/local_client.h"
 #include "common/auth/scram.h"

@@ -1,8 +1,8 @@
 #include "broker/services/admin/rest/api_share_delivery.h"
 
-#include "broker/core/group/core/share_config.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/request/env.h"
+#include "broker/core/share/share_config.h"
 #include "broker/core/share/share_stats.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"

@@ -4,8 +4,8 @@
 
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/request/env.h"
-#include "broker/core/security/principal.h"
 #include "common/buf.h"
+#include "protocol/access/principal.h"
 
 struct http_call;
 

@@ -1,5 +1,5 @@
 /* OAUTHBEARER tokens, created locally or requested from an identity provider that this test simulates. */
-#include "broker/core/security/sasl/oauth_tokens.h"
+#include "broker/core/sasl/oauth_tokens.h"
 #include "client/oauth/token_endpoint.h"
 #include "client/oauth/tokens.h"
 #include "common/bug.h"

@@ -1,12 +1,12 @@
 /* The authorizer when memory is short, or when the broker may have missed a change of the ACLs. */
+#include "broker/core/acl/acl_authorizer.h"
 #include "broker/core/api/admin/forced_election.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/forward.h"
-#include "broker/core/security/acl/acl_authorizer.h"
-#include "broker/core/security/acl/acl_rules.h"
 #include "common/subnet.h"
+#include "protocol/access/acl_rules.h"
 #include "protocol/replica_log.h"
 #include "tests/sim/node/faults.h"
 

@@ -5,8 +5,8 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/log_internal.h"
-#include "broker/core/log/repair/salvage.h"
 #include "broker/core/log/verify.h"
+#include "broker/tools/recover/salvage.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 

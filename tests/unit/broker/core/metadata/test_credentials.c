@@ -1,6 +1,6 @@
 /* SCRAM credentials: validation, storage, and changes to a directory without a daemon. */
 #include "broker/core/log/files/log_dir.h"
-#include "broker/offline_credentials.h"
+#include "broker/tools/users/offline_credentials.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
 #include "tests/support/metadata_operations.h"

@@ -1,5 +1,5 @@
 /* Damaged metadata is repaired whole, or the loss is known and guarded. */
-#include "broker/core/metadata/repair.h"
+#include "broker/tools/recover/metadata_repair.h"
 
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/files/partition_metadata.h"

@@ -1,8 +1,8 @@
 /* Share groups on one shard. The tests stand in for the share coordinators. */
-#include "broker/core/group/core/share_config.h"
 #include "broker/core/group/share/share.h"
 #include "broker/core/group/share/share_change.h"
 #include "broker/core/metadata/configs/config_check.h"
+#include "broker/core/share/share_config.h"
 #include "protocol/error_codes.h"
 #include "tests/support/group_readers.h"
 

@@ -1,0 +1,233 @@
+#include "broker/core/sasl/logins_internal.h"
+
+#include "broker/core/options/listener_rules.h"
+#include "broker/core/sasl/sasl_oauth.h"
+#include "broker/core/sasl/sasl_plain.h"
+#include "common/os/clock.h"
+#include "common/os/logger.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+/* ---- lifecycle ---- */
+
+static enum pst_status check_http_auth_listener(const struct broker_options *options,
+                                                const struct listener_addresses *listeners,
+                                                struct buf *messages)
+{
+    enum pst_status status;
+    struct buf reason;
+    unsigned index;
+
+    buf_init(&reason, REASON_BYTES_MAX);
+    status = logins_http_listener(options, listeners, &index, &reason);
+    if (status != PST_OK)
+        buf_printf(messages, "error: %.*s\n", STR_FORMAT(buf_view(&reason)));
+    buf_free(&reason);
+    return status;
+}
+
+enum pst_status logins_new(const struct broker_options *options, const struct listener_addresses *listeners,
+                           struct logins **ret, struct buf *messages)
+{
+    struct logins *logins = calloc(1, sizeof *logins);
+    enum pst_status status = PST_NOMEM;
+
+    if (logins == NULL)
+        return PST_NOMEM;
+    logins->scram = scram_accounts_new();
+    if (logins->scram != NULL)
+        status = logins_set_up(logins, options, listeners, messages);
+    if (status == PST_OK)
+        status = check_http_auth_listener(options, listeners, messages);
+    if (status == PST_OK)
+        *ret = logins;
+    else
+        logins_free(logins);
+    return status;
+}
+
+enum pst_status logins_start(struct logins *logins, struct buf *messages)
+{
+    enum pst_status status = PST_OK;
+    struct buf reason;
+
+    buf_init(&reason, REASON_BYTES_MAX);
+    for (unsigned i = 0; i < logins->keys_count && status == PST_OK; i++) {
+        const struct login_keys *keys = &logins->keys[i];
+
+        if (keys->source == NULL)
+            LOG_WARN("login.unsecured",
+                     "%s reason=\"tokens are not verified, so a client can claim any user name\"",
+                     keys->setting);
+        else
+            status = jwks_source_start(keys->source, &reason);
+        if (status != PST_OK)
+            buf_printf(messages, "error: %s: %.*s\n", keys->setting,
+                       STR_FORMAT(reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status))));
+    }
+    buf_free(&reason);
+    return status;
+}
+
+void logins_free(struct logins *logins)
+{
+    if (logins == NULL)
+        return;
+    for (unsigned i = 0; i < logins->keys_count; i++)
+        free(logins->keys[i].setting);
+    for (unsigned i = 0; i < logins->listener_count; i++) {
+        for (unsigned k = 0; k < logins->listeners[i].mechanism_count; k++) {
+            struct sasl_mechanism *sasl = logins->listeners[i].mechanisms[k].sasl;
+
+            sasl->free(sasl);
+        }
+    }
+    scram_accounts_free(logins->scram);
+    free(logins);
+}
+
+void logins_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
+{
+    struct logins *logins = arg;
+
+    (void)delta;
+    scram_accounts_follow(logins->scram, image);
+}
+
+const struct listener_logins *logins_of_listener(const struct logins *logins, unsigned listener)
+{
+    static const struct listener_logins none;
+
+    return logins == NULL ? &none : &logins->listeners[listener];
+}
+
+const struct login_mechanism *logins_find(const struct listener_logins *logins, struct str name)
+{
+    for (unsigned i = 0; i < logins->mechanism_count; i++) {
+        if (str_equal_text(name, logins->mechanisms[i].sasl->name))
+            return &logins->mechanisms[i];
+    }
+    return NULL;
+}
+
+/* ---- HTTP, which has no SASL exchange ---- */
+
+static struct principal *principal_of(struct str user, struct str host)
+{
+    return is_valid_user_name(user) ? principal_new(STR_LITERAL("User"), user, host) : NULL;
+}
+
+/* Higher is better.  In order of weight, a listener authenticates its clients, is not SSL (so that adding a
+ * listener for client certificates does not lock out scrapers with passwords), is not bound to loopback, and
+ * is not the inter-broker listener. */
+static unsigned http_rank(const struct broker_options *options, const struct listener_addresses *listeners,
+                          unsigned index)
+{
+    const struct listener_address *listener = &listeners->at[index];
+    unsigned rank = 0;
+
+    if (!listener_is_anonymous(options, listener))
+        rank += 8;
+    if (listener->protocol != LISTENER_SSL)
+        rank += 4;
+    if (!listener_host_is_loopback(listener->host))
+        rank += 2;
+    if (listeners_find_inter_broker(options, listeners) != (int)index)
+        rank += 1;
+    return rank;
+}
+
+enum pst_status logins_http_listener(const struct broker_options *options,
+                                     const struct listener_addresses *listeners, unsigned *ret,
+                                     struct buf *reason)
+{
+    const char *wanted = options->http_auth_listener;
+
+    *ret = 0;
+    for (unsigned i = 0; i < listeners->count; i++) {
+        if (strcasecmp(wanted, listeners->at[i].name) == 0) {
+            *ret = i;
+            return PST_OK;
+        }
+        if (http_rank(options, listeners, i) > http_rank(options, listeners, *ret))
+            *ret = i;
+    }
+    return wanted[0] == '\0' ? PST_OK
+                             : options_refuse(options, "penstock.http.auth.listener", reason,
+                                              "there is no such listener; use a name from listeners");
+}
+
+static unsigned scram_mechanisms_of(const struct listener_logins *rules)
+{
+    return (logins_find(rules, STR_LITERAL("SCRAM-SHA-256")) != NULL ? 1u << SCRAM_SHA_256 : 0) |
+           (logins_find(rules, STR_LITERAL("SCRAM-SHA-512")) != NULL ? 1u << SCRAM_SHA_512 : 0);
+}
+
+bool logins_must_hash(struct logins *logins, unsigned listener, struct str user, struct str password)
+{
+    const struct listener_logins *rules = logins_of_listener(logins, listener);
+    const struct login_mechanism *plain = logins_find(rules, STR_LITERAL("PLAIN"));
+    unsigned scram = scram_mechanisms_of(rules);
+
+    if (scram == 0 || user.length == 0 || password.length == 0)
+        return false;
+    if (plain != NULL && sasl_plain_check(plain->sasl, user, password))
+        return false;
+    return !scram_accounts_is_cached(logins->scram, scram, user, password);
+}
+
+struct principal *logins_check_password(struct logins *logins, unsigned listener, struct str user,
+                                        struct str password, struct str host, const char **ret_refusal)
+{
+    const struct listener_logins *rules = logins_of_listener(logins, listener);
+    const struct login_mechanism *plain = logins_find(rules, STR_LITERAL("PLAIN"));
+    unsigned scram = scram_mechanisms_of(rules);
+
+    *ret_refusal = plain == NULL && scram == 0 ? "the listener has neither PLAIN nor SCRAM"
+                                               : "wrong user name or password";
+    if (user.length == 0 || password.length == 0)
+        return NULL;
+    if ((plain != NULL && sasl_plain_check(plain->sasl, user, password)) ||
+        (scram != 0 && scram_accounts_check(logins->scram, scram, user, password)))
+        return principal_of(user, host);
+    return NULL;
+}
+
+bool logins_takes_passwords(const struct logins *logins, unsigned listener)
+{
+    const struct listener_logins *rules = logins_of_listener(logins, listener);
+
+    return rules->mechanism_count > (logins_find(rules, STR_LITERAL("OAUTHBEARER")) != NULL ? 1u : 0u);
+}
+
+uint64_t logins_password_stamp(struct logins *logins, struct str user)
+{
+    struct scram_keys keys[SCRAM_SHA_512] = {0}; /* they depend on the password and on its random salt */
+
+    for (int i = SCRAM_SHA_256; i <= SCRAM_SHA_512; i++) {
+        struct scram_stored_credential credential = {.iterations = 0};
+
+        if (scram_accounts_find(logins->scram, (enum scram_mechanism)i, user, &credential))
+            keys[i - SCRAM_SHA_256] = credential.keys;
+    }
+    return str_hash(str_of_bytes(keys, sizeof keys));
+}
+
+struct principal *logins_check_token(struct logins *logins, unsigned listener, struct str token,
+                                     struct str host, struct arena *texts, const char **ret_refusal)
+{
+    const struct login_mechanism *oauth =
+        logins_find(logins_of_listener(logins, listener), STR_LITERAL("OAUTHBEARER"));
+    struct arena *arena = oauth == NULL ? NULL : arena_new(OAUTH_MEMORY_BYTES);
+    struct principal *principal = NULL;
+    struct oauth_grant grant = {0};
+
+    *ret_refusal = oauth == NULL ? "the listener has no OAUTHBEARER" : "the token is not valid";
+    if (arena != NULL && sasl_oauth_check(oauth->sasl, token, clock_wall_ms(&real_clock), arena, &grant))
+        principal = principal_of(grant.user, host);
+    else if (grant.refusal != NULL)
+        *ret_refusal = arena_str_dup(texts, str_of(grant.refusal));
+    arena_free(arena);
+    return principal;
+}

@@ -1,0 +1,51 @@
+/* The interface of a SASL mechanism: an exchange of tokens that authenticates a client.
+ *
+ * Threads: any thread may use a mechanism. An exchange belongs to the event loop of its connection, so a
+ * step must not block. */
+#ifndef PENSTOCK_BROKER_CORE_SASL_SASL_H
+#define PENSTOCK_BROKER_CORE_SASL_SASL_H
+
+#include "common/buf.h"
+#include "common/status.h"
+#include "common/str.h"
+
+#include <stdint.h>
+
+/* Kafka's error message. */
+#define SASL_OTHER_USER                                                                                      \
+    "Authentication failed: Client requested an authorization id that is different from username"
+
+enum sasl_outcome {
+    SASL_CONTINUE, /* the client must send another token */
+    SASL_DONE,     /* the client has authenticated as `user` */
+    SASL_REFUSED,
+    SASL_NOMEM, /* out of memory */
+};
+
+struct sasl_step {
+    /* The step appends its token for the client. With SASL_REFUSED it appends the error message, or
+     * nothing for the default message. */
+    struct buf *response;
+    int64_t now_ms; /* wall-clock time */
+    /* With SASL_DONE, the authenticated user. With SASL_REFUSED, the claimed name or null. Valid as long
+     * as the exchange and the token. */
+    struct str user;
+    /* With SASL_REFUSED, the reason for the log only, valid until the exchange ends. NULL if the response
+     * has the reason. */
+    const char *reason;
+    int64_t valid_to_ms; /* with SASL_DONE, when the credential expires; 0 means never */
+};
+
+struct sasl_exchange {
+    enum sasl_outcome (*step)(struct sasl_exchange *exchange, struct str token, struct sasl_step *step);
+    void (*end)(struct sasl_exchange *exchange);
+};
+
+/* One listener's instance of a mechanism, with its credentials. */
+struct sasl_mechanism {
+    const char *name;                                                 /* "PLAIN" */
+    struct sasl_exchange *(*begin)(struct sasl_mechanism *mechanism); /* NULL if out of memory */
+    void (*free)(struct sasl_mechanism *mechanism);
+};
+
+#endif

@@ -1,0 +1,25 @@
+/* Writes the metadata and the logs of a restored broker. Main thread only. */
+#ifndef PENSTOCK_BROKER_TOOLS_BACKUP_RESTORE_FILES_H
+#define PENSTOCK_BROKER_TOOLS_BACKUP_RESTORE_FILES_H
+
+#include "broker/tools/backup/bucket_history.h"
+
+/* All pointers are borrowed. */
+struct restore_files {
+    const struct bucket_contents *bucket;     /* as it is after the takeover */
+    const struct bucket_histories *histories; /* of the topics to restore */
+    const char *path;
+    struct meta_properties properties;
+    /* out */
+    int32_t leader_epoch;
+    int64_t committed_count; /* transactions that were open, counted once in each partition */
+    int64_t aborted_count;
+    int64_t repeated_count; /* delayed records that are scheduled again */
+    int64_t next_schema_id; /* 0: there is no registry */
+};
+
+/* Fills the directory, except for meta.properties, and prints the groups' positions that it changes. The
+ * caller syncs the files. Blocks, and returns false after printing an error. */
+bool restore_files_write(struct restore_files *files);
+
+#endif

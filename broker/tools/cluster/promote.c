@@ -1,0 +1,271 @@
+/* penstock cluster promote: prepares the data directory of a stopped standalone broker to found a cluster. */
+#include "broker/tools/cluster/promote_steps.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/offline.h"
+#include "client/cli/core/ownership.h"
+#include "client/cli/core/print.h"
+
+#include "broker/core/log/files/checkpoint.h"
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/metadata/export.h"
+#include "broker/core/metadata/incarnation.h"
+#include "broker/core/metadata/metadata.h"
+#include "protocol/health_report.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define BOOTSTRAP_BYTES_MAX (1u << 30)
+#define MODE_DIR            0755
+#define KEPT_SUFFIX         "-standalone-metadata"
+
+struct promotion {
+    const struct cli *cli;
+    const struct promote_request *request;
+    struct promote_steps steps;
+    struct ownership ownership;
+    struct log_dir *dir; /* locked, so that no broker can start meanwhile */
+    const struct metadata_image *image;
+    struct buf bootstrap;
+    char *log;  /* the current metadata log */
+    char *kept; /* its new path, outside log.dirs because it must not be opened again */
+    char *file; /* the bootstrap file for the controllers */
+};
+
+static char *join_text(const char *a, const char *b)
+{
+    char *text;
+
+    return asprintf(&text, "%s%s", a, b) < 0 ? NULL : text;
+}
+
+/* ---- preconditions ---- */
+
+static bool has_file(const char *directory, const char *name)
+{
+    char *path;
+    bool found = asprintf(&path, "%s/%s", directory, name) >= 0;
+
+    if (!found)
+        return false;
+    found = access(path, F_OK) == 0;
+    free(path);
+    return found;
+}
+
+static bool may_promote(const struct cli *cli, const char *directory)
+{
+    if (!has_file(directory, META_PROPERTIES_FILE)) {
+        cli_error(cli, "%s is not a broker's data directory", directory);
+        return false;
+    }
+    if (!has_file(directory, METADATA_DIR_NAME)) {
+        cli_error(
+            cli, "%s does not hold the metadata: give the entry of log.dirs that contains " METADATA_DIR_NAME,
+            directory);
+        return false;
+    }
+    return true;
+}
+
+/* The caller holds the directory's lock. */
+static bool is_ready(const struct cli *cli, const char *directory, const struct meta_properties *meta)
+{
+    if (!metadata_was_standalone(directory, meta->node_id)) {
+        cli_error(cli, "%s already belongs to a broker that uses controllers", directory);
+        return false;
+    }
+    if (!has_file(directory, CLEAN_SHUTDOWN_FILE)) {
+        cli_error(cli, "%s: the last stop was not clean; start the broker standalone and stop it again",
+                  directory);
+        return false;
+    }
+    return true;
+}
+
+/* ---- reading ---- */
+
+static bool open_promoted(struct promotion *promotion, const char *directory)
+{
+    char *text = NULL;
+    enum pst_status status = log_dir_open(&posix_files, directory, &promotion->dir, &text);
+
+    if (status == PST_BUSY)
+        cli_error(promotion->cli, "%s is in use by a running broker; stop it first", directory);
+    else if (status != PST_OK)
+        cli_error(promotion->cli, "%s", text != NULL ? text : pst_status_text(status));
+    free(text);
+    return status == PST_OK && is_ready(promotion->cli, directory, log_dir_meta(promotion->dir));
+}
+
+static bool read_promoted(struct promotion *promotion, const char *directory)
+{
+    const struct meta_properties *meta = log_dir_meta(promotion->dir);
+    struct metadata_settings settings = {.clock = &real_clock,
+                                         .files = &posix_files,
+                                         .dir = directory,
+                                         .cluster_id = meta->cluster_id,
+                                         .node_id = meta->node_id};
+    char *text = NULL;
+    struct buf reason;
+    enum pst_status status = metadata_read(&settings, &promotion->image, &text);
+
+    buf_init(&reason, 1000);
+    if (status == PST_OK)
+        status = metadata_export(promotion->image, meta->node_id, &promotion->bootstrap, &reason);
+    else if (text != NULL)
+        buf_append_text(&reason, text);
+    if (status != PST_OK)
+        cli_error(promotion->cli, "%s: %.*s", promotion->log,
+                  STR_FORMAT(reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status))));
+    buf_free(&reason);
+    free(text);
+    return status == PST_OK;
+}
+
+/* A cluster ignores the suspension. */
+static bool has_reviewed_acls(const struct promotion *promotion)
+{
+    const struct metadata_configs *defaults =
+        metadata_configs_find(promotion->image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+
+    if (!str_equal_text(metadata_config_get(defaults, STR_LITERAL(ACLS_SUSPENDED_KEY)), "true"))
+        return true;
+    cli_error(promotion->cli,
+              "this node has lost metadata: start it, check its ACLs and users, and run `" ACLS_RESUME_COMMAND
+              "` first");
+    return false;
+}
+
+/* The node's last registration tells its port, and whether it is secured.  Returns false after printing an
+ * error. */
+static bool plan_promotion_steps(struct promotion *promotion)
+{
+    const struct promote_request *request = promotion->request;
+    const struct meta_properties *meta = log_dir_meta(promotion->dir);
+    const struct metadata_broker *broker = metadata_broker_find(promotion->image, meta->node_id);
+    struct promote_steps *steps = &promotion->steps;
+
+    steps->cluster_id = meta->cluster_id;
+    steps->controllers = request->controllers;
+    steps->certs = request->certs;
+    steps->has_transactions =
+        metadata_topic_find(promotion->image, STR_LITERAL("__transaction_state")) != NULL;
+    steps->has_share_state =
+        metadata_topic_find(promotion->image, STR_LITERAL("__share_group_state")) != NULL;
+    for (unsigned i = 0; i < broker->endpoint_count; i++)
+        steps->is_secured |= broker->endpoints[i].security_protocol != 0; /* Kafka's id of PLAINTEXT */
+    if (!node_list_parse(promotion->cli, request->nodes != NULL ? request->nodes : "host1,host2,host3",
+                         meta->node_id, broker->endpoint_count > 0 ? broker->endpoints[0].port : 9092,
+                         &steps->nodes))
+        return false;
+    if (steps->nodes.at[0].id != meta->node_id)
+        cli_error(promotion->cli, "--nodes must begin with this node, whose id is %d", meta->node_id);
+    return steps->nodes.at[0].id == meta->node_id;
+}
+
+/* ---- writing ---- */
+
+static bool write_promoted(const struct promotion *promotion, const char *directory)
+{
+    enum pst_status status = file_replace(&posix_files, promotion->file, buf_view(&promotion->bootstrap));
+
+    if (status != PST_OK) {
+        cli_error(promotion->cli, "%s: %s", promotion->file, pst_status_text(status));
+        return false;
+    }
+    if (ownership_move_to_parent(&promotion->ownership, directory, METADATA_DIR_NAME,
+                                 strrchr(promotion->kept, '/') + 1)) {
+        char copy[PATH_MAX];
+
+        snprintf(copy, sizeof copy, "%s/" METADATA_COPY_FILE, directory);
+        (void)unlink(copy);
+        /* otherwise a standalone start would begin with empty metadata */
+        if (mkdir(promotion->log, MODE_DIR) == 0)
+            incarnation_forget(&posix_files, promotion->log);
+        return true;
+    }
+    cli_error(promotion->cli, "%s cannot be moved to %s: %s; nothing was changed", promotion->log,
+              promotion->kept, strerror(errno));
+    (void)unlink(promotion->file);
+    return false;
+}
+
+/* ---- printing ---- */
+
+static void print_promotion_steps(const struct promotion *promotion, bool dry_run)
+{
+    cli_printf(stdout, "%s %s: %zu topics with %zu partitions, users, ACLs, quotas and settings\n",
+               dry_run ? "would write" : "wrote", promotion->file, metadata_topic_count(promotion->image),
+               metadata_partition_total(promotion->image));
+    cli_printf(stdout, "%s %s to %s\n", dry_run ? "would move" : "moved", promotion->log, promotion->kept);
+    if (promotion->request->nodes == NULL && promotion->request->controllers == NULL)
+        puts("In these steps, host1 to host3 stand for your machines; --nodes names them.");
+    promote_steps_print(&promotion->steps);
+    printf("\nTo undo this before step 2: rm -r");
+    promote_steps_print_word(promotion->log);
+    promote_steps_print_word(promotion->file);
+    printf(" && mv");
+    promote_steps_print_word(promotion->kept);
+    promote_steps_print_word(promotion->log);
+    putchar('\n');
+}
+
+static void print_promotion_json(const struct promotion *promotion, bool dry_run)
+{
+    const struct meta_properties *meta = log_dir_meta(promotion->dir);
+    struct buf *json = json_line_begin();
+
+    json_put_bool(json, "promoted", !dry_run);
+    json_put_text(json, "cluster", str_of(meta->cluster_id));
+    json_put_number(json, "broker", meta->node_id);
+    json_put_number(json, "topics", (int64_t)metadata_topic_count(promotion->image));
+    json_put_number(json, "partitions", (int64_t)metadata_partition_total(promotion->image));
+    json_put_text(json, "bootstrap", str_of(promotion->file));
+    json_put_text(json, "kept", str_of(promotion->kept));
+    json_line_end(stdout);
+}
+
+int promote_directory(const struct cli *cli, const char *directory, const struct promote_request *request)
+{
+    struct promotion promotion = {.cli = cli, .request = request};
+    bool dry_run = request->dry_run;
+    char *path;
+    int code = CLI_FAILED;
+
+    if (!ownership_begin(cli, directory, &promotion.ownership))
+        return CLI_FAILED;
+    path = realpath(directory, NULL);
+    if (path == NULL) {
+        cli_error(cli, "%s: %s", directory, strerror(errno));
+        ownership_end(&promotion.ownership);
+        return CLI_FAILED;
+    }
+    umask(umask(0) | 027); /* the bootstrap file holds the SCRAM credentials */
+    buf_init(&promotion.bootstrap, BOOTSTRAP_BYTES_MAX);
+    promotion.log = join_text(path, "/" METADATA_DIR_NAME);
+    promotion.kept = join_text(path, KEPT_SUFFIX);
+    promotion.file = join_text(path, "/" BOOTSTRAP_FILE);
+    if (promotion.log != NULL && promotion.kept != NULL && promotion.file != NULL && may_promote(cli, path) &&
+        open_promoted(&promotion, path) && read_promoted(&promotion, path) && has_reviewed_acls(&promotion) &&
+        plan_promotion_steps(&promotion) && (dry_run || write_promoted(&promotion, path))) {
+        if (cli->json)
+            print_promotion_json(&promotion, dry_run);
+        else if (!cli->quiet)
+            print_promotion_steps(&promotion, dry_run);
+        code = CLI_OK;
+    }
+    metadata_release(promotion.image);
+    log_dir_close(promotion.dir);
+    ownership_end(&promotion.ownership);
+    buf_free(&promotion.bootstrap);
+    free(promotion.log);
+    free(promotion.kept);
+    free(promotion.file);
+    free(path);
+    return code;
+}

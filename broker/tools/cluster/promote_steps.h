@@ -1,0 +1,22 @@
+/* Prints what the operator does after penstock cluster promote.  tests/cluster/test_promote_steps.py follows
+ * the printed text. */
+#ifndef PENSTOCK_BROKER_TOOLS_CLUSTER_PROMOTE_STEPS_H
+#define PENSTOCK_BROKER_TOOLS_CLUSTER_PROMOTE_STEPS_H
+
+#include "client/cli/core/node_list.h"
+
+struct promote_steps {
+    const char *cluster_id;
+    struct node_list nodes;  /* the promoted node is the first */
+    const char *controllers; /* the addresses of external controllers; NULL: the nodes run them */
+    const char *certs;       /* the directory of penstock certs; NULL if it is unknown */
+    bool is_secured;         /* a listener has TLS or SASL */
+    bool has_transactions;   /* __transaction_state exists */
+    bool has_share_state;    /* __share_group_state exists */
+};
+
+void promote_steps_print(const struct promote_steps *steps);
+/* Prints a space and the text as one word for a shell. */
+void promote_steps_print_word(const char *text);
+
+#endif

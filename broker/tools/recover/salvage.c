@@ -1,0 +1,412 @@
+#include "broker/tools/recover/salvage.h"
+
+#include "broker/core/log/log_internal.h"
+#include "broker/core/log/log_manifest.h"
+#include "common/array.h"
+#include "common/minmax.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define SALVAGE_READ_BYTES (1u << 20)
+
+static const _Atomic bool never_stops;
+
+struct salvaging {
+    const struct salvage *wanted;
+    struct log *log;
+    struct log *backup;  /* may be NULL */
+    int64_t kept_offset; /* of the last segment whose damaged file was kept */
+
+    /* the result of read_intact */
+    uint8_t *bytes;
+    size_t capacity;
+    size_t length;
+    struct record_batch_info first;
+    int64_t end_offset;
+};
+
+static void report_salvage(const struct salvaging *run, enum salvage_kind kind, struct log_gap gap,
+                           bool is_done)
+{
+    run->wanted->report(run->wanted->arg, &(struct salvage_finding){kind, gap, is_done});
+}
+
+/* ---- reading ---- */
+
+static void keep_intact_batches(struct salvaging *run, size_t size_bytes, int64_t end_offset)
+{
+    struct record_batch_info batch;
+
+    while (record_batch_read_header(run->bytes + run->length, size_bytes - run->length, &batch) == PST_OK &&
+           batch.size_bytes <= size_bytes - run->length && batch.last_offset >= run->end_offset &&
+           batch.last_offset < end_offset &&
+           record_batch_crc_matches(run->bytes + run->length, batch.size_bytes)) {
+        if (run->length == 0)
+            run->first = batch;
+        run->length += batch.size_bytes;
+        run->end_offset = batch.last_offset + 1;
+    }
+}
+
+/* Reads intact batches, from the one with `offset` on. Returns PST_NOT_FOUND if the log has none there. Any
+ * other error must end the run, because it does not prove that the records are lost. */
+static enum pst_status read_intact(struct salvaging *run, struct log *log, int64_t offset, int64_t end_offset,
+                                   uint32_t length_max)
+{
+    struct log_slice slice = {0};
+    enum pst_status status;
+
+    run->length = 0;
+    run->end_offset = offset;
+    if (offset < log->start_offset || offset >= min_i64(end_offset, log->end_offset))
+        return PST_NOT_FOUND;
+    status = segment_ready(log->segments[log_segment_index(log, offset)]);
+    if (status != PST_OK)
+        return status;
+    while ((status = log_read(log, offset, log->end_offset, length_max, true, &slice)) == PST_AGAIN)
+        log_read_warm(log, offset, log->end_offset);
+    if (status == PST_OK && slice.length_bytes > 0) {
+        ssize_t got = ARRAY_RESERVE(run->bytes, run->capacity, slice.length_bytes)
+                          ? pread(slice.fd, run->bytes, slice.length_bytes, slice.position_bytes)
+                          : -1;
+
+        if (got < 0 && errno != EIO)
+            status = PST_NOMEM;
+        else if (got > 0)
+            keep_intact_batches(run, (size_t)got, end_offset);
+    }
+    segment_unref(slice.segment);
+    if (slice.segment != NULL && slice.segment->sealed && log == run->backup)
+        segment_close_files(slice.segment); /* it may have thousands */
+    return status == PST_CORRUPT || (status == PST_OK && run->length == 0) ? PST_NOT_FOUND : status;
+}
+
+/* Whether the logs have different batches at `offset`. A log that has lost records may have used their
+ * offsets again, even in the same leader epoch. Compaction changes a batch's record count or sets its delete
+ * horizon, but keeps its producer and its leader epoch. */
+static bool differ_at(struct salvaging *run, int64_t offset)
+{
+    const struct record_batch_info *theirs = &run->first;
+    struct record_batch_info ours;
+
+    if (read_intact(run, run->log, offset, INT64_MAX, 1) != PST_OK || run->first.base_offset > offset)
+        return false;
+    ours = run->first;
+    if (read_intact(run, run->backup, offset, INT64_MAX, 1) != PST_OK || theirs->base_offset > offset)
+        return false;
+    if (ours.last_offset_delta != theirs->last_offset_delta || ours.leader_epoch != theirs->leader_epoch ||
+        ours.producer_id != theirs->producer_id)
+        return true;
+    return ours.crc != theirs->crc && ours.record_count == theirs->record_count &&
+           ((ours.attributes ^ theirs->attributes) & RECORD_BATCH_DELETE_HORIZON) == 0;
+}
+
+/* Finds the offset up to which the backup can fill a part of a gap. Records of a transaction would pass for
+ * committed ones if its abort marker were left out. */
+static enum pst_status find_decided_end(struct log *backup, int64_t *offset)
+{
+    enum pst_status status = PST_OK;
+    int64_t before = INT64_MAX;
+
+    *offset = min_i64(*offset, log_offsets(backup).last_stable);
+    while (status == PST_OK && *offset<before && * offset> backup->start_offset) {
+        struct txn_index_found found = {0};
+
+        before = *offset;
+        status = log_find_aborted(backup, before - 1, before, &found);
+        for (unsigned i = 0; i < found.count; i++)
+            if (found.txns[i].last_offset >= before)
+                *offset = min_i64(*offset, found.txns[i].first_offset);
+        free(found.txns);
+    }
+    if (status != PST_CORRUPT)
+        return status;
+    *offset = backup->start_offset; /* the backup has lost an index of aborted transactions */
+    return PST_OK;
+}
+
+/* ---- one damaged range ---- */
+
+struct fill_plan {
+    struct log_gap copied; /* from the backup */
+    bool is_whole;         /* the other offsets of the gap had no records */
+};
+
+/* Adds batches from gap->first on, and lowers gap->end to the offset that they reach. */
+static enum pst_status copy_from_backup(struct salvaging *run, struct log_repair *repair, struct log_gap *gap)
+{
+    enum pst_status status = PST_OK;
+    int64_t offset = gap->first;
+    /* The batch after the gap may have to show that compaction has removed the last offsets. */
+    int64_t limit = gap->end == log_repair_missing(repair).end ? INT64_MAX : gap->end;
+
+    if (offset > log_repair_missing(repair).first)
+        log_repair_skip(repair, offset);
+    while (status == PST_OK && offset < gap->end) {
+        status = read_intact(run, run->backup, offset, limit, SALVAGE_READ_BYTES);
+        if (status == PST_OK)
+            status = log_repair_add(repair, run->bytes, run->length);
+        offset = log_repair_missing(repair).first;
+    }
+    gap->end = offset;
+    return status == PST_NOT_FOUND || status == PST_CORRUPT ? PST_OK : status;
+}
+
+/* Returns PST_NOT_FOUND unless the damage is one batch, and the backup has one with its CRC and size. */
+static enum pst_status find_twin(struct salvaging *run, const struct segment *segment,
+                                 const struct log_bad_range *range, struct log_gap *ret)
+{
+    struct record_batch_info damaged;
+    enum pst_status status;
+
+    if (segment_read_header(segment, range->from, range->to, true, &damaged) != PST_OK ||
+        damaged.size_bytes != range->to - range->from)
+        return PST_NOT_FOUND;
+    status = read_intact(run, run->backup, damaged.base_offset, range->gap.end, 1);
+    if (status != PST_OK)
+        return status;
+    *ret = (struct log_gap){run->first.base_offset, run->end_offset};
+    return run->first.crc == damaged.crc && run->length == damaged.size_bytes ? PST_OK : PST_NOT_FOUND;
+}
+
+/* Decides what the backup can supply, without writing. */
+static enum pst_status plan_fill(struct salvaging *run, struct log_repair *survey,
+                                 const struct segment *segment, const struct log_bad_range *range,
+                                 struct fill_plan *ret)
+{
+    struct log_gap gap = log_repair_missing(survey);
+    struct log_gap copied = gap;
+    bool is_guessed = segment->size_bytes == UNKNOWN_SEGMENT_BYTES; /* new records may follow it too early */
+    bool is_compacted = gap.first < run->log->cleaned_offset;
+    enum pst_status status;
+
+    *ret = (struct fill_plan){.copied = {gap.first, gap.first}, .is_whole = gap.first == gap.end};
+    if (run->backup == NULL || ret->is_whole || run->backup->start_offset >= gap.end)
+        return PST_OK;
+    /* At the start of the log, only the next batch can vouch for the backup. */
+    if (differ_at(run, gap.first > run->log->start_offset || is_guessed ? gap.first - 1 : gap.end)) {
+        report_salvage(run, SALVAGE_DIVERGED, gap, false);
+        return PST_OK;
+    }
+    copied.first = max_i64(gap.first, run->backup->start_offset);
+    status = copy_from_backup(run, survey, &copied);
+    if (status != PST_OK || copied.first == copied.end)
+        return status;
+    if (copied.first == gap.first && copied.end == gap.end) {
+        ret->is_whole =
+            log_repair_fits(survey, is_compacted || (run->log->config.compact && segment->end.offset > 0));
+        is_compacted |= run->log->config.compact;
+    }
+    if (!ret->is_whole && is_compacted) {
+        status = find_twin(run, segment, range, &copied);
+        ret->is_whole = status == PST_OK;
+        if (status == PST_NOT_FOUND) {
+            report_salvage(run, SALVAGE_OUTDATED, gap, false);
+            return PST_OK;
+        }
+    } else if (copied.end < gap.end) {
+        status = find_decided_end(run->backup, &copied.end);
+    }
+    if (copied.first < copied.end)
+        ret->copied = copied;
+    return status;
+}
+
+static enum pst_status keep_damaged_file(struct salvaging *run, const struct segment *segment)
+{
+    const struct file_ops *files = run->log->env.files;
+    enum pst_status status;
+    char *path;
+
+    if (run->kept_offset == segment->base_offset)
+        return PST_OK;
+    path = segment_kept_path(run->log->path, segment->base_offset);
+    if (path == NULL)
+        return PST_NOMEM;
+    if (files->link(segment->path, path) == 0)
+        status = file_sync_dir(files, run->log->path);
+    else
+        status = errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
+    free(path);
+    run->kept_offset = segment->base_offset;
+    return status;
+}
+
+/* Rolls the segment if it is the active one, and waits for its seal. */
+static enum pst_status open_sealed(struct log *log, int64_t base_offset, struct log_repair **ret)
+{
+    for (;;) {
+        enum pst_status status = log_repair_open(log, base_offset, &never_stops, ret);
+
+        if (status == PST_OK)
+            status = log_repair_prepare(log, *ret);
+        if (status != PST_AGAIN)
+            return status;
+        log_repair_free(*ret);
+        *ret = NULL;
+        workers_drain(log->env.workers);
+        workers_drain(log->env.syncers);
+        if (log->unsealed_from <= base_offset)
+            return log_is_offline(log) ? PST_OFFLINE : PST_NOSPACE;
+    }
+}
+
+/* `surveyed` is the segment from before the repairs of earlier ranges, which may have moved this one. */
+static enum pst_status rewrite_range(struct salvaging *run, const struct segment *surveyed,
+                                     struct log_bad_range range, const struct fill_plan *plan)
+{
+    struct log *log = run->log;
+    int64_t moved_bytes =
+        log->segments[log_segment_index(log, surveyed->base_offset)]->size_bytes - surveyed->size_bytes;
+    struct log_gap copied = plan->copied;
+    struct log_repair *repair = NULL;
+    enum pst_status status = open_sealed(log, surveyed->base_offset, &repair);
+
+    range.from += moved_bytes;
+    range.to += moved_bytes;
+    if (status == PST_OK) {
+        log_repair_select(repair, &range);
+        status = copy_from_backup(run, repair, &copied);
+    }
+    if (status == PST_OK && copied.end != plan->copied.end) /* the backup has changed */
+        status = PST_IO;
+    if (status == PST_OK) {
+        log_repair_skip(repair, range.gap.end);
+        status = log_repair_finish(repair);
+    }
+    if (status == PST_OK)
+        status = keep_damaged_file(run, surveyed);
+    if (status == PST_OK)
+        status = log_repair_commit(log, repair);
+    log_repair_free(repair);
+    return status;
+}
+
+static void report_fill(const struct salvaging *run, struct log_gap gap, const struct fill_plan *plan,
+                        bool is_done)
+{
+    struct log_gap copied = plan->is_whole ? gap : plan->copied;
+
+    if (gap.first == gap.end)
+        report_salvage(run, SALVAGE_HARMLESS, gap, is_done);
+    if (gap.first < copied.first)
+        report_salvage(run, SALVAGE_LOST, (struct log_gap){gap.first, copied.first}, is_done);
+    if (copied.first < copied.end)
+        report_salvage(run, SALVAGE_IN_BACKUP, copied, is_done);
+    if (copied.end < gap.end)
+        report_salvage(run, SALVAGE_LOST, (struct log_gap){copied.end, gap.end}, is_done);
+}
+
+static enum pst_status salvage_segment(struct salvaging *run, const struct segment *segment)
+{
+    struct log_bad_range *ranges = NULL;
+    struct log_repair *survey = NULL;
+    int64_t left_offset = -1; /* where damage stays */
+    size_t count = 0;
+    enum pst_status status = log_repair_open(run->log, segment->base_offset, &never_stops, &survey);
+
+    if (status == PST_OK)
+        status = log_repair_survey(survey, &ranges, &count);
+    for (size_t i = 0; i < count && status == PST_OK; i++) {
+        struct fill_plan plan;
+        struct log_gap gap;
+        bool rewrites;
+
+        log_repair_select(survey, &ranges[i]);
+        gap = log_repair_missing(survey);
+        status = plan_fill(run, survey, segment, &ranges[i], &plan);
+        rewrites = run->wanted->execute && (plan.is_whole || run->wanted->accepts_loss);
+        if (status == PST_OK && rewrites)
+            status = rewrite_range(run, segment, ranges[i], &plan);
+        if (status == PST_OK)
+            report_fill(run, gap, &plan, rewrites);
+        if (!rewrites && gap.first < gap.end)
+            left_offset = gap.first;
+    }
+    if (left_offset >= 0) /* so that health shows it from the start */
+        log_report_damage(run->log, left_offset, true);
+    free(ranges);
+    log_repair_free(survey);
+    return status;
+}
+
+/* ---- the end of the log ---- */
+
+/* Returns the offset after the last record. The end of a lost active segment is only a guess. */
+static int64_t end_of_records(const struct log *log)
+{
+    const struct segment *before = log->segment_count > 1 ? log->segments[log->segment_count - 2] : NULL;
+
+    return before != NULL && before->size_bytes == UNKNOWN_SEGMENT_BYTES && log_active(log)->size_bytes == 0
+               ? max_i64(before->base_offset, log->start_offset)
+               : log->end_offset;
+}
+
+/* Reads the backup from gap->first on, and sets gap->end to the offset that its intact batches reach. */
+static enum pst_status follow_backup(struct salvaging *run, bool appends, struct log_gap *gap)
+{
+    enum pst_status status;
+
+    gap->end = gap->first;
+    while ((status = read_intact(run, run->backup, gap->end, INT64_MAX, SALVAGE_READ_BYTES)) == PST_OK) {
+        struct log_replicated append = {
+            .bytes = run->bytes, .size_bytes = run->length, .leader_epoch = INT32_MAX};
+
+        if (appends)
+            log_append_replicated(run->log, &append);
+        if (append.outcome != APPEND_OK)
+            return append.outcome == APPEND_NO_SPACE ? PST_NOSPACE : PST_IO;
+        gap->end = run->end_offset;
+    }
+    return status == PST_NOT_FOUND ? PST_OK : status;
+}
+
+/* Appends what only the backup has. *end_offset falls to the offset from which the records are the backup's.
+ */
+static enum pst_status restore_end(struct salvaging *run, int64_t *end_offset)
+{
+    struct log_gap gap = {.first = end_of_records(run->log)};
+    enum pst_status status;
+
+    if (differ_at(run, min_i64(gap.first, run->backup->end_offset) - 1)) {
+        report_salvage(run, SALVAGE_DIVERGED,
+                       (struct log_gap){run->first.base_offset, run->backup->end_offset}, false);
+        return PST_OK;
+    }
+    status = follow_backup(run, false, &gap);
+    if (status != PST_OK || gap.end <= run->log->end_offset)
+        return status;
+    *end_offset = gap.first;
+    if (run->wanted->execute) {
+        status = log_truncate(run->log, gap.first);
+        if (status == PST_OK)
+            status = follow_backup(run, true, &gap);
+        if (status == PST_OK)
+            status = log_flush(run->log);
+        workers_drain(run->log->env.workers);
+        workers_drain(run->log->env.syncers);
+    }
+    if (status == PST_OK)
+        report_salvage(run, SALVAGE_IN_BACKUP, gap, run->wanted->execute);
+    return status;
+}
+
+enum pst_status log_salvage(struct log *log, const struct salvage *salvage)
+{
+    struct salvaging run = {.wanted = salvage, .log = log, .backup = salvage->backup, .kept_offset = -1};
+    int64_t end_offset = log->end_offset;
+    /* A replica gets its end from the leader. */
+    enum pst_status status =
+        run.backup == NULL || log->env.replicated ? PST_OK : restore_end(&run, &end_offset);
+
+    for (unsigned i = log_segment_index(log, log->start_offset);
+         status == PST_OK && i < log->segment_count && log->segments[i]->base_offset < end_offset; i++) {
+        status = salvage_segment(&run, log->segments[i]);
+        if (log->segments[i]->sealed)
+            segment_close_files(log->segments[i]);
+    }
+    free(run.bytes);
+    return status;
+}

@@ -1,0 +1,92 @@
+#include "broker/tools/users/offline_credentials.h"
+
+#include "broker/core/log/files/log_dir.h"
+#include "protocol/error_codes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* Prevents a second metadata log from being created while another of log.dirs has one. */
+static bool can_hold_metadata(const struct log_dir *dir)
+{
+    char *path;
+    bool can;
+
+    if (log_dir_meta(dir) == NULL)
+        return true;
+    if (asprintf(&path, "%s/" METADATA_DIR_NAME, log_dir_path(dir)) < 0)
+        return false;
+    can = access(path, F_OK) == 0;
+    free(path);
+    return can;
+}
+
+/* A new directory gets a new cluster id, as at a daemon's first start. */
+static enum pst_status adopt_dir(struct log_dir *dir, int32_t node_id, char **ret_text)
+{
+    const struct meta_properties *meta = log_dir_meta(dir);
+    struct uuid random = uuid_random();
+    char cluster_id[CLUSTER_ID_LENGTH_MAX + 1];
+
+    uuid_format(&random, cluster_id);
+    if (meta != NULL && meta->cluster_id[0] != '\0')
+        snprintf(cluster_id, sizeof cluster_id, "%s", meta->cluster_id);
+    if (meta != NULL && meta->node_id != NO_NODE_ID)
+        node_id = meta->node_id;
+    return log_dir_adopt(dir, cluster_id, node_id, ret_text);
+}
+
+static void ignore_offline_completion(struct metadata_op *op)
+{
+    (void)op; /* the local provider completes the operation before the call returns */
+}
+
+static enum pst_status alter_in(const struct log_dir *dir, struct metadata_altered_credential *credentials,
+                                unsigned count, char **ret_text)
+{
+    const struct meta_properties *meta = log_dir_meta(dir);
+    struct metadata_settings settings = {.clock = &real_clock,
+                                         .files = &posix_files,
+                                         .dir = log_dir_path(dir),
+                                         .cluster_id = meta->cluster_id,
+                                         .node_id = meta->node_id,
+                                         .default_partitions = 1,
+                                         .default_replication_factor = 1};
+    struct metadata_op op = {.done = ignore_offline_completion};
+    struct metadata *metadata;
+    enum pst_status status = metadata_open_standalone(&settings, &metadata, ret_text);
+
+    if (status != PST_OK)
+        return status;
+    metadata_alter_credentials(metadata, credentials, count, &op);
+    if (op.error != KAFKA_NONE)
+        status = metadata_is_offline(metadata) ? PST_IO : PST_NOSPACE;
+    metadata_close(metadata);
+    return status;
+}
+
+enum pst_status offline_alter_credentials(const char *dir, int32_t node_id,
+                                          struct metadata_altered_credential *credentials, unsigned count,
+                                          struct buf *reason)
+{
+    struct log_dir *opened = NULL;
+    char *text = NULL;
+    enum pst_status status = log_dir_open(&posix_files, dir, &opened, &text);
+
+    if (status == PST_OK && !can_hold_metadata(opened)) {
+        buf_printf(reason, "%s: the metadata is in another directory of log.dirs; specify that directory",
+                   dir);
+        status = PST_INVALID;
+    } else {
+        if (status == PST_OK)
+            status = adopt_dir(opened, node_id, &text);
+        if (status == PST_OK)
+            status = alter_in(opened, credentials, count, &text);
+        if (status != PST_OK)
+            buf_append_text(reason, text != NULL ? text : pst_status_text(status));
+    }
+    free(text);
+    log_dir_close(opened);
+    return status;
+}

@@ -1,0 +1,105 @@
+/* Changes SCRAM credentials in a data directory that no broker is using. */
+#include "client/cli/core/offline.h"
+#include "client/cli/core/ownership.h"
+
+#include "broker/tools/users/offline_credentials.h"
+#include "common/auth/scram.h"
+#include "protocol/error_codes.h"
+
+#include <limits.h>
+#include <string.h>
+
+#define REASON_BYTES_MAX 4096
+
+static const enum scram_mechanism mechanisms[] = {SCRAM_SHA_256, SCRAM_SHA_512};
+#define MECHANISM_COUNT (sizeof mechanisms / sizeof mechanisms[0])
+
+struct secrets {
+    uint8_t salt[SCRAM_SALT_BYTES];
+    uint8_t salted[SCRAM_KEY_BYTES_MAX];
+};
+
+/* The credential points into `secrets`. */
+static bool hash_offline(const struct offline_user *user, struct metadata_altered_credential *credential,
+                         struct secrets *secrets)
+{
+    enum scram_mechanism mechanism = (enum scram_mechanism)credential->mechanism;
+
+    scram_make_salt(secrets->salt);
+    credential->iterations = user->iterations;
+    credential->salt = str_of_bytes((char *)secrets->salt, sizeof secrets->salt);
+    credential->salted_password = str_of_bytes((char *)secrets->salted, scram_key_bytes(mechanism));
+    return scram_salt_password(mechanism, str_of(user->password), credential->salt, user->iterations,
+                               secrets->salted);
+}
+
+/* Deleting a user succeeds even if the user has credentials for only one of the two mechanisms. */
+static bool check_outcomes(const struct cli *cli, const struct offline_user *user,
+                           const struct metadata_altered_credential *credentials, unsigned count)
+{
+    unsigned missing = 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        missing += credentials[i].error == KAFKA_RESOURCE_NOT_FOUND;
+        if (credentials[i].error != KAFKA_NONE &&
+            (credentials[i].error != KAFKA_RESOURCE_NOT_FOUND || missing == count)) {
+            cli_report_code(cli, credentials[i].error, credentials[i].error_text, "%s", user->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The parents get the usual mode, because only the data directory itself is private. Errors are reported
+ * when that directory is opened. */
+static void create_parents(const char *data)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof path, "%s", data);
+    for (char *slash = strchr(path, '/'); slash != NULL && slash[strspn(slash, "/")] != '\0';
+         slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        mkdir(path, 0755);
+        *slash = '/';
+    }
+}
+
+bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
+{
+    struct metadata_altered_credential credentials[MECHANISM_COUNT] = {0};
+    struct secrets secrets[MECHANISM_COUNT];
+    enum pst_status status = PST_OK;
+    unsigned count = 0;
+    struct ownership ownership;
+    struct buf reason;
+    mode_t mask;
+
+    if (!ownership_begin(cli, user->data, &ownership))
+        return false;
+    for (size_t i = 0; i < MECHANISM_COUNT; i++) {
+        if (user->mechanism != 0 && user->mechanism != (int)mechanisms[i])
+            continue;
+        credentials[count] = (struct metadata_altered_credential){
+            .user = str_of(user->name), .mechanism = (int8_t)mechanisms[i], .remove = user->password == NULL};
+        if (user->password != NULL && !hash_offline(user, &credentials[count], &secrets[i]))
+            status = PST_NOMEM;
+        count++;
+    }
+    buf_init(&reason, REASON_BYTES_MAX);
+    create_parents(user->data);
+    mask = umask(077); /* the metadata holds hashes from which a password can be guessed */
+    if (status == PST_OK)
+        status = offline_alter_credentials(user->data, user->node, credentials, count, &reason);
+    umask(mask);
+    ownership_end(&ownership);
+    explicit_bzero(secrets, sizeof secrets);
+    if (status == PST_BUSY)
+        cli_error(cli,
+                  "%s is in use; stop the broker, or change its users with penstock users, without --data",
+                  user->data);
+    else if (status != PST_OK)
+        cli_error(cli, "%s: %.*s", user->data, STR_FORMAT(buf_view(&reason)));
+    buf_free(&reason);
+    return status == PST_OK && check_outcomes(cli, user, credentials, count);
+}

@@ -1,0 +1,41 @@
+/* The entry points of broker/tools: the commands that work on a broker's files instead of sending requests.
+ * They are declared here, so that the tools can use the command line's flags and output while client/
+ * includes nothing of broker/. */
+#ifndef PENSTOCK_CLIENT_CLI_CORE_OFFLINE_H
+#define PENSTOCK_CLIENT_CLI_CORE_OFFLINE_H
+
+#include "client/cli/core/cli.h"
+
+/* Whole commands, as in struct cli_command. */
+int cli_dump(int argc, char **argv);
+int cli_recover(int argc, char **argv);
+int cli_restore(int argc, char **argv);
+int cli_bucket(int argc, char **argv);
+
+struct offline_user {
+    const char *data; /* the directory, which may be new */
+    int32_t node;     /* the node.id to record in a new directory */
+    const char *name;
+    int mechanism;        /* enum pst_scram_mechanism; 0: all of them */
+    const char *password; /* NULL deletes the user */
+    int32_t iterations;
+};
+
+/* Changes SCRAM credentials in a data directory that no broker is using. Returns false after printing an
+ * error. */
+bool offline_user_alter(const struct cli *cli, const struct offline_user *user);
+
+/* The strings are the flags of the same names.  They only shape the printed steps, and may be NULL. */
+struct promote_request {
+    const char *nodes, *certs, *controllers;
+    bool dry_run;
+};
+
+/* Prepares the data directory of a stopped standalone broker to found a cluster. Returns the exit status. */
+int promote_directory(const struct cli *cli, const char *directory, const struct promote_request *request);
+
+/* Prepares the directories of a stopped node to found a new quorum. The directories are the arguments after
+ * the verb. Returns the exit status. */
+int recover_quorum(const struct cli *cli, bool is_alone, bool dry_run);
+
+#endif
