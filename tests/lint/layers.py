@@ -1,16 +1,19 @@
 #!/usr/bin/env python3
-"""Checks the layers of the source tree.
+"""Checks the layout of the source tree.
 
-A folder may include only its own headers and those of folders above it in LAYERS. The check also fails for a folder that
-LAYERS does not list, for a folder with too many modules, for a folder of tests/unit that mirrors no source folder,
-and for a file outside LOG_OWNERS that takes a log.
-broker/README.md repeats the list as a table, which `layers.py --table` prints.
+- A folder includes only its own headers and those of folders above it in LAYERS, and nothing that FORBIDDEN lists.
+- Sibling folders, each taken with its subfolders, do not include each other in a circle.
+- Only the files in LOG_OWNERS take a partition's log.
+- No folder has more than MODULES_MAX modules, and each folder of tests/unit mirrors a source folder.
+- Every path in these lists exists, so that moving a folder cannot turn a rule off.
 """
+import graphlib
 import re
 import sys
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
+from posixpath import dirname, normpath
 
 ROOT = Path(__file__).resolve().parents[2]
 MODULES_MAX = 25
@@ -19,75 +22,21 @@ LAYERS = {
     "common": "bytes, strings, containers, checksums",
     "common/codec": "compression",
     "common/meter": "rates, durations, histograms",
-    "common/text": "text formats: JSON, properties, regular expressions, Prometheus",
+    "common/json": "reads and writes JSON",
+    "common/text": "text formats: properties, regular expressions, Prometheus",
     "common/os": "the operating system: clock, files, sockets, threads, logging",
     "common/auth": "TLS, key stores, JAAS, SCRAM",
     "common/http": "an HTTP client, for OAuth tokens and keys",
+    "common/store": "object stores: S3 and directories",
     "protocol": "Kafka's messages and record batches; how lag, offset resets and health are computed",
-    "protocol/ops/scheduled": "the headers of scheduled records; how they are listed and changed",
+    "protocol/access": "principals, and the evaluation of ACLs",
     "protocol/link": "connections to brokers, for the library and the daemon",
+    "protocol/ops/scheduled": "the headers of scheduled records; how they are listed and changed",
     "protocol/ops/redrive": "sends dead letters back, for the command line and the JSON API",
     "protocol/ops/apply": "topics, ACLs and quotas as a file, for the command line and the daemon",
-    "broker/core/net": "sockets, event loops, frames",
-    "broker/core/log/files": "one file format each",
-    "broker/core/log/sizing": "the size of a mapped window, and the limits on all windows",
-    "broker/core/log": "one log: append, read, flush, recover, truncate",
-    "broker/core/log/compaction": "compacts one log",
-    "broker/core/log/repair": "replaces or removes the damaged batches of one log",
-    "broker/core/log/upload": "prepares the files of one log for the object store",
-    "broker/core/log/lookup": "finds records by key or header",
-    "broker/core/log/manager": "all logs and log directories",
-    "broker/core/options": "parses the daemon's settings",
-    "protocol/decode/base": "JSON values, and what all schema languages share",
+    "protocol/decode/base": "what all schema languages share",
     "protocol/decode/protobuf": "Protobuf's schemas and wire format",
     "protocol/decode": "converts keys and values to JSON; the schema registry client",
-    "broker/core/security": "principals, certificates, the audit log",
-    "broker/core/peers": "connections to other nodes",
-    "broker/core/metadata/image": "the cluster's metadata and its records",
-    "broker/core/metadata/files": "the files of a single node's metadata; reserved disk space",
-    "broker/core/metadata/configs": "the settings of topics, groups and subscriptions; links between topics",
-    "broker/core/metadata": "changes the metadata: locally, or through the controllers",
-    "broker/core/sasl": "authentication",
-    "broker/core/acl": "authorization",
-    "broker/core/quota": "client quotas",
-    "common/store": "object stores: S3 and directories",
-    "broker/services/tier/remote": "a partition's objects, and the cache from which they are read",
-    "broker/core/partition": "a served partition: leadership, ISR, high watermark",
-    "broker/services/tier": "uploads segments, and deletes expired objects",
-    "broker/services/backup": "backs up the metadata and the logs that are not tiered",
-    "broker/core/replication": "fetches from leaders, reports ISR changes, repairs replicas",
-    "broker/services/relay": "delayed delivery and derived topics",
-    "broker/core/coordinator": "state machines on internal topics, for groups and transactions",
-    "broker/core/group/core": "a group and its offsets",
-    "broker/core/share/spans": "the states of a share partition's records, without I/O",
-    "broker/core/share": "share groups' records: acquisition, acknowledgement, the share coordinator",
-    "broker/core/group/classic": "the classic group protocol",
-    "broker/core/group/consumer": "the consumer group protocol (KIP-848)",
-    "broker/core/group/share": "the members of share groups (KIP-932)",
-    "broker/core/group": "the group coordinator, which chooses the protocol",
-    "broker/core/txn": "the transaction coordinator",
-    "broker/core/reconfig": "validates settings and applies them at run time",
-    "broker/services/controller": "runs Apache Kafka's controller as a child process",
-    "broker/core/request": "one request's life: session, authorization, errors, forwarding",
-    "broker/services/schemas": "the schema registry's state and topic; validates schema ids",
-    "broker/core/api/data": "Produce, Fetch and other requests about records",
-    "broker/core/api/group": "requests about groups",
-    "broker/core/api/txn": "requests about transactions",
-    "broker/core/api/share": "ShareFetch, ShareAcknowledge and the share coordinator's requests",
-    "broker/core/api/admin": "administrative requests",
-    "broker/core/api": "dispatch, SASL, Metadata",
-    "broker/core/server": "the running parts: socket server, replica manager, health",
-    "broker/services/http": "the HTTP server",
-    "broker/services/schemas/rest": "the schema registry's REST API",
-    "broker/services/admin/stats": "statistics of topics, groups and disks",
-    "broker/services/admin/search": "finds records",
-    "broker/services/admin/metrics": "`/metrics`",
-    "broker/services/admin/console": "the web console",
-    "broker/services/admin/access": "the JSON API for logins, users, ACLs and quotas",
-    "broker/services/admin/rest": "the rest of the JSON API",
-    "broker/services/queue": "the JSON API for queues",
-    "broker/services/admin": "HTTP routes, health checks",
-    "broker": "starts and stops the daemon",
     "client/include/penstock": "the library's public header",
     "client/oauth": "fetches OAuth tokens",
     "client/core": "the library's settings, cluster metadata and requests",
@@ -100,25 +49,96 @@ LAYERS = {
     "client/cli/records": "reads, prints, decodes and encodes records",
     "client/cli/produce": "`penstock produce`",
     "client/cli/consume": "`penstock consume`",
-    "broker/tools": "commands that work on data directories",
-    "broker/tools/recover": "examines and repairs the data of a stopped broker",
     "client/cli/cluster": "commands that show and change a cluster's nodes and partitions",
     "client/cli/access": "commands for certificates, users, ACLs and quotas",
     "client/cli/schemas": "the command for schema registries",
     "client/cli": "the other commands",
     "client/cli/kafka": "Kafka's tools, such as `kafka-topics`",
+    "broker/core/net": "sockets, event loops, frames",
+    "broker/core/log/files": "one file format each",
+    "broker/core/log/sizing": "the size of a mapped window, and the limits on all windows",
+    "broker/core/log": "one log: append, read, flush, recover, truncate",
+    "broker/core/log/compaction": "compacts one log",
+    "broker/core/log/repair": "replaces or removes the damaged batches of one log",
+    "broker/core/log/upload": "prepares the files of one log for the object store",
+    "broker/core/log/lookup": "finds records by key or header",
+    "broker/core/log/manager": "all logs and log directories",
+    "broker/core/options": "parses the daemon's settings",
+    "broker/core/security": "certificates, the audit log, the authorizer's interface",
+    "broker/core/peers": "connections to other nodes",
+    "broker/core/metadata/image": "the cluster's metadata and its records",
+    "broker/core/metadata/files": "the files of a single node's metadata; reserved disk space",
+    "broker/core/metadata/configs": "the settings of topics, groups and subscriptions; links between topics",
+    "broker/core/metadata": "changes the metadata: locally, or through the controllers",
+    "broker/core/sasl": "authentication",
+    "broker/core/acl": "authorization",
+    "broker/core/quota": "client quotas",
+    "broker/core/partition": "a served partition: leadership, ISR, high watermark",
+    "broker/core/replication": "fetches from leaders, reports ISR changes, repairs replicas",
+    "broker/core/coordinator": "state machines on internal topics, for groups and transactions",
+    "broker/core/share/spans": "the states of a share partition's records, without I/O",
+    "broker/core/share": "share groups' records: acquisition, acknowledgement, the share coordinator",
+    "broker/core/group/core": "a group and its offsets",
+    "broker/core/group/classic": "the classic group protocol",
+    "broker/core/group/consumer": "the consumer group protocol (KIP-848)",
+    "broker/core/group/share": "the members of share groups (KIP-932)",
+    "broker/core/group": "the group coordinator, which chooses the protocol",
+    "broker/core/txn": "the transaction coordinator",
+    "broker/core/reconfig": "validates settings and applies them at run time",
+    "broker/core/request": "one request's life: session, authorization, errors, forwarding",
+    "broker/core/api/data": "Produce, Fetch and other requests about records",
+    "broker/core/api/group": "requests about groups",
+    "broker/core/api/txn": "requests about transactions",
+    "broker/core/api/share": "ShareFetch, ShareAcknowledge and the share coordinator's requests",
+    "broker/core/api/admin": "administrative requests",
+    "broker/core/api": "dispatch, SASL, Metadata",
+    "broker/core/server": "the running parts: socket server, replica manager, health",
+    "broker/services/tier/remote": "a partition's objects, and the cache from which they are read",
+    "broker/services/tier": "uploads segments, and deletes expired objects",
+    "broker/services/backup": "backs up the metadata and the logs that are not tiered",
+    "broker/services/relay": "delayed delivery and derived topics",
+    "broker/services/controller": "runs Apache Kafka's controller as a child process",
+    "broker/services/schemas": "the schema registry's state and topic; validates schema ids",
+    "broker/services/http": "the HTTP server",
+    "broker/services/schemas/rest": "the schema registry's REST API",
+    "broker/services/admin/stats": "statistics of topics, groups and disks",
+    "broker/services/admin/search": "finds records",
+    "broker/services/admin/metrics": "`/metrics`",
+    "broker/services/admin/console": "the web console",
+    "broker/services/admin/access": "the JSON API for logins, users, ACLs and quotas",
+    "broker/services/admin/rest": "the rest of the JSON API",
+    "broker/services/queue": "the JSON API for queues",
+    "broker/services/admin": "HTTP routes, health checks",
+    "broker/services/lookup": "builds the indexes for lookup by key",
+    "broker/services/apply": "applies a file at the start",
+    "broker/tools": "what the tools share: data directories and their logs",
+    "broker/tools/recover": "examines and repairs the data of a stopped broker",
+    "broker/tools/dump": "`penstock dump`",
+    "broker/tools/backup": "`penstock bucket` and `penstock restore`",
+    "broker/tools/cluster": "prepares a stopped node's directories to found a cluster or a quorum",
+    "broker/tools/users": "changes SCRAM credentials in a data directory",
+    "broker": "starts and stops the daemon",
 }
 
-# Includes that the order of LAYERS would allow but that are forbidden: (including files, included headers, reason).
-FORBIDDEN = [
-    (r"common/", r"msg/", "common knows no Kafka messages"),
-    (r"broker/core/net/", r"(protocol|msg)/", "net knows frames, not requests"),
-    (r"broker/core/log/", r"(msg|broker/core/net)/|protocol/(api|message|frame)\.h", "a log knows batches, not requests"),
-    (r"broker/(peers|metadata|security|quota|coordinator|group|txn)/", r"broker/core/net/", "only the request path knows connections"),
-    (r"broker/core/txn/", r"broker/core/group/", "transactions reach groups through markers"),
-    (r"client/(?!cli/)", r"broker/", "the library contains nothing of the daemon"),
-    (r"client/cli/", r"broker/(net|partition|coordinator|group|txn|request|api|server|http|admin)/", "the command line runs no broker"),
+GENERATED = "msg/"
+
+# These rules hold whatever the order of LAYERS: (prefixes of including files, prefixes of included headers, reason).
+FORBIDDEN: list[tuple[tuple[str, ...], tuple[str, ...], str]] = [
+    (("common/",), (GENERATED, "protocol/"), "common knows no Kafka messages"),
+    (("client/",), ("broker/",), "the command line reaches the broker's code only through client/cli/core/offline.h"),
+    (("broker/core/",), ("broker/services/",), "the core reaches a service only through hooks"),
+    (("broker/core/net/",), (GENERATED, "protocol/"), "net knows frames, not requests"),
+    (("broker/core/log/",), (GENERATED, "broker/core/net/", "protocol/api.h", "protocol/message.h", "protocol/frame.h"),
+     "a log knows batches, not requests"),
+    (tuple(f"broker/core/{name}/" for name in ("peers", "metadata", "security", "sasl", "acl", "quota", "coordinator", "group", "txn")),
+     ("broker/core/net/",), "only the request path knows connections"),
+    (("broker/core/txn/",), ("broker/core/group/",), "transactions reach groups through markers"),
+    (("broker/tools/",),
+     (*(f"broker/core/{name}/" for name in ("net", "peers", "partition", "coordinator", "group", "txn", "request", "api", "server")),
+      "broker/services/http/", "broker/services/admin/", "broker/services/queue/"), "the tools run no broker"),
 ]
+# The folders that are linked into `penstock` but not into `penstockd`.
+OUTSIDE_DAEMON = ("client/", "broker/tools/")
 
 # Folders of tests/unit that test several layers at once.
 UNIT_EXTRAS = {"sim", "sim/node"}
@@ -126,7 +146,6 @@ UNIT_EXTRAS = {"sim", "sim/node"}
 EXAMPLES = ROOT / "client/examples"  # separate programs, which see only the public headers
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 RANK = {folder: rank for rank, folder in enumerate(LAYERS)}
-
 
 # The rest of the broker reaches a log through partition_log.h and batch_reader.h. The offline commands have no partitions.
 LOG_OWNERS = (
@@ -138,37 +157,59 @@ LOG_OWNERS = (
 )
 TAKES_LOG = re.compile(r"\bstruct log\b|\bpartition_(pin_log|pin_any_log|log)\(")
 
-
-def sources(*folders: str) -> list[Path]:
-    return sorted(path.relative_to(ROOT) for folder in folders for path in (ROOT / folder).rglob("*.[ch]") if path.parent != EXAMPLES)
+Sources = dict[str, str]  # the text of each C file, by its path from the root
 
 
-def check_includes(path: Path) -> Iterator[str]:
-    for header in INCLUDE.findall((ROOT / path).read_text(encoding="utf-8")):
-        used = str(Path(header).parent)
-        if header.startswith("tests/") or RANK.get(used, -1) > RANK[str(path.parent)]:
-            yield f"{path} includes {header}, which is in a later layer"
-        for files, headers, why in FORBIDDEN:
-            if re.match(files, str(path)) and re.match(headers, header):
-                yield f"{path} includes {header}, but {why}"
+def read_sources(*folders: str) -> Sources:
+    paths = sorted(path for folder in folders for path in (ROOT / folder).rglob("*.[ch]") if path.parent != EXAMPLES)
+    return {str(path.relative_to(ROOT)): path.read_text(encoding="utf-8") for path in paths}
 
 
-def check_log_access(path: Path) -> Iterator[str]:
-    if not str(path).startswith(LOG_OWNERS) and TAKES_LOG.search((ROOT / path).read_text(encoding="utf-8")):
-        yield f"{path} takes a partition's log: use broker/core/partition/batch_reader.h or partition_log.h"
+def includes(sources: Sources) -> Iterator[tuple[str, str]]:
+    """Yields each file with each header that it includes. Like the compiler, it first looks beside the file."""
+    for path, text in sources.items():
+        for header in INCLUDE.findall(text):
+            beside = normpath(f"{dirname(path)}/{header}")
+            yield path, beside if beside in sources else header
 
 
-def table() -> str:
-    return "| Folder | Job |\n|---|---|\n" + "".join(f"| `{folder}` | {job} |\n" for folder, job in LAYERS.items())
+def check_includes(sources: Sources) -> Iterator[str]:
+    for path, header in includes(sources):
+        reasons = [why for files, headers, why in FORBIDDEN if path.startswith(files) and header.startswith(headers)]
+        if header.startswith(OUTSIDE_DAEMON) and not path.startswith(OUTSIDE_DAEMON):
+            reasons.append("the daemon contains neither the client nor the tools")
+        if header.startswith("tests/") or RANK.get(dirname(header), -1) > RANK.get(dirname(path), len(RANK)):
+            reasons.append("that header is in a later layer")
+        if reasons:
+            yield f"{path} includes {header}, but {reasons[0]}"
 
 
-def problems() -> Iterator[str]:
+def check_circles(sources: Sources) -> Iterator[str]:
+    """Reports at most one circle, with an example of each step."""
+    uses: dict[str, dict[str, str]] = defaultdict(dict)  # folder -> sibling -> an include between them
+    for path, header in includes(sources):
+        for own, other in zip(reversed(Path(path).parents), reversed(Path(header).parents), strict=False):
+            if own != other:
+                uses[str(own)][str(other)] = f"{path} includes {header}"
+                break
+    try:
+        graphlib.TopologicalSorter(uses).prepare()
+    except graphlib.CycleError as error:
+        circle = error.args[1]
+        steps = "; ".join(uses[user][used] for used, user in zip(circle, circle[1:], strict=False))
+        yield f"{', '.join(sorted(circle[1:]))} include each other in a circle: {steps}"
+
+
+def check_log_access(sources: Sources) -> Iterator[str]:
+    for path, text in sources.items():
+        if not path.startswith(LOG_OWNERS) and TAKES_LOG.search(text):
+            yield f"{path} takes a partition's log: use broker/core/partition/batch_reader.h or partition_log.h"
+
+
+def check_folders(sources: Sources, unit_tests: Sources) -> Iterator[str]:
     modules: dict[str, set[str]] = defaultdict(set)
-    for path in sources("common", "protocol", "broker", "client"):
-        modules[str(path.parent)].add(path.stem.removesuffix("_internal"))
-        if str(path.parent) in LAYERS:
-            yield from check_includes(path)
-            yield from check_log_access(path)
+    for path in sources:
+        modules[dirname(path)].add(Path(path).stem.removesuffix("_internal"))
     for folder, names in modules.items():
         if folder not in LAYERS:
             yield f"{folder} is an unknown folder: add it to LAYERS, after the folders that it uses"
@@ -176,17 +217,24 @@ def problems() -> Iterator[str]:
             yield f"{folder} has {len(names)} modules, more than {MODULES_MAX}: split it"
     for folder in sorted(LAYERS.keys() - modules.keys()):
         yield f"{folder} has no sources: remove it from LAYERS"
-    for folder in sorted({str(path.parent.relative_to("tests/unit")) for path in sources("tests/unit")} - LAYERS.keys() - UNIT_EXTRAS):
+    for folder in sorted({dirname(path).removeprefix("tests/unit/") for path in unit_tests} - LAYERS.keys() - UNIT_EXTRAS):
         yield f"tests/unit/{folder} mirrors no source folder"
-    if table() not in (ROOT / "broker/README.md").read_text(encoding="utf-8"):
-        yield "the table of folders in broker/README.md is out of date: replace it with the output of --table"
+
+
+def check_rules(sources: Sources) -> Iterator[str]:
+    prefixes = {*LOG_OWNERS, *OUTSIDE_DAEMON, *(prefix for files, headers, _ in FORBIDDEN for prefix in files + headers)}
+    for prefix in sorted(prefixes - {GENERATED}):
+        if not any(path.startswith(prefix) for path in sources):
+            yield f"a rule names {prefix}, which does not exist: correct the rule"
+
+
+def problems(sources: Sources, unit_tests: Sources) -> list[str]:
+    return [*check_includes(sources), *check_circles(sources), *check_log_access(sources), *check_folders(sources, unit_tests),
+            *check_rules(sources)]
 
 
 def main() -> int:
-    if sys.argv[1:] == ["--table"]:
-        print(table(), end="")
-        return 0
-    found = list(problems())
+    found = problems(read_sources("common", "protocol", "broker", "client"), read_sources("tests/unit"))
     for problem in found:
         print(problem, "(see tests/lint/layers.py)")
     return 1 if found else 0
