@@ -2,16 +2,15 @@
 #include "protocol/ops/redrive/redrive.h"
 
 #include "client/cli/core/cli.h"
+#include "client/cli/core/cli_sender.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "client/core/call.h"
-#include "protocol/api.h"
+#include "client/core/client.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <time.h>
 
 #define ATTEMPT_MS 10000 /* after this time the leader or coordinator is looked up again */
 
@@ -36,7 +35,7 @@ struct redrive_command {
     const char *share_group;
     const char *progress_group;
     const char *doubt;
-    struct pst_error error; /* of the last request without a response */
+    struct cli_sender sender;
 };
 
 static const struct cli_flag redrive_flags[] = {
@@ -64,47 +63,9 @@ static void on_redrive_interrupt(int number)
     atomic_store(&is_redrive_interrupted, true);
 }
 
-static bool wait_unless_interrupted(void *arg, int64_t wait_us)
+static bool wait_unless_interrupted(struct request_sender *sender, int64_t wait_us)
 {
-    (void)arg;
-    if (wait_us > 0)
-        nanosleep(&(struct timespec){.tv_sec = wait_us / 1000000, .tv_nsec = wait_us % 1000000 * 1000}, NULL);
-    return !atomic_load(&is_redrive_interrupted);
-}
-
-static void free_redrive_reply(void *reply)
-{
-    reply_free(reply);
-}
-
-static enum kafka_error send_through_library(void *arg, const struct redrive_exchange *exchange)
-{
-    struct redrive_command *command = arg;
-    struct pst_client *client = command->cli.client;
-    const struct api *api = api_find(exchange->api_key);
-    const struct call call = {.target = exchange->broker == REDRIVE_ANY_BROKER ? CALL_ANY : CALL_BROKER,
-                              .broker = exchange->broker,
-                              .api_key = api->key,
-                              .version_min = exchange->version,
-                              .version_max = exchange->version,
-                              .request_schema = api->request,
-                              .request = exchange->request,
-                              .response_schema = api->response,
-                              .deadline_us = call_deadline_us(client, ATTEMPT_MS),
-                              .is_sent_once = true};
-    struct reply *reply = arena_alloc_zero(exchange->arena, sizeof *reply);
-    struct pst_error error;
-
-    if (reply == NULL || arena_on_clear(exchange->arena, free_redrive_reply, reply) != PST_OK)
-        return KAFKA_UNKNOWN_SERVER_ERROR;
-    if (call_send(client, &call, reply, &error) != 0) {
-        command->error = error;
-        return error.code == PST_ERR_TIMED_OUT || error.code == PST_ERR_TRANSPORT
-                   ? KAFKA_NETWORK_EXCEPTION
-                   : KAFKA_UNKNOWN_SERVER_ERROR;
-    }
-    memcpy(exchange->response, reply->message, message_struct_size(api->response));
-    return KAFKA_NONE;
+    return cli_sender_wait(sender, wait_us) && !atomic_load(&is_redrive_interrupted);
 }
 
 static bool print_redrive_item(void *arg, const struct redrive_item *item)
@@ -164,9 +125,9 @@ static void report_redrive_failure(const struct redrive_command *command, const 
         cli_error(cli, "%s%s", result->problem, remedies[result->remedy]);
     else
         cli_error(cli, "%s (%s)", result->problem, kafka_error_name(result->error));
-    if (command->error.code != 0 &&
+    if (command->sender.error.code != 0 &&
         (result->error == KAFKA_NETWORK_EXCEPTION || result->error == KAFKA_UNKNOWN_SERVER_ERROR))
-        cli_report_error(cli, "the cause", &command->error);
+        cli_report_error(cli, "the cause", &command->sender.error);
     if (result->sent > 0 && !command->options.is_dry_run)
         cli_error(cli, "it had sent %" PRId64 " back; the next run continues from there", result->sent);
 }
@@ -175,7 +136,7 @@ static int run_redrive(struct redrive_command *command)
 {
     struct cli *cli = &command->cli;
     struct redrive_options *options = &command->options;
-    const struct redrive_host host = {&real_clock, send_through_library, wait_unless_interrupted,
+    const struct redrive_host host = {&real_clock, &command->sender.base,
                                       cli->quiet ? NULL : print_redrive_item, command};
     const struct sigaction action = {.sa_handler = on_redrive_interrupt,
                                      .sa_flags = (int)SA_RESETHAND | SA_RESTART};
@@ -196,6 +157,8 @@ static int run_redrive(struct redrive_command *command)
     options->has_codec = cli->client->config->given[OPTION_COMPRESSION];
     options->codec = (enum compress_codec)client_option(cli->client, OPTION_COMPRESSION);
     options->compress_level = config_compress_level(cli->client->config);
+    command->sender = cli_sender_of(cli, ATTEMPT_MS);
+    command->sender.base.wait = wait_unless_interrupted;
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
     if (!redrive_run(&host, options, &result)) {

@@ -1,5 +1,6 @@
 /* penstock scheduled: lists, finds, cancels and reschedules the records of a waiting topic. */
 #include "client/cli/core/cli.h"
+#include "client/cli/core/cli_sender.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
@@ -24,7 +25,7 @@ struct scheduled_command {
     const char *deliver_at;
 
     struct scheduled_walk walk;
-    struct arena *arena; /* of the last response */
+    struct request_sender sender;
     struct list_offsets_request *request;
     struct list_offsets_response *response;
     struct pst_producer *producer;
@@ -93,19 +94,20 @@ static void take_scheduled_answer(const void *message, int16_t version, struct l
     enum kafka_error error = KAFKA_UNKNOWN_SERVER_ERROR;
 
     (void)chosen, (void)count;
-    arena_clear(command->arena);
+    arena_clear(command->walk.arena);
     if (response->topics_count == 1 && response->topics->partitions_count == 1 &&
-        message_copy(&list_offsets_response_schema, version, response, command->arena, command->response) ==
-            PST_OK)
+        message_copy(&list_offsets_response_schema, version, response, command->walk.arena,
+                     command->response) == PST_OK)
         error = response->topics->partitions->error_code;
     outcome_set(items->outcome, error, str_of(scheduled_error_text(error)));
 }
 
-static enum kafka_error ask_scheduled_leader(struct scheduled_walk *walk,
-                                             struct list_offsets_request *request,
-                                             struct list_offsets_response *ret)
+/* Unlike a cli_sender, this follows the leader when a response says that it has changed. */
+static enum kafka_error ask_scheduled_leader(struct request_sender *sender,
+                                             const struct outgoing_request *outgoing)
 {
-    struct scheduled_command *command = CONTAINER_OF(walk, struct scheduled_command, walk);
+    struct scheduled_command *command = CONTAINER_OF(sender, struct scheduled_command, sender);
+    const struct scheduled_walk *walk = &command->walk;
     struct pst_outcome outcome = {0};
     struct leader_item item = {walk->topic.at, walk->partition, &outcome, true, -1};
     struct leader_work work = {.call = {.api_key = API_LIST_OFFSETS,
@@ -119,8 +121,8 @@ static enum kafka_error ask_scheduled_leader(struct scheduled_walk *walk,
     int64_t timeout_ms = command->failure.code == 0 ? CLI_TIMEOUT_MS : CLI_CONNECT_MS;
     struct pst_error error;
 
-    command->request = request;
-    command->response = ret;
+    command->request = outgoing->request;
+    command->response = outgoing->response;
     if (leaders_do(command->cli.client, &work, &item, 1, timeout_ms, &error) != 0)
         return note_scheduled_failure(command, error.code, error.text);
     return note_scheduled_failure(command, outcome.code, outcome.text);
@@ -231,12 +233,13 @@ static int name_scheduled_record(struct scheduled_command *command)
 /* Returns false after printing an error. */
 static bool begin_scheduled_walk(struct scheduled_command *command)
 {
-    static const struct scheduled_transport transport = {ask_scheduled_leader, send_scheduled_change,
-                                                         print_scheduled_record};
     struct scheduled_walk *walk = &command->walk;
     struct cli *cli = &command->cli;
 
-    walk->transport = &transport;
+    command->sender = (struct request_sender){.send = ask_scheduled_leader, .wait = cli_sender_wait};
+    walk->sender = &command->sender;
+    walk->produce = send_scheduled_change;
+    walk->show = print_scheduled_record;
     walk->topic = str_of(cli->argv[1]);
     if (!cli_set(cli, "acks", "all") || !cli_connect(cli) ||
         !cli_partition_count(cli, cli->argv[1], &walk->end_partition))
@@ -249,10 +252,10 @@ static bool begin_scheduled_walk(struct scheduled_command *command)
         walk->first_partition = (int32_t)command->partition;
         walk->end_partition = walk->first_partition + 1;
     }
-    command->arena = arena_new(ANSWER_BYTES_MAX);
-    if (command->arena == NULL)
+    command->walk.arena = arena_new(ANSWER_BYTES_MAX);
+    if (command->walk.arena == NULL)
         cli_error(cli, "out of memory");
-    return command->arena != NULL;
+    return command->walk.arena != NULL;
 }
 
 static int print_scheduled_records(struct scheduled_command *command)
@@ -356,8 +359,8 @@ int cli_scheduled(int argc, char **argv)
     if (code == CLI_OK)
         code = cli_run_verb(&command.cli, &command);
     pst_producer_free(command.producer);
-    if (command.arena != NULL)
-        arena_free(command.arena);
+    if (command.walk.arena != NULL)
+        arena_free(command.walk.arena);
     cli_end(&command.cli);
     return code;
 }

@@ -4,8 +4,8 @@
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/env.h"
 #include "broker/core/security/audit.h"
+#include "broker/core/server/broker_client.h"
 #include "broker/core/server/socket_server.h"
-#include "broker/services/http/local_client.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 #include "common/os/ticker.h"
@@ -28,7 +28,8 @@
 /* Belongs to the ticker's thread while that runs. */
 struct start_apply {
     struct apply_target target;
-    struct local_sender sender;
+    struct request_sender sender;
+    struct broker_client client;
     struct apply_items file, list;   /* emptied once they are applied */
     struct apply_items restrictions; /* the file's ACLs that take access away */
     struct ticker ticker;
@@ -37,17 +38,22 @@ struct start_apply {
     _Atomic bool is_stopping;
 };
 
-static bool send_to_own_broker(struct apply_target *target, int16_t api_key, int16_t version, void *request,
-                               void *ret_response)
+/* The broker forwards to the controller what is meant for it. */
+static enum kafka_error send_to_own_broker(struct request_sender *sender,
+                                           const struct outgoing_request *outgoing)
 {
-    struct start_apply *apply = CONTAINER_OF(target, struct start_apply, target);
-    enum pst_status status =
-        apply->is_stopping ? PST_CLOSED
-                           : local_client_exchange(&apply->sender, api_key, version, request, ret_response);
+    struct start_apply *apply = CONTAINER_OF(sender, struct start_apply, sender);
+    const struct api_env *api = apply->client.api;
+    enum pst_status status = PST_CLOSED;
 
-    if (status != PST_OK)
-        buf_printf(&target->problem, "%s: %s", api_find(api_key)->name, pst_status_text(status));
-    return status == PST_OK;
+    if (!apply->is_stopping)
+        status = send_to_broker(&apply->client, api->node_id, outgoing->api_key, outgoing->version,
+                                outgoing->request, outgoing->response);
+    sender->problem = status == PST_OK
+                          ? NULL
+                          : arena_printf(outgoing->arena, "%s: %s", api_find(outgoing->api_key)->name,
+                                         pst_status_text(status));
+    return error_of_send(api, outgoing->api_key, status);
 }
 
 static void log_applied_change(struct apply_target *target, const struct apply_change *change,
@@ -199,13 +205,13 @@ enum pst_status start_apply_new(const struct broker_options *options, struct sta
     apply = *ret = calloc(1, sizeof *apply);
     if (apply == NULL)
         return PST_NOMEM;
+    apply->sender.send = send_to_own_broker;
     apply->target =
-        (struct apply_target){send_to_own_broker, log_applied_change, .arena = arena_new(APPLY_ARENA_BYTES)};
+        (struct apply_target){&apply->sender, log_applied_change, .arena = arena_new(APPLY_ARENA_BYTES)};
     buf_init(&apply->target.problem, APPLY_TEXT_BYTES);
-    apply->sender = (struct local_sender){.principal = new_applying_principal(options),
-                                          .client_id = "penstock-apply",
-                                          .arena = apply->target.arena};
-    if (apply->sender.principal == NULL || apply->sender.arena == NULL)
+    apply->client = (struct broker_client){
+        .user = new_applying_principal(options), .client_id = "penstock-apply", .arena = apply->target.arena};
+    if (apply->client.user == NULL || apply->client.arena == NULL)
         return PST_NOMEM;
     return read_start_items(apply, options, messages);
 }
@@ -217,9 +223,10 @@ enum pst_status start_apply_run(struct start_apply *apply, struct socket_server 
 
     if (apply == NULL)
         return PST_OK;
-    apply->sender.network = network;
-    apply->sender.timeout_ms = is_standalone ? STANDALONE_TIMEOUT_MS : CLUSTER_TIMEOUT_MS;
-    apply->target.timeout_ms = apply->sender.timeout_ms;
+    apply->client.api = network->api;
+    apply->client.network = network;
+    apply->client.timeout_ms = is_standalone ? STANDALONE_TIMEOUT_MS : CLUSTER_TIMEOUT_MS;
+    apply->target.timeout_ms = apply->client.timeout_ms;
     if (!is_standalone && enforce_restrictions(apply)) {
         apply->pause_us = FIRST_PAUSE_US;
         apply->ticker = (struct ticker){.tick = apply_in_cluster, .arg = apply};
@@ -245,6 +252,6 @@ void start_apply_free(struct start_apply *apply)
     apply_items_free(&apply->restrictions);
     buf_free(&apply->target.problem);
     arena_free(apply->target.arena);
-    principal_unref(apply->sender.principal);
+    principal_unref(apply->client.user);
     free(apply);
 }

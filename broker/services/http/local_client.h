@@ -13,9 +13,7 @@
 #include <stdint.h>
 
 /* `request` and `ret_response` are the API's message structs, and `version` is one that the broker serves.
- * The response's data lives in the call's arena. Returns PST_DENIED if the broker closed the connection
- * without a response, PST_INVALID if the response is malformed, PST_OUT_OF_RANGE if a string is too long
- * for the protocol, or PST_TIMEOUT, PST_NOMEM or PST_FULL. */
+ * The response's data lives in the call's arena. Fails as send_to_broker does. */
 MUST_CHECK enum pst_status local_client_send(struct http_call *call, int16_t api_key, int16_t version,
                                              const void *request, void *ret_response);
 /* Like local_client_send with another timeout, for requests that depend on other nodes, which may be down. */
@@ -24,19 +22,6 @@ MUST_CHECK enum pst_status local_client_send_within(struct http_call *call, int 
 /* Like local_client_send, but ends the call with an error and returns false if there is no response. */
 bool local_client_send_or_fail(struct http_call *call, int16_t api_key, int16_t version, const void *request,
                                void *ret_response);
-
-/* A sender without an HTTP call. It borrows everything. */
-struct local_sender {
-    struct socket_server *network;
-    struct principal *principal;
-    const char *client_id;
-    struct arena *arena; /* for the response */
-    int timeout_ms;
-};
-
-/* Like local_client_send, but asks only this broker. Thread: any that may block. */
-MUST_CHECK enum pst_status local_client_exchange(const struct local_sender *sender, int16_t api_key,
-                                                 int16_t version, const void *request, void *ret_response);
 
 /* Ends the call with the HTTP status that corresponds to a Kafka error code. `text` is the broker's error
  * message; if it is null, the code's standard text is used. */

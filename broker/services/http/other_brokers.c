@@ -4,7 +4,6 @@
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/peer_access.h"
-#include "broker/core/request/peer_calls.h"
 #include "broker/services/http/context.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -24,39 +23,46 @@ struct silent_broker {
     struct silent_broker *next;
 };
 
-/* `user` is as in struct peer_calls. */
-static enum pst_status call_other_broker(struct http_call *call, const struct principal *user, int timeout_ms,
-                                         struct peer_call one)
+struct broker_client http_broker_client(const struct admin *admin, struct principal *user,
+                                        struct arena *arena, int timeout_ms)
 {
-    struct peer_calls calls = {
-        .api = call->admin->api, .user = user, .at = &one, .count = 1, .timeout_ms = timeout_ms};
-    struct silent_broker *silent;
-
-    for (silent = call->silent_brokers; silent != NULL; silent = silent->next) {
-        if (silent->id == one.broker_id)
-            return PST_TIMEOUT;
-    }
-    peer_calls_run(&calls, call->arena);
-    if (one.status == PST_TIMEOUT && (silent = arena_alloc(call->arena, sizeof *silent)) != NULL) {
-        *silent = (struct silent_broker){.id = one.broker_id, .next = call->silent_brokers};
-        call->silent_brokers = silent;
-    }
-    return one.status;
+    return (struct broker_client){admin->api, user, arena, timeout_ms, admin->network, HTTP_CLIENT_ID};
 }
 
-enum pst_status other_broker_send(struct http_call *call, int32_t broker_id, int timeout_ms, int16_t api_key,
-                                  int16_t version, const void *request, void *ret_response)
+static enum pst_status send_unless_silent(struct http_call *call, const struct broker_client *client,
+                                          int32_t broker_id, int16_t api_key, int16_t version,
+                                          const void *request, void *ret_response)
 {
-    return call_other_broker(
-        call, call->principal, timeout_ms,
-        (struct peer_call){broker_id, api_key, version, request, .response = ret_response});
+    struct silent_broker *silent;
+    enum pst_status status;
+
+    for (silent = call->silent_brokers; silent != NULL; silent = silent->next) {
+        if (silent->id == broker_id)
+            return PST_TIMEOUT;
+    }
+    status = send_to_broker(client, broker_id, api_key, version, request, ret_response);
+    if (status == PST_TIMEOUT && broker_id != client->api->node_id &&
+        (silent = arena_alloc(call->arena, sizeof *silent)) != NULL) {
+        *silent = (struct silent_broker){.id = broker_id, .next = call->silent_brokers};
+        call->silent_brokers = silent;
+    }
+    return status;
+}
+
+enum pst_status http_send_to_broker(struct http_call *call, int32_t broker_id, int other_broker_ms,
+                                    int16_t api_key, int16_t version, const void *request, void *ret_response)
+{
+    int timeout_ms = broker_id == call->admin->api->node_id ? THIS_BROKER_MS : other_broker_ms;
+    const struct broker_client client =
+        http_broker_client(call->admin, call->principal, call->arena, timeout_ms);
+
+    return send_unless_silent(call, &client, broker_id, api_key, version, request, ret_response);
 }
 
 /* ---- requests to one coordinator ---- */
 
-int32_t other_coordinator_of(const struct http_call *call, struct str group)
+int32_t other_coordinator_of(const struct api_env *api, struct str group)
 {
-    const struct api_env *api = call->admin->api;
     int32_t id = in_cluster(api->peers) ? coordinator_broker_of(api->metadata, GROUPS_TOPIC, group) : -1;
 
     return id == api->node_id ? -1 : id;
@@ -68,11 +74,11 @@ bool other_brokers_redirect(struct http_call *call, int16_t api_key, int16_t ver
     const struct api_row *row = dispatch_find(api_key);
     struct str group =
         row->resource == ACL_GROUP ? peer_access_subject(api_key, version, request) : str_null();
-    int32_t coordinator = str_is_null(group) ? -1 : other_coordinator_of(call, group);
+    int32_t coordinator = str_is_null(group) ? -1 : other_coordinator_of(call->admin->api, group);
     int timeout_ms = row->operation == ACL_DESCRIBE ? PEER_CALL_MS : GROUP_CHANGE_MS;
 
-    return coordinator >= 0 && other_broker_send(call, coordinator, timeout_ms, api_key, version, request,
-                                                 ret_response) == PST_OK;
+    return coordinator >= 0 && http_send_to_broker(call, coordinator, timeout_ms, api_key, version, request,
+                                                   ret_response) == PST_OK;
 }
 
 /* ---- ListGroups ---- */
@@ -83,11 +89,11 @@ static bool node_sees_all_groups(struct http_call *call, int32_t broker_id)
 {
     const struct describe_log_dirs_request request = {0};
     struct describe_log_dirs_response response = {0};
-    const struct peer_call probe = {broker_id, API_DESCRIBE_LOG_DIRS, LOG_DIRS_VERSION, &request,
-                                    .response = &response};
+    const struct broker_client node = http_broker_client(call->admin, NULL, call->arena, PEER_CALL_MS);
 
     return call->admin->api->authorizer == NULL ||
-           (call_other_broker(call, NULL, PEER_CALL_MS, probe) == PST_OK &&
+           (send_unless_silent(call, &node, broker_id, API_DESCRIBE_LOG_DIRS, LOG_DIRS_VERSION, &request,
+                               &response) == PST_OK &&
             response.error_code == KAFKA_NONE);
 }
 
@@ -97,7 +103,7 @@ static bool add_groups_of(struct http_call *call, int32_t broker_id, int16_t ver
     struct list_groups_response_listed_group *groups;
     struct list_groups_response more;
 
-    if (other_broker_send(call, broker_id, PEER_CALL_MS, API_LIST_GROUPS, version, request, &more) !=
+    if (http_send_to_broker(call, broker_id, PEER_CALL_MS, API_LIST_GROUPS, version, request, &more) !=
             PST_OK ||
         !node_sees_all_groups(call, broker_id))
         return false;

@@ -1,7 +1,6 @@
 #include "broker/services/queue/api_dead_letters.h"
 
 #include "broker/core/options/options.h"
-#include "broker/core/request/call.h"
 #include "broker/services/admin/search/record_json.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
@@ -28,6 +27,7 @@
 
 struct http_redrive {
     struct http_call *call;
+    struct request_sender sender;
     struct redrive_options options;
     struct redrive_result result;
     int64_t rows_left; /* of a list */
@@ -41,16 +41,16 @@ static void raise_throttle_time(int32_t *throttle_ms, int64_t at_least_ms)
 }
 
 /* The other broker has charged this broker's user. */
-static void charge_forwarded_records(struct http_call *call, const struct redrive_exchange *exchange)
+static void charge_forwarded_records(struct http_call *call, const struct outgoing_request *outgoing)
 {
-    if (exchange->api_key == API_PRODUCE) {
-        const struct produce_request *request = exchange->request;
-        struct produce_response *response = exchange->response;
+    if (outgoing->api_key == API_PRODUCE) {
+        const struct produce_request *request = outgoing->request;
+        struct produce_response *response = outgoing->response;
         size_t bytes = request->topic_data->partition_data->records.length;
 
         raise_throttle_time(&response->throttle_time_ms, http_quota_write(call, (int64_t)bytes));
-    } else if (exchange->api_key == API_FETCH) {
-        struct fetch_response *response = exchange->response;
+    } else if (outgoing->api_key == API_FETCH) {
+        struct fetch_response *response = outgoing->response;
         bool has_data = response->responses_count > 0 && response->responses->partitions_count > 0;
         size_t bytes = has_data ? response->responses->partitions->records.length : 0;
 
@@ -58,45 +58,24 @@ static void charge_forwarded_records(struct http_call *call, const struct redriv
     }
 }
 
-static enum kafka_error error_of_unsent_request(const struct http_call *call, int16_t api_key,
-                                                enum pst_status status)
+static enum kafka_error send_for_http_user(struct request_sender *sender,
+                                           const struct outgoing_request *outgoing)
 {
-    if (status == PST_DENIED)
-        return call->admin->api->find_row(api_key)->resource == ACL_GROUP ? KAFKA_GROUP_AUTHORIZATION_FAILED
-                                                                          : KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    if (status == PST_TIMEOUT || status == PST_OFFLINE || status == PST_AGAIN)
-        return KAFKA_NETWORK_EXCEPTION;
-    return KAFKA_UNKNOWN_SERVER_ERROR;
+    struct http_call *call = CONTAINER_OF(sender, struct http_redrive, sender)->call;
+    const struct broker_client client =
+        http_broker_client(call->admin, call->principal, outgoing->arena, ATTEMPT_MS);
+    int32_t broker_id = outgoing->broker == TO_ANY_BROKER ? client.api->node_id : outgoing->broker;
+    enum pst_status status = send_to_broker(&client, broker_id, outgoing->api_key, outgoing->version,
+                                            outgoing->request, outgoing->response);
+
+    if (status == PST_OK && broker_id != client.api->node_id)
+        charge_forwarded_records(call, outgoing);
+    return error_of_send(client.api, outgoing->api_key, status);
 }
 
-static enum kafka_error send_for_http_user(void *arg, const struct redrive_exchange *exchange)
+static bool wait_while_connected(struct request_sender *sender, int64_t wait_us)
 {
-    struct http_call *call = ((struct http_redrive *)arg)->call;
-    bool is_local = exchange->broker == REDRIVE_ANY_BROKER || exchange->broker == call->admin->api->node_id;
-    struct arena *call_arena = call->arena;
-    enum pst_status status;
-
-    call->arena = exchange->arena; /* the responses of a whole run would not fit in the call's */
-    if (is_local)
-        status = local_client_send_within(call, ATTEMPT_MS, exchange->api_key, exchange->version,
-                                          exchange->request, exchange->response);
-    else
-        status = other_broker_send(call, exchange->broker, ATTEMPT_MS, exchange->api_key, exchange->version,
-                                   exchange->request, exchange->response);
-    call->arena = call_arena;
-    call->silent_brokers = NULL;
-    if (is_local && status == PST_DENIED) /* the connection was closed, perhaps after an append */
-        return KAFKA_NETWORK_EXCEPTION;
-    if (status != PST_OK)
-        return error_of_unsent_request(call, exchange->api_key, status);
-    if (!is_local)
-        charge_forwarded_records(call, exchange);
-    return KAFKA_NONE;
-}
-
-static bool wait_while_connected(void *arg, int64_t wait_us)
-{
-    struct http_call *call = ((struct http_redrive *)arg)->call;
+    struct http_call *call = CONTAINER_OF(sender, struct http_redrive, sender)->call;
 
     return http_stream_wait(call, max_i64(wait_us, min_i64(http_quota_work(call), 1000) * 1000));
 }
@@ -185,11 +164,12 @@ static bool check_redrive_request(struct http_call *call, const struct redrive_o
 static bool run_http_redrive(struct http_redrive *redrive)
 {
     struct http_call *call = redrive->call;
-    const struct redrive_host host = {call->admin->api->clock, send_for_http_user, wait_while_connected,
+    const struct redrive_host host = {call->admin->api->clock, &redrive->sender,
                                       redrive->rows_left > 0 ? put_dead_letter : NULL, redrive};
     struct http_slot slot;
     bool is_ok;
 
+    redrive->sender = (struct request_sender){.send = send_for_http_user, .wait = wait_while_connected};
     redrive->options.dead_letter_topic = call->values[0];
     redrive->options.duration_ms = DURATION_MS;
     if (!check_redrive_request(call, &redrive->options) ||

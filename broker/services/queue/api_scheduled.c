@@ -10,7 +10,6 @@
 #include "broker/services/http/other_brokers.h"
 #include "common/json/emit.h"
 #include "common/json/json_writer.h"
-#include "protocol/api.h"
 #include "protocol/decode/decoder.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/scheduled/headers.h"
@@ -21,6 +20,7 @@
 
 struct scheduled_call {
     struct scheduled_walk walk;
+    struct request_sender sender;
     struct http_call *call; /* NULL once a failed write has ended it */
     const struct metadata_topic *topic;
     int64_t partition; /* -1: all */
@@ -28,23 +28,27 @@ struct scheduled_call {
 
 /* ---- reaching the leaders ---- */
 
-static enum kafka_error ask_leader_for_user(struct scheduled_walk *walk, struct list_offsets_request *request,
-                                            struct list_offsets_response *ret)
+static enum kafka_error ask_leader_for_user(struct request_sender *sender,
+                                            const struct outgoing_request *outgoing)
 {
-    const struct scheduled_call *scheduled = CONTAINER_OF(walk, struct scheduled_call, walk);
+    const struct scheduled_call *scheduled = CONTAINER_OF(sender, struct scheduled_call, sender);
     struct http_call *call = scheduled->call;
     int32_t leader =
-        call == NULL ? METADATA_NO_LEADER : scheduled->topic->partitions[walk->partition]->leader;
+        call == NULL ? METADATA_NO_LEADER : scheduled->topic->partitions[scheduled->walk.partition]->leader;
     enum pst_status status;
 
     if (call == NULL || leader == METADATA_NO_LEADER)
         return KAFKA_LEADER_NOT_AVAILABLE;
-    if (leader == call->admin->api->node_id)
-        status = local_client_send(call, API_LIST_OFFSETS, SCHEDULED_VERSION, request, ret);
-    else
-        status = other_broker_send(call, leader, LEADER_WAIT_MS, API_LIST_OFFSETS, SCHEDULED_VERSION, request,
-                                   ret);
-    return status == PST_OK ? KAFKA_NONE : KAFKA_REQUEST_TIMED_OUT;
+    status = http_send_to_broker(call, leader, LEADER_WAIT_MS, outgoing->api_key, outgoing->version,
+                                 outgoing->request, outgoing->response);
+    return error_of_send(call->admin->api, outgoing->api_key, status);
+}
+
+static bool pause_scheduled_call(struct request_sender *sender, int64_t wait_us)
+{
+    struct http_call *call = CONTAINER_OF(sender, struct scheduled_call, sender)->call;
+
+    return call != NULL && http_stream_wait(call, wait_us);
 }
 
 static enum kafka_error send_change_for_user(struct scheduled_walk *walk, struct record_header *headers,
@@ -124,8 +128,6 @@ static void end_scheduled_call(const struct scheduled_call *scheduled, enum kafk
 /* Checks the id, the partition and the offset, and begins the response. */
 static bool begin_scheduled_call(struct scheduled_call *scheduled)
 {
-    static const struct scheduled_transport transport = {ask_leader_for_user, send_change_for_user,
-                                                         put_scheduled_record};
     struct scheduled_walk *walk = &scheduled->walk;
     struct http_call *call = scheduled->call;
 
@@ -145,7 +147,11 @@ static bool begin_scheduled_call(struct scheduled_call *scheduled)
                      (int)scheduled->topic->partition_count - 1);
         return false;
     }
-    walk->transport = &transport;
+    scheduled->sender = (struct request_sender){.send = ask_leader_for_user, .wait = pause_scheduled_call};
+    walk->sender = &scheduled->sender;
+    walk->arena = call->arena;
+    walk->produce = send_change_for_user;
+    walk->show = put_scheduled_record;
     walk->topic = call->values[0];
     walk->first_partition = scheduled->partition < 0 ? 0 : (int32_t)scheduled->partition;
     walk->end_partition =

@@ -1,7 +1,7 @@
 #include "broker/services/queue/queue_member.h"
 
 #include "broker/core/group/share/share.h"
-#include "broker/services/http/local_client.h"
+#include "broker/services/http/context.h"
 #include "broker/services/http/other_brokers.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -28,19 +28,23 @@
 /* ---- on a heartbeat thread ---- */
 
 /* The first FindCoordinator of a cluster creates the topic of the groups. */
-static void ask_for_group_coordinator(struct http_call *call, struct str group)
+static void ask_for_group_coordinator(struct broker_client client, struct str group)
 {
     const struct find_coordinator_request request = {.key = group};
     struct find_coordinator_response response;
-    enum pst_status status = local_client_send_within(call, PEER_CALL_MS, API_FIND_COORDINATOR,
-                                                      FIND_COORDINATOR_VERSION, &request, &response);
+    enum pst_status status;
 
+    client.timeout_ms = PEER_CALL_MS;
+    status = send_to_broker(&client, client.api->node_id, API_FIND_COORDINATOR, FIND_COORDINATOR_VERSION,
+                            &request, &response);
     (void)status; /* the heartbeat shows the result */
 }
 
-static enum kafka_error send_member_heartbeat(struct queue_member *member, struct http_call *call,
+static enum kafka_error send_member_heartbeat(struct queue_member *member, struct arena *arena,
                                               int timeout_ms)
 {
+    const struct broker_client client =
+        http_broker_client(member->queues->admin, member->heartbeat.user, arena, timeout_ms);
     bool joins = member->heartbeat.epoch == SHARE_EPOCH_JOIN;
     const struct share_group_heartbeat_request request = {.group_id = member->group,
                                                           .member_id = str_of(member->id),
@@ -53,14 +57,10 @@ static enum kafka_error send_member_heartbeat(struct queue_member *member, struc
     int32_t coordinator;
 
     if (joins)
-        ask_for_group_coordinator(call, member->group);
-    coordinator = other_coordinator_of(call, member->group);
-    if (coordinator >= 0)
-        status = other_broker_send(call, coordinator, timeout_ms, API_SHARE_GROUP_HEARTBEAT,
-                                   HEARTBEAT_VERSION, &request, &response);
-    else
-        status = local_client_send_within(call, timeout_ms, API_SHARE_GROUP_HEARTBEAT, HEARTBEAT_VERSION,
-                                          &request, &response);
+        ask_for_group_coordinator(client, member->group);
+    coordinator = other_coordinator_of(client.api, member->group);
+    status = send_to_broker(&client, coordinator < 0 ? client.api->node_id : coordinator,
+                            API_SHARE_GROUP_HEARTBEAT, HEARTBEAT_VERSION, &request, &response);
     if (status != PST_OK)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     member->heartbeat.epoch = response.member_epoch;
@@ -72,16 +72,14 @@ static void run_member_heartbeat(struct worker_job *job)
 {
     struct queue_member *member = CONTAINER_OF(job, struct queue_member, heartbeat.job);
     int64_t stopped_ms = member->queues->stopped_ms;
-    struct http_call call = {.admin = member->queues->admin,
-                             .principal = member->heartbeat.user,
-                             .arena = arena_new(HEARTBEAT_ARENA_BYTES)};
+    struct arena *arena = arena_new(HEARTBEAT_ARENA_BYTES);
 
-    if (call.arena == NULL || (stopped_ms != 0 && queue_time_ms() - stopped_ms > STOP_LEAVE_MS))
+    if (arena == NULL || (stopped_ms != 0 && queue_time_ms() - stopped_ms > STOP_LEAVE_MS))
         member->heartbeat.error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     else
         member->heartbeat.error =
-            send_member_heartbeat(member, &call, stopped_ms != 0 ? STOP_LEAVE_MS : HEARTBEAT_TIMEOUT_MS);
-    arena_free(call.arena);
+            send_member_heartbeat(member, arena, stopped_ms != 0 ? STOP_LEAVE_MS : HEARTBEAT_TIMEOUT_MS);
+    arena_free(arena);
     http_server_post(member->queues->server, &member->heartbeat.mail);
 }
 

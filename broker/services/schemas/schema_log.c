@@ -6,6 +6,7 @@
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/leader_fetch.h"
 #include "broker/core/request/leader_offsets.h"
+#include "broker/core/server/broker_client.h"
 #include "broker/services/schemas/schema_replay.h"
 #include "broker/services/schemas/schema_wait.h"
 #include "common/os/logger.h"
@@ -175,17 +176,15 @@ static enum kafka_error commit_schemas_elsewhere(const struct api_env *api, stru
                                       .topic_data = &topic,
                                       .topic_data_count = 1};
     struct produce_response response = {0};
-    struct peer_call call = {batch->leader->broker_id, API_PRODUCE, PRODUCE_VERSION, &request,
-                             .response = &response};
-    struct peer_calls calls = {.api = api, .at = &call, .count = 1, .timeout_ms = COMMIT_MS + PEER_CALL_MS};
     struct arena *arena = arena_new(SLICE_BYTES);
+    const struct broker_client node = {.api = api, .arena = arena, .timeout_ms = COMMIT_MS + PEER_CALL_MS};
     enum kafka_error error = KAFKA_NETWORK_EXCEPTION;
 
     if (arena == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
-    peer_calls_run(&calls, arena);
-    if (call.status == PST_OK && response.responses_count == 1 &&
-        response.responses[0].partition_responses_count == 1) {
+    if (send_to_broker(&node, batch->leader->broker_id, API_PRODUCE, PRODUCE_VERSION, &request, &response) ==
+            PST_OK &&
+        response.responses_count == 1 && response.responses[0].partition_responses_count == 1) {
         error = response.responses[0].partition_responses[0].error_code;
         batch->found_end = response.responses[0].partition_responses[0].base_offset;
     }

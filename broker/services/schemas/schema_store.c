@@ -6,7 +6,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define CONTENDED_US 200000
 #define TURN_WAIT_US 5000000
@@ -169,7 +168,6 @@ struct schema_state *schema_store_recent(struct schema_store *store)
     return hold_stored_schemas(store);
 }
 
-/* The leader's own changes need no round trips, so a series of them would always beat the other brokers. */
 bool schema_store_begin_change(struct schema_store *store)
 {
     int64_t until_us = schema_store_now_us(store) + TURN_WAIT_US;
@@ -181,9 +179,12 @@ bool schema_store_begin_change(struct schema_store *store)
     has_turn = !store->is_changing;
     store->is_changing = true;
     pthread_mutex_unlock(&store->lock);
-    if (has_turn && schema_store_now_us(store) - store->log.contended_us < CONTENDED_US)
-        usleep(YIELD_US);
     return has_turn;
+}
+
+int64_t schema_store_yield_us(const struct schema_store *store)
+{
+    return schema_store_now_us(store) - store->log.contended_us < CONTENDED_US ? YIELD_US : 0;
 }
 
 void schema_store_end_change(struct schema_store *store)

@@ -42,6 +42,9 @@ struct schema_state *schema_store_recent(struct schema_store *store);
 /* The changes of one broker take turns, so that they do not fail each other's conditions. Returns false if
  * the turn has not come within some seconds. */
 MUST_CHECK bool schema_store_begin_change(struct schema_store *store);
+/* Returns how long a change must pause at the start of its turn. The leader's own changes need no round
+ * trips, so a series of them would otherwise always beat the other brokers. */
+int64_t schema_store_yield_us(const struct schema_store *store);
 void schema_store_end_change(struct schema_store *store);
 
 #endif

@@ -6,7 +6,7 @@
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/options/options.h"
-#include "broker/core/request/peer_calls.h"
+#include "broker/core/server/broker_client.h"
 #include "broker/services/schemas/schema_state.h"
 #include "broker/services/schemas/schema_wait.h"
 #include "protocol/api.h"
@@ -137,12 +137,11 @@ static enum kafka_error find_registry_owner_at(const struct api_env *api, int32_
 {
     const struct describe_groups_request request = {.groups = &group, .groups_count = 1};
     struct describe_groups_response response = {0};
-    struct peer_call call = {broker_id, API_DESCRIBE_GROUPS, DESCRIBE_GROUPS_VERSION, &request,
-                             .response = &response};
-    struct peer_calls calls = {.api = api, .at = &call, .count = 1, .timeout_ms = PEER_CALL_MS};
+    const struct broker_client node = {.api = api, .arena = arena, .timeout_ms = PEER_CALL_MS};
+    enum pst_status status =
+        send_to_broker(&node, broker_id, API_DESCRIBE_GROUPS, DESCRIBE_GROUPS_VERSION, &request, &response);
 
-    peer_calls_run(&calls, arena);
-    if (call.status != PST_OK || response.groups_count != 1)
+    if (status != PST_OK || response.groups_count != 1)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     *ret = response.groups[0].members_count > 0;
     return response.groups[0].error_code;

@@ -1,10 +1,9 @@
 /* penstock apply and penstock export: topics, ACLs and quotas as a file. */
 #include "client/cli/core/cli.h"
+#include "client/cli/core/cli_sender.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "client/core/call.h"
 #include "common/list.h"
-#include "protocol/api.h"
 #include "protocol/ops/apply/file.h"
 #include "protocol/ops/apply/target.h"
 
@@ -33,6 +32,7 @@ struct apply_command {
     struct cli cli;
     bool execute, check;
     unsigned deleted_kinds;
+    struct cli_sender sender;
     struct apply_target target;
     struct apply_items wanted, found;
     struct apply_plan plan;
@@ -72,34 +72,6 @@ static const struct cli_flag flags[] = {
      "also delete what the file omits: topics (with their records), settings (of the file's topics), acls, "
      "quotas"},
 };
-
-static bool send_as_client(struct apply_target *target, int16_t api_key, int16_t version, void *request,
-                           void *ret_response)
-{
-    struct pst_client *client = CONTAINER_OF(target, struct apply_command, target)->cli.client;
-    const struct api *api = api_find(api_key);
-    const struct call call = {.target = CALL_CONTROLLER,
-                              .api_key = api_key,
-                              .version_min = version,
-                              .version_max = version,
-                              .request_schema = api->request,
-                              .request = request,
-                              .response_schema = api->response,
-                              .deadline_us = call_deadline_us(client, CLI_TIMEOUT_MS)};
-    struct pst_error error;
-    struct reply reply;
-    enum pst_status status;
-
-    if (call_send(client, &call, &reply, &error) != 0) {
-        buf_append_text(&target->problem, error.text);
-        return false;
-    }
-    status = message_copy(api->response, version, reply.message, target->arena, ret_response);
-    reply_free(&reply);
-    if (status != PST_OK)
-        buf_append_text(&target->problem, pst_status_text(status));
-    return status == PST_OK;
-}
 
 static struct str text_of_change(struct apply_command *command, const struct apply_change *change)
 {
@@ -239,10 +211,11 @@ static int run_file_command(const struct cli_syntax *syntax, int (*run)(struct a
                             char **argv)
 {
     struct apply_command command = {
-        .target = {send_as_client, print_change_outcome, CLI_TIMEOUT_MS, arena_new(APPLY_ARENA_BYTES)}};
+        .target = {&command.sender.base, print_change_outcome, CLI_TIMEOUT_MS, arena_new(APPLY_ARENA_BYTES)}};
     int code =
         command.target.arena == NULL ? CLI_FAILED : cli_read(&command.cli, syntax, argc, argv, &command);
 
+    command.sender = cli_sender_of(&command.cli, CLI_TIMEOUT_MS);
     buf_init(&command.target.problem, APPLY_TEXT_BYTES);
     buf_init(&command.text, APPLY_FILE_BYTES_MAX);
     if (code == CLI_OK)

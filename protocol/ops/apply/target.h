@@ -5,14 +5,12 @@
 
 #include "protocol/error_codes.h"
 #include "protocol/ops/apply/plan.h"
+#include "protocol/ops/sender.h"
 
 #define APPLY_TOPIC_RESOURCE 2 /* Kafka's resource type in requests about settings */
 
 struct apply_target {
-    /* Sends a request to a broker, and waits.  The response's data lives in `arena`.  Returns false, with a
-     * text in `problem`, if there is no response. */
-    bool (*send)(struct apply_target *target, int16_t api_key, int16_t version, void *request,
-                 void *ret_response);
+    struct request_sender *sender;
     /* Reports a change that was made, if `error` is 0, or has failed for the reason in `problem`. */
     void (*report)(struct apply_target *target, const struct apply_change *change, enum kafka_error error);
     int32_t timeout_ms;  /* that a request gives the controller */
@@ -29,6 +27,10 @@ MUST_CHECK bool apply_target_read(struct apply_target *target, unsigned kinds,
  * after any failure. */
 MUST_CHECK bool apply_target_change(struct apply_target *target, const struct apply_plan *plan);
 
+/* Sends a request to the controller, and waits.  The response's data lives in `arena`.  Returns false, with a
+ * text in `problem`, if there is no response. */
+MUST_CHECK bool apply_target_send(struct apply_target *target, int16_t api_key, int16_t version,
+                                  void *request, void *ret_response);
 /* Returns `error`.  Unless that is 0, appends the broker's message, which may be null, to `problem`. */
 enum kafka_error apply_target_note_error(struct apply_target *target, enum kafka_error error,
                                          struct str message);

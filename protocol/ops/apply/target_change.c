@@ -46,7 +46,7 @@ static enum kafka_error send_topic_creation(struct apply_target *target, const s
         topic.configs[i - 1].name = changes[i].item->key;
         topic.configs[i - 1].value = changes[i].item->value;
     }
-    if (!target->send(target, API_CREATE_TOPICS, 5, &request, &response))
+    if (!apply_target_send(target, API_CREATE_TOPICS, 5, &request, &response))
         return NO_RESPONSE;
     return ERROR_OF_RESULT(target, response.topics);
 }
@@ -59,7 +59,7 @@ static enum kafka_error send_topic_growth(struct apply_target *target, const str
         .topics = &topic, .topics_count = 1, .timeout_ms = target->timeout_ms};
     struct create_partitions_response response;
 
-    if (!target->send(target, API_CREATE_PARTITIONS, 2, &request, &response))
+    if (!apply_target_send(target, API_CREATE_PARTITIONS, 2, &request, &response))
         return NO_RESPONSE;
     return ERROR_OF_RESULT(target, response.results);
 }
@@ -70,7 +70,7 @@ static enum kafka_error send_topic_deletion(struct apply_target *target, struct 
         .topic_names = &name, .topic_names_count = 1, .timeout_ms = target->timeout_ms};
     struct delete_topics_response response;
 
-    if (!target->send(target, API_DELETE_TOPICS, 4, &request, &response))
+    if (!apply_target_send(target, API_DELETE_TOPICS, 4, &request, &response))
         return NO_RESPONSE;
     return ERROR_OF_RESULT(target, response.responses);
 }
@@ -92,7 +92,7 @@ static enum kafka_error send_setting_changes(struct apply_target *target, const 
         resource.configs[i].config_operation = is_deletion ? OPERATION_DELETE : OPERATION_SET;
         resource.configs[i].value = is_deletion ? str_null() : changes[i].item->value;
     }
-    if (!target->send(target, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
+    if (!apply_target_send(target, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
         return NO_RESPONSE;
     return ERROR_OF_RESULT(target, response.responses);
 }
@@ -109,7 +109,7 @@ static enum kafka_error send_acl_creation(struct apply_target *target, const str
     struct create_acls_request request = {.creations = &creation, .creations_count = 1};
     struct create_acls_response response;
 
-    if (!target->send(target, API_CREATE_ACLS, 2, &request, &response))
+    if (!apply_target_send(target, API_CREATE_ACLS, 2, &request, &response))
         return NO_RESPONSE;
     return ERROR_OF_RESULT(target, response.results);
 }
@@ -127,7 +127,7 @@ static enum kafka_error send_acl_deletion(struct apply_target *target, const str
     struct delete_acls_response response;
     enum kafka_error error;
 
-    if (!target->send(target, API_DELETE_ACLS, 2, &request, &response))
+    if (!apply_target_send(target, API_DELETE_ACLS, 2, &request, &response))
         return NO_RESPONSE;
     error = ERROR_OF_RESULT(target, response.filter_results);
     if (error != KAFKA_NONE || response.filter_results->matching_acls_count == 0)
@@ -150,7 +150,7 @@ static enum kafka_error send_quota_change(struct apply_target *target, const str
             parts[entry.entity_count++] = (struct alter_client_quotas_request_entity_data){
                 .entity_type = str_of(apply_entity_types[i]),
                 .entity_name = str_equal_text(item->entity[i], "*") ? str_null() : item->entity[i]};
-    if (!target->send(target, API_ALTER_CLIENT_QUOTAS, 0, &request, &response))
+    if (!apply_target_send(target, API_ALTER_CLIENT_QUOTAS, 0, &request, &response))
         return NO_RESPONSE;
     return ERROR_OF_RESULT(target, response.entries);
 }

@@ -12,6 +12,19 @@
 #define SOURCE_IS_TOPIC    1 /* Kafka's ConfigSource */
 #define TYPE_IS_STRING     2 /* Kafka's ConfigType */
 
+bool apply_target_send(struct apply_target *target, int16_t api_key, int16_t version, void *request,
+                       void *ret_response)
+{
+    const struct outgoing_request outgoing = {TO_CONTROLLER, api_key,      version,
+                                              request,       ret_response, target->arena};
+    enum kafka_error error = target->sender->send(target->sender, &outgoing);
+
+    if (error != KAFKA_NONE)
+        buf_append_text(&target->problem,
+                        target->sender->problem != NULL ? target->sender->problem : kafka_error_text(error));
+    return error == KAFKA_NONE;
+}
+
 enum kafka_error apply_target_note_error(struct apply_target *target, enum kafka_error error,
                                          struct str message)
 {
@@ -35,7 +48,7 @@ static bool read_target_topics(struct apply_target *target, struct apply_items *
     struct metadata_request request = {.topics_count = -1};
     struct metadata_response response;
 
-    if (!target->send(target, API_METADATA, 9, &request, &response))
+    if (!apply_target_send(target, API_METADATA, 9, &request, &response))
         return false;
     for (int32_t i = 0; i < response.topics_count; i++) {
         const struct metadata_response_topic *topic = &response.topics[i];
@@ -86,7 +99,7 @@ static bool read_target_settings(struct apply_target *target, const struct apply
         }
         arena_clear(target->arena);
         if (request.resources_count > 0 &&
-            !target->send(target, API_DESCRIBE_CONFIGS, 3, &request, &response))
+            !apply_target_send(target, API_DESCRIBE_CONFIGS, 3, &request, &response))
             return false;
         for (int32_t i = 0; i < response.results_count; i++)
             if (!add_own_settings(target, &response.results[i], items))
@@ -103,7 +116,7 @@ static bool read_target_acls(struct apply_target *target, struct apply_items *it
                                             .permission_type = ACL_ANY};
     struct describe_acls_response response;
 
-    if (!target->send(target, API_DESCRIBE_ACLS, 2, &request, &response))
+    if (!apply_target_send(target, API_DESCRIBE_ACLS, 2, &request, &response))
         return false;
     if (response.error_code == KAFKA_SECURITY_DISABLED) {
         items->kinds &= ~(unsigned)APPLY_ACL;
@@ -155,7 +168,7 @@ static bool read_target_quotas(struct apply_target *target, struct apply_items *
     struct describe_client_quotas_request request = {0};
     struct describe_client_quotas_response response;
 
-    if (!target->send(target, API_DESCRIBE_CLIENT_QUOTAS, 0, &request, &response))
+    if (!apply_target_send(target, API_DESCRIBE_CLIENT_QUOTAS, 0, &request, &response))
         return false;
     for (int32_t i = 0; i < response.entries_count; i++)
         if (!add_entity_quotas(target, &response.entries[i], items))

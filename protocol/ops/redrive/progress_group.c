@@ -118,11 +118,11 @@ void progress_group_leave(struct redrive_client *client)
     struct leave_group_request request = {
         .group_id = client->group, .member_id = STR_LITERAL(""), .members = &member, .members_count = 1};
     struct leave_group_response response;
-    const struct redrive_exchange exchange = {client->coordinator, API_LEAVE_GROUP, 3, &request,
+    const struct outgoing_request exchange = {client->coordinator, API_LEAVE_GROUP, 3, &request,
                                               &response,           client->scratch};
 
     if (!str_is_null(client->member_id))
-        client->host->send(client->host->arg, &exchange);
+        client->host->sender->send(client->host->sender, &exchange);
 }
 
 static bool send_due_heartbeat(struct redrive_client *client)
@@ -142,7 +142,7 @@ static bool send_due_heartbeat(struct redrive_client *client)
 bool progress_group_wait(struct redrive_client *client, int64_t wait_us)
 {
     do {
-        if (!client->host->wait(client->host->arg, min_i64(wait_us, WAIT_US_MAX))) {
+        if (!client->host->sender->wait(client->host->sender, min_i64(wait_us, WAIT_US_MAX))) {
             client->result->has_more = true;
             return false;
         }

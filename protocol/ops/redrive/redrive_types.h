@@ -7,8 +7,8 @@
 #include "common/os/clock.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/redrive/dead_letter.h"
+#include "protocol/ops/sender.h"
 
-#define REDRIVE_ANY_BROKER (-1)
 #define REDRIVE_TIMEOUT_MS 30000 /* for one request, with its retries */
 #define REDRIVE_RATE_MAX   1000000
 
@@ -49,23 +49,10 @@ struct redrive_item {
     const struct record_batch_info *batch; /* of that record */
 };
 
-struct redrive_exchange {
-    int32_t broker; /* or REDRIVE_ANY_BROKER */
-    int16_t api_key;
-    int16_t version;
-    void *request;
-    void *response;      /* room for the API's response struct */
-    struct arena *arena; /* the response's data must live until this is cleared */
-};
-
 /* The program in which a redrive runs. The functions may block. */
 struct redrive_host {
     const struct clock *clock;
-    /* Sends a request as the user, at most once. Returns 0 if there is a response, and otherwise a Kafka
-     * error code. */
-    enum kafka_error (*send)(void *arg, const struct redrive_exchange *exchange);
-    /* Waits for at most a second. Returns false if the run must stop. */
-    bool (*wait)(void *arg, int64_t wait_us);
+    struct request_sender *sender;
     /* Gets the items of a dry run, which are valid during the call. Returns false for the first one that it
      * does not want, which ends the run. May be NULL. */
     bool (*show)(void *arg, const struct redrive_item *item);
@@ -82,8 +69,7 @@ struct redrive_result {
     bool has_more; /* a limit or the host has ended the run early */
 
     /* after a failure */
-    int16_t
-        error; /* Kafka's code; 0 if no request has failed, but the state of a topic or group is in the way */
+    enum kafka_error error; /* of a request; none if the state of a topic or group is in the way */
     enum redrive_remedy remedy;
     char problem[900];
 };

@@ -38,14 +38,14 @@ bool redrive_out_of_memory(struct redrive_client *client)
     return false;
 }
 
-static enum kafka_error exchange_through_host(struct redrive_client *client, struct redrive_exchange exchange,
+static enum kafka_error exchange_through_host(struct redrive_client *client, struct outgoing_request exchange,
                                               int32_t broker)
 {
     exchange.broker = broker;
     if (exchange.arena == NULL)
         exchange.arena = client->scratch;
     arena_clear(exchange.arena);
-    return client->host->send(client->host->arg, &exchange);
+    return client->host->sender->send(client->host->sender, &exchange);
 }
 
 static enum kafka_error take_topic_leaders(struct redrive_client *client, struct redrive_topic *topic,
@@ -78,9 +78,9 @@ static enum kafka_error look_up_leaders(struct redrive_client *client, struct re
     struct metadata_request_topic wanted = {.name = topic->name};
     struct metadata_request request = {.topics = &wanted, .topics_count = 1};
     struct metadata_response response = {0};
-    struct redrive_exchange exchange = {
+    struct outgoing_request exchange = {
         .api_key = API_METADATA, .version = 12, .request = &request, .response = &response};
-    enum kafka_error error = exchange_through_host(client, exchange, REDRIVE_ANY_BROKER);
+    enum kafka_error error = exchange_through_host(client, exchange, TO_ANY_BROKER);
 
     if (error != KAFKA_NONE)
         return error;
@@ -93,9 +93,9 @@ static enum kafka_error look_up_coordinator(struct redrive_client *client)
 {
     struct find_coordinator_request request = {.key = client->group};
     struct find_coordinator_response response = {0};
-    struct redrive_exchange exchange = {
+    struct outgoing_request exchange = {
         .api_key = API_FIND_COORDINATOR, .version = 3, .request = &request, .response = &response};
-    enum kafka_error error = exchange_through_host(client, exchange, REDRIVE_ANY_BROKER);
+    enum kafka_error error = exchange_through_host(client, exchange, TO_ANY_BROKER);
 
     if (error != KAFKA_NONE)
         return error;
@@ -107,7 +107,7 @@ static enum kafka_error look_up_coordinator(struct redrive_client *client)
 static enum kafka_error attempt_redrive_request(struct redrive_client *client,
                                                 const struct redrive_request *request)
 {
-    int32_t broker = REDRIVE_ANY_BROKER;
+    int32_t broker = TO_ANY_BROKER;
     enum kafka_error error = KAFKA_NONE;
 
     if (request->is_for_coordinator) {
@@ -136,7 +136,8 @@ static bool await_next_attempt(struct redrive_client *client, enum kafka_error e
     if (error == KAFKA_NONE || error == KAFKA_INCONSISTENT_TOPIC_ID || !kafka_error_is_retriable(error) ||
         passed_us / 1000 >= REDRIVE_TIMEOUT_MS)
         return false;
-    return client->host->wait(client->host->arg, min_i64(BACKOFF_US_MIN + passed_us / 2, BACKOFF_US_MAX));
+    return client->host->sender->wait(client->host->sender,
+                                      min_i64(BACKOFF_US_MIN + passed_us / 2, BACKOFF_US_MAX));
 }
 
 enum kafka_error redrive_request(struct redrive_client *client, struct redrive_request *request)

@@ -33,7 +33,7 @@ struct redrive_topic {
 };
 
 struct redrive_request {
-    struct redrive_exchange exchange; /* without `broker`; a NULL arena stands for the client's scratch */
+    struct outgoing_request exchange; /* without `broker`; a NULL arena stands for the client's scratch */
     enum kafka_error (*error_of)(const void *response);
     struct redrive_topic *topic; /* if set, the request goes to the leader of `partition` */
     int32_t partition;

@@ -2,13 +2,13 @@
 
 #include "common/minmax.h"
 #include "common/os/clock.h"
+#include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/offset_times.h"
 #include "protocol/ops/scheduled/headers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <unistd.h>
 
 /* How long one walk waits in all for leaders to read their logs: before a change, and for its result. */
 #define READ_PATIENCE_US   2000000
@@ -60,6 +60,8 @@ static enum kafka_error ask_walk_leader(struct scheduled_walk *walk, int64_t off
         .name = walk->topic, .partitions = &partition, .partitions_count = 1};
     struct list_offsets_response response;
     struct list_offsets_request request;
+    const struct outgoing_request outgoing = {TO_LEADER, API_LIST_OFFSETS, SCHEDULED_VERSION,
+                                              &request,  &response,        walk->arena};
     enum kafka_error error;
 
     message_init(&list_offsets_request_schema, &request);
@@ -73,7 +75,7 @@ static enum kafka_error ask_walk_leader(struct scheduled_walk *walk, int64_t off
     request.find_limit = (int32_t)min_i64(limit, SCHEDULED_RECORDS_MAX);
     if (offset < 0 && !str_is_null(walk->id))
         request.find_value = walk->id;
-    error = walk->transport->ask(walk, &request, &response);
+    error = walk->sender->send(walk->sender, &outgoing);
     if (error != KAFKA_NONE)
         return error;
     if (response.topics_count != 1 || response.topics->partitions_count != 1)
@@ -84,16 +86,15 @@ static enum kafka_error ask_walk_leader(struct scheduled_walk *walk, int64_t off
     return ret->error_code;
 }
 
-/* Returns false instead if the walk has waited for so long. */
+/* Returns false instead if the walk has waited for so long, or must stop. */
 static bool pause_walk(struct scheduled_walk *walk, int64_t patience_us)
 {
     int64_t pause_us = PAUSE_US_MIN + walk->waited_us / 8;
 
     if (walk->waited_us >= patience_us)
         return false;
-    usleep((useconds_t)pause_us);
     walk->waited_us += pause_us;
-    return true;
+    return walk->sender->wait(walk->sender, pause_us);
 }
 
 /* The first question to a partition waits for the records that were acknowledged before it. */
@@ -115,7 +116,7 @@ static enum kafka_error ask_when_current(struct scheduled_walk *walk, int64_t li
 static void take_walk_answer(struct scheduled_walk *walk, const scheduled_answer *answer)
 {
     for (int32_t i = 0; i < answer->scheduled_count; i++) {
-        walk->transport->show(walk, &answer->scheduled[i]);
+        walk->show(walk, &answer->scheduled[i]);
         walk->has_found = true;
         walk->count++;
     }
@@ -208,7 +209,7 @@ static enum kafka_error send_walk_change(struct scheduled_walk *walk, int64_t du
         headers[0] =
             (struct record_header){str_of(cancels ? HEADER_CANCEL_ID : HEADER_RESCHEDULE_ID), walk->id};
     headers[1] = (struct record_header){STR_LITERAL(HEADER_DELIVER_AT), str_of(due)};
-    return walk->transport->send(walk, headers, cancels ? 1 : 2, ret_offset);
+    return walk->produce(walk, headers, cancels ? 1 : 2, ret_offset);
 }
 
 static bool has_change_worked(const scheduled_record *record, int64_t due_ms)

@@ -1,33 +1,26 @@
 /* Lists, finds, cancels and reschedules the records of a waiting topic, one partition after the other. The
- * command line and the JSON API share this, and each supplies its way to reach a leader.
+ * command line and the JSON API share this.
  * Thread: the owner; the functions block. */
 #ifndef PENSTOCK_PROTOCOL_OPS_SCHEDULED_WALK_H
 #define PENSTOCK_PROTOCOL_OPS_SCHEDULED_WALK_H
 
 #include "protocol/error_codes.h"
 #include "protocol/ops/scheduled/messages.h"
+#include "protocol/ops/sender.h"
 #include "protocol/record_batch.h"
 
 #define SCHEDULED_PLACE_BYTES 160
 #define SCHEDULED_CANCEL      (-1) /* instead of a due time */
 
-struct scheduled_walk;
-
-/* Each concerns walk->partition. The first two return a Kafka error code. */
-struct scheduled_transport {
-    /* The data of *ret stays valid until the next call. */
-    enum kafka_error (*ask)(struct scheduled_walk *walk, struct list_offsets_request *request,
-                            struct list_offsets_response *ret);
-    /* Produces a record without a key and a value, with acks=all. */
-    enum kafka_error (*send)(struct scheduled_walk *walk, struct record_header *headers, int32_t count,
-                             int64_t *ret_offset);
-    void (*show)(struct scheduled_walk *walk, const scheduled_record *record);
-};
-
 /* The caller sets the fields "in", and zeroes the rest. The strings are borrowed. */
 struct scheduled_walk {
     /* in */
-    const struct scheduled_transport *transport;
+    struct request_sender *sender;
+    struct arena *arena; /* for responses; the sender may clear it before each request */
+    /* Gives the program's producer a record for `partition` without a key and a value, with acks=all. */
+    enum kafka_error (*produce)(struct scheduled_walk *walk, struct record_header *headers, int32_t count,
+                                int64_t *ret_offset);
+    void (*show)(struct scheduled_walk *walk, const scheduled_record *record);
     struct str topic;
     int32_t first_partition;
     int32_t end_partition; /* exclusive */

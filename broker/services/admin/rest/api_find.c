@@ -121,13 +121,12 @@ static enum kafka_error find_at_leader(const struct find *find,
     partition.partition_index = (int32_t)find->partition;
     partition.timestamp = TIME_LATEST;
     partition.find_from = find->offset;
-    if (leader == find->call->admin->api->node_id)
-        status = local_client_send(find->call, API_LIST_OFFSETS, FIND_VERSION, &request, &response);
-    else
-        status = other_broker_send(find->call, leader, FIND_WAIT_MS, API_LIST_OFFSETS, FIND_VERSION, &request,
-                                   &response);
-    if (status != PST_OK || response.topics_count != 1 || response.topics[0].partitions_count != 1)
-        return KAFKA_REQUEST_TIMED_OUT;
+    status = http_send_to_broker(find->call, leader, FIND_WAIT_MS, API_LIST_OFFSETS, FIND_VERSION, &request,
+                                 &response);
+    if (status != PST_OK)
+        return error_of_send(find->call->admin->api, API_LIST_OFFSETS, status);
+    if (response.topics_count != 1 || response.topics[0].partitions_count != 1)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
     *ret = response.topics[0].partitions[0];
     return ret->error_code == KAFKA_NONE && !ret->is_find ? KAFKA_UNSUPPORTED_VERSION : ret->error_code;
 }

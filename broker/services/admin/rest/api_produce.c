@@ -119,7 +119,7 @@ static bool change_at_leader(struct http_call *call, int32_t leader, int16_t api
 
     if (leader < 0)
         return local_client_send_or_fail(call, api_key, version, request, ret_response);
-    status = other_broker_send(call, leader, FORWARD_MS, api_key, version, request, ret_response);
+    status = http_send_to_broker(call, leader, FORWARD_MS, api_key, version, request, ret_response);
     if (status == PST_DENIED)
         http_kafka_problem(call, KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null(), NULL);
     else if (status == PST_AGAIN)

@@ -19,7 +19,6 @@
 #include "msg/list_transactions.h"
 
 #include <inttypes.h>
-#include <unistd.h>
 
 #define COORDINATOR_MS 5000
 #define ABORT_WAIT_MS  10000 /* for the markers */
@@ -28,12 +27,13 @@
 
 typedef struct describe_transactions_response_transaction_state described_txn;
 
-static enum pst_status send_to_txn_coordinator(struct http_call *call, int32_t broker_id, int16_t api_key,
-                                               int16_t version, const void *request, void *ret_response)
+static enum kafka_error send_to_txn_coordinator(struct http_call *call, int32_t broker_id, int16_t api_key,
+                                                int16_t version, const void *request, void *ret_response)
 {
-    if (broker_id == call->admin->api->node_id)
-        return local_client_send(call, api_key, version, request, ret_response);
-    return other_broker_send(call, broker_id, COORDINATOR_MS, api_key, version, request, ret_response);
+    enum pst_status status =
+        http_send_to_broker(call, broker_id, COORDINATOR_MS, api_key, version, request, ret_response);
+
+    return error_of_send(call->admin->api, api_key, status);
 }
 
 static bool is_txn_open(const described_txn *txn)
@@ -61,7 +61,7 @@ static bool list_txns_of_broker(struct http_call *call, int32_t broker_id, struc
     struct describe_transactions_response described;
     bool complete = true;
 
-    if (send_to_txn_coordinator(call, broker_id, API_LIST_TRANSACTIONS, 0, &request, &listed) != PST_OK ||
+    if (send_to_txn_coordinator(call, broker_id, API_LIST_TRANSACTIONS, 0, &request, &listed) != KAFKA_NONE ||
         listed.error_code != KAFKA_NONE)
         return false;
     wanted.transactional_ids =
@@ -76,7 +76,8 @@ static bool list_txns_of_broker(struct http_call *call, int32_t broker_id, struc
     }
     if (wanted.transactional_ids_count == 0)
         return true;
-    if (send_to_txn_coordinator(call, broker_id, API_DESCRIBE_TRANSACTIONS, 0, &wanted, &described) != PST_OK)
+    if (send_to_txn_coordinator(call, broker_id, API_DESCRIBE_TRANSACTIONS, 0, &wanted, &described) !=
+        KAFKA_NONE)
         return false;
     for (int32_t i = 0; i < described.transaction_states_count; i++) {
         const described_txn *txn = &described.transaction_states[i];
@@ -176,11 +177,13 @@ static enum kafka_error describe_aborted_txn(const struct txn_abort *job, descri
     const struct describe_transactions_request request = {.transactional_ids = &id,
                                                           .transactional_ids_count = 1};
     struct describe_transactions_response response;
+    enum kafka_error error = send_to_txn_coordinator(job->call, job->coordinator, API_DESCRIBE_TRANSACTIONS,
+                                                     0, &request, &response);
 
-    if (send_to_txn_coordinator(job->call, job->coordinator, API_DESCRIBE_TRANSACTIONS, 0, &request,
-                                &response) != PST_OK ||
-        response.transaction_states_count != 1)
-        return KAFKA_REQUEST_TIMED_OUT;
+    if (error != KAFKA_NONE)
+        return error;
+    if (response.transaction_states_count != 1)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
     *ret = response.transaction_states[0];
     return ret->error_code;
 }
@@ -238,7 +241,8 @@ static void respond_abort_outcome(const struct txn_abort *job, const described_t
                   now.transaction_start_time_ms == before->transaction_start_time_ms;
         if (!is_same || !(is_txn_open(&now) || is_txn_ending(&now)) || clock_monotonic_us(clock) >= end_us)
             break;
-        usleep(ABORT_POLL_US); /* a throttle: no request of Kafka waits for a transaction to end */
+        if (!http_stream_wait(job->call, ABORT_POLL_US)) /* no request waits for a transaction to end */
+            break;
     }
     if (is_same && str_equal_text(now.transaction_state, "CompleteAbort"))
         http_respond(job->call, 204, API_JSON);
@@ -263,6 +267,7 @@ void handle_delete_transaction(struct http_call *call)
     struct init_producer_id_request request;
     struct init_producer_id_response response;
     struct audit_text id;
+    enum kafka_error error;
     described_txn txn;
     int64_t started_ms;
 
@@ -275,9 +280,9 @@ void handle_delete_transaction(struct http_call *call)
     request.transaction_timeout_ms = 1; /* no producer will use this epoch */
     audit_change(call->principal, "txn.abort.requested", "id=\"%s\" producer_id=%" PRId64,
                  audit_escape(job.id, &id), txn.producer_id);
-    if (send_to_txn_coordinator(call, job.coordinator, API_INIT_PRODUCER_ID, 4, &request, &response) !=
-        PST_OK)
-        refuse_txn_abort(&job, KAFKA_REQUEST_TIMED_OUT);
+    error = send_to_txn_coordinator(call, job.coordinator, API_INIT_PRODUCER_ID, 4, &request, &response);
+    if (error != KAFKA_NONE)
+        refuse_txn_abort(&job, error);
     else if (response.error_code == KAFKA_CONCURRENT_TRANSACTIONS) /* the transaction is ending */
         respond_abort_outcome(&job, &txn);
     else if (response.error_code == KAFKA_NONE)

@@ -88,7 +88,7 @@ static bool list_group_offsets(struct http_call *call, const struct group_name *
     for (int32_t i = 0; i < count; i++) {
         /* this broker refuses the groups that the user may not see */
         coordinators[i] = api_may(call, ACL_DESCRIBE, ACL_GROUP, groups[i].id)
-                              ? other_coordinator_of(call, groups[i].id)
+                              ? other_coordinator_of(call->admin->api, groups[i].id)
                               : -1;
         ret[i] = (struct group_lag){.error = KAFKA_UNKNOWN_SERVER_ERROR, .total = LAG_TOTAL_INIT};
     }
@@ -206,7 +206,8 @@ static bool add_member_partitions(struct http_call *call, const struct metadata_
         ids[i] = groups[i].id;
     group_snapshot_named(call->admin->api->groups, ids, count, snapshot_group_members, &snapshot);
     for (int32_t i = 0; i < count && !snapshot.failed; i++) {
-        if (lags[i].error == KAFKA_NONE && !lags[i].is_share && other_coordinator_of(call, ids[i]) >= 0 &&
+        if (lags[i].error == KAFKA_NONE && !lags[i].is_share &&
+            other_coordinator_of(call->admin->api, ids[i]) >= 0 &&
             !describe_remote_members(call, image, groups[i], &lags[i], &snapshot.assigned[i]))
             return false;
         drop_hidden_topics(call, image, &snapshot.assigned[i]);

@@ -155,7 +155,7 @@ static void take_group_protocol(void *protocol, int32_t index, const struct grou
 static struct str find_group_protocol(struct http_call *call, struct str group)
 {
     const struct list_groups_request request = {0};
-    int32_t coordinator = other_coordinator_of(call, group);
+    int32_t coordinator = other_coordinator_of(call->admin->api, group);
     struct list_groups_response response;
     struct str protocol = str_null();
 
@@ -163,8 +163,8 @@ static struct str find_group_protocol(struct http_call *call, struct str group)
         return protocol;
     if (coordinator < 0) {
         group_snapshot_named(call->admin->api->groups, &group, 1, take_group_protocol, &protocol);
-    } else if (other_broker_send(call, coordinator, PEER_CALL_MS, API_LIST_GROUPS, 5, &request, &response) ==
-               PST_OK) {
+    } else if (http_send_to_broker(call, coordinator, PEER_CALL_MS, API_LIST_GROUPS, 5, &request,
+                                   &response) == PST_OK) {
         for (int32_t i = 0; i < response.groups_count; i++) {
             if (str_equal(response.groups[i].group_id, group))
                 protocol = response.groups[i].group_type;

@@ -11,8 +11,6 @@
 #include "common/json/json_escape.h"
 #include "protocol/error_codes.h"
 
-#include <unistd.h>
-
 #define RETRIES_US        5000000 /* from the start of the request */
 #define RETRY_PAUSE_US    50000
 #define CONFLICT_PAUSE_US 500
@@ -74,7 +72,28 @@ static void fail_for_schema_store(struct schema_call *call, enum kafka_error err
         schema_fail(call, SR_STORE_FAILED, "The broker cannot use the topic _schemas (%s).", name);
 }
 
-/* ---- changes; a function that returns KAFKA_NONE may have set the call's error ---- */
+/* One attempt at an operation. The functions that take it return whether they have succeeded. After a
+ * failure, either the call has its final error, or `store_error` decides whether another attempt follows. */
+struct schema_attempt {
+    struct schema_call *call;
+    const struct schema_operation *operation;
+    struct schema_store *store;
+    enum kafka_error store_error;
+};
+
+static bool check_store_result(struct schema_attempt *attempt, enum kafka_error error)
+{
+    attempt->store_error = error;
+    return error == KAFKA_NONE;
+}
+
+static bool fail_schema_attempt(struct schema_attempt *attempt, enum kafka_error error)
+{
+    attempt->store_error = error;
+    return false;
+}
+
+/* ---- changes ---- */
 
 static bool is_valid_new_subject(struct str subject)
 {
@@ -111,31 +130,32 @@ static bool allows_schema_change(struct schema_call *call)
     return flaw == NULL || schema_fail(call, SR_STORE_FAILED, "The topic _schemas %s.", flaw);
 }
 
-static enum kafka_error admit_schema_change(struct schema_call *call)
+static bool admit_schema_change(struct schema_attempt *attempt)
 {
+    struct schema_call *call = attempt->call;
     const struct api_env *api = env_of_schema_call(call);
     bool is_owned;
-    enum kafka_error error;
 
-    if (!allows_schema_change(call))
-        return KAFKA_NONE;
-    error = schema_topic_find_owner(api, call->arena, &is_owned);
-    if (error == KAFKA_NONE && is_owned)
-        schema_fail(call, SR_NOT_PERMITTED,
-                    "Another schema registry owns the topic _schemas: its group '%s' has members. Send "
-                    "changes to it, or stop it.",
-                    api->options->registry_other_group);
-    return error;
+    if (!allows_schema_change(call) ||
+        !check_store_result(attempt, schema_topic_find_owner(api, call->arena, &is_owned)))
+        return false;
+    if (is_owned)
+        return schema_fail(call, SR_NOT_PERMITTED,
+                           "Another schema registry owns the topic _schemas: its group '%s' has members. "
+                           "Send changes to it, or stop it.",
+                           api->options->registry_other_group);
+    return true;
 }
 
 /* After most errors the records may be in the log, and a second deletion could take another version. */
-static enum kafka_error append_schema_change(struct schema_call *call, struct schema_store *store)
+static bool append_schema_change(struct schema_attempt *attempt)
 {
-    enum kafka_error error = schema_log_append(&store->log, call->state, &call->records);
+    struct schema_call *call = attempt->call;
+    enum kafka_error error = schema_log_append(&attempt->store->log, call->state, &call->records);
     struct audit_text subject;
 
     if (error == KAFKA_OFFSET_OUT_OF_RANGE)
-        return error;
+        return fail_schema_attempt(attempt, error);
     if (error != KAFKA_NOT_ENOUGH_REPLICAS)
         audit_change(
             call->http->principal, call->event, "subject=\"%s\" %s%s%s",
@@ -145,48 +165,53 @@ static enum kafka_error append_schema_change(struct schema_call *call, struct sc
         (void)http_quota_write(call->http, (int64_t)record_batch_builder_size(call->records.builder));
     else if (call->http->route->method == HTTP_DELETE)
         fail_for_schema_store(call, error);
-    return call->error == SR_OK ? error : KAFKA_NONE;
+    else
+        attempt->store_error = error;
+    return error == KAFKA_NONE;
 }
 
 /* The first run has done the slow work, so a second one holds up the other changes only briefly. */
-static enum kafka_error commit_in_turn(struct schema_call *call, const struct schema_operation *operation,
-                                       struct schema_store *store)
+static bool commit_in_turn(struct schema_attempt *attempt)
 {
+    struct schema_call *call = attempt->call;
     struct schema_state *state;
-    enum kafka_error error = schema_store_read(store, schema_call_now_us(call), &state);
+    enum kafka_error error = schema_store_read(attempt->store, schema_call_now_us(call), &state);
 
     if (error == KAFKA_NONE && state != call->state)
-        run_on_schema_state(call, operation, schema_state_hold(state));
+        run_on_schema_state(call, attempt->operation, schema_state_hold(state));
     schema_state_release(state);
-    if (error != KAFKA_NONE || !has_schema_change(call))
-        return error;
+    if (error != KAFKA_NONE)
+        return fail_schema_attempt(attempt, error);
+    if (!has_schema_change(call))
+        return call->error == SR_OK;
     if (uuid_is_zero(&call->state->leader.topic_id)) {
         error = schema_topic_create(env_of_schema_call(call));
-        return error != KAFKA_NONE ? error : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        return fail_schema_attempt(attempt, error != KAFKA_NONE ? error : KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     }
-    return allows_schema_change(call) ? append_schema_change(call, store) : KAFKA_NONE;
+    return allows_schema_change(call) && append_schema_change(attempt);
 }
 
-static enum kafka_error commit_schema_change(struct schema_call *call,
-                                             const struct schema_operation *operation,
-                                             struct schema_store *store)
+static bool commit_schema_change(struct schema_attempt *attempt)
 {
-    enum kafka_error error = admit_schema_change(call);
+    struct schema_call *call = attempt->call;
+    struct schema_store *store = attempt->store;
     struct schema_state *state = NULL;
+    bool is_committed;
 
-    if (error != KAFKA_NONE || call->error != SR_OK)
-        return error;
+    if (!admit_schema_change(attempt))
+        return false;
     if (!schema_store_begin_change(store))
-        return KAFKA_REQUEST_TIMED_OUT;
-    error = commit_in_turn(call, operation, store);
+        return fail_schema_attempt(attempt, KAFKA_REQUEST_TIMED_OUT);
+    (void)http_stream_wait(call->http, schema_store_yield_us(store));
+    is_committed = commit_in_turn(attempt);
     schema_store_end_change(store);
-    if (error != KAFKA_NONE)
-        return error;
-    /* so that lookups by id at this broker see the change at once */
+    if (attempt->store_error != KAFKA_NONE)
+        return false;
+    /* Lookups by id at this broker must see the change at once, even an unconfirmed deletion. */
     (void)schema_store_read(store, schema_call_now_us(call), &state);
     schema_state_release(state);
     schema_last_id_await_files(&store->last_id);
-    return KAFKA_NONE;
+    return is_committed;
 }
 
 /* ---- attempts ---- */
@@ -200,34 +225,33 @@ static bool names_fixed_version(const struct schema_call *call, const struct sch
 
 /* Requests queue for the threads, so their waits for a stalled disk would add up. One that has no time left
  * therefore shares the timeout of another. */
-static enum kafka_error commit_unless_overdue(struct schema_call *call,
-                                              const struct schema_operation *operation,
-                                              struct schema_store *store)
+static bool commit_unless_overdue(struct schema_attempt *attempt)
 {
-    enum kafka_error error;
+    struct schema_call *call = attempt->call;
 
-    if (store->timed_out_us - call->begun_us > RETRIES_US)
-        return KAFKA_REQUEST_TIMED_OUT;
-    error = commit_schema_change(call, operation, store);
-    if (error == KAFKA_REQUEST_TIMED_OUT)
-        store->timed_out_us = schema_call_now_us(call);
-    return error;
+    if (attempt->store->timed_out_us - call->begun_us > RETRIES_US)
+        return fail_schema_attempt(attempt, KAFKA_REQUEST_TIMED_OUT);
+    if (commit_schema_change(attempt))
+        return true;
+    if (attempt->store_error == KAFKA_REQUEST_TIMED_OUT)
+        attempt->store->timed_out_us = schema_call_now_us(call);
+    return false;
 }
 
-static enum kafka_error attempt_schema_operation(struct schema_call *call,
-                                                 const struct schema_operation *operation, int64_t since_us)
+static bool attempt_schema_operation(struct schema_attempt *attempt, int64_t since_us)
 {
-    struct schema_store *store = env_of_schema_call(call)->schema_store;
+    struct schema_call *call = attempt->call;
     struct schema_state *state;
-    enum kafka_error error = schema_store_read(store, since_us, &state);
+    bool is_current = check_store_result(attempt, schema_store_read(attempt->store, since_us, &state));
 
-    if (error != KAFKA_NONE && !names_fixed_version(call, operation)) {
+    if (!is_current && !names_fixed_version(call, attempt->operation)) {
         schema_state_release(state);
-        return error;
+        return false;
     }
-    if (!run_on_schema_state(call, operation, state))
-        return error;
-    return has_schema_change(call) ? commit_unless_overdue(call, operation, store) : KAFKA_NONE;
+    if (!run_on_schema_state(call, attempt->operation, state))
+        return false;
+    attempt->store_error = KAFKA_NONE; /* an old state that has the fixed version will do */
+    return !has_schema_change(call) || commit_unless_overdue(attempt);
 }
 
 static bool pause_for_schema_retry(const struct schema_call *call, enum kafka_error error)
@@ -238,18 +262,21 @@ static bool pause_for_schema_retry(const struct schema_call *call, enum kafka_er
         return false;
     if (schema_call_now_us(call) - call->begun_us > RETRIES_US || call->http->health->state != HEALTH_SERVING)
         return false;
-    usleep(is_conflict ? CONFLICT_PAUSE_US : RETRY_PAUSE_US);
-    return true;
+    return http_stream_wait(call->http, is_conflict ? CONFLICT_PAUSE_US : RETRY_PAUSE_US);
 }
 
 static void run_on_current_schemas(struct schema_call *call, const struct schema_operation *operation)
 {
-    enum kafka_error error = attempt_schema_operation(call, operation, call->begun_us);
+    struct schema_attempt attempt = {call, operation, .store = env_of_schema_call(call)->schema_store};
+    int64_t since_us = call->begun_us;
 
-    while (error != KAFKA_NONE && pause_for_schema_retry(call, error))
-        error = attempt_schema_operation(call, operation, schema_call_now_us(call));
-    if (error != KAFKA_NONE)
-        fail_for_schema_store(call, error);
+    while (!attempt_schema_operation(&attempt, since_us) && attempt.store_error != KAFKA_NONE) {
+        if (!pause_for_schema_retry(call, attempt.store_error)) {
+            fail_for_schema_store(call, attempt.store_error);
+            return;
+        }
+        since_us = schema_call_now_us(call);
+    }
 }
 
 static bool admit_schema_operation(struct schema_call *call, const struct schema_operation *operation)

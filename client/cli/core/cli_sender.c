@@ -1,0 +1,68 @@
+#include "client/cli/core/cli_sender.h"
+
+#include "client/core/call.h"
+#include "common/list.h"
+#include "protocol/api.h"
+
+#include <time.h>
+
+static void free_kept_reply(void *reply)
+{
+    reply_free(reply);
+}
+
+static enum call_target call_target_of(int32_t broker)
+{
+    if (broker == TO_CONTROLLER)
+        return CALL_CONTROLLER;
+    return broker == TO_ANY_BROKER ? CALL_ANY : CALL_BROKER;
+}
+
+static enum kafka_error send_through_library(struct request_sender *base,
+                                             const struct outgoing_request *outgoing)
+{
+    struct cli_sender *sender = CONTAINER_OF(base, struct cli_sender, base);
+    struct pst_client *client = sender->cli->client;
+    const struct api *api = api_find(outgoing->api_key);
+    const struct call call = {.target = call_target_of(outgoing->broker),
+                              .broker = outgoing->broker,
+                              .api_key = api->key,
+                              .version_min = outgoing->version,
+                              .version_max = outgoing->version,
+                              .request_schema = api->request,
+                              .request = outgoing->request,
+                              .response_schema = api->response,
+                              .deadline_us = call_deadline_us(client, sender->timeout_ms),
+                              .is_sent_once = outgoing->broker != TO_CONTROLLER};
+    struct reply *reply = arena_alloc_zero(outgoing->arena, sizeof *reply);
+    struct pst_error error;
+
+    if (reply == NULL || arena_on_clear(outgoing->arena, free_kept_reply, reply) != PST_OK) {
+        base->problem = pst_status_text(PST_NOMEM);
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    }
+    if (call_send(client, &call, reply, &error) != 0) {
+        sender->error = error;
+        base->problem = sender->error.text;
+        return error.code == PST_ERR_TIMED_OUT || error.code == PST_ERR_TRANSPORT
+                   ? KAFKA_NETWORK_EXCEPTION
+                   : KAFKA_UNKNOWN_SERVER_ERROR;
+    }
+    memcpy(outgoing->response, reply->message, message_struct_size(api->response));
+    return KAFKA_NONE;
+}
+
+bool cli_sender_wait(struct request_sender *sender, int64_t wait_us)
+{
+    (void)sender;
+    if (wait_us > 0)
+        nanosleep(&(struct timespec){.tv_sec = wait_us / 1000000, .tv_nsec = wait_us % 1000000 * 1000}, NULL);
+    return true;
+}
+
+struct cli_sender cli_sender_of(const struct cli *cli, int64_t timeout_ms)
+{
+    return (struct cli_sender){.base = {.send = send_through_library, .wait = cli_sender_wait},
+                               .cli = cli,
+                               .timeout_ms = timeout_ms};
+}
