@@ -189,8 +189,7 @@ static void put_backup_number(struct buf *to, int64_t number)
     buf_put_be64(to, (uint64_t)number);
 }
 
-/* Returns `min` after an error. */
-static int64_t read_number_in(struct wire_reader *reader, int64_t min, int64_t max)
+int64_t backup_read_number(struct wire_reader *reader, int64_t min, int64_t max)
 {
     int64_t number = (int64_t)wire_read_u64(reader);
 
@@ -201,7 +200,7 @@ static int64_t read_number_in(struct wire_reader *reader, int64_t min, int64_t m
 
 static int64_t read_natural(struct wire_reader *reader)
 {
-    return read_number_in(reader, 0, NAME_NUMBER_MAX);
+    return backup_read_number(reader, 0, NAME_NUMBER_MAX);
 }
 
 static void put_backup_bytes(struct buf *to, struct str bytes)
@@ -340,9 +339,9 @@ static void read_copied_aborts(struct wire_reader *reader, struct copy_list *lis
             return;
         }
         txn = &aborted->txns[aborted->count++];
-        txn->producer_id = read_number_in(reader, 0, INT64_MAX);
-        txn->last_offset = read_number_in(reader, from, list->last_base - 1);
-        txn->first_offset = read_number_in(reader, 0, txn->last_offset);
+        txn->producer_id = backup_read_number(reader, 0, INT64_MAX);
+        txn->last_offset = backup_read_number(reader, from, list->last_base - 1);
+        txn->first_offset = backup_read_number(reader, 0, txn->last_offset);
         txn->last_stable_offset = read_natural(reader);
         from = txn->last_offset + 1;
     }
@@ -370,9 +369,10 @@ static void read_copy_part(struct wire_reader *reader, struct copy_list *list)
         wire_fail(reader, PST_INVALID);
         return;
     }
-    object->size_bytes = read_number_in(reader, 1, INT32_MAX - object->position);
-    part.next_offset = read_number_in(reader, object->base_offset + 1, list->end_offset);
-    part.last_position = read_number_in(reader, object->position, object->position + object->size_bytes - 1);
+    object->size_bytes = backup_read_number(reader, 1, INT32_MAX - object->position);
+    part.next_offset = backup_read_number(reader, object->base_offset + 1, list->end_offset);
+    part.last_position =
+        backup_read_number(reader, object->position, object->position + object->size_bytes - 1);
     part.last_crc = wire_read_u32(reader);
     part.inode = wire_read_u64(reader);
     if (ARRAY_RESERVE(list->parts, list->part_capacity, list->part_count + 1))
@@ -385,16 +385,16 @@ enum pst_status copy_list_decode(struct str bytes, struct copy_list *ret)
 {
     struct wire_reader reader = open_backup_content(bytes, BACKUP_LIST);
 
-    *ret = (struct copy_list){.time_ms = read_number_in(&reader, -1, INT64_MAX)};
+    *ret = (struct copy_list){.time_ms = backup_read_number(&reader, -1, INT64_MAX)};
     ret->end_offset = read_natural(&reader);
-    ret->local_start = read_number_in(&reader, 0, ret->end_offset);
-    ret->start_offset = read_number_in(&reader, 0, ret->local_start);
-    ret->cleaned_offset = read_number_in(&reader, -1, ret->end_offset);
-    ret->last_epoch = (int32_t)read_number_in(&reader, -1, INT32_MAX);
-    ret->first_base = read_number_in(&reader, 0, ret->local_start);
-    ret->last_base = read_number_in(&reader, ret->first_base, ret->end_offset);
+    ret->local_start = backup_read_number(&reader, 0, ret->end_offset);
+    ret->start_offset = backup_read_number(&reader, 0, ret->local_start);
+    ret->cleaned_offset = backup_read_number(&reader, -1, ret->end_offset);
+    ret->last_epoch = (int32_t)backup_read_number(&reader, -1, INT32_MAX);
+    ret->first_base = backup_read_number(&reader, 0, ret->local_start);
+    ret->last_base = backup_read_number(&reader, ret->first_base, ret->end_offset);
     ret->epochs = read_backup_bytes(&reader);
-    ret->producers_offset = read_number_in(&reader, -1, ret->last_base);
+    ret->producers_offset = backup_read_number(&reader, -1, ret->last_base);
     ret->producers = read_backup_bytes(&reader);
     read_copied_aborts(&reader, ret);
     while (wire_left(&reader) > 0)

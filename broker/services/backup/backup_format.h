@@ -78,7 +78,11 @@ bool backup_split_key(struct str key, struct partition_key *ret);
  * An encoder initializes `to`, whose status shows a failure. A decoder returns PST_CORRUPT, PST_UNSUPPORTED
  * for a later format, or PST_NOMEM. Its result points into `bytes`, and must be freed after a failure too. */
 
+struct wire_reader;
+
 bool backup_content_is_intact(struct str bytes); /* by its CRC */
+/* Reads an i64 that must lie in this range. Returns `min` after an error. */
+int64_t backup_read_number(struct wire_reader *reader, int64_t min, int64_t max);
 
 struct backup_snapshot {
     bool has_authorizer;
@@ -108,6 +112,12 @@ struct backup_report {
 void backup_report_encode(const struct backup_report *report, struct buf *to);
 MUST_CHECK enum pst_status backup_report_decode(struct str bytes, struct backup_report *ret);
 
+/* A run is one start of a broker. It numbers its packs and manifests with one counter, from 1 on. */
+struct run_id {
+    uint64_t run; /* random; 0: none */
+    int64_t number;
+};
+
 /* Whole batches of one segment. */
 struct copy_part {
     struct backup_object object;
@@ -115,6 +125,10 @@ struct copy_part {
     int64_t last_position; /* of that batch in the segment */
     uint32_t last_crc;     /* of that batch's whole header */
     uint64_t inode;        /* of the file in which the list's writer has these bytes */
+    /* Only in a manifest. Otherwise these are zero, and the part is an object of its own. */
+    struct run_id pack;
+    int64_t pack_position;
+    int64_t pack_bytes; /* the size of the whole pack */
 };
 
 /* One consistent copy of a log. */

@@ -1,0 +1,257 @@
+#include "broker/services/backup/bucket_edits.h"
+
+#include "common/array.h"
+#include "common/crc32c.h"
+#include "common/hashmap.h"
+
+#include <stdlib.h>
+
+/* ---- forgetting ---- */
+
+enum pst_status bucket_forget(const struct manifest_index *index, struct run_id id, int64_t now_ms,
+                              struct store_error *error)
+{
+    const struct manifest_series *series = manifest_index_series_of(index, id);
+    struct uuid incarnation = uuid_random();
+    struct bucket_manifest empty = {.name = {{run_of_incarnation(&incarnation), 1}, 1, now_ms},
+                                    .header = {.node_id = -1, .is_empty = true}};
+    struct manifest_header *header = &empty.header;
+    struct buf stored = {0};
+    enum pst_status status;
+
+    if (series == NULL)
+        return store_fail(error, PST_NOT_FOUND, "run penstock bucket show to see the heads",
+                          "the bucket lacks the manifest %s", run_id_text(id).text);
+    if (run_ids_add(&header->kept, id) && run_ids_add(&header->ancestors, id) &&
+        run_ids_raise_all(&header->ancestors, &series->header.ancestors) &&
+        bucket_manifest_store(&empty, &stored) == PST_OK)
+        status = store_put_bytes(index->store, bucket_manifest_key(index->cluster_id, &empty.name).text,
+                                 buf_view(&stored), error);
+    else
+        status = manifests_lack_memory(error);
+    buf_free(&stored);
+    bucket_manifest_free(&empty);
+    return status;
+}
+
+/* ---- erasing ----
+ * The manifests that named some of the topic's bytes may have expired. So a pack keeps only what other topics
+ * use. */
+
+struct spared_range {
+    struct run_id pack;
+    int64_t position;
+    int64_t size_bytes;
+    int64_t crc; /* so that the struct has no padding */
+};
+
+struct spared_pack {
+    struct spared_range *ranges;
+    size_t count;
+    size_t capacity;
+    int64_t size_bytes; /* of the ranges */
+};
+
+struct erasure {
+    const struct manifest_index *index;
+    const struct uuid *topic_id;
+    struct store_error *error;
+    struct hashmap *erased; /* the ids of the topics that have a marker */
+    struct hashmap *ranges;
+    struct hashmap *packs;
+    struct run_ids settled; /* a running broker's later packs wait for their manifest */
+};
+
+static enum pst_status check_heads_lack_topic(struct erasure *erasure, struct str topic)
+{
+    enum pst_status status = PST_OK;
+
+    for (size_t i = 0; i < erasure->index->series_count && status == PST_OK; i++) {
+        const struct manifest_series *series = &erasure->index->series[i];
+        struct bucket_manifest head = {0};
+
+        if (manifest_series_is_head(series))
+            status = manifest_index_get(erasure->index, series->base, &head, erasure->error);
+        if (status == PST_OK && bucket_manifest_has_topic(&head, erasure->topic_id))
+            status = store_fail(erasure->error, PST_BUSY,
+                                "delete the topic and wait for the next round, or forget that head",
+                                "the head %s from %s still has the topic %.*s",
+                                run_id_text(series->last->name.id).text, head.header.host, STR_FORMAT(topic));
+        bucket_manifest_free(&head);
+        if (!series->header.is_empty && (!run_ids_raise(&erasure->settled, series->last->name.id) ||
+                                         !run_ids_raise_all(&erasure->settled, &series->header.ancestors)))
+            status = manifests_lack_memory(erasure->error);
+    }
+    return status;
+}
+
+static bool spare_packed_part(struct erasure *erasure, const struct copy_part *part)
+{
+    struct spared_range range = {part->pack, part->pack_position, part->object.size_bytes, part->object.crc};
+    struct str name = str_of_bytes(&part->pack, sizeof part->pack);
+    struct spared_pack *pack = hashmap_get(erasure->packs, name);
+
+    if (hashmap_get(erasure->ranges, str_of_bytes(&range, sizeof range)) != NULL)
+        return true;
+    if (pack == NULL) {
+        pack = calloc(1, sizeof *pack);
+        if (pack == NULL || hashmap_put(erasure->packs, name, pack) != PST_OK) {
+            free(pack);
+            return false;
+        }
+    }
+    if (!ARRAY_RESERVE(pack->ranges, pack->capacity, pack->count + 1))
+        return false;
+    pack->ranges[pack->count++] = range;
+    pack->size_bytes += range.size_bytes;
+    return hashmap_put(erasure->ranges, str_of_bytes(&range, sizeof range), pack) == PST_OK;
+}
+
+static enum pst_status spare_other_topics(struct erasure *erasure, struct run_id id)
+{
+    struct bucket_manifest manifest;
+    enum pst_status status = manifest_index_get(erasure->index, id, &manifest, erasure->error);
+
+    for (size_t i = 0; i < manifest.log_count && status == PST_OK; i++) {
+        const struct manifest_log *log = &manifest.logs[i];
+
+        if (hashmap_get(erasure->erased, str_of_bytes(&log->topic_id, sizeof log->topic_id)) != NULL)
+            continue;
+        for (size_t k = 0; k < log->copy.part_count && status == PST_OK; k++)
+            if (!spare_packed_part(erasure, &log->copy.parts[k]))
+                status = manifests_lack_memory(erasure->error);
+    }
+    bucket_manifest_free(&manifest);
+    if (status == PST_NOT_FOUND) /* a manifest that the index lacks may have taken over its parts */
+        erasure->error->advice = "a broker is deleting expired rounds; run the command again";
+    return status;
+}
+
+/* A bit that has flipped on the way must not replace the intact one. */
+static bool copy_spared_ranges(const struct spared_pack *pack, const struct buf *from, uint8_t *to)
+{
+    for (size_t i = 0; i < pack->count; i++) {
+        size_t position = (size_t)pack->ranges[i].position, size = (size_t)pack->ranges[i].size_bytes;
+
+        if (position + size > from->length || crc32c(0, from->at + position, size) != pack->ranges[i].crc)
+            return false;
+        memcpy(to + position, from->at + position, size);
+    }
+    return true;
+}
+
+static enum pst_status rewrite_pack(const struct erasure *erasure, const char *key,
+                                    const struct spared_pack *pack)
+{
+    uint8_t *cleared = NULL;
+    enum pst_status status;
+    struct buf old;
+
+    buf_init(&old, BACKUP_OBJECT_BYTES_MAX);
+    status = store_get_bytes(erasure->index->store, key, 0, STORE_TO_END, &old, erasure->error);
+    if (status == PST_OK)
+        cleared = calloc(old.length + 1, 1);
+    if (cleared == NULL)
+        status = status == PST_OK ? manifests_lack_memory(erasure->error) : status;
+    else if (!copy_spared_ranges(pack, &old, cleared))
+        status = store_fail(erasure->error, PST_CORRUPT, "run penstock bucket verify", "%s is damaged", key);
+    else if (!str_equal(buf_view(&old), str_of_bytes(cleared, old.length)))
+        status =
+            store_put_bytes(erasure->index->store, key, str_of_bytes(cleared, old.length), erasure->error);
+    free(cleared);
+    buf_free(&old);
+    return status == PST_NOT_FOUND ? PST_OK : status;
+}
+
+static enum pst_status erase_from_pack(struct erasure *erasure, const struct store_entry *entry)
+{
+    const struct spared_pack *pack;
+    struct run_id id;
+
+    if (!run_id_parse(tier_key_last_part(entry->key), &id))
+        return PST_OK;
+    pack = hashmap_get(erasure->packs, str_of_bytes(&id, sizeof id));
+    if (pack != NULL)
+        return pack->size_bytes == entry->size_bytes ? PST_OK : rewrite_pack(erasure, entry->key.at, pack);
+    return run_ids_reach(&erasure->settled, id)
+               ? store_delete(erasure->index->store, entry->key.at, erasure->error)
+               : PST_OK;
+}
+
+static enum pst_status erase_whole_object(struct erasure *erasure, const struct store_entry *entry)
+{
+    return store_delete(erasure->index->store, entry->key.at, erasure->error);
+}
+
+static enum pst_status note_erased_topic(struct erasure *erasure, const struct store_entry *entry)
+{
+    struct uuid id;
+
+    if (uuid_parse(tier_key_last_part(entry->key), &id) &&
+        hashmap_put(erasure->erased, str_of_bytes(&id, sizeof id), erasure) != PST_OK)
+        return manifests_lack_memory(erasure->error);
+    return PST_OK;
+}
+
+struct erasure_step {
+    struct erasure *erasure;
+    enum pst_status (*visit)(struct erasure *erasure, const struct store_entry *entry);
+    enum pst_status status; /* a failed listing would replace the visitor's error */
+};
+
+static enum pst_status visit_for_erasure(void *context, const struct store_entry *entry)
+{
+    struct erasure_step *step = context;
+
+    if (step->status == PST_OK)
+        step->status = step->visit(step->erasure, entry);
+    return PST_OK;
+}
+
+static enum pst_status run_erasure_step(struct erasure *erasure, struct tier_key prefix,
+                                        enum pst_status (*visit)(struct erasure *erasure,
+                                                                 const struct store_entry *entry))
+{
+    struct erasure_step step = {erasure, visit, PST_OK};
+    const struct store_listing listing = {
+        .prefix = prefix.text, .visit = visit_for_erasure, .context = &step};
+    enum pst_status status = store_list(erasure->index->store, &listing, erasure->error);
+
+    return status == PST_OK ? step.status : status;
+}
+
+enum pst_status bucket_erase_topic(const struct manifest_index *index, struct str topic,
+                                   const struct uuid *topic_id, struct store_error *error)
+{
+    struct erasure erasure = {index, topic_id, error, hashmap_new(), hashmap_new(), hashmap_new(), {0}};
+    bool has_memory = erasure.erased != NULL && erasure.ranges != NULL && erasure.packs != NULL;
+    enum pst_status status =
+        has_memory ? check_heads_lack_topic(&erasure, topic) : manifests_lack_memory(error);
+    struct str key;
+    void *pack;
+
+    if (status == PST_OK)
+        status = store_put_bytes(index->store,
+                                 bucket_topic_marker_key(index->cluster_id, ERASED_FOLDER, topic_id).text,
+                                 STR_LITERAL(""), error);
+    if (status == PST_OK)
+        status = run_erasure_step(&erasure, tier_topic_prefix(index->cluster_id, topic, topic_id),
+                                  erase_whole_object);
+    if (status == PST_OK)
+        status = run_erasure_step(&erasure, tier_key_of("%s/" ERASED_FOLDER, index->cluster_id),
+                                  note_erased_topic);
+    for (size_t i = 0; i < index->count && status == PST_OK; i++)
+        status = spare_other_topics(&erasure, index->manifests[i].name.id);
+    if (status == PST_OK)
+        status =
+            run_erasure_step(&erasure, tier_key_of("%s/" PACKS_FOLDER, index->cluster_id), erase_from_pack);
+    for (size_t cursor = 0; has_memory && hashmap_next(erasure.packs, &cursor, &key, &pack);) {
+        free(((struct spared_pack *)pack)->ranges);
+        free(pack);
+    }
+    hashmap_free(erasure.erased);
+    hashmap_free(erasure.ranges);
+    hashmap_free(erasure.packs);
+    free(erasure.settled.at);
+    return status;
+}

@@ -1,0 +1,17 @@
+/* The two changes that an operator makes to a bucket. Brokers may be running. Any thread; the functions
+ * block, need an index that was just read, and can be repeated after a failure. */
+#ifndef PENSTOCK_BROKER_SERVICES_BACKUP_BUCKET_EDITS_H
+#define PENSTOCK_BROKER_SERVICES_BACKUP_BUCKET_EDITS_H
+
+#include "broker/services/backup/manifest_index.h"
+
+/* Replaces a head or a kept manifest with an empty one, so that it expires after its period. A broker that
+ * still runs merely publishes a new head. */
+MUST_CHECK enum pst_status bucket_forget(const struct manifest_index *index, struct run_id id, int64_t now_ms,
+                                         struct store_error *error);
+/* Destroys a deleted topic's records at once: deletes its objects, and overwrites its bytes in the packs with
+ * zeros. All rounds stay restorable without it. Returns PST_BUSY if a head still has the topic. */
+MUST_CHECK enum pst_status bucket_erase_topic(const struct manifest_index *index, struct str topic,
+                                              const struct uuid *topic_id, struct store_error *error);
+
+#endif
