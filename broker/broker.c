@@ -24,17 +24,7 @@
 #include "broker/core/server/readiness.h"
 #include "broker/core/share/shares.h"
 #include "broker/core/txn/add_partitions.h"
-#include "broker/services/admin/routes.h"
-#include "broker/services/admin/search/bookmarks.h"
-#include "broker/services/admin/stats/series.h"
-#include "broker/services/apply/apply_at_start.h"
-#include "broker/services/backup/backup.h"
-#include "broker/services/http/http.h"
-#include "broker/services/http/registry_options.h"
-#include "broker/services/queue/http_queues.h"
-#include "broker/services/relay/relay.h"
-#include "broker/services/schemas/rest/schema_routes.h"
-#include "broker/services/schemas/schema_store.h"
+#include "broker/services.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/notify.h"
@@ -197,35 +187,8 @@ void broker_apply_options(struct broker *broker, const struct metadata_image *im
                   broker->options->background_threads);
     socket_server_adjust(&broker->network);
     certificates_reload(broker->api.certificates, broker->options);
-    tier_parts_apply_options(&broker->tier, broker->options);
+    services_apply_options(&broker->services, broker->options);
     replica_manager_reconfigure(&broker->replicas, image);
-}
-
-static enum pst_status start_http(struct broker *broker, struct buf *messages)
-{
-    struct http_settings settings = {.options = broker->options, .health = &broker->health};
-    enum pst_status status;
-
-    broker->admin =
-        (struct admin){.api = &broker->api, .network = &broker->network, .bookmarks = bookmarks_new()};
-    if (broker->admin.bookmarks == NULL)
-        return PST_NOMEM;
-    status = registry_options_open(broker->options, &broker->admin.schemas, messages);
-    if (status != PST_OK)
-        return status;
-    status = protobuf_options_open(broker->options, &broker->admin.proto_topics, messages);
-    if (status != PST_OK)
-        return status;
-    settings.routes = admin_routes(&settings.route_count);
-    settings.registry_routes = schema_routes(&settings.registry_route_count);
-    status = http_server_start(&settings, &broker->http, messages);
-    settings.is_registry_only = true;
-    if (status == PST_OK)
-        status = http_server_start(&settings, &broker->registry_http, messages);
-    if (status != PST_OK || broker->http == NULL)
-        return status;
-    broker->admin.queues = http_queues_new(broker->http, &broker->admin);
-    return broker->admin.queues == NULL ? PST_NOMEM : PST_OK;
 }
 
 /* ---- authentication, authorization and quotas ---- */
@@ -248,6 +211,18 @@ static enum pst_status make_security(struct broker *broker, struct buf *messages
 
 /* ---- lifecycle ---- */
 
+enum pst_status broker_start_services(struct broker *broker, enum service_start step, struct buf *messages)
+{
+    const struct log_dir *home = broker->metadata_home.dir;
+    const struct service_host host = {.api = &broker->api,
+                                      .log_env = &broker->log_env,
+                                      .network = &broker->network,
+                                      .metadata_dir = home == NULL ? NULL : log_dir_path(home),
+                                      .messages = messages};
+
+    return services_start(&broker->services, step, &host);
+}
+
 static enum pst_status watch_disks(struct broker *broker)
 {
     const struct disk_watch_settings settings = {.api = &broker->api,
@@ -261,10 +236,8 @@ static enum pst_status watch_disks(struct broker *broker)
 
 static enum pst_status start_parts(struct broker *broker, struct buf *messages)
 {
-    enum pst_status status = start_http(broker, messages);
+    enum pst_status status = broker_start_services(broker, SERVICE_CREATE, messages);
 
-    if (status == PST_OK)
-        status = start_apply_new(broker->options, &broker->start_apply, messages);
     if (status == PST_OK)
         status = options_init(&broker->file_options);
     if (status == PST_OK)
@@ -279,8 +252,6 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
         status = workers_new("control", 1, &broker->api.control);
     if (status == PST_OK)
         status = partition_table_new(&broker->api.partition_table);
-    if (status == PST_OK)
-        status = schema_store_new(&broker->api, &broker->api.schema_store);
     if (status == PST_OK)
         status = fetch_sessions_new(broker->log_env.clock,
                                     (unsigned)broker->options->max_incremental_fetch_session_cache_slots,
@@ -309,7 +280,7 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
     if (status == PST_OK)
         status = socket_server_start_loops(&broker->network);
     if (status == PST_OK)
-        status = start_apply_run(broker->start_apply, &broker->network, messages);
+        status = broker_start_services(broker, SERVICE_PREPARE, messages);
     if (status == PST_OK)
         status = socket_server_start(&broker->network);
     if (status == PST_OK)
@@ -318,11 +289,7 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
         return status;
     readiness_update(&broker->api, &broker->health);
     broker->health.state = HEALTH_SERVING;
-    if (broker->http != NULL)
-        broker->admin.series = series_start(&broker->admin);
-    http_server_serve(broker->http, &broker->admin);
-    http_server_serve(broker->registry_http, &broker->admin);
-    return PST_OK;
+    return broker_start_services(broker, SERVICE_SERVE, messages);
 }
 
 enum pst_status broker_start(struct broker_options *options, struct broker **ret, struct buf *messages)
@@ -349,6 +316,8 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
     broker->api.node_id = (int32_t)options->node_id;
     broker->api.file_options = &broker->file_options;
     broker->api.health = &broker->health;
+    broker->services.rows = service_table;
+    broker->api.services = &broker->services;
     broker->api.find_row = dispatch_find;
     replica_manager_init(&broker->replicas, &broker->api);
     status = start_parts(broker, messages);
@@ -364,8 +333,7 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
 
 void broker_announce(const struct broker *broker)
 {
-    if (broker->http != NULL)
-        LOG_INFO("console.ready", "address=%s/", http_server_address(broker->http));
+    services_announce(&broker->services);
     for (unsigned i = 0; i < broker->network.listen.count; i++) {
         const struct listener_address *address = &broker->network.listen.at[i];
         bool six = strchr(address->host, ':') != NULL;
@@ -396,7 +364,7 @@ static void deliver_late_mail(struct broker *broker)
         loop_deliver_late(broker->network.loops[i]);
 }
 
-/* Drains and ends the control thread, including the jobs that wait for a log to be unpinned. Requests end on
+/* Drains the control thread, including the jobs that wait for a log to be unpinned. Requests end on
  * their loops, which have stopped, so this function delivers the loops' mail, which may submit further jobs.
  */
 static void finish_metadata_ops(struct broker *broker)
@@ -409,7 +377,6 @@ static void finish_metadata_ops(struct broker *broker)
         deliver_late_mail(broker);
     } while (workers_backlog(broker->api.control) > 0 || !pin_waits_are_done());
     deliver_late_mail(broker); /* requests that waited for the last operation */
-    workers_free(broker->api.control);
 }
 
 /* Drains the pools. Calls and cold reads post to their loops when they end. Some of them wait for a sync
@@ -451,26 +418,21 @@ enum pst_status broker_stop(struct broker *broker)
 
     /* 1. Hand over the leaderships while everything still runs, so that clients are served until then. */
     broker->health.state = HEALTH_STOPPING;
-    start_apply_free(broker->start_apply);
     if (in_cluster(broker->api.peers) && broker->api.partition_table != NULL)
         (void)ticker_start(&ticker, "shutdown"); /* the shutdown goes on without it */
     if (in_cluster(broker->api.peers) && broker->api.metadata != NULL) {
-        backup_begin_handover(broker->api.backup);
+        services_stop(&broker->services, SERVICE_LEAVE);
         broker_leave(broker, served ? LEAVE_MS : 0);
     }
 
-    /* 2. Cut long work on the logs short, and stop the sources of requests.  HTTP comes first, because its
-     * handlers use the other parts and send requests to the loops. */
+    /* 2. Cut long work on the logs short, and stop the sources of requests.  The services come first, because
+     * they use the other parts and send requests to the loops. */
     if (broker->api.logs != NULL)
         log_manager_begin_shutdown(broker->api.logs);
     disk_watch_stop(broker->disk_watch);
-    key_indexer_stop(&broker->key_indexer);
+    services_stop(&broker->services, SERVICE_STOP);
     unused_settings_stop(&broker->unused_settings);
     user_files_stop(&broker->user_files);
-    http_queues_stop(broker->admin.queues);
-    http_server_shut(broker->http);
-    http_server_shut(broker->registry_http);
-    series_stop(broker->admin.series);
     shares_begin_stop(broker->api.shares);
     socket_server_stop(&broker->network);
     user_workers_stop(broker->api.user_workers);
@@ -479,7 +441,6 @@ enum pst_status broker_stop(struct broker *broker)
      * transaction coordinator (for producer ids) and the peers thread.  The add-partitions manager sends
      * through the peers thread, so it stops before that thread.  Then the control thread can finish. */
     txn_watch_stop(&broker->txn_watch);
-    relay_stop(broker->api.relay);
     dir_moves_stop(broker->api.moves);
     shares_stop(broker->api.shares);
     coordinator_stop(broker->api.txns);
@@ -487,7 +448,6 @@ enum pst_status broker_stop(struct broker *broker)
     ticker_stop(&ticker);
     cluster_stop(&broker->cluster);
     finish_metadata_ops(broker);
-    dir_moves_free(broker->api.moves);
 
     /* 4. Stop the group coordinator, which got its images from the control thread, and let the remaining
      * writes finish.  No follower fetches any more, so acks that wait for the ISR must fail.  This takes two
@@ -501,17 +461,17 @@ enum pst_status broker_stop(struct broker *broker)
 
     /* Nothing writes to the logs any more. The reads that waited for the store may continue on workers. */
     if (served)
-        backup_finish(broker->api.backup);
-    backup_stop(broker->api.backup);
-    tier_parts_stop(&broker->tier);
+        services_stop(&broker->services, SERVICE_FLUSH);
+    services_stop(&broker->services, SERVICE_CLOSE);
+    workers_close(broker->api.control);
     finish_work(&broker->api);
 
     /* 5. Free the parts that still hold requests.  The group coordinator returns requests to the transaction
      * coordinator, so it goes first.  All of them post their last responses to the loops, which go last. */
+    dir_moves_free(broker->api.moves);
     shares_drain(broker->api.shares);
     coordinator_free(broker->api.groups);
     coordinator_free(broker->api.txns);
-    relay_free(broker->api.relay);
     add_partitions_free(broker->api.add_partitions_manager);
     socket_server_close(&broker->network);
 
@@ -525,8 +485,12 @@ enum pst_status broker_stop(struct broker *broker)
     metadata_home_close(&broker->metadata_home);
     cluster_close(&broker->cluster);
 
-    /* 7. Free the rest.  The HTTP server goes late, so that health checks get a response until the end. */
+    /* 7. End the last threads, and free the rest. */
+    services_stop(&broker->services, SERVICE_EXIT);
+    workers_close(broker->api.workers);
+    workers_close(broker->api.syncers);
     disk_watch_free(broker->disk_watch);
+    workers_free(broker->api.control);
     user_workers_free(broker->api.user_workers);
     workers_free(broker->api.workers);
     workers_free(broker->api.syncers);
@@ -538,15 +502,7 @@ enum pst_status broker_stop(struct broker *broker)
     logins_free(broker->api.logins);
     logged_producers_free(broker->logged_producers);
     producer_ids_free(broker->api.producer_ids);
-    http_server_stop(broker->http);
-    http_server_stop(broker->registry_http);
-    schema_store_free(broker->api.schema_store);
-    http_queues_free(broker->admin.queues);
-    bookmarks_free(broker->admin.bookmarks);
-    schema_cache_free(broker->admin.schemas);
-    proto_topics_free(broker->admin.proto_topics);
-    backup_free(broker->api.backup);
-    tier_parts_free(&broker->tier);
+    services_stop(&broker->services, SERVICE_FREE);
     options_free(&broker->file_options);
     free(broker);
     return status;
@@ -566,7 +522,7 @@ int64_t broker_tick(struct broker *broker)
         partition_table_tick(broker->api.partition_table);
     }
     readiness_update(&broker->api, &broker->health);
-    key_indexer_tick(&broker->key_indexer, &broker->api);
+    services_tick(&broker->services, &broker->api);
     unused_settings_tick(&broker->unused_settings,
                          &(struct unused_settings_env){broker->api.clock, broker->options,
                                                        broker->api.metadata, broker->api.control,

@@ -15,10 +15,8 @@
 #include "broker/core/server/replica_manager.h"
 #include "broker/core/server/socket_server.h"
 #include "broker/core/server/txn_watch.h"
+#include "broker/core/service/service.h"
 #include "broker/core/txn/marker_router.h"
-#include "broker/services/http/context.h"
-#include "broker/services/lookup/key_indexer.h"
-#include "broker/services/tier/tier_parts.h"
 
 struct broker {
     struct broker_options *options;     /* the effective options */
@@ -34,21 +32,18 @@ struct broker {
     struct txn_watch txn_watch;
     struct marker_router marker_router;
     struct replica_manager replicas;
-    struct tier_parts tier;
     struct extra_sweep extra_sweep;
     struct unused_settings unused_settings;
     struct user_files user_files;
-    struct key_indexer key_indexer;
     struct health health;
     struct disk_watch *disk_watch;
-    struct start_apply *start_apply; /* NULL: nothing to apply */
-    struct admin admin;
-    struct http_server *http;          /* NULL: not configured */
-    struct http_server *registry_http; /* likewise */
-    bool has_unreported_loss;          /* the logs have lost records, and the controllers may not know */
-    uint64_t failed_dirs;              /* a bit for each failed log directory that was reported */
+    struct services services;
+    bool has_unreported_loss; /* the logs have lost records, and the controllers may not know */
+    uint64_t failed_dirs;     /* a bit for each failed log directory that was reported */
 };
 
+MUST_CHECK enum pst_status broker_start_services(struct broker *broker, enum service_start step,
+                                                 struct buf *messages);
 /* Recomputes the effective options and applies them to all parts. Thread: control. */
 void broker_apply_options(struct broker *broker, const struct metadata_image *image);
 

@@ -5,8 +5,7 @@
 #include "broker/core/options/environment.h"
 #include "broker/core/options/kafka_keys.h"
 #include "broker/core/options/restart_needed.h"
-#include "broker/core/reconfig/option_rules.h"
-#include "broker/services/controller/supervisor.h"
+#include "broker/services.h"
 #include "common/os/clock.h"
 #include "common/os/journal.h"
 #include "common/os/logger.h"
@@ -65,30 +64,22 @@ static void *end_while_starting(void *arg)
     _exit(128 + SIGTERM); /* PID 1 of a container survives the signal */
 }
 
-/* The parts that process.roles asks for. One of them may be NULL. */
-struct node {
-    struct supervisor *controller;
-    struct broker *broker;
-};
-
-static enum pst_status start_node(struct broker_options *options, struct node *node, struct buf *messages)
+/* Leaves *broker unchanged on a node without the broker role. */
+static enum pst_status start_node(struct broker_options *options, struct broker **broker,
+                                  struct buf *messages)
 {
-    enum pst_status status = PST_OK;
+    char *dir = broker_default_dir();
+    enum pst_status status = dir == NULL ? PST_NOMEM : services_start_node(options, dir, messages);
 
-    if (options_run_controller(options)) {
-        char *dir = broker_default_dir();
-
-        status = dir == NULL ? PST_NOMEM : supervisor_start(options, dir, &node->controller, messages);
-        free(dir);
-    }
+    free(dir);
     if (status == PST_OK && options_run_broker(options))
-        status = broker_start(options, &node->broker, messages);
+        status = broker_start(options, broker, messages);
     if (status != PST_OK)
-        supervisor_stop(node->controller);
+        services_stop_node();
     return status;
 }
 
-static enum pst_status start(struct broker_options *options, struct node *node, struct buf *messages)
+static enum pst_status start(struct broker_options *options, struct broker **broker, struct buf *messages)
 {
     struct pollfd ends = {.events = POLLIN};
     enum pst_status status;
@@ -101,7 +92,7 @@ static enum pst_status start(struct broker_options *options, struct node *node, 
         close(ends.fd);
         return PST_NOMEM;
     }
-    status = start_node(options, node, messages);
+    status = start_node(options, broker, messages);
     pthread_cancel(thread);
     pthread_join(thread, NULL);
     close(ends.fd);
@@ -180,7 +171,7 @@ static void reload(struct broker *broker, const struct broker_options *started, 
 
     buf_init(&messages, MESSAGES_BYTES_MAX);
     if (options_init(&fresh) != PST_OK || cmdline_read(argc, argv, &fresh, &messages) == CMDLINE_ERROR ||
-        options_check(&fresh, &messages) != PST_OK) {
+        node_check_options(&fresh, &messages) != PST_OK) {
         LOG_ERROR("daemon.reload.refused", "reason=\"%.*s\"", STR_FORMAT(buf_view(&messages)));
         options_free(&fresh);
     } else {
@@ -226,7 +217,7 @@ static int run_daemon(struct broker_options *options, const struct broker_option
                       char **argv)
 {
     struct buf messages;
-    struct node node = {NULL, NULL};
+    struct broker *broker = NULL;
     enum pst_status status;
     int signals = open_signals();
     bool served, has_wrong_options;
@@ -234,12 +225,12 @@ static int run_daemon(struct broker_options *options, const struct broker_option
     buf_init(&messages, MESSAGES_BYTES_MAX);
     raise_descriptor_limit();
     apply_logger(options);
-    status = options_check(options, &messages);
+    status = node_check_options(options, &messages);
     has_wrong_options = status == PST_INVALID;
     if (status == PST_OK) {
         print_start_messages(&messages);
         buf_reset(&messages);
-        status = start(options, &node, &messages);
+        status = start(options, &broker, &messages);
     }
     if (status != PST_OK) {
         print_start_failure(&messages, status);
@@ -247,17 +238,17 @@ static int run_daemon(struct broker_options *options, const struct broker_option
         return has_wrong_options ? EXIT_USAGE : EXIT_FAILURE;
     }
     buf_free(&messages);
-    if (node.broker != NULL)
-        broker_announce(node.broker);
+    if (broker != NULL)
+        broker_announce(broker);
     else
         LOG_INFO("daemon.ready", "version=%s roles=controller", PENSTOCK_VERSION);
     environment_announce();
     notify_service("READY=1\nSTATUS=Serving"); /* replaces the recovery progress */
-    served = serve_broker(node.broker, started, signals, argc, argv);
+    served = serve_broker(broker, started, signals, argc, argv);
     notify_service("STOPPING=1");
-    if (node.broker != NULL)
-        status = broker_stop(node.broker);
-    supervisor_stop(node.controller); /* last: the broker needs the quorum to hand over its partitions */
+    if (broker != NULL)
+        status = broker_stop(broker);
+    services_stop_node(); /* last: the broker needs the quorum to hand over its partitions */
     LOG_INFO("daemon.stopped", status == PST_OK ? "clean=true" : "clean=false");
     close(signals);
     return status == PST_OK && served ? EXIT_SUCCESS : EXIT_FAILURE;
@@ -302,13 +293,11 @@ int main(int argc, char **argv)
         break;
     case CMDLINE_CHECK:
         logger_set_level(LOGGER_WARN);
-        if (options_check(&options, &messages) == PST_OK &&
-            options_check_stores(&options, &messages) == PST_OK)
+        if (node_check_options(&options, &messages) == PST_OK &&
+            node_check_files(&options, &messages) == PST_OK)
             printf("the options are valid\n");
         else
             code = EXIT_USAGE;
-        if (options_run_controller(&options))
-            supervisor_warn(&options, &messages);
         print_start_messages(&messages);
         break;
     case CMDLINE_SAMPLE:

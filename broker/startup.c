@@ -18,9 +18,6 @@
 #include "broker/core/txn/add_partitions.h"
 #include "broker/core/txn/kind.h"
 #include "broker/core/txn/table.h"
-#include "broker/services/backup/backup.h"
-#include "broker/services/relay/relay.h"
-#include "broker/services/schemas/schema_state.h"
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -164,31 +161,6 @@ static enum pst_status follow_metadata(struct broker *broker, metadata_subscribe
     return metadata_subscribe(broker->api.metadata, subscriber, arg);
 }
 
-static enum pst_status start_relay(struct broker *broker)
-{
-    struct api_env *api = &broker->api;
-    const struct internal_producer env = {api->clock, api->metadata, api->partition_table, api->peers,
-                                          api->node_id};
-
-    api->relay = relay_new(&env, &broker->log_env, api->quotas, api->authorizer);
-    return api->relay == NULL ? PST_NOMEM : follow_metadata(broker, relay_follow, api->relay);
-}
-
-static enum pst_status start_backup(struct api_env *api)
-{
-    const struct backup_settings settings = {.options = api->options,
-                                             .clock = api->clock,
-                                             .tier = api->tier,
-                                             .partition_table = api->partition_table,
-                                             .metadata = api->metadata,
-                                             .skipped_topic = TXN_TOPIC,
-                                             .urgent_topic = SCHEMAS_TOPIC,
-                                             .node_id = api->node_id,
-                                             .has_authorizer = api->authorizer != NULL};
-
-    return backup_start(&settings, &api->backup);
-}
-
 /* The two coordinators call each other, so both must exist before either begins to load. */
 static enum pst_status start_coordinators(struct broker *broker)
 {
@@ -271,11 +243,9 @@ static void epochs_settled(void *arg)
     if (status == PST_OK)
         status = start_coordinators(broker);
     if (status == PST_OK)
-        status = start_relay(broker);
+        status = broker_start_services(broker, SERVICE_START, start->messages);
     if (status == PST_OK)
-        status = tier_parts_start(&broker->tier);
-    if (status == PST_OK && broker->api.tier != NULL && broker->options->tier_backup)
-        status = start_backup(&broker->api);
+        status = follow_metadata(broker, services_follow, &broker->services);
     if (status == PST_OK)
         status = socket_server_listen(&broker->network, start->messages);
     if (status != PST_OK) {
@@ -408,8 +378,7 @@ static void broker_registered(struct metadata_op *op)
     }
     status = check_stored_settings(broker, start->messages);
     if (status == PST_OK)
-        status = tier_parts_open(&broker->tier, &broker->api, broker->log_env.files,
-                                 log_dir_path(broker->metadata_home.dir), start->messages);
+        status = broker_start_services(broker, SERVICE_OPEN, start->messages);
     if (status != PST_OK) {
         end_metadata_start(start, status);
         return;
@@ -449,8 +418,8 @@ static void broker_registered(struct metadata_op *op)
     }
     if (status == PST_OK) {
         leader_epochs_settle(broker->api.partition_table, broker->api.metadata,
-                             broker->options->tier_url[0] != '\0' ? broker->log_env.clock : NULL,
-                             epochs_settled, start);
+                             broker->api.hooks.remote != NULL ? broker->log_env.clock : NULL, epochs_settled,
+                             start);
         return;
     }
     buf_printf(start->messages, "error: loading the logs: %s\n", pst_status_text(status));

@@ -9,6 +9,7 @@
 #include "broker/core/options/listeners.h"
 #include "broker/core/partition/topic_config.h"
 #include "broker/core/reconfig/option_rules.h"
+#include "broker/services.h"
 #include "client/core/config.h"
 #include "common/bug.h"
 #include "common/text/properties.h"
@@ -83,7 +84,7 @@ static void check_daemon(struct str text)
     BUG_ON(properties_each(text, set_option, &options) != PST_OK);
     BUG_ON(options_copy(&copy, &options) != PST_OK);
     BUG_ON(copy.listener_setting_count != options.listener_setting_count);
-    if (options_check(&copy, &messages) == PST_OK) {
+    if (node_check_options(&copy, &messages) == PST_OK) {
         BUG_ON(listeners_check(&copy, &listeners, &advertised, &messages) != PST_OK);
         BUG_ON(listeners.count == 0 || advertised.count != listeners.count);
         read_listener_settings(&copy, &listeners);

@@ -6,6 +6,7 @@
 #include "broker/core/options/environment.h"
 #include "broker/core/options/jaas_file.h"
 #include "broker/core/reconfig/option_rules.h"
+#include "broker/services.h"
 #include "common/auth/jaas.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
@@ -119,7 +120,7 @@ static void check_variables(char *const *variables, bool may_show_password)
         (options.jaas_file[0] == '\0' || strncmp(options.jaas_file, root, strlen(root)) == 0))
         status = jaas_file_apply(&options, &messages);
     if (status == PST_OK)
-        status = options_check(&options, &messages);
+        status = node_check_options(&options, &messages);
     BUG_ON(status == PST_INVALID && !contains(buf_view(&messages), "error: "));
     BUG_ON(!may_show_password && contains(buf_view(&messages), PASSWORD));
     options_free(&options);

@@ -17,6 +17,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/talk.h"
 #include "tests/support/temp_dir.h"
+#include "broker/services/http/http_service.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -54,7 +55,7 @@ static void set_option(struct target *target, const char *key, const char *value
 
 static int connect_to_http(const struct target *target)
 {
-    const char *port = strrchr(http_server_address(target->broker->http), ':') + 1;
+    const char *port = strrchr(http_server_address(http_server_of(&target->broker->api)), ':') + 1;
     const struct linger reset = {.l_onoff = 1}; /* leaves no port in TIME_WAIT */
     int fd = talk_open((uint16_t)atoi(port)).fd;
 

@@ -86,6 +86,7 @@ LAYERS = {
     "broker/core/txn": "the transaction coordinator",
     "broker/core/reconfig": "validates settings and applies them at run time",
     "broker/core/request": "one request's life: session, authorization, errors, forwarding",
+    "broker/core/service": "what a service is, and how the core calls the services",
     "broker/core/api/data": "Produce, Fetch and other requests about records",
     "broker/core/api/group": "requests about groups",
     "broker/core/api/txn": "requests about transactions",

@@ -1,8 +1,8 @@
 #include "broker/core/partition/partition_internal.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/upload/remote_source.h"
 #include "broker/core/metadata/image/image.h"
-#include "broker/services/tier/remote/catalog.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
 #include "common/os/monotonic_cond.h"
@@ -56,7 +56,8 @@ void partition_unref(struct partition *partition)
         return;
     BUG_ON(!list_is_empty(&partition->waiters) || !list_is_empty(&partition->pending_acks));
     free(partition->deferred);
-    remote_log_free(partition->remote);
+    if (partition->remote != NULL)
+        partition->remote_source->release(partition->remote);
     isr_free(&partition->replication);
     pthread_mutex_destroy(&partition->lock);
     pthread_mutex_destroy(&partition->following);

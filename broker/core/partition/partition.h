@@ -51,11 +51,10 @@ struct partition {
     size_t topic_length; /* of the name, in bytes */
     struct uuid topic_id;
     int32_t index;
-    bool internal;             /* the topic of a coordinator */
-    _Atomic bool deleted;      /* set before the log is deleted */
-    _Atomic uint8_t throttled; /* one bit per enum throttled_side; written by the control thread */
-    _Atomic bool
-        has_schema_checks; /* see broker/services/schemas/schema_gate.h; written by the control thread */
+    bool internal;                    /* the topic of a coordinator */
+    _Atomic bool deleted;             /* set before the log is deleted */
+    _Atomic uint8_t throttled;        /* one bit per enum throttled_side; written by the control thread */
+    _Atomic bool has_append_check;    /* see request/hooks.h; written by the control thread */
     _Atomic bool has_hanging_txn;     /* see broker/core/server/txn_watch.h */
     _Atomic uint64_t written_bytes;   /* batch bytes appended since startup */
     _Atomic uint64_t written_records; /* offsets assigned as the leader since startup */
@@ -70,7 +69,8 @@ struct partition {
     _Atomic int32_t forced_epoch;      /* an operator has asked not to wait for absent replicas */
     int32_t verdict_epoch;             /* to which `verdict` applies; both control thread only */
     uint8_t verdict;                   /* enum replica_verdict */
-    struct remote_log *_Atomic remote; /* its objects in the store; NULL until they are needed */
+    struct remote_log *_Atomic remote; /* its objects in the store; NULL without a store */
+    const struct remote_source *remote_source; /* reads `remote`, and is set with it */
 
     /* private */
     _Atomic int32_t leader; /* this and the next five are read without a lock, written under `lock` */

@@ -5,8 +5,8 @@
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/lookup/lookup.h"
 #include "broker/core/log/repair/lost_start.h"
+#include "broker/core/log/upload/remote_source.h"
 #include "broker/core/partition/partition_internal.h"
-#include "broker/services/tier/remote/catalog.h"
 #include "common/minmax.h"
 #include "protocol/offset_times.h"
 #include "protocol/replica_log.h"
@@ -55,13 +55,13 @@ int32_t partition_latest_epoch(struct partition *partition)
 }
 
 /* The name of an object has its time, so this needs no download. */
-static int64_t newest_remote_time(struct remote_log *remote, const struct log *log)
+static int64_t newest_remote_time(struct partition *partition, const struct log *log)
 {
     struct log_offsets offsets = log_offsets(log);
     struct tier_object last;
 
-    if (remote == NULL || offsets.start == offsets.local_start ||
-        remote_log_find(remote, offsets.local_start - 1, &last) != PST_OK)
+    if (partition->remote == NULL || offsets.start == offsets.local_start ||
+        partition->remote_source->find_object(partition->remote, offsets.local_start - 1, &last) != PST_OK)
         return -1;
     return last.max_timestamp_ms;
 }
@@ -76,7 +76,7 @@ int64_t partition_newest_time(struct partition *partition)
         return -1;
     newest_ms = log_newest_time(log);
     if (newest_ms < 0)
-        newest_ms = newest_remote_time(partition->remote, log);
+        newest_ms = newest_remote_time(partition, log);
     partition_unpin_log(partition, pin);
     return newest_ms;
 }

@@ -1,9 +1,8 @@
 /* Reads and searches the part of a log that only the object store has. */
 #include "broker/core/log/log_tier.h"
+#include "broker/core/log/upload/remote_source.h"
 #include "broker/core/partition/partition_internal.h"
 #include "broker/core/partition/partition_log.h"
-#include "broker/services/tier/remote/remote_fetch.h"
-#include "broker/services/tier/remote/remote_time.h"
 #include "common/minmax.h"
 #include "protocol/offset_times.h"
 
@@ -34,7 +33,8 @@ enum pst_status partition_skip_expired_remote(struct partition *partition, const
     oldest_ms = log_oldest_unexpired_ms(log);
     if (oldest_ms <= 0)
         return PST_OK;
-    status = range.log == NULL ? PST_IO : remote_skip_expired(&range, oldest_ms, &fetch->offset);
+    status = range.log == NULL ? PST_IO
+                               : partition->remote_source->skip_expired(&range, oldest_ms, &fetch->offset);
     fetch->offset = min_i64(fetch->offset, fetch->end_offset);
     return status;
 }
@@ -50,7 +50,7 @@ enum pst_status partition_read_remote(struct partition *partition, const struct 
         return PST_IO;
     if (hides_expired)
         status = partition_skip_expired_remote(partition, log, &read->offsets, &read->fetch);
-    return status == PST_OK ? remote_fetch(&range, &read->fetch) : status;
+    return status == PST_OK ? partition->remote_source->fetch(&range, &read->fetch) : status;
 }
 
 void partition_warm_remote(struct partition *partition, int64_t offset, enum partition_view view)
@@ -74,7 +74,8 @@ void partition_warm_remote(struct partition *partition, int64_t offset, enum par
 
 /* ---- by time ---- */
 
-static enum pst_status search_remote_time(const struct remote_range *range, int64_t timestamp_ms,
+static enum pst_status search_remote_time(const struct remote_source *source,
+                                          const struct remote_range *range, int64_t timestamp_ms,
                                           bool wants_max, struct listed_offset *ret)
 {
     struct timed_record found;
@@ -84,21 +85,21 @@ static enum pst_status search_remote_time(const struct remote_range *range, int6
         return PST_NOT_FOUND;
     if (range->log == NULL)
         return PST_IO;
-    status = wants_max ? remote_find_max_time(range, timestamp_ms, &found)
-                       : remote_find_time(range, timestamp_ms, &found);
+    status = wants_max ? source->find_max_time(range, timestamp_ms, &found)
+                       : source->find_time(range, timestamp_ms, &found);
     if (status == PST_OK)
         *ret = (struct listed_offset){found.offset, found.timestamp_ms, found.leader_epoch};
     return status == PST_AGAIN ? PST_BUSY : status;
 }
 
-static enum pst_status search_whole_log(const struct remote_range *range, struct log *log, int64_t timestamp,
-                                        struct listed_offset *ret)
+static enum pst_status search_whole_log(const struct remote_source *source, const struct remote_range *range,
+                                        struct log *log, int64_t timestamp, struct listed_offset *ret)
 {
     enum pst_status local;
     enum pst_status remote;
 
     if (timestamp != TIME_MAX_TIMESTAMP) {
-        remote = search_remote_time(range, timestamp, false, ret);
+        remote = search_remote_time(source, range, timestamp, false, ret);
         if (remote != PST_NOT_FOUND)
             return remote;
         return log_find_time(log, timestamp, INT64_MAX, &ret->offset, &ret->timestamp_ms, &ret->leader_epoch);
@@ -106,7 +107,7 @@ static enum pst_status search_whole_log(const struct remote_range *range, struct
     local = log_find_max_time(log, &ret->offset, &ret->timestamp_ms, &ret->leader_epoch);
     if (local != PST_OK && local != PST_NOT_FOUND)
         return local;
-    remote = search_remote_time(range, local == PST_OK ? ret->timestamp_ms : 0, true, ret);
+    remote = search_remote_time(source, range, local == PST_OK ? ret->timestamp_ms : 0, true, ret);
     return remote == PST_NOT_FOUND ? local : remote;
 }
 
@@ -119,7 +120,7 @@ enum pst_status partition_search_time(struct partition *partition, struct log *l
 
     do { /* both searches may have missed a segment that has left the disk in between */
         range = remote_range_of(partition, &offsets);
-        status = search_whole_log(&range, log, timestamp, ret);
+        status = search_whole_log(partition->remote_source, &range, log, timestamp, ret);
         offsets = log_offsets(log);
     } while (offsets.start < offsets.local_start && offsets.local_start != range.end);
     /* a maximum that the consumer may not see yet hides the earlier records */

@@ -9,9 +9,6 @@
 #include "broker/core/reconfig/user_files.h"
 #include "broker/core/sasl/logins.h"
 #include "broker/core/security/certificates.h"
-#include "broker/services/http/registry_options.h"
-#include "broker/services/tier/store_options.h"
-#include "protocol/ops/apply/file.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -136,35 +133,6 @@ enum pst_status options_http_listener(const char *text, struct listener_addresse
     return status;
 }
 
-static enum pst_status check_http_address(const struct broker_options *options, const char *key,
-                                          const char *address, struct buf *reason)
-{
-    struct str shown = options_piece(options, key, str_of(address));
-    struct listener_addresses parsed;
-    struct buf fault;
-    bool valid;
-
-    if (address[0] == '\0')
-        return PST_OK;
-    buf_init(&fault, REASON_BYTES_MAX);
-    valid = options_http_listener(address, &parsed, &fault) == PST_OK && parsed.count == 1 &&
-            (strcmp(parsed.at[0].name, "HTTP") == 0 || strcmp(parsed.at[0].name, "HTTPS") == 0);
-    buf_free(&fault);
-    if (!valid)
-        buf_printf(reason,
-                   "%s: '%.*s': expected one address, HOST:PORT, http://HOST:PORT or "
-                   "https://HOST:PORT",
-                   key, STR_FORMAT(shown));
-    return valid ? PST_OK : PST_INVALID;
-}
-
-static enum pst_status check_http_listener(const struct broker_options *options, struct buf *reason)
-{
-    if (check_http_address(options, "penstock.http.listener", options->http_listener, reason) != PST_OK)
-        return PST_INVALID;
-    return check_http_address(options, "penstock.registry.listener", options->registry_listener, reason);
-}
-
 /* Compares the real paths of two directories, or their names if one does not exist yet. */
 static bool is_same_directory(struct str a, struct str b)
 {
@@ -258,28 +226,13 @@ static enum pst_status check_congestion_control(const struct broker_options *opt
                : PST_OK;
 }
 
-static enum pst_status check_tier_options(const struct broker_options *options, struct buf *reason)
-{
-    struct store_settings settings = store_settings_of(options);
-    struct store_error error;
-
-    if (options->tier_url[0] == '\0' && options->tier_backup)
-        return options_refuse(options, "penstock.tier.backup", reason,
-                              "a backup needs a store; set penstock.tier.url");
-    if (options->tier_url[0] == '\0' || store_check_settings(&settings, &error) == PST_OK)
-        return PST_OK;
-    buf_printf(reason, "penstock.tier.url: %s; %s", error.text, error.advice);
-    return PST_INVALID;
-}
-
 /* ---- entry points ---- */
 
 /* Each check appends its message to `reason`, beginning with the option's key. */
 static enum pst_status (*const checks[])(const struct broker_options *options, struct buf *reason) = {
-    check_listeners,          check_authorizer,   check_super_users,        check_http_listener,
-    check_log_dirs,           check_cordoned,     check_congestion_control, cluster_options_check,
-    controller_options_check, check_cluster_id,   initial_users_check,      user_files_check,
-    registry_options_check,   check_tier_options,
+    check_listeners,  check_authorizer,         check_super_users,     check_log_dirs,
+    check_cordoned,   check_congestion_control, cluster_options_check, controller_options_check,
+    check_cluster_id, initial_users_check,      user_files_check,
 };
 
 /* Checks the SASL settings by building the mechanisms and freeing them again. */
@@ -313,9 +266,9 @@ static enum pst_status check_working(const struct broker_options *options, struc
     return status;
 }
 
-static enum pst_status check_certificates(const struct broker_options *options,
-                                          const struct listener_addresses *listeners, bool with_peers,
-                                          struct buf *messages)
+enum pst_status options_check_certificates(const struct broker_options *options,
+                                           const struct listener_addresses *listeners, bool with_peers,
+                                           struct buf *messages)
 {
     struct certificates *certificates = NULL;
     enum pst_status status = certificates_new(options, listeners, &certificates, messages);
@@ -328,42 +281,17 @@ static enum pst_status check_certificates(const struct broker_options *options,
     return status;
 }
 
-static enum pst_status check_apply_options(const struct broker_options *options, struct buf *messages)
-{
-    struct apply_items file = {0}, list = {0};
-    bool is_valid = apply_options_read(options->apply_file, options->create_topics, &file, &list, messages);
-
-    apply_items_free(&file);
-    apply_items_free(&list);
-    return is_valid ? PST_OK : PST_INVALID;
-}
-
 enum pst_status options_check_stores(const struct broker_options *options, struct buf *messages)
 {
     struct listener_addresses listeners;
     struct listener_addresses advertised;
-    /* both HTTP listeners have the same certificate */
-    const char *http = text_starts_with(options->registry_listener, "https:") ? options->registry_listener
-                                                                              : options->http_listener;
     enum pst_status status = listeners_check(options, &listeners, &advertised, messages);
 
     if (status == PST_OK)
-        status = check_certificates(options, &listeners, options_join_cluster(options), messages);
+        status = options_check_certificates(options, &listeners, options_join_cluster(options), messages);
     if (status == PST_OK && options_join_cluster(options))
         status = peers_check_logins(options, messages);
-    if (status == PST_OK)
-        status = check_apply_options(options, messages);
-    if (status == PST_OK)
-        status = registry_options_check_stores(options, messages);
-    if (status == PST_OK)
-        status = protobuf_options_open(options, NULL, messages);
-    if (status != PST_OK || http[0] == '\0')
-        return status;
-    status = options_http_listener(http, &listeners, messages);
-    if (status != PST_OK || strcmp(listeners.at[0].name, "HTTPS") != 0)
-        return status;
-    listeners.at[0].protocol = LISTENER_SSL;
-    return check_certificates(options, &listeners, false, messages);
+    return status;
 }
 
 enum pst_status options_check(const struct broker_options *options, struct buf *messages)

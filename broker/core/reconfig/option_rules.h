@@ -38,4 +38,9 @@ struct listener_addresses;
 MUST_CHECK enum pst_status options_http_listener(const char *text, struct listener_addresses *ret,
                                                  struct buf *reason);
 
+/* Loads the certificates of these listeners, and checks that they have not expired. */
+MUST_CHECK enum pst_status options_check_certificates(const struct broker_options *options,
+                                                      const struct listener_addresses *listeners,
+                                                      bool with_peers, struct buf *messages);
+
 #endif

@@ -1,7 +1,7 @@
 #include "broker/core/replication/tiered_restart.h"
 
+#include "broker/core/log/upload/remote_source.h"
 #include "broker/core/partition/partition_restart.h"
-#include "broker/services/tier/tier.h"
 #include "common/os/logger.h"
 
 #include <inttypes.h>
@@ -54,7 +54,7 @@ struct tiered_restart *tiered_restart_begin(struct partition *partition, const s
                                              .next_offset = range->last_offset + 1,
                                              .last_epoch = range->last_epoch,
                                              .done = finish_tiered_restart};
-    tier_fetch_tail(&restart->request);
+    partition->remote_source->fetch_tail(&restart->request);
     return restart;
 }
 

@@ -1,8 +1,9 @@
-/* The broker's services as handlers see them. broker.c fills the struct, and it does not change while the
+/* The parts of the core, as handlers see them. broker.c fills the struct, and it does not change while the
  * loops run. */
 #ifndef PENSTOCK_BROKER_CORE_REQUEST_ENV_H
 #define PENSTOCK_BROKER_CORE_REQUEST_ENV_H
 
+#include "broker/core/request/hooks.h"
 #include "common/os/clock.h"
 #include "common/os/workers.h"
 
@@ -27,10 +28,7 @@ struct dir_moves;
 struct peers;
 struct add_partitions_manager;
 struct shares;
-struct relay;
-struct schema_store;
-struct tier;
-struct backup;
+struct services;
 struct user_workers;
 
 /* Counts the creations of topics with many partitions, which run in steps and finish in order. Control
@@ -63,16 +61,14 @@ struct api_env {
     struct coordinator *groups;
     struct coordinator *txns;
     struct shares *shares;
-    struct relay *relay;
-    struct schema_store *schema_store;
-    struct tier *tier;     /* NULL without penstock.tier.url */
-    struct backup *backup; /* NULL without penstock.tier.backup */
     struct add_partitions_manager *add_partitions_manager;
     struct copy_limits *copy_limits;             /* replication throttles; NULL on a standalone broker */
     const struct listener_addresses *advertised; /* indexed by listener */
     struct api_loop **loops;                     /* indexed by loop_index */
     int32_t node_id;
     struct health *health;
+    const struct services *services; /* see service.h */
+    struct hooks hooks;
     const struct api_row *(*find_row)(int16_t api_key); /* dispatch_find, for the folders before its own */
 };
 

@@ -42,7 +42,7 @@ static enum pst_status take_fetched_batches(const struct api_env *api, struct ba
 {
     if (data->error_code != KAFKA_NONE)
         return data->error_code == KAFKA_OFFSET_OUT_OF_RANGE ? PST_OUT_OF_RANGE : PST_OFFLINE;
-    if (api->tier != NULL && is_leader_downloading(reader, data)) {
+    if (api->hooks.remote != NULL && is_leader_downloading(reader, data)) {
         batch_reader_close(reader);
         reader->read.fetch.is_remote = true;
         return PST_BUSY;

@@ -5,7 +5,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
-#include "broker/services/relay/copy_position.h"
+#include "broker/core/replication/copy_position.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 

@@ -3,6 +3,8 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/schemas_topic.h"
+#include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/dir_moves.h"
 #include "broker/core/partition/leader_eligibility.h"
@@ -12,10 +14,7 @@
 #include "broker/core/replication/fetchers.h"
 #include "broker/core/request/health.h"
 #include "broker/core/server/kafka_remote_logs.h"
-#include "broker/services/schemas/schema_gate.h"
-#include "broker/services/schemas/schema_state.h"
-#include "broker/services/tier/remote/keys.h"
-#include "broker/services/tier/tier.h"
+#include "broker/core/service/remote_storage.h"
 #include "common/bug.h"
 #include "common/hashmap.h"
 #include "common/os/logger.h"
@@ -77,7 +76,7 @@ static bool must_stay_local(struct str topic, const struct log_config *config)
 
 static bool is_restored_broker(const struct api_env *env)
 {
-    return env->tier != NULL && tier_generation(env->tier) > TIER_FIRST_GENERATION;
+    return env->hooks.remote != NULL && env->hooks.remote->is_restored(env);
 }
 
 static void resolve_topic(struct replica_manager *replicas, const struct metadata_image *image,
@@ -138,6 +137,13 @@ static void note_throttled(const struct replica_manager *replicas, const struct 
             sides |= 1u << side;
     }
     atomic_store_explicit(&partition->throttled, (uint8_t)sides, memory_order_relaxed);
+}
+
+static void note_append_check(const struct api_env *env, const struct metadata_image *image,
+                              struct partition *partition)
+{
+    partition->has_append_check = env->hooks.wants_append_check != NULL &&
+                                  env->hooks.wants_append_check(env, image, partition_topic(partition));
 }
 
 /* Returns true if this node has a replica. A standalone broker has all partitions, whatever the metadata
@@ -230,7 +236,8 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
     struct str name = metadata_topic_name(topic);
     struct partition *partition = partition_new(replicas->partitions, name, &topic->id, index, log);
 
-    if (partition == NULL || (replicas->env->tier != NULL && !tier_attach(replicas->env->tier, partition)))
+    if (partition == NULL || (replicas->env->hooks.remote != NULL &&
+                              !replicas->env->hooks.remote->attach(replicas->env, partition)))
         goto fail;
     if (replicas->partitions != NULL)
         atomic_store(&partition->faults,
@@ -243,7 +250,7 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
         partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);
     note_throttled(replicas, image, partition);
-    partition->has_schema_checks = schema_gate_applies(image, partition_topic(partition));
+    note_append_check(replicas->env, image, partition);
     note_eligibility(replicas, partition, topic->partitions[index]);
     if (partition_table_add(replicas->env->partition_table, partition) == PST_OK)
         return;
@@ -677,7 +684,7 @@ static void reconfigure_partition(struct partition *partition, void *arg)
         note_eligibility(r->replicas, partition, topic->partitions[partition->index]);
     }
     note_throttled(r->replicas, r->image, partition);
-    partition->has_schema_checks = schema_gate_applies(r->image, partition_topic(partition));
+    note_append_check(r->replicas->env, r->image, partition);
     if (partition_log(partition) != NULL)
         log_set_config(partition_log(partition), &config);
 }
@@ -722,8 +729,8 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
         resolved = true;
         partition_assign(partition, now, min_in_sync);
         note_eligibility(replicas, partition, now);
-        if (replicas->env->tier != NULL && now->leader_epoch != before->partitions[i]->leader_epoch)
-            tier_note_election(partition);
+        if (replicas->env->hooks.remote != NULL && now->leader_epoch != before->partitions[i]->leader_epoch)
+            replicas->env->hooks.remote->note_election(partition);
         if (!has_replica(replicas, now) && partition_save_log(partition, true) != PST_OK) {
             partition_unref(partition);
             continue; /* the replica stays idle, and the next start renames its folder to -stray */
@@ -786,15 +793,6 @@ static void reconfigure_waiting_topics(struct replica_manager *replicas, const s
     hashmap_free(changed);
 }
 
-static void delete_objects_of_topics(struct tier *tier, const struct metadata_delta *delta)
-{
-    for (unsigned i = 0; i < delta->topic_count; i++) {
-        if (delta->topics[i].after == NULL)
-            tier_delete_topic(tier, delta->topics[i].before);
-    }
-    tier_save_deleted_topics(tier);
-}
-
 static void topic_metadata_changed(void *arg, const struct metadata_image *image,
                                    const struct metadata_delta *delta)
 {
@@ -802,8 +800,8 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
     unsigned dropped = 0;
     unsigned added = 0;
 
-    if (replicas->env->tier != NULL)
-        delete_objects_of_topics(replicas->env->tier, delta);
+    if (replicas->env->hooks.remote != NULL)
+        replicas->env->hooks.remote->note_deleted_topics(replicas->env, delta);
     for (unsigned i = 0; i < delta->topic_count; i++) {
         const struct metadata_topic_change *change = &delta->topics[i];
 

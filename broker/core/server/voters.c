@@ -1,9 +1,9 @@
 #include "broker/core/server/voters.h"
 
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/options/options.h"
 #include "broker/core/peers/peers.h"
 #include "broker/core/request/env.h"
-#include "broker/services/controller/supervisor.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -144,7 +144,7 @@ void voters_watch(const struct api_env *api, struct voters *voters)
     int64_t now_us = clock_monotonic_us(api->clock);
     struct voters_request *request;
 
-    if (supervisor_log_is_removed())
+    if (api->hooks.is_controller_log_removed != NULL && api->hooks.is_controller_log_removed())
         keep_metadata_copy(api, voters);
     if (voters->is_asking || (voters->has_own_caught_up && now_us - voters->counted_us < WATCH_INTERVAL_US))
         return;

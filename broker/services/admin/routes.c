@@ -10,7 +10,6 @@
 #include "broker/services/admin/rest/api_cluster.h"
 #include "broker/services/admin/rest/api_connections.h"
 #include "broker/services/admin/rest/api_errors.h"
-#include "broker/services/admin/rest/api_find.h"
 #include "broker/services/admin/rest/api_groups.h"
 #include "broker/services/admin/rest/api_openapi.h"
 #include "broker/services/admin/rest/api_overview.h"
@@ -23,10 +22,6 @@
 #include "broker/services/admin/rest/api_topic_rates.h"
 #include "broker/services/admin/rest/api_topics.h"
 #include "broker/services/admin/rest/api_transactions.h"
-#include "broker/services/queue/api_acknowledge.h"
-#include "broker/services/queue/api_dead_letters.h"
-#include "broker/services/queue/api_receive.h"
-#include "broker/services/queue/api_scheduled.h"
 
 static const struct http_route routes[] = {
     {HTTP_GET, "/health", HTTP_ON_THREAD, HTTP_FOR_ALL, handle_get_health, NULL, HTTP_NO_RECORDS},
@@ -71,15 +66,6 @@ static const struct http_route routes[] = {
      "from, until, partition, key, value, header, match, path, equals, limit, max_bytes, follow, isolation, "
      "where, fields, key_format, value_format, export",
      HTTP_READS_RECORDS},
-    {HTTP_GET, "/api/v1/topics/{}/find", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_get_find,
-     "key, header, value, partition, from, limit, max_bytes, isolation, fields, key_format, value_format",
-     HTTP_READS_RECORDS},
-    {HTTP_GET, "/api/v1/topics/{}/scheduled", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_get_scheduled,
-     "id, partition, offset, from, limit", HTTP_READS_RECORDS},
-    {HTTP_POST, "/api/v1/topics/{}/scheduled/cancel", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_cancel_scheduled,
-     "", HTTP_WRITES_RECORDS},
-    {HTTP_POST, "/api/v1/topics/{}/scheduled/reschedule", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_reschedule,
-     "", HTTP_WRITES_RECORDS},
     {HTTP_POST, "/api/v1/topics/{}/records", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_post_record, "",
      HTTP_WRITES_RECORDS},
     {HTTP_DELETE, "/api/v1/topics/{}/records", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_topic_records,
@@ -108,24 +94,10 @@ static const struct http_route routes[] = {
      HTTP_NO_RECORDS},
     {HTTP_PATCH, "/api/v1/settings", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_patch_broker_settings, "",
      HTTP_NO_RECORDS},
-    {HTTP_GET, "/api/v1/topics/{}/dead-letters", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_get_dead_letters,
-     "topic, share_group, progress_group, limit", HTTP_READS_RECORDS},
-    {HTTP_POST, "/api/v1/topics/{}/redrive", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_post_redrive, "",
-     HTTP_WRITES_RECORDS},
     {HTTP_GET, "/api/v1/topics/{}/rates", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_topic_rates, "minutes",
      HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/groups/{}/delivery", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_share_delivery,
      "name", HTTP_NO_RECORDS},
-    {HTTP_POST, "/api/v1/groups/{}/receive", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_receive_jobs, "name",
-     HTTP_READS_RECORDS},
-    {HTTP_POST, "/api/v1/groups/{}/accept", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_accept_jobs, "name",
-     HTTP_NO_RECORDS},
-    {HTTP_POST, "/api/v1/groups/{}/release", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_release_jobs, "name",
-     HTTP_NO_RECORDS},
-    {HTTP_POST, "/api/v1/groups/{}/reject", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_reject_jobs, "name",
-     HTTP_NO_RECORDS},
-    {HTTP_POST, "/api/v1/groups/{}/extend", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_extend_jobs, "name",
-     HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/users", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_users, "find, limit, after",
      HTTP_NO_RECORDS},
     {HTTP_POST, "/api/v1/users", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_post_user, "", HTTP_NO_RECORDS},

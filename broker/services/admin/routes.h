@@ -1,4 +1,4 @@
-/* The routing table of the HTTP server. */
+/* The routes of health, metrics, the console and most of the JSON API. */
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_ROUTES_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_ROUTES_H
 

@@ -241,12 +241,16 @@ enum pst_status start_apply_run(struct start_apply *apply, struct socket_server 
     return PST_INVALID;
 }
 
+void start_apply_stop(struct start_apply *apply)
+{
+    apply->is_stopping = true;
+    ticker_stop(&apply->ticker);
+}
+
 void start_apply_free(struct start_apply *apply)
 {
     if (apply == NULL)
         return;
-    apply->is_stopping = true;
-    ticker_stop(&apply->ticker);
     apply_items_free(&apply->file);
     apply_items_free(&apply->list);
     apply_items_free(&apply->restrictions);

@@ -8,7 +8,7 @@ struct broker_options;
 struct socket_server;
 struct start_apply;
 
-/* Reads the file and the list.  *ret stays NULL if neither option is set; the other functions accept that.
+/* Reads the file and the list.  *ret stays NULL if neither option is set.
  * The caller frees *ret even after a failure, which is explained in `messages`. */
 MUST_CHECK enum pst_status start_apply_new(const struct broker_options *options, struct start_apply **ret,
                                            struct buf *messages);
@@ -18,6 +18,7 @@ MUST_CHECK enum pst_status start_apply_new(const struct broker_options *options,
 MUST_CHECK enum pst_status start_apply_run(struct start_apply *apply, struct socket_server *network,
                                            struct buf *messages);
 /* Waits for a request in progress, so the loops must still run. */
+void start_apply_stop(struct start_apply *apply);
 void start_apply_free(struct start_apply *apply);
 
 #endif

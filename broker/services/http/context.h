@@ -1,4 +1,4 @@
-/* The parts of a running broker that HTTP handlers use. broker.c fills them in. */
+/* The parts of a running broker that HTTP handlers use. The admin service owns the struct. */
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_CONTEXT_H
 #define PENSTOCK_BROKER_SERVICES_HTTP_CONTEXT_H
 

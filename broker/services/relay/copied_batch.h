@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_RELAY_COPIED_BATCH_H
 #define PENSTOCK_BROKER_SERVICES_RELAY_COPIED_BATCH_H
 
-#include "broker/services/relay/copy_position.h"
+#include "broker/core/replication/copy_position.h"
 #include "broker/services/relay/outgoing.h"
 #include "broker/services/relay/task.h"
 

@@ -1,12 +1,12 @@
 /* The thread, and the choice of its tasks from the metadata. */
 #include "broker/services/relay/relay.h"
 
+#include "broker/core/metadata/configs/relay_links.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/services/relay/copy.h"
 #include "broker/services/relay/delivery.h"
-#include "broker/services/relay/links.h"
 #include "broker/services/relay/problems.h"
 #include "broker/services/relay/query.h"
 #include "broker/services/relay/room.h"
@@ -595,14 +595,18 @@ void relay_stop(struct relay *relay)
     pthread_join(relay->thread, NULL);
 }
 
+void relay_drain(struct relay *relay)
+{
+    if (relay->context.mailbox != NULL)
+        mailbox_deliver(relay->context.mailbox);
+}
+
 void relay_free(struct relay *relay)
 {
     if (relay == NULL)
         return;
-    if (relay->context.mailbox != NULL) {
-        mailbox_deliver(relay->context.mailbox); /* frees the tasks that had mail or an operation */
-        mailbox_free(relay->context.mailbox, NULL);
-    }
+    relay_drain(relay);
+    mailbox_free(relay->context.mailbox, NULL);
     metadata_release(relay->newest);
     metadata_release(relay->plan.before);
     relay_room_free(&relay->room);

@@ -5,6 +5,7 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/replication/internal_producer.h"
+#include "broker/core/service/service.h"
 #include "common/meter/durations.h"
 
 struct authorizer;
@@ -20,7 +21,10 @@ struct relay *relay_new(const struct internal_producer *env, const struct log_en
 void relay_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
 /* Ends the thread, which releases its partitions. Accepts NULL. */
 void relay_stop(struct relay *relay);
-/* Call it after relay_stop, once the peers have stopped and no ack is pending. Accepts NULL. */
+/* Frees the tasks that had mail or an operation. Call it after relay_stop, once the peers have stopped and no
+ * ack is pending. */
+void relay_drain(struct relay *relay);
+/* Includes relay_drain. Accepts NULL. */
 void relay_free(struct relay *relay);
 
 /* The state of a topic, summed over the partitions that this broker leads. */
@@ -49,5 +53,11 @@ MUST_CHECK bool relay_ask(struct relay *relay, struct relay_query *query);
 void relay_status_add(struct relay_status *sum, const struct relay_status *part);
 /* Returns the time from when records were due until their target had them. Any thread. */
 const struct durations *relay_lateness(const struct relay *relay);
+
+/* Returns the relay of a broker that has started. */
+static inline struct relay *relay_of(const struct api_env *api)
+{
+    return service_state(api, "relay");
+}
 
 #endif

@@ -7,7 +7,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_RELAY_ROOM_H
 #define PENSTOCK_BROKER_SERVICES_RELAY_ROOM_H
 
-#include "broker/services/relay/links.h"
+#include "broker/core/metadata/configs/relay_links.h"
 
 /* A user may have one task for so much memory. The task takes about 3 KB of it. */
 #define ROOM_BYTES_PER_TASK (32u << 10)

@@ -1,6 +1,7 @@
 #include "broker/services/schemas/schema_gate.h"
 
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/peers/in_cluster.h"
@@ -157,7 +158,7 @@ static enum pst_status validate_schema_id(struct validation *validation, enum re
     if (validation->is_current)
         return PST_INVALID;
     schema_state_release(validation->state);
-    if (schema_store_read(api->schema_store, clock_monotonic_us(api->clock), &validation->state) !=
+    if (schema_store_read(schema_store_of(api), clock_monotonic_us(api->clock), &validation->state) !=
         KAFKA_NONE)
         return PST_AGAIN;
     validation->is_current = true;
@@ -266,7 +267,7 @@ static void append_if_ids_are_valid(const struct api_env *api, struct partition 
                                     struct log_append *append)
 {
     struct validation validation = {
-        .api = api, .topic = partition_topic(partition), .state = schema_store_recent(api->schema_store)};
+        .api = api, .topic = partition_topic(partition), .state = schema_store_recent(schema_store_of(api))};
     enum pst_status status = validate_for_topic_and_targets(&validation, append);
 
     schema_state_release(validation.state);
@@ -298,7 +299,7 @@ void schema_gate_append(const struct api_env *api, const struct principal *sende
         append->budget->is_exceeded = true;
         append->outcome = APPEND_BLOCKS;
     } else if (str_equal_text(partition_topic(partition), SCHEMAS_TOPIC)) {
-        schema_log_accept(&api->schema_store->log, partition, append);
+        schema_log_accept(&schema_store_of(api)->log, partition, append);
     } else if (is_own_write_of_broker(api, sender, append)) {
         partition_append_blocking(partition, append);
     } else {

@@ -5,6 +5,7 @@
 #include "broker/services/schemas/schema_wait.h"
 #include "broker/services/tier/remote/keys.h"
 #include "broker/services/tier/tier.h"
+#include "broker/services/tier/tier_service.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -125,7 +126,7 @@ void schema_last_id_await_files(const struct schema_last_id *last)
 /* A restore skips ids with a record in the topic, but the topic may have been newer than the backup. */
 static int32_t count_ids_before_restore(const struct api_env *api)
 {
-    int64_t restores = api->tier == NULL ? 0 : tier_generation(api->tier) - TIER_FIRST_GENERATION;
+    int64_t restores = tier_of(api) == NULL ? 0 : tier_generation(tier_of(api)) - TIER_FIRST_GENERATION;
 
     return schema_ids_to_skip(restores);
 }

@@ -6,11 +6,11 @@
 #ifndef PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_STATE_H
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_STATE_H
 
+#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/services/schemas/schema_version.h"
 #include "common/minmax.h"
 #include "common/persistent_map.h"
 
-#define SCHEMAS_TOPIC      "_schemas"
 #define SKIPPED_SCHEMA_IDS 100000
 
 /* Returns how many ids to leave unused after so many restores, each of which may have lost the newest

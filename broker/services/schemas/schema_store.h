@@ -4,6 +4,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_STORE_H
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_STORE_H
 
+#include "broker/core/service/service.h"
 #include "broker/services/schemas/schema_last_id.h"
 #include "broker/services/schemas/schema_log.h"
 #include "protocol/error_codes.h"
@@ -46,5 +47,11 @@ MUST_CHECK bool schema_store_begin_change(struct schema_store *store);
  * trips, so a series of them would otherwise always beat the other brokers. */
 int64_t schema_store_yield_us(const struct schema_store *store);
 void schema_store_end_change(struct schema_store *store);
+
+/* Returns the broker's copy. */
+static inline struct schema_store *schema_store_of(const struct api_env *api)
+{
+    return service_state(api, "schemas");
+}
 
 #endif

@@ -2,6 +2,8 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/services/tier/remote/chunk_cache.h"
+#include "broker/services/tier/remote/remote_fetch.h"
+#include "broker/services/tier/remote/remote_time.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
@@ -101,6 +103,16 @@ static int32_t stored_leader_epoch(struct metadata *metadata, const struct parti
     return epoch;
 }
 
+static const struct remote_source tier_source = {
+    .fetch = remote_fetch,
+    .skip_expired = remote_skip_expired,
+    .find_time = remote_find_time,
+    .find_max_time = remote_find_max_time,
+    .find_object = remote_log_find,
+    .fetch_tail = tier_fetch_tail,
+    .release = remote_log_free,
+};
+
 bool tier_attach(struct tier *tier, struct partition *partition)
 {
     struct tier_key prefix = tier_partition_prefix(tier->env.cluster_id, partition_topic(partition),
@@ -119,6 +131,7 @@ bool tier_attach(struct tier *tier, struct partition *partition)
     task->listed_epoch = -1;
     task->opened_epoch = stored_leader_epoch(tier->env.metadata, partition);
     tier_begin_watching(task);
+    partition->remote_source = &tier_source;
     partition->remote = &task->remote;
     return true;
 }

@@ -5,6 +5,7 @@
 #define PENSTOCK_BROKER_SERVICES_TIER_TIER_H
 
 #include "broker/core/log/files/tier_object.h"
+#include "broker/core/log/upload/remote_source.h"
 #include "broker/services/tier/tier_status.h"
 #include "common/buf.h"
 #include "common/os/workers.h"
@@ -69,23 +70,6 @@ bool tier_upload_all(struct tier *tier, int64_t deadline_us);
 void tier_lower_priority(void);
 
 /* ---- for followers ---- */
-
-/* The owner embeds it, and keeps it and the partition alive until done() has begun. */
-struct tail_request {
-    /* in */
-    struct partition *partition;
-    int64_t next_offset; /* the offset after the object's last one */
-    int32_t last_epoch;  /* the leader epoch of that last offset */
-    /* Runs on a thread of the tier, where it may wait for a disk. After tier_stop it runs on the caller's,
-     * with PST_CLOSED. It may free the request. */
-    void (*done)(struct tail_request *request);
-    /* out */
-    enum pst_status status; /* PST_NOT_FOUND: there is no such object; failures are logged */
-    struct tier_object object;
-    struct buf tail; /* the encoded tail; the owner frees it, whatever the status */
-    /* private */
-    struct worker_job job;
-};
 
 /* Finds the object and downloads its tail. The partition must have a struct remote_log. Never blocks. */
 void tier_fetch_tail(struct tail_request *request);

@@ -5,7 +5,6 @@
 #include "broker/core/peers/peers.h"
 #include "broker/core/replication/fetcher.h"
 #include "broker/core/replication/limits.h"
-#include "broker/services/tier/tier.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -78,11 +77,6 @@ void partition_restart_from_tail(struct partition *partition, const struct follo
     (void)leader_start;
     (void)tail;
     fail_msg("%s has no store", partition->topic);
-}
-
-void tier_fetch_tail(struct tail_request *request)
-{
-    fail_msg("%s has no store", request->partition->topic);
 }
 
 /* ---- stub connections to the leader ---- */

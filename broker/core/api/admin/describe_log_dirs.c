@@ -10,7 +10,7 @@
 #include "broker/core/request/call.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/health.h"
-#include "broker/core/request/store_health.h"
+#include "broker/core/service/store_health.h"
 #include "common/array.h"
 #include "protocol/error_codes.h"
 
@@ -175,7 +175,7 @@ static bool fill_store_health(const struct call *call, struct describe_log_dirs_
     struct store_health store;
 
     store_health_read(call->env, &store);
-    response->has_backup = call->env->backup != NULL;
+    response->has_backup = store.has_backup;
     response->backup_age_ms = store.backup_age_ms;
     response->store_problems = arena_array(call->arena, STORE_CHECK_COUNT, sizeof *response->store_problems);
     if (response->store_problems == NULL)

@@ -367,7 +367,8 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
                              "A topic with penstock.deliver.to cannot be tiered, because due records must "
                              "not wait for the store. Set remote.storage.enable on its target instead.");
     if (is_changed[EXTRA_TOPIC_DELIVER_TO] && change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 &&
-        changes->call->env->tier != NULL && has_records_only_in_store(changes->call->env, resource->name))
+        changes->call->env->hooks.remote != NULL &&
+        has_records_only_in_store(changes->call->env, resource->name))
         return refuse_extras(resource, KAFKA_INVALID_CONFIG,
                              "Some records of this topic are only in the object store, and cannot be "
                              "delivered from there. Set penstock.deliver.to on a new topic, or delete those "

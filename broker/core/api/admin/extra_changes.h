@@ -6,9 +6,9 @@
 #define PENSTOCK_BROKER_CORE_API_ADMIN_EXTRA_CHANGES_H
 
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/relay_links.h"
 #include "broker/core/metadata/extra_room.h"
 #include "broker/core/request/call.h"
-#include "broker/services/relay/links.h"
 
 /* The changes of one topic or group. */
 struct extra_change {

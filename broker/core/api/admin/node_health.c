@@ -6,7 +6,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/health.h"
-#include "broker/services/controller/supervisor.h"
+#include "broker/core/service/service.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -16,8 +16,7 @@
 #define NODE_DETAIL_BYTES 2048
 #define FREE_INODES_MIN   8 /* what a new partition needs */
 
-PRINTF_LIKE(3, 4)
-static void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
+void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
 {
     char text[NODE_DETAIL_BYTES];
     const char *kept;
@@ -60,9 +59,10 @@ void node_health_read(const struct api_env *api, struct node_health *health)
         node_problem_add(health, CHECK_PARTITION_LOST,
                          "partitions without a folder at the start: %u, such as %s",
                          api->health->lost_partitions, api->health->first_lost_partition);
-    if (supervisor_log_is_removed())
-        node_problem_add(health, CHECK_CONTROLLER_LOG_REMOVED,
-                         "another program has removed the log of the running controller");
+    FOR_EACH_SERVICE (row, service_rows(api)) {
+        if (row->service->node_health != NULL)
+            row->service->node_health(api, health);
+    }
     if (!metadata_is_standalone(api->metadata))
         return;
     if (metadata_is_offline(api->metadata))

@@ -18,4 +18,8 @@ struct node_health {
 
 void node_health_read(const struct api_env *api, struct node_health *health);
 
+/* Keeps the first detail of each check. */
+void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+
 #endif

@@ -1,13 +1,10 @@
 /* ListOffsets. The earliest and latest offsets are served on the loop; searches by timestamp run in steps on
  * a user worker. */
-#include "broker/core/api/data/find_offsets.h"
-#include "broker/core/api/data/scheduled_records.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/chunk_wait.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/handlers.h"
-#include "broker/services/relay/relay.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 #include "protocol/offset_times.h"
@@ -113,24 +110,6 @@ static enum kafka_error list_old_style(struct call *call, struct partition *part
     return KAFKA_NONE;
 }
 
-/* Describe is enough for these values, as it is for the offsets. */
-static void fill_delivery_state(const struct call *call, const struct partition *partition,
-                                struct list_offsets_response_partition_response *ret)
-{
-    int64_t now_ms = clock_wall_ms(call->env->clock);
-    struct relay_status status;
-
-    if (!relay_delivery_status(call->env->relay, &partition->topic_id, partition->index, &status))
-        return;
-    ret->waiting = status.waiting;
-    ret->delivered = status.moved;
-    ret->next_due_ms = status.next_due_ms == INT64_MAX ? -1 : status.next_due_ms;
-    ret->lateness_ms = status.lateness_ms;
-    ret->overdue_ms = status.next_due_ms < now_ms ? now_ms - status.next_due_ms : 0;
-    if (status.problem != NULL)
-        ret->delivery_problem = str_of(status.problem);
-}
-
 static void fill_partition_offset(struct call *call, const struct list_offsets_request *request,
                                   const struct list_offsets_request_topic *topic, int32_t index,
                                   bool repeated, struct list_offsets_response_partition_response *ret)
@@ -156,8 +135,9 @@ static void fill_partition_offset(struct call *call, const struct list_offsets_r
         ret->error_code = KAFKA_NONE;
     if (ret->error_code == KAFKA_NONE)
         ret->error_code = find_partition_offset(partition, want->timestamp, request, ret);
-    if (ret->error_code == KAFKA_NONE && request->wants_delivery)
-        fill_delivery_state(call, partition, ret);
+    if (ret->error_code == KAFKA_NONE && request->wants_delivery &&
+        call->env->hooks.describe_delivery != NULL)
+        call->env->hooks.describe_delivery(call, partition, ret);
     if (ret->error_code == KAFKA_NONE && call->version == 0)
         ret->error_code = list_old_style(call, partition, want, ret);
     if (ret->error_code == KAFKA_OFFSET_NOT_AVAILABLE && call->version < 5) /* older clients do not know it */
@@ -324,14 +304,23 @@ static bool begin_offset_listing(struct call *call)
     return listing->response.topics != NULL;
 }
 
+/* Without the service no topic has the setting that the request needs, so the error is the same. */
+static void pass_to_service(struct call *call, void (*hook)(struct call *call))
+{
+    if (hook == NULL)
+        call_refuse(call, KAFKA_INVALID_CONFIG);
+    else
+        call_on_user_worker(call, hook);
+}
+
 void api_handle_list_offsets(struct call *call)
 {
     const struct list_offsets_request *request = call->request;
 
     if (request->scheduled_mode != 0)
-        call_on_user_worker(call, scheduled_records_respond);
+        pass_to_service(call, call->env->hooks.list_scheduled);
     else if (request->find_field.length > 0)
-        call_on_user_worker(call, find_offsets_respond);
+        pass_to_service(call, call->env->hooks.find_offsets);
     else if (!begin_offset_listing(call))
         call_fail(call, "out of memory");
     else if (needs_disk(request) || request->wants_delivery)

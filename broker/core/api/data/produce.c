@@ -19,7 +19,6 @@
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/session.h"
 #include "broker/core/request/user_memory.h"
-#include "broker/services/schemas/schema_gate.h"
 #include "common/bug.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -169,8 +168,9 @@ static bool append_first_delayed(struct produce *produce, struct check_budget *b
     struct produce_delayed *d = produce->delayed;
 
     d->append.budget = budget;
-    if (d->partition->has_schema_checks)
-        schema_gate_append(produce->call->env, produce->call->principal, d->partition, &d->append);
+    if (d->partition->has_append_check)
+        produce->call->env->hooks.checked_append(produce->call->env, produce->call->principal, d->partition,
+                                                 &d->append);
     else
         partition_append_blocking(d->partition, &d->append);
     if (d->append.outcome == APPEND_BLOCKS)

@@ -32,7 +32,7 @@ static void append_group(struct produce_round *round, struct batch_group *group)
     if (count == 0)
         return;
     group->count = 0;
-    round->deferred |= atomic_load_explicit(&group->partition->has_schema_checks, memory_order_relaxed);
+    round->deferred |= atomic_load_explicit(&group->partition->has_append_check, memory_order_relaxed);
     if (!round->deferred)
         partition_append(group->partition, group->appends, count);
     for (unsigned i = 0; i < count; i++) {

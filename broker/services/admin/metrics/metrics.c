@@ -9,16 +9,15 @@
 #include "broker/core/request/request_errors.h"
 #include "broker/core/request/session.h"
 #include "broker/core/server/socket_server.h"
+#include "broker/core/service/service.h"
 #include "broker/core/txn/txn_snapshot.h"
 #include "broker/services/admin/metrics/metrics_dirs.h"
 #include "broker/services/admin/metrics/metrics_groups.h"
 #include "broker/services/admin/metrics/metrics_leaders.h"
 #include "broker/services/admin/metrics/metrics_partitions.h"
 #include "broker/services/admin/metrics/metrics_quorum.h"
-#include "broker/services/admin/metrics/metrics_relay.h"
 #include "broker/services/admin/metrics/metrics_replicas.h"
 #include "broker/services/admin/metrics/metrics_shares.h"
-#include "broker/services/admin/metrics/metrics_store.h"
 #include "broker/services/admin/search/search.h"
 #include "broker/services/admin/stats/health_checks.h"
 #include "broker/services/admin/stats/series.h"
@@ -286,7 +285,6 @@ static void write_blocking_metrics(const struct admin *admin, struct buf *to)
     struct lag_snapshot *groups = lag_snapshot_new(admin->api);
 
     metrics_write_replicas(admin->api, to);
-    metrics_write_relay(admin->api, to);
     if (groups != NULL)
         metrics_write_groups(groups, to);
     metrics_write_shares(admin->api->shares, to);
@@ -314,7 +312,10 @@ void handle_get_metrics(struct http_call *call)
         metrics_write_topics(partitions, to);
         metrics_write_partitions(partitions, to);
     }
-    metrics_write_store(admin->api, to);
+    FOR_EACH_SERVICE (row, service_rows(admin->api)) {
+        if (row->service->metrics != NULL)
+            row->service->metrics(admin->api, to);
+    }
     metrics_write_quorum(admin->api, to);
     metrics_write_health(admin->api, call->series, to);
     if (!call->health->has_stalled_dir)

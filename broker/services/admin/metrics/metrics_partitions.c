@@ -5,7 +5,7 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
-#include "broker/core/request/store_health.h"
+#include "broker/core/service/store_health.h"
 #include "broker/services/http/context.h"
 #include "common/text/prometheus.h"
 
@@ -190,7 +190,7 @@ static void write_topic_family(const struct partition_snapshot *snapshot, struct
 
 static void write_bucket_sizes(const struct partition_snapshot *snapshot, struct buf *to)
 {
-    bool has_store = snapshot->admin->api->tier != NULL;
+    bool has_store = snapshot->admin->api->hooks.remote != NULL;
 
     metric_family(to, "penstock_topic_remote_bytes", "gauge",
                   "Size of the segments in the object store, for the partitions that this broker leads.");

@@ -4,7 +4,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/request/env.h"
-#include "broker/core/request/store_health.h"
+#include "broker/core/service/store_health.h"
 #include "broker/services/admin/rest/api_overview.h"
 #include "broker/services/admin/stats/topic_facts.h"
 #include "broker/services/http/api_read.h"
@@ -114,8 +114,8 @@ static void put_store_health(struct http_call *call)
     json_put_number(to, "backlog_bytes", store.sizes.backlog_bytes);
     json_put_number(to, "backlog_ms", store.backlog_ms);
     json_put_number(to, "cache_bytes", store.cache_bytes);
-    json_put_bool(to, "backup", api->backup != NULL);
-    json_put_known(to, "backup_age_ms", api->backup != NULL ? store.backup_age_ms : -1);
+    json_put_bool(to, "backup", store.has_backup);
+    json_put_known(to, "backup_age_ms", store.has_backup ? store.backup_age_ms : -1);
     json_open(to, "problems", '[');
     for (unsigned i = 0; i < STORE_CHECK_COUNT; i++) {
         if (store.checks[i].fails)

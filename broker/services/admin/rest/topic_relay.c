@@ -48,7 +48,7 @@ void topic_relay_put(const struct api_env *env, const struct principal *user,
                      const struct metadata_topic *topic, struct buf *to)
 {
     unsigned count;
-    struct relay_status *statuses = relay_statuses(env->relay, &topic->id, &count);
+    struct relay_status *statuses = relay_statuses(relay_of(env), &topic->id, &count);
     struct delivery_state state;
 
     if (in_cluster(env->peers))

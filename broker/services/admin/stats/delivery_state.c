@@ -37,7 +37,7 @@ static void add_local_delivery(struct delivery_survey *survey, int32_t index)
 {
     struct relay_status status;
 
-    if (relay_delivery_status(survey->api->relay, &survey->topic->id, index, &status))
+    if (relay_delivery_status(relay_of(survey->api), &survey->topic->id, index, &status))
         add_reported_partition(survey, &status, str_of(status.problem));
     else
         snprintf(survey->missing, sizeof survey->missing, "partition %d is starting; try again", (int)index);

@@ -10,7 +10,7 @@
 #include "broker/core/request/env.h"
 #include "broker/core/request/health.h"
 #include "broker/core/request/peer_calls.h"
-#include "broker/core/request/store_health.h"
+#include "broker/core/service/store_health.h"
 #include "broker/services/admin/stats/series.h"
 #include "common/text/prometheus.h"
 #include "protocol/api.h"

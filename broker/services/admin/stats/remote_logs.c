@@ -154,7 +154,7 @@ static bool read_own_bucket_sizes(const struct api_env *api, struct arena *arena
             partition_table_find(api->partition_table, metadata_topic_name(topic), i, &partition) == PST_OK) {
             remote->bucket[i] = bucket_sizes_of(api, partition);
             partition_unref(partition);
-        } else if (api->tier != NULL) {
+        } else if (api->hooks.remote != NULL) {
             remote->bucket[i] = (struct bucket_sizes){-1, -1};
         }
     }

@@ -7,7 +7,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_REMOTE_LOGS_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_STATS_REMOTE_LOGS_H
 
-#include "broker/core/request/store_health.h"
+#include "broker/core/service/store_health.h"
 #include "broker/services/admin/stats/topic_facts.h"
 #include "common/arena.h"
 

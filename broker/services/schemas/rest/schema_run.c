@@ -267,7 +267,7 @@ static bool pause_for_schema_retry(const struct schema_call *call, enum kafka_er
 
 static void run_on_current_schemas(struct schema_call *call, const struct schema_operation *operation)
 {
-    struct schema_attempt attempt = {call, operation, .store = env_of_schema_call(call)->schema_store};
+    struct schema_attempt attempt = {call, operation, .store = schema_store_of(env_of_schema_call(call))};
     int64_t since_us = call->begun_us;
 
     while (!attempt_schema_operation(&attempt, since_us) && attempt.store_error != KAFKA_NONE) {
@@ -304,7 +304,7 @@ bool schema_run_from_memory(struct schema_call *call, const struct schema_operat
     if ((operation->flags & BY_ID) == 0 || schema_flag(call, "fetchMaxId"))
         return false;
     is_found =
-        run_on_schema_state(call, operation, schema_store_recent(env_of_schema_call(call)->schema_store));
+        run_on_schema_state(call, operation, schema_store_recent(schema_store_of(env_of_schema_call(call))));
     end_schema_run(call);
     return is_found;
 }

@@ -8,6 +8,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_TIER_REMOTE_CHUNK_CACHE_H
 #define PENSTOCK_BROKER_SERVICES_TIER_REMOTE_CHUNK_CACHE_H
 
+#include "broker/core/log/upload/remote_source.h"
 #include "broker/services/tier/remote/catalog.h"
 #include "broker/services/tier/remote/object_part.h"
 
@@ -45,15 +46,6 @@ struct chunk_cache_status {
 void chunk_cache_status(struct chunk_cache *cache, struct chunk_cache_status *ret);
 
 /* ---- reading ---- */
-
-/* The remote part of a log, at the time of a read. */
-struct remote_range {
-    struct remote_log *log;
-    struct uuid topic_id;
-    int32_t partition;
-    int64_t start;
-    int64_t end; /* the local start */
-};
 
 enum part_need {
     PART_NOW,

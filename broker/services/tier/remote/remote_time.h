@@ -8,12 +8,6 @@
 
 #include "broker/services/tier/remote/chunk_cache.h"
 
-struct timed_record {
-    int64_t offset;
-    int64_t timestamp_ms;
-    int32_t leader_epoch;
-};
-
 /* Finds the first record at or after this time. It may lie beyond the range, as the end of an object may. */
 MUST_CHECK enum pst_status remote_find_time(const struct remote_range *range, int64_t timestamp_ms,
                                             struct timed_record *ret);

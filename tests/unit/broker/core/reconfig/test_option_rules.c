@@ -1,6 +1,7 @@
 /* Rules across options: contradictions, listener protocols, and Kafka settings that must not be ignored. */
 #include "broker/core/options/listeners.h"
 #include "broker/core/reconfig/option_rules.h"
+#include "broker/services.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,7 +30,7 @@ static enum pst_status check(const char *lines, char *ret_output, size_t room)
     assert_int_equal(options_init(&options), PST_OK);
     status = options_load(&options, path, &messages);
     if (status == PST_OK)
-        status = options_check(&options, &messages);
+        status = node_check_options(&options, &messages);
     snprintf(ret_output, room, "%.*s", STR_FORMAT(buf_view(&messages)));
     options_free(&options);
     buf_free(&messages);

@@ -1,5 +1,5 @@
 /* Compares the searches among links with the transitive closure, on random links. */
-#include "broker/services/relay/links.h"
+#include "broker/core/metadata/configs/relay_links.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* The position of a copy, which is kept in the producer state of the derived partition (README.md).
  * Thread: any. */
-#ifndef PENSTOCK_BROKER_SERVICES_RELAY_COPY_POSITION_H
-#define PENSTOCK_BROKER_SERVICES_RELAY_COPY_POSITION_H
+#ifndef PENSTOCK_BROKER_CORE_REPLICATION_COPY_POSITION_H
+#define PENSTOCK_BROKER_CORE_REPLICATION_COPY_POSITION_H
 
 #include "broker/core/partition/partition_log.h"
 #include "protocol/record_batch_builder.h"

@@ -1,4 +1,4 @@
-#include "broker/services/relay/copy_position.h"
+#include "broker/core/replication/copy_position.h"
 
 #include <stdlib.h>
 

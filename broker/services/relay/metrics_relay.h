@@ -1,6 +1,6 @@
 /* Metrics about delayed delivery and derived topics, for the partitions that this broker leads. */
-#ifndef PENSTOCK_BROKER_SERVICES_ADMIN_METRICS_METRICS_RELAY_H
-#define PENSTOCK_BROKER_SERVICES_ADMIN_METRICS_METRICS_RELAY_H
+#ifndef PENSTOCK_BROKER_SERVICES_RELAY_METRICS_RELAY_H
+#define PENSTOCK_BROKER_SERVICES_RELAY_METRICS_RELAY_H
 
 #include "broker/core/request/env.h"
 #include "common/buf.h"

@@ -1,7 +1,7 @@
 /* Finds records by key or header below the local start. Objects have no key index, so this reads all records.
  */
-#ifndef PENSTOCK_BROKER_CORE_API_DATA_REMOTE_LOOKUP_H
-#define PENSTOCK_BROKER_CORE_API_DATA_REMOTE_LOOKUP_H
+#ifndef PENSTOCK_BROKER_SERVICES_LOOKUP_REMOTE_LOOKUP_H
+#define PENSTOCK_BROKER_SERVICES_LOOKUP_REMOTE_LOOKUP_H
 
 #include "broker/core/log/lookup/lookup.h"
 #include "broker/core/partition/partition.h"

@@ -1,5 +1,5 @@
 /* The response has ids and keys, so the request needs Read on the topic, and not only Describe. */
-#include "broker/core/api/data/scheduled_records.h"
+#include "broker/services/relay/scheduled_records.h"
 
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/partition/partition_log.h"
@@ -114,8 +114,26 @@ void scheduled_records_respond(struct call *call)
     memcpy(query->cursor, request->scheduled_cursor, sizeof query->cursor);
     call->state = query;
     error = find_waiting_partition(call, query);
-    if (error == KAFKA_NONE && !relay_ask(call->env->relay, query))
+    if (error == KAFKA_NONE && !relay_ask(relay_of(call->env), query))
         error = KAFKA_OFFSET_NOT_AVAILABLE;
     if (error != KAFKA_NONE)
         respond_with_scheduled(call, error, -1);
+}
+
+/* Describe is enough for these values, as it is for the offsets. */
+void scheduled_records_describe(const struct call *call, const struct partition *partition,
+                                struct list_offsets_response_partition_response *ret)
+{
+    int64_t now_ms = clock_wall_ms(call->env->clock);
+    struct relay_status status;
+
+    if (!relay_delivery_status(relay_of(call->env), &partition->topic_id, partition->index, &status))
+        return;
+    ret->waiting = status.waiting;
+    ret->delivered = status.moved;
+    ret->next_due_ms = status.next_due_ms == INT64_MAX ? -1 : status.next_due_ms;
+    ret->lateness_ms = status.lateness_ms;
+    ret->overdue_ms = status.next_due_ms < now_ms ? now_ms - status.next_due_ms : 0;
+    if (status.problem != NULL)
+        ret->delivery_problem = str_of(status.problem);
 }

@@ -1,10 +1,9 @@
-#include "broker/services/admin/metrics/metrics_store.h"
+#include "broker/services/tier/metrics_store.h"
 
-#include "broker/core/request/store_health.h"
+#include "broker/core/service/store_health.h"
 #include "common/text/prometheus.h"
 
-/* A negative time gets no sample. */
-static void write_store_age(struct buf *to, const char *name, int64_t ms, const char *help)
+void metrics_write_store_age(struct buf *to, const char *name, int64_t ms, const char *help)
 {
     metric_family(to, name, "gauge", help);
     if (ms < 0)
@@ -50,9 +49,7 @@ void metrics_write_store(const struct api_env *env, struct buf *to)
         metric_label(to, "check", str_of(health_check_name(store.checks[i].check)));
         metric_value(to, store.checks[i].fails);
     }
-    write_store_age(to, "penstock_upload_backlog_seconds", store.is_used ? store.backlog_ms : -1,
-                    "How long the oldest sealed segment has waited for its upload.");
-    write_store_age(to, "penstock_backup_age_seconds", env->backup != NULL ? store.backup_age_ms : -1,
-                    "Age of the oldest record that is not in the bucket; 0 if there is none.");
+    metrics_write_store_age(to, "penstock_upload_backlog_seconds", store.is_used ? store.backlog_ms : -1,
+                            "How long the oldest sealed segment has waited for its upload.");
     write_store_counts(&store, to);
 }

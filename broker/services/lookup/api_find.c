@@ -1,5 +1,5 @@
 /* Asks each partition's leader for the offsets, and then reads those records as a consumer would. */
-#include "broker/services/admin/rest/api_find.h"
+#include "broker/services/lookup/api_find.h"
 
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/options/options.h"

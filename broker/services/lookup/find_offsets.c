@@ -2,15 +2,15 @@
  *
  * The limit and the time apply to the whole request. A partition that the response does not finish has a
  * FindNext below its Offset, and the client continues there. */
-#include "broker/core/api/data/find_offsets.h"
+#include "broker/services/lookup/find_offsets.h"
 
-#include "broker/core/api/data/remote_lookup.h"
 #include "broker/core/log/lookup/lookup.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/partition/chunk_wait.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/lookup.h"
+#include "broker/services/lookup/remote_lookup.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 

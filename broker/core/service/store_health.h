@@ -1,18 +1,12 @@
 /* What this broker knows about the object store, for health, metrics, DescribeLogDirs and the JSON API.
  *
  * Thread: any that may block briefly. No function waits for the store or for a disk. */
-#ifndef PENSTOCK_BROKER_CORE_REQUEST_STORE_HEALTH_H
-#define PENSTOCK_BROKER_CORE_REQUEST_STORE_HEALTH_H
+#ifndef PENSTOCK_BROKER_CORE_SERVICE_STORE_HEALTH_H
+#define PENSTOCK_BROKER_CORE_SERVICE_STORE_HEALTH_H
 
+#include "broker/core/service/remote_storage.h"
+#include "common/buf.h"
 #include "protocol/health_report.h"
-
-struct api_env;
-struct partition;
-
-struct bucket_sizes {
-    int64_t remote_bytes;  /* of the uploaded segments; -1: not known */
-    int64_t backlog_bytes; /* of the sealed segments that wait for their upload; -1: not known */
-};
 
 /* Both sizes are 0 unless this broker leads the partition, so sums over brokers count each object once. */
 struct bucket_sizes bucket_sizes_of(const struct api_env *api, struct partition *partition);
@@ -30,6 +24,7 @@ struct store_check {
 
 struct store_health {
     bool is_used; /* the broker has a store, or a log that needs one */
+    bool has_backup;
     struct bucket_sizes sizes;
     int64_t backlog_ms; /* how long the oldest segment of the backlog has waited */
     int64_t
@@ -43,5 +38,9 @@ struct store_health {
 };
 
 void store_health_read(const struct api_env *api, struct store_health *ret);
+
+/* Keeps the first detail of each check. */
+void store_health_fail(struct store_health *health, enum health_check check, const char *format, ...)
+    PRINTF_LIKE(3, 4);
 
 #endif

@@ -1,4 +1,4 @@
-#include "broker/services/admin/metrics/metrics_relay.h"
+#include "broker/services/relay/metrics_relay.h"
 
 #include "broker/services/relay/relay.h"
 #include "common/text/prometheus.h"
@@ -45,7 +45,7 @@ static void write_relay_sample(const struct relay_family *family, const struct r
 void metrics_write_relay(const struct api_env *env, struct buf *to)
 {
     unsigned count;
-    struct relay_status *statuses = relay_statuses(env->relay, NULL, &count);
+    struct relay_status *statuses = relay_statuses(relay_of(env), NULL, &count);
     int64_t now_ms = clock_wall_ms(env->clock);
     struct duration_sums lateness = {0};
 
@@ -59,7 +59,7 @@ void metrics_write_relay(const struct api_env *env, struct buf *to)
     free(statuses);
     metric_family(to, "penstock_delivery_lateness_seconds", "histogram",
                   "Time from when a record was due until its target had it.");
-    duration_sums_add(&lateness, relay_lateness(env->relay));
+    duration_sums_add(&lateness, relay_lateness(relay_of(env)));
     if (lateness.count > 0)
         metric_durations(to, "penstock_delivery_lateness_seconds", NULL, 0, &lateness);
 }

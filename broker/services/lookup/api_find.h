@@ -1,6 +1,6 @@
 /* /api/v1/topics/{}/find: the records with a given key or header, through the topic's index. */
-#ifndef PENSTOCK_BROKER_SERVICES_ADMIN_REST_API_FIND_H
-#define PENSTOCK_BROKER_SERVICES_ADMIN_REST_API_FIND_H
+#ifndef PENSTOCK_BROKER_SERVICES_LOOKUP_API_FIND_H
+#define PENSTOCK_BROKER_SERVICES_LOOKUP_API_FIND_H
 
 struct http_call;
 

@@ -1,4 +1,4 @@
-#include "broker/services/relay/links.h"
+#include "broker/core/metadata/configs/relay_links.h"
 
 #include "common/array.h"
 #include "common/hashmap.h"

@@ -1,6 +1,6 @@
 /* Lookup by key or header: a ListOffsets request with Penstock's tagged field FindField. */
-#ifndef PENSTOCK_BROKER_CORE_API_DATA_FIND_OFFSETS_H
-#define PENSTOCK_BROKER_CORE_API_DATA_FIND_OFFSETS_H
+#ifndef PENSTOCK_BROKER_SERVICES_LOOKUP_FIND_OFFSETS_H
+#define PENSTOCK_BROKER_SERVICES_LOOKUP_FIND_OFFSETS_H
 
 struct call;
 

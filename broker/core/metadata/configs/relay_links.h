@@ -1,6 +1,6 @@
 /* The links along which the broker moves records between topics, to find cycles. Thread: the owner. */
-#ifndef PENSTOCK_BROKER_SERVICES_RELAY_LINKS_H
-#define PENSTOCK_BROKER_SERVICES_RELAY_LINKS_H
+#ifndef PENSTOCK_BROKER_CORE_METADATA_CONFIGS_RELAY_LINKS_H
+#define PENSTOCK_BROKER_CORE_METADATA_CONFIGS_RELAY_LINKS_H
 
 #include "broker/core/metadata/configs/topic_links.h"
 

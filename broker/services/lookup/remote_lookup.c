@@ -1,4 +1,4 @@
-#include "broker/core/api/data/remote_lookup.h"
+#include "broker/services/lookup/remote_lookup.h"
 
 #include "broker/core/partition/batch_reader.h"
 #include "common/minmax.h"

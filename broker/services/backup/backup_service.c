@@ -1,0 +1,109 @@
+#include "broker/services/backup/backup_service.h"
+
+#include "broker/core/metadata/configs/schemas_topic.h"
+#include "broker/core/options/options.h"
+#include "broker/core/service/store_health.h"
+#include "broker/core/txn/kind.h"
+#include "broker/core/txn/table.h"
+#include "broker/services/backup/backup.h"
+#include "broker/services/tier/metrics_store.h"
+#include "broker/services/tier/tier_service.h"
+
+#include <inttypes.h>
+
+static struct backup *backup_of(const struct api_env *api)
+{
+    return service_state(api, "backup");
+}
+
+static enum pst_status check_backup_options(const struct broker_options *options, struct buf *reason)
+{
+    if (!options->tier_backup || options->tier_url[0] != '\0')
+        return PST_OK;
+    return options_refuse(options, "penstock.tier.backup", reason,
+                          "a backup needs a store; set penstock.tier.url");
+}
+
+static enum pst_status start_backup_service(const struct service_host *host, void **state)
+{
+    const struct api_env *api = host->api;
+    const struct backup_settings settings = {.options = api->options,
+                                             .clock = api->clock,
+                                             .tier = tier_of(api),
+                                             .partition_table = api->partition_table,
+                                             .metadata = api->metadata,
+                                             .skipped_topic = TXN_TOPIC,
+                                             .urgent_topic = SCHEMAS_TOPIC,
+                                             .node_id = api->node_id,
+                                             .has_authorizer = api->authorizer != NULL};
+    struct backup *backup = NULL;
+    enum pst_status status;
+
+    if (settings.tier == NULL || !api->options->tier_backup)
+        return PST_OK;
+    status = backup_start(&settings, &backup);
+    *state = backup;
+    return status;
+}
+
+static void hand_over_backup(void *state)
+{
+    backup_begin_handover(state);
+}
+
+static void flush_backup_service(void *state)
+{
+    backup_finish(state);
+}
+
+static void close_backup_service(void *state)
+{
+    backup_stop(state);
+}
+
+static void free_backup_service(void *state)
+{
+    backup_free(state);
+}
+
+static void check_backup_age(const struct api_env *api, struct store_health *health)
+{
+    int64_t limit_ms = 2 * (api->options->tier_backup_interval_ms + api->options->tier_request_timeout_ms);
+    struct backup_status backup;
+
+    if (backup_of(api) == NULL)
+        return;
+    health->has_backup = true;
+    backup_status(backup_of(api), &backup);
+    health->backup_age_ms = backup.age_ms;
+    if (backup.error[0] != '\0' && (backup.age_ms < 0 || backup.age_ms > limit_ms))
+        store_health_fail(health, CHECK_BACKUP_BEHIND, "the backup fails: %s", backup.error);
+    else if (backup.age_ms > limit_ms)
+        store_health_fail(health, CHECK_BACKUP_BEHIND, "the backup is %" PRId64 " s behind",
+                          backup.age_ms / 1000);
+    else if (backup.unknown_ms > limit_ms)
+        store_health_fail(health, CHECK_BACKUP_BEHIND,
+                          "the backup has not been complete for at least %" PRId64 " s",
+                          backup.unknown_ms / 1000);
+}
+
+static void write_backup_metrics(const struct api_env *api, struct buf *to)
+{
+    struct backup_status status = {.age_ms = -1};
+
+    if (backup_of(api) != NULL)
+        backup_status(backup_of(api), &status);
+    metrics_write_store_age(to, "penstock_backup_age_seconds", status.age_ms,
+                            "Age of the oldest record that is not in the bucket; 0 if there is none.");
+}
+
+const struct service backup_service = {
+    .check = check_backup_options,
+    .start[SERVICE_START] = start_backup_service,
+    .stop[SERVICE_LEAVE] = hand_over_backup,
+    .stop[SERVICE_FLUSH] = flush_backup_service,
+    .stop[SERVICE_CLOSE] = close_backup_service,
+    .stop[SERVICE_FREE] = free_backup_service,
+    .store_health = check_backup_age,
+    .metrics = write_backup_metrics,
+};

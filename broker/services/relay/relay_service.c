@@ -1,0 +1,49 @@
+#include "broker/services/relay/relay_service.h"
+
+#include "broker/core/request/health.h"
+#include "broker/services/relay/metrics_relay.h"
+#include "broker/services/relay/relay.h"
+#include "broker/services/relay/scheduled_records.h"
+
+static enum pst_status open_relay_service(const struct service_host *host, void **state)
+{
+    struct api_env *api = host->api;
+    const struct internal_producer env = {api->clock, api->metadata, api->partition_table, api->peers,
+                                          api->node_id};
+
+    api->hooks.list_scheduled = scheduled_records_respond;
+    api->hooks.describe_delivery = scheduled_records_describe;
+    *state = relay_new(&env, host->log_env, api->quotas, api->authorizer);
+    return *state == NULL ? PST_NOMEM : PST_OK;
+}
+
+static void stop_relay_service(void *state)
+{
+    relay_stop(state);
+}
+
+static void close_relay_service(void *state)
+{
+    relay_drain(state);
+}
+
+static void free_relay_service(void *state)
+{
+    relay_free(state);
+}
+
+/* A stalled disk can block the relay while it holds the lock of these figures. */
+static void write_relay_metrics(const struct api_env *api, struct buf *to)
+{
+    if (!api->health->has_stalled_dir)
+        metrics_write_relay(api, to);
+}
+
+const struct service relay_service = {
+    .start[SERVICE_OPEN] = open_relay_service,
+    .stop[SERVICE_STOP] = stop_relay_service,
+    .stop[SERVICE_CLOSE] = close_relay_service,
+    .stop[SERVICE_FREE] = free_relay_service,
+    .on_metadata = relay_follow,
+    .metrics = write_relay_metrics,
+};
