@@ -24,7 +24,11 @@ SAMPLES = 5
 
 
 def holds(folder: str, records: set[tuple[int, Record]]) -> bool:
-    return records <= set(records_of(read_log(folder)))
+    """Returns False if the running node removes a file meanwhile, as a repair does."""
+    try:
+        return records <= set(records_of(read_log(folder)))
+    except FileNotFoundError:
+        return False
 
 
 def excusable(acknowledged: list[Acknowledged]) -> list[Acknowledged]:
@@ -74,7 +78,11 @@ def check_records(routes: Routes, writer: PipelinedWriter, survey: Survey) -> li
         if found := twice(writer.name, node_id, log):
             return found
         if isinstance(writer, TableWriter):
-            wrong = wrong_keys(writer, wanted, log)
+            # A read of several fetches is no snapshot. Meanwhile compaction may remove a tombstone whose key was read already, or a
+            # value whose successor lies beyond the end of the read. Neither recurs for that key in the next read, but a loss does.
+            if wrong := wrong_keys(writer, wanted, log):
+                log = fetch_log(routes, node_id, writer.topic, writer.partition)
+                wrong = wrong_keys(writer, wrong, log)
         else:
             present = set(records_of(log))
             wrong = [entry for entry in wanted if (entry.offset, entry.record) not in present]
@@ -125,22 +133,29 @@ def check_commits(routes: Routes, commits: Commits) -> list[str]:
     return []
 
 
-def check_surviving_transactions(routes: Routes, workers: list[SlowTransactions], survey: Survey, aside: Callable[[str], set[Record]]) -> list[str]:
+def check_surviving_transactions(routes: Routes, workers: list[SlowTransactions], survey: Survey,
+                                 given_up: Callable[[str], set[Batch]]) -> list[str]:
     """Once the partitions and the coordinator have lost different tails, a transaction may be torn.
 
-    Still, the records of committed transactions that a disk held are there once, and a marker that a disk held decides as it did."""
+    Still, the records of committed transactions that a disk held are there once, and a marker that a disk held decides as it did.
+
+    given_up returns the batches of a partition that only the absent node of a forced election held, and that it has set aside. The new
+    leader cannot know them. That applies to a marker as it does to a record, and a marker may be all that the leader lacks. A coordinator
+    that has completed the transaction does not write the marker again, so the leader then aborts its part."""
     topic = workers[0].topic
     committed = {(b"k", b"%d-%d" % (worker.number, number)) for worker in workers for number in worker.committed.copy()}
     for partition in range(PARTITIONS):
         name = "%s-%d" % (topic, partition)
-        wanted = (committed & {record for _, record in survey.held(name)}) - aside(name)
-        decided = {record: commits for log in survey.logs.get(name, {}).values() for record, commits in outcomes(log).items()}
+        excused = given_up(name)
+        kept = [[batch for batch in log if batch not in excused] for log in survey.logs.get(name, {}).values()]
+        wanted = committed & {record for log in kept for _, record in records_of(log)}
+        decided = {record: commits for log in kept for record, commits in outcomes(log).items()}
         for node_id in BROKERS:
             log = fetch_log(routes, node_id, topic, partition)
             lost = wanted - {record for _, record in records_of(log)}
             assert not lost, "lost: %s on node %d lacks %d records of committed transactions; %s" % (name, node_id, len(lost), survey.describe(name))
             now = outcomes(log)
-            changed = [record for record in wanted if record in decided and now.get(record) != decided[record] and not aside(name)]
+            changed = [record for record in wanted if record in decided and now.get(record) != decided[record]]
             assert not changed, "lost: %s on node %d lacks the marker of %r; %s" % (name, node_id, changed[0], survey.describe(name))
             if found := twice(name, node_id, log):
                 return found

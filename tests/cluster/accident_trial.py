@@ -21,7 +21,7 @@ from tests.cluster.drives import FolderDrive, LoopDrive, can_mount, copy_folder
 from tests.cluster.history import check_transactions
 from tests.cluster.load import TRANSIENT, Worker
 from tests.cluster.nodes import free_ports
-from tests.cluster.survey import Survey, group_of, intact_batches, read_log, records_of
+from tests.cluster.survey import Batch, Survey, group_of, intact_batches, read_log, records_of
 from tests.cluster.testbed import BROKERS, Daemon, Testbed, Violation, sanitizer_reports
 from tests.harness import penstock
 from tests.harness.batches import batch
@@ -464,10 +464,12 @@ class AccidentTrial:
     def aside_folders(self, partition: str, kind: str = "*") -> list[str]:
         return [folder for daemon in self.bed.daemons.values() for folder in glob.glob("%s/%s.aside-%s-*-stray" % (daemon.disks[0], partition, kind))]
 
+    def batches_set_aside(self, partition: str) -> set[Batch]:
+        """Returns what any node has set aside, markers included. It counts only after a forced election."""
+        return {batch for folder in self.aside_folders(partition) for batch in read_log(folder)} if self.is_forced else set()
+
     def set_aside(self, partition: str) -> set[Record]:
-        """Returns the records that any node has set aside. They count only after a forced election."""
-        folders = self.aside_folders(partition) if self.is_forced else []
-        return {record for folder in folders for _, record in records_of(read_log(folder))}
+        return {record for _, record in records_of(self.batches_set_aside(partition))}
 
     def check(self, accident: Accident, survey: Survey) -> list[str]:
         bed, routes = self.bed, self.bed.routes
@@ -484,7 +486,7 @@ class AccidentTrial:
         checks = [lambda writer=writer: judge.check_records(routes, writer, survey) for writer in self.writers]
         checks += [lambda: judge.check_commits(routes, self.commits[0]), lambda: judge.check_controllers(bed)]
         checks += [LedgerCheck(routes, ledger) for ledger in self.ledgers]
-        found = next(filter(None, map(bed.verdict, checks)), []) or self.check_transactions(survey)
+        found = next(filter(None, map(bed.verdict, checks)), []) or self.check_transactions(accident, survey)
         if found:
             return found
         for folder in self.aside_folders("*", "committed"):  # as the operator does after reading them
@@ -500,7 +502,7 @@ class AccidentTrial:
         groups = {group_of(record) for index in range(PARTITIONS) for record in self.set_aside("%s-%d" % (judge.OFFSETS, index))}
         judge.excuse([entry for entry in judge.excusable(self.commits[0].acknowledged) if entry.record[0] in groups])
 
-    def check_transactions(self, survey: Survey) -> list[str]:
+    def check_transactions(self, accident: Accident, survey: Survey) -> list[str]:
         bed = self.bed
         if self.transactions:
             with contextlib.ExitStack() as suspended:
@@ -508,7 +510,8 @@ class AccidentTrial:
                     bed.wait(lambda: self.suspend_between_transactions(worker), "the end of a transaction")
                     suspended.callback(worker.busy.release)
                 return bed.verdict(self.check_whole_transactions)
-        found = bed.verdict(lambda: judge.check_surviving_transactions(bed.routes, self.interrupted, survey, self.set_aside))
+        found = bed.verdict(lambda: judge.check_surviving_transactions(
+            bed.routes, self.interrupted, survey, lambda name: survey.held_only_by(name, accident.late) & self.batches_set_aside(name)))
         self.retire(self.interrupted)
         if not found:
             self.delete_topics([self.interrupted[0].topic])

@@ -2,7 +2,7 @@
 import functools
 import os
 import struct
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from tests.cluster import disks
@@ -96,6 +96,11 @@ class Survey:
     def held(self, partition: str, without: int | None = None) -> set[tuple[int, Record]]:
         """Returns the records that any disk holds, with their offsets. partition: TOPIC-N. without: a node whose disk does not count."""
         return {pair for node_id, log in self.logs.get(partition, {}).items() if node_id != without for pair in records_of(log)}
+
+    def held_only_by(self, partition: str, node_ids: Collection[int]) -> set[Batch]:
+        logs = self.logs.get(partition, {})
+        elsewhere = {batch for node_id, log in logs.items() if node_id not in node_ids for batch in log}
+        return {batch for log in logs.values() for batch in log} - elsewhere
 
     def describe(self, partition: str) -> str:
         ends = ["node %d to offset %d in epoch %d" % (node_id, log[-1].end, log[-1].epoch) if log else "node %d nothing" % node_id

@@ -7,10 +7,13 @@ import glob
 import json
 import os
 import subprocess
+from types import SimpleNamespace
 
 from tests.cluster import disks
+from tests.cluster.accident_judge import check_surviving_transactions, fetch_log
 from tests.cluster.nodes import Cluster, eventually
-from tests.cluster.routes import Routes
+from tests.cluster.routes import Producer, Routes
+from tests.cluster.survey import Survey, outcomes, read_log
 from tests.harness.batches import batch
 from tests.harness.penstock import BUILD, TMP, run
 
@@ -160,6 +163,39 @@ def a_partition_does_not_wait_for_a_broker_that_left_before_the_outage() -> None
     has_records("short", 3, VALUES[:10])
 
 
+def a_commit_marker_on_one_disk_is_kept_unless_the_election_is_forced() -> None:
+    """It also checks the judge of the accident run, which has to excuse exactly this loss."""
+    def is_accepted(topic: str, absent: list[int], aside: set) -> bool:
+        worker = SimpleNamespace(topic=topic, number=7, committed=[26])
+        try:
+            return not check_surviving_transactions(routes, [worker], survey, lambda name: survey.held_only_by(name, absent) & aside)
+        except AssertionError as error:
+            assert "lacks the marker" in str(error), error
+            return False
+
+    commits = {"kept": True, "torn": False}
+    producer = Producer(routes, "marked", epochs=False)
+    for topic in commits:
+        routes.create(topic, [[1, 3, 2]] * 3, {"min.insync.replicas": "3"}, through=4, timeout_ms=30000)
+        producer.send(topic, 0, [b"7-26"])
+    producer.end()
+    Producer(routes, "marked")  # waits until the coordinator has completed the transaction
+    kill_followers_then_leader("torn")
+    for topic in commits:
+        for node_id in 2, 3:
+            keep_records(node_id, topic, 1)
+    survey = Survey({node_id: [cluster.brokers[node_id].dir] for node_id in (1, 2, 3)}, commits, [])
+    start(2, 3)
+    eventually(lambda: command("partitions", "elect", "torn", "--unclean", "--execute") and state("torn")["leaderId"] > 1, SECONDS)
+    start(1)
+    eventually(lambda: all(outcomes(fetch_log(routes, node_id, topic, 0)) == {(b"k", b"7-26"): commits[topic]}
+                           for topic in commits for node_id in (1, 2, 3)), SECONDS, "the markers")
+    aside = {one for folder in glob.glob(os.path.join(cluster.brokers[1].dir, "torn-0.aside-*")) for one in read_log(folder)}
+    eventually(lambda: is_accepted("kept", [], set()) and is_accepted("torn", [1], aside), SECONDS, "the judge's consent")
+    eventually(lambda: not is_accepted("torn", [1], set()), SECONDS, "the judge's objection to a marker that is destroyed")
+    eventually(lambda: not is_accepted("torn", [3], aside), SECONDS, "the judge's objection to the loss of a present node's marker")
+
+
 for level in (1, 0):
     with Cluster(os.path.join(TMP, "cluster%d" % level), features=["eligible.leader.replicas.version=%d" % level]) as cluster:
         for node_id in (1, 2, 3, 4):
@@ -170,4 +206,5 @@ for level in (1, 0):
         run(a_power_cut_elects_neither_the_last_leader_nor_a_stale_replica, an_empty_disk_is_not_elected,
             a_partition_waits_for_an_absent_replica_until_an_election_is_forced)
         if level == 1:
-            run(an_election_for_all_partitions_lists_those_that_got_a_leader, a_partition_does_not_wait_for_a_broker_that_left_before_the_outage)
+            run(an_election_for_all_partitions_lists_those_that_got_a_leader, a_partition_does_not_wait_for_a_broker_that_left_before_the_outage,
+                a_commit_marker_on_one_disk_is_kept_unless_the_election_is_forced)
