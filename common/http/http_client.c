@@ -252,11 +252,9 @@ static enum pst_status exchange_http_request(struct http_client_connection *conn
                                              struct http_client_response *response, struct buf *ret)
 {
     const char *usual_method = str_is_null(request->body) ? "GET" : "POST";
-    enum pst_status status = finish_tls_handshake(connection);
+    enum pst_status status;
     struct buf text;
 
-    if (status != PST_OK)
-        return status;
     buf_init(&text, HTTP_RESPONSE_BYTES_MAX);
     buf_printf(&text, "%s %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n",
                request->method != NULL ? request->method : usual_method, request->url->target,
@@ -318,53 +316,92 @@ static enum pst_status open_tunnel(struct http_client_connection connection, int
     return PST_IO;
 }
 
-/* `proxy` is NULL for a direct connection. */
-static enum pst_status send_http_request(const struct http_client_request *request,
-                                         const struct http_url *proxy, struct str proxy_login,
-                                         struct http_client_response *response, struct buf *ret,
-                                         struct buf *reason)
+/* Connects and completes the TLS handshake. `proxy` is NULL for a direct connection. After PST_OK the caller
+ * closes the transport. */
+static enum pst_status open_http_connection(struct http_client_connection *connection,
+                                            const struct http_client_request *request,
+                                            const struct http_url *proxy, struct str proxy_login)
 {
-    struct http_client_connection connection = {
-        .until_us = clock_monotonic_us(&real_clock) + request->timeout_ms * 1000,
-        .cancel_fd = request->cancel_fd == NULL ? -1 : *request->cancel_fd,
-        .reason = reason};
     int fd = -1;
-    enum pst_status status = connect_to_any(&connection, proxy != NULL ? proxy : request->url, &fd);
+    enum pst_status status = connect_to_any(connection, proxy != NULL ? proxy : request->url, &fd);
 
     if (status == PST_OK && proxy != NULL) {
-        status = open_tunnel(connection, fd, request->url, proxy_login);
+        status = open_tunnel(*connection, fd, request->url, proxy_login);
         if (status != PST_OK)
             close(fd);
     }
     if (status != PST_OK)
         return status;
-    connection.transport = request->url->encrypted
-                               ? transport_tls(tls_context_ref(request->tls), fd, request->url->host)
-                               : transport_plain(fd);
-    status = exchange_http_request(&connection, request, response, ret);
-    transport_close(&connection.transport);
+    connection->transport = request->url->encrypted
+                                ? transport_tls(tls_context_ref(request->tls), fd, request->url->host)
+                                : transport_plain(fd);
+    status = finish_tls_handshake(connection);
+    if (status != PST_OK)
+        transport_close(&connection->transport);
     return status;
 }
 
+/* Takes at most half of the request's time, and leaves at least the other half. `note` gets what a later
+ * error should say about the proxy. */
+static bool open_through_proxy(struct http_client_connection *connection,
+                               const struct http_client_request *request, const char *setting,
+                               struct buf *note)
+{
+    int64_t until_us = connection->until_us, half_us = request->timeout_ms * 1000 / 2;
+    bool is_open = false;
+    struct http_url proxy;
+    struct str login;
+
+    connection->until_us -= half_us;
+    if (http_proxy_url_parse(setting, &proxy, &login)) {
+        is_open = open_http_connection(connection, request, &proxy, login) == PST_OK;
+        if (is_open)
+            buf_printf(note, "via %s", proxy.authority);
+        else
+            buf_printf(note, "directly, after this failure via %s: %.*s", proxy.authority,
+                       STR_FORMAT(buf_view(connection->reason)));
+        buf_append_text(note, "; check https_proxy and no_proxy");
+    } else {
+        buf_append_text(note, "directly, because https_proxy must be http://[USER:PASSWORD@]HOST:PORT");
+    }
+    http_url_free(&proxy);
+    buf_reset(connection->reason);
+    connection->until_us = max_i64(until_us, clock_monotonic_us(&real_clock) + half_us);
+    return is_open;
+}
+
+static bool is_http_request_cancelled(const struct http_client_connection *connection)
+{
+    return poll(&(struct pollfd){.fd = connection->cancel_fd, .events = POLLIN}, 1, 0) > 0;
+}
+
+/* https_proxy is often set for other hosts than this one, so a direct connection is the second choice. The
+ * choice is made before the first byte of the request, which is therefore never sent twice. */
 enum pst_status http_client_send(const struct http_client_request *request,
                                  struct http_client_response *response, struct buf *ret, struct buf *reason)
 {
     const char *setting =
         request->url->encrypted && !request->is_direct ? http_proxy_for(request->url->host) : NULL;
-    enum pst_status status = PST_IO;
-    struct http_url proxy;
-    struct str login;
+    struct http_client_connection connection = {
+        .until_us = clock_monotonic_us(&real_clock) + request->timeout_ms * 1000,
+        .cancel_fd = request->cancel_fd == NULL ? -1 : *request->cancel_fd,
+        .reason = reason};
+    enum pst_status status = PST_TIMEOUT;
+    struct buf note;
 
-    if (setting == NULL)
-        return send_http_request(request, NULL, str_null(), response, ret, reason);
-    if (http_proxy_url_parse(setting, &proxy, &login)) {
-        status = send_http_request(request, &proxy, login, response, ret, reason);
-        if (status != PST_OK) /* also after the tunnel has opened: some proxies replace certificates */
-            buf_printf(reason, " (via %s; check https_proxy and no_proxy)", proxy.authority);
-    } else {
-        buf_printf(reason, "https_proxy must be http://[USER:PASSWORD@]HOST:PORT, unless no_proxy covers %s",
-                   request->url->host);
+    buf_init(&note, HTTP_RESPONSE_BYTES_MAX);
+    if (setting != NULL && open_through_proxy(&connection, request, setting, &note))
+        status = PST_OK;
+    else if (setting != NULL && is_http_request_cancelled(&connection))
+        buf_append_text(reason, "the request was cancelled");
+    else
+        status = open_http_connection(&connection, request, NULL, str_null());
+    if (status == PST_OK) {
+        status = exchange_http_request(&connection, request, response, ret);
+        transport_close(&connection.transport);
     }
-    http_url_free(&proxy);
+    if (status != PST_OK && note.length > 0)
+        buf_printf(reason, " (%.*s)", STR_FORMAT(buf_view(&note)));
+    buf_free(&note);
     return status;
 }

@@ -3,6 +3,7 @@
 The test runs in namespaces of its own, with its own /etc/hosts."""
 import base64, contextlib, http.server, os, pathlib, select, socket, ssl, subprocess, sys, threading
 
+from tests import ROOT
 from tests.harness.penstock import BUILD, TMP, Broker, run
 
 ALONE = ["unshare", *([] if os.getuid() == 0 else ["--map-root-user"]), "--net", "--mount"]
@@ -31,10 +32,11 @@ def frozen(port):
 
 class RegistryAndProxy(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
+        body = pathlib.Path(ROOT, "tests/vectors/security/oauth-jwks.json").read_bytes() if self.path == "/keys" else b"[]"
         self.send_response(200)
-        self.send_header("Content-Length", "2")
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
-        self.wfile.write(b"[]")
+        self.wfile.write(body)
 
     def do_CONNECT(self):
         if self.headers["Proxy-Authorization"] != "Basic " + base64.b64encode(b"ann:p@ss").decode():
@@ -74,12 +76,16 @@ def a_registry_is_reached_at_its_second_address():
         penstock("schemas", "list", "--registry", "http://two.test:%d" % port)
 
 
-def https_goes_through_the_proxy_unless_no_proxy_covers_the_host():
+def start_https_server():
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=registry", "-keyout", CERTIFICATE + ".key",
-                    "-out", CERTIFICATE, "-addext", "subjectAltName=DNS:registry.test,IP:" + SECOND], check=True, capture_output=True)
+                    "-out", CERTIFICATE, "-addext", "subjectAltName=DNS:registry.test,DNS:outside.test,IP:" + SECOND], check=True, capture_output=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(CERTIFICATE, CERTIFICATE + ".key")
-    port, proxy = start_server(context).server_port, start_server()
+    return start_server(context)
+
+
+def https_goes_through_the_proxy_unless_no_proxy_covers_the_host():
+    port, proxy = start_https_server().server_port, start_server()
     address = "%s:%d" % proxy.server_address
 
     def list_schemas(host="registry.test", **more):
@@ -89,20 +95,36 @@ def https_goes_through_the_proxy_unless_no_proxy_covers_the_host():
     for no_proxy, is_direct in (("", False), ("gistry.test", False), ("other, .TEST", True), ("registry.test", True), ("*", True)):
         list_schemas(https_proxy="http://ann:p%40ss@" + address, no_proxy=no_proxy)
         assert set(proxy.tunnels) == (set() if is_direct else {"registry.test:%d" % port}), no_proxy
-    list_schemas(SECOND, https_proxy=address)
-    refusal = list_schemas(HTTPS_PROXY="ann:wrong@" + address, status=1)
+    list_schemas(SECOND, https_proxy="ann:p@ss@" + address)
+    assert not proxy.tunnels
+    list_schemas("outside.test", https_proxy="ann:p@ss@" + address)  # only the proxy reaches it
+    refusal = list_schemas("outside.test", HTTPS_PROXY="ann:wrong@" + address, status=1)
     assert "407" in refusal and "https_proxy" in refusal and "wrong" not in refusal, refusal
     refusal = list_schemas("two.test", https_proxy="ann:p@ss@" + address, status=1)
     assert "certificate" in refusal and "no_proxy" in refusal, refusal
-    assert "https_proxy must be" in list_schemas(https_proxy="socks5://" + address, status=1)
+    assert "https_proxy must be" in list_schemas("outside.test", https_proxy="socks5://" + address, status=1)
+
+
+def a_host_that_the_proxy_does_not_reach_is_reached_directly():
+    url, refusing = "https://registry.test:%d" % start_https_server().server_port, "%s:%d" % start_server().server_address
+    with frozen(3128):
+        for proxy in refusing, "socks5://" + refusing, FIRST + ":3129", FIRST + ":3128":
+            penstock("schemas", "list", "--registry", url, https_proxy=proxy)
+    prefix, package = "listener.name.sasl_plaintext.oauthbearer.sasl.", "org.apache.kafka.common.security.oauthbearer."
+    broker = Broker("oauth", [
+        "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=OAUTHBEARER",
+        prefix + "jaas.config=%sOAuthBearerLoginModule required;" % package, prefix + "oauthbearer.jwks.endpoint.url=%s/keys" % url,
+        prefix + "server.callback.handler.class=%sOAuthBearerValidatorCallbackHandler" % package])
+    broker.environment.update(https_proxy=refusing, no_proxy="other", SSL_CERT_FILE=CERTIFICATE)
+    broker.start().stop()
 
 
 if sys.argv[1:] != ["inside"]:
-    pathlib.Path(HOSTS).write_text("%s two.test\n%s two.test\n%s registry.test\n" % (FIRST, SECOND, SECOND))
+    pathlib.Path(HOSTS).write_text("%s two.test\n127.0.0.4 outside.test\n%s two.test\n%s registry.test\n" % (FIRST, SECOND, SECOND))
     enter = [*ALONE, "sh", "-c", 'mount --bind "$0" /etc/hosts && ip link set lo up && exec "$@"', HOSTS]
     if subprocess.run([*enter, "true"]).returncode != 0:
         print("this user cannot create namespaces")
         sys.exit(77)
     sys.exit(subprocess.run([*enter, sys.executable, "-m", "tests.integration.library.test_addresses", "inside"]).returncode)
 run(a_broker_is_reached_at_its_second_address, a_registry_is_reached_at_its_second_address,
-    https_goes_through_the_proxy_unless_no_proxy_covers_the_host)
+    https_goes_through_the_proxy_unless_no_proxy_covers_the_host, a_host_that_the_proxy_does_not_reach_is_reached_directly)
