@@ -1,15 +1,17 @@
 /* penstock consume: polls records and prints them, as fast as the reader of standard output takes them. */
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
+#include "client/cli/core/pipe_readers.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <string.h>
 
-#define POLL_RECORDS  512
-#define WRITE_BYTES   (64u << 10) /* it collects this much output only while more records are ready */
-#define LAST_WAIT_MS  1000        /* for the reader, after a signal or an error */
-#define FIRST_READ_US 30000000
+#define POLL_RECORDS   512
+#define WRITE_BYTES    (64u << 10) /* it collects this much output only while more records are ready */
+#define LAST_WAIT_MS   1000        /* for the reader, after a signal or an error */
+#define FIRST_READ_US  30000000
+#define PARENT_READ_US 2000000
 
 /* An open transaction holds back all later records, so the partition may look shorter than it is. */
 static void report_open_transaction(const struct consume *consume, const struct consumed_partition *part)
@@ -183,8 +185,16 @@ static void poll_without_printing(struct consume *consume)
     }
 }
 
-/* A parent that waits for the exit before it reads looks like a worker that starts slowly and may yet fail.
- * So nothing is committed for a reader that has never read, but it gets less time. */
+/* A parent that keeps the pipe to itself and does not read is taken to wait for the exit.  A slow worker in a
+ * pipeline is no ancestor.  A parent that is merely slow says so with max.poll.interval.ms. */
+static bool is_read_after_exit(const struct consume *consume)
+{
+    return !output_tracker_was_read(&consume->tracker) &&
+           !cli_has_setting(&consume->cli, "max.poll.interval.ms") && pipe_readers_are_ancestors();
+}
+
+/* A reader that has never read gets less time, because it may be a waiting parent that /proc does not show.
+ */
 static int64_t reader_limit_us(const struct consume *consume)
 {
     return output_tracker_was_read(&consume->tracker) ||
@@ -198,11 +208,15 @@ static void await_output_reader(struct consume *consume)
 {
     struct output_tracker *tracker = &consume->tracker;
     int64_t active_us = cli_now_us();
-    bool has_warned = false;
+    bool has_warned = false, knows_reader = consume->commits_unread;
 
     while (interrupt_signal() == 0 && !tracker->failed &&
            cli_now_us() - active_us < reader_limit_us(consume) &&
            !output_tracker_drain(tracker, consume->commits_unread ? LAST_WAIT_MS : CONSUME_POLL_MS)) {
+        if (!knows_reader && cli_now_us() - active_us >= PARENT_READ_US) {
+            consume->commits_unread = is_read_after_exit(consume);
+            knows_reader = true;
+        }
         if (consume->commits_unread && tracker->out.length == 0 && interrupt_signal() == 0)
             output_tracker_assume_taken(tracker);
         if (consume_mark_taken(consume) > 0)
@@ -223,8 +237,11 @@ static void await_output_reader(struct consume *consume)
 int consume_read(struct consume *consume)
 {
     struct output_tracker *tracker = &consume->tracker;
-    bool ok = read_all(consume);
+    bool ok;
 
+    if (consume->commits && !consume_is_endless(consume))
+        output_tracker_grow_pipe(tracker);
+    ok = read_all(consume);
     if (ok && consume->commits)
         await_output_reader(consume);
     if (consume->commits && !output_tracker_drain(tracker, LAST_WAIT_MS) && output_tracker_discard(tracker) &&

@@ -11,7 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DRAIN_STEP_MS 10
+#define DRAIN_STEP_MS      10
+#define DEFAULT_PIPE_PAGES 16
 
 void output_tracker_open(struct output_tracker *tracker, const struct cli *cli)
 {
@@ -26,6 +27,14 @@ void output_tracker_open(struct output_tracker *tracker, const struct cli *cli)
         tracker->pipe_bytes = bytes > 0 ? bytes : PIPE_BUF;
     }
     buf_init(&tracker->out, SIZE_MAX / 4);
+}
+
+void output_tracker_grow_pipe(struct output_tracker *tracker)
+{
+    int bytes = (int)(2 * DEFAULT_PIPE_PAGES * sysconf(_SC_PAGESIZE));
+
+    if (tracker->pipe_bytes == bytes / 2 && fcntl(STDOUT_FILENO, F_SETPIPE_SZ, bytes) == bytes)
+        tracker->pipe_bytes = bytes;
 }
 
 void output_tracker_close(struct output_tracker *tracker)

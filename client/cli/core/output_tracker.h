@@ -34,6 +34,9 @@ struct output_tracker {
 };
 
 void output_tracker_open(struct output_tracker *tracker, const struct cli *cli);
+/* Writes of whole records may leave each page of a pipe half empty.  This doubles a pipe of the default size
+ * if the kernel allows that, so that it holds as much as a reader expects who waits for the exit. */
+void output_tracker_grow_pipe(struct output_tracker *tracker);
 /* Also accepts a tracker that is all zeros. */
 void output_tracker_close(struct output_tracker *tracker);
 /* Remembers the record that was just printed.  If memory runs out, the next write fails. */

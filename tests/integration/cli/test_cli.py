@@ -312,7 +312,7 @@ def a_group_commits_what_its_reader_has_read():
     name = topic("head", 2)
     for p in "01":
         penstock("produce", "-t", name, "-p", p, data=b"".join(b"%s-%d\n" % (p.encode(), i) for i in range(20000)))
-    for more in [], ["-c", "1000"]:
+    for more in [], ["-c", "1000", "-X", "max.poll.interval.ms=300000"]:
         group = PREFIX + "head%d" % len(more)
         process = subprocess.Popen([PROGRAM, "consume", "-G", group, "-o", "beginning", *more, name], stdout=subprocess.PIPE,
                                    bufsize=0, env=environment())

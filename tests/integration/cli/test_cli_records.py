@@ -243,7 +243,8 @@ def stored_leaves_the_start_to_the_setting():
 
 def records_in_the_pipe_are_not_committed():
     fill("jobs", 40000)  # more than the pipe holds
-    for group, flags, number in ("killed", "", signal.SIGKILL), ("hung-up", "", signal.SIGHUP), ("finished", "-c 9", signal.SIGTERM):
+    for group, flags, number in ("killed", "", signal.SIGKILL), ("hung-up", "", signal.SIGHUP), \
+            ("finished", "-c 9 -X max.poll.interval.ms=300000", signal.SIGTERM):
         with running("consume -G %s jobs -o beginning %s %s" % (group, QUICK, flags)) as process:
             for count in 1, 2:
                 next_line(process.stdout)
@@ -254,17 +255,26 @@ def records_in_the_pipe_are_not_committed():
 
 
 def a_parent_may_wait_before_it_reads():
+    data = (b"x" * 2099 + b"\n") * 31  # almost all that a pipe holds
+    penstock("produce -q -t waited", data)
+    line = "consume waited -o beginning -G "
+    with running(line + "parent -e") as child, running(line + "grandparent -c 31 & wait $!") as grandchild:
+        for group, process in ("parent", child), ("grandparent", grandchild):
+            assert process.wait(SECONDS) == 0 and committed(group) == [31] and process.communicate() == (data, b"")
+
+
+def other_late_readers_are_awaited():
     fill("late", 3)
     penstock("configs set -G late-queue share.auto.offset.reset=earliest")
     line = "consume late -q -o beginning -e -G "
-    with running(line + "late") as told, running(line + "never -X max.poll.interval.ms=6000") as never, \
-            running("consume late -e --share late-queue") as queue:
+    with running(line + "late | { read -r < /proc/$$/fd/0; cat; }; exit $PIPESTATUS") as told, \
+            running(line + "never -X max.poll.interval.ms=6000") as never, running("consume late -e --share late-queue") as queue:
         for group, start in ("asked", "consume late -o beginning -e --commit-unread -G "), \
                 ("tool", "kafka-console-consumer --bootstrap-server $PENSTOCK_BROKER --topic late --from-beginning --max-messages 3 --group "):
             with running(start + group) as process:
                 assert process.wait(SECONDS) == 0 and committed(group) == [3] and process.stdout.read() == numbers(3)
         await_message(told, "up to 30 s")
-        assert told.stdout.read() == numbers(3) and told.wait(SECONDS) == 0 and committed("late") == [3]
+        assert told.communicate(b"go\n")[0] == numbers(3) and told.wait(SECONDS) == 0 and committed("late") == [3]
         assert never.wait(SECONDS) == 1 and content("late", "-G never") == numbers(3)
         await_message(queue, "waiting for the output")
         queue.terminate()
@@ -381,7 +391,8 @@ try:
         records_in_the_pipe_are_not_committed, a_rebalance_does_not_repeat_the_records_in_the_pipe, a_member_without_partitions_exits,
         a_forbidden_topic_is_reported_and_read_once_it_is_allowed, a_refused_commit_is_a_failure,
         a_signal_ends_the_wait_for_a_named_pipe, closed_input_and_output_are_errors, formats_read_files_as_editors_save_them,
-        a_parent_may_wait_before_it_reads, a_commit_fails_during_a_rebalance, a_refused_acknowledgement_is_a_failure,
+        a_parent_may_wait_before_it_reads,
+    other_late_readers_are_awaited, a_commit_fails_during_a_rebalance, a_refused_acknowledgement_is_a_failure,
         records_read_after_their_partition_has_moved_are_not_committed, a_deleted_topic_needs_no_commit)
     broker.stop()
 finally:
