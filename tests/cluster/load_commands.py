@@ -21,6 +21,9 @@ from tests.harness.transactions import read_committed
 
 TOPIC, ATOMIC_TOPIC, PARTITIONS = "commands", "commands-atomic", 3
 RESTART_SECONDS = 20
+# A member that ends during an outage cannot leave its group, so the next run gets no partition until the session has expired.
+SETTINGS = ["group.consumer.min.session.timeout.ms=10000", "group.consumer.session.timeout.ms=10000",
+            "group.consumer.min.heartbeat.interval.ms=1000", "group.consumer.heartbeat.interval.ms=1000"]
 
 
 class Command(Worker):
@@ -35,9 +38,11 @@ class Command(Worker):
         atexit.register(lambda: self.process and self.process.kill())
 
     def launch(self) -> None:
+        """It names the stopped brokers too, because those that run now may be the next to stop."""
+        brokers = ",".join("127.0.0.1:%d" % node.port for node in [*self.cluster.brokers.values(), *self.cluster.apache.values()])
         with open(self.log + ".out", "ab") as out, open(self.log, "ab") as errors:
             self.process = subprocess.Popen(
-                [os.path.join(BUILD, "penstock"), *self.line.split(), "-v", "-b", self.cluster.bootstrap(), "-X", "request.timeout.ms=10000"],
+                [os.path.join(BUILD, "penstock"), *self.line.split(), "-v", "-b", brokers, "-X", "request.timeout.ms=10000"],
                 stdin=subprocess.PIPE, stdout=out, stderr=errors, bufsize=0)
         self.problem = "see " + self.log
 
@@ -154,6 +159,7 @@ class Load:
             ("command-consumer",), ("command-classic", "-G commands-classic -X session.timeout.ms=10000"),
             ("command-member", "-G commands -X group.protocol=consumer"))]
         self.workers = [self.producer, self.transactions, *self.consumers]
+        bed.settings += SETTINGS
 
     def set_up(self) -> list[Worker]:
         for topic in TOPIC, ATOMIC_TOPIC:

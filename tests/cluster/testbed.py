@@ -18,6 +18,7 @@ from tests.harness import penstock
 
 BROKERS = (1, 2, 3)
 WRITING_BROKER = 1  # appends with pwritev; the others copy into mapped files
+SLOW_SECONDS = 20  # then a run prints what it waits for
 SETTINGS = ["offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=3", "auto.create.topics.enable=false",
             "replica.lag.time.max.ms=3000", "replica.fetch.backoff.ms=200", "initial.broker.registration.timeout.ms=600000",
             "log.retention.check.interval.ms=2000"]
@@ -152,9 +153,18 @@ class Testbed:
 
     def wait(self, check: Callable[[], object], what: str, seconds: float | None = None) -> object:
         """Waits until check() returns something true; assertions and connection errors in it mean "not yet"."""
+        report_at = time.monotonic() + SLOW_SECONDS
+
         def watched() -> object:
+            nonlocal report_at
             self.watch()
-            return check()
+            try:
+                return check()
+            except Exception as error:
+                if time.monotonic() > report_at:
+                    report_at = time.monotonic() + SLOW_SECONDS
+                    print("           still waiting for %s: %.400s" % (what, error), flush=True)
+                raise
         seconds = seconds or self.patience
         try:
             return eventually(watched, seconds, what)
