@@ -115,7 +115,7 @@ def settings(storage: str, *resources: str) -> Iterator[str]:
     table = (ROOT / "broker/core/metadata/configs/config_rows.def").read_text()
     for row in re.findall(rf"^CONFIG\(\w+, (?:{'|'.join(resources)}), {storage}, .*", table, re.M):
         resource, key, kind, low, high, option, default, description = re.match(
-            r'CONFIG\(\w+, (\w+), \w+, "(.+?)", (\w+), (.+?), (.+?), (?:NULL|"(.+?)"), "(.*?)", "(.*?)"[,)]', row).groups()
+            r'CONFIG\(\w+, (\w+), \w+, \w+, "(.+?)", (\w+), (.+?), (.+?), (?:NULL|"(.+?)"), "(.*?)", "(.*?)"[,)]', row).groups()
         default = f"the broker's [{option}](#{anchor(option)}), normally {code(default)}" if option else code(default)
         if len(resources) > 1:
             yield entry(key, description, default, [f"a {resource.lower()} setting"])

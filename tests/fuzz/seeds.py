@@ -163,7 +163,7 @@ super.users=User:CN=a,O=b;User:${env:PENSTOCK_FUZZ}
 max.connections.per.ip.overrides=host:1,::1:2
 """)
     table = (ROOT / "broker/core/metadata/configs/config_rows.def").read_text()
-    topics = re.findall(r'^CONFIG\(\w+, TOPIC, KAFKA, "([\w.]+)", \w+, .*?, (?:NULL|"[^"]*"), "([^"]*)", "', table, re.M)
+    topics = re.findall(r'^CONFIG\(\w+, TOPIC, KAFKA, \w+, "([\w.]+)", \w+, .*?, (?:NULL|"[^"]*"), "([^"]*)", "', table, re.M)
     put("config", "topic", b"\1" + "".join("%s=%s\n" % t for t in topics).encode())
     keys = re.findall(r'"([a-z.]+\.[a-z.]+)"', (ROOT / "client/core/options.def").read_text())
     put("config", "client", b"\2" + "".join("%s=1\n" % k for k in keys).encode())

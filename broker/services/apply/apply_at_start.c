@@ -1,5 +1,6 @@
 #include "broker/services/apply/apply_at_start.h"
 
+#include "broker/core/metadata/configs/config_rows.h"
 #include "broker/core/options/options.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/env.h"
@@ -88,7 +89,8 @@ static bool make_missing_changes(struct apply_target *target, const struct apply
         LOG_WARN("apply.failed", "reason=\"%s\"", audit_escape(buf_view(&target->problem), &reason));
     is_done = is_done && apply_plan_make(wanted, &found, 0, &plan);
     if (is_done) {
-        apply_plan_keep_records(&plan); /* an operator may have raised the retention since the last start */
+        /* an operator may have raised the retention since the last start */
+        apply_plan_keep_records(&plan, config_keeps_fewer_records);
         is_done = apply_target_change(target, &plan);
     }
     for (size_t i = 0; is_done && i < plan.conflict_count; i++)

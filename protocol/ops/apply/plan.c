@@ -139,50 +139,14 @@ bool apply_plan_make(const struct apply_items *wanted, const struct apply_items 
     return true;
 }
 
-/* A negative limit means none, as does a TTL of 0.  The broker will refuse a value that is no number. */
-static int64_t retention_limit_of(const struct apply_item *item)
-{
-    int64_t least = str_equal_text(item->key, "penstock.ttl.ms") ? 1 : 0, limit;
-    struct str rest = item->value, trimmed;
-
-    if (str_next_item(&rest, &trimmed) && str_parse_i64(trimmed, &limit) && limit >= least)
-        return limit;
-    return INT64_MAX;
-}
-
-static bool is_switched_on(const struct apply_item *item)
-{
-    struct str rest = item->value, trimmed;
-
-    return str_next_item(&rest, &trimmed) && trimmed.length == strlen("true") &&
-           strncasecmp(trimmed.at, "true", trimmed.length) == 0;
-}
-
-static bool keeps_fewer_records(const struct apply_item *item, const struct apply_item *old)
-{
-    static const char limits[] =
-        "retention.ms,retention.bytes,delete.retention.ms,min.compaction.lag.ms,penstock.ttl.ms";
-    struct str policies = item->value, policy;
-
-    if (str_list_has(str_of(limits), item->key))
-        return retention_limit_of(item) < retention_limit_of(old);
-    if (str_equal_text(item->key, "remote.storage.enable"))
-        return is_switched_on(old) && !is_switched_on(item);
-    if (!str_equal_text(item->key, "cleanup.policy"))
-        return false;
-    while (str_next_item(&policies, &policy))
-        if (!str_list_has(old->value, policy))
-            return true;
-    return false;
-}
-
-void apply_plan_keep_records(struct apply_plan *plan)
+void apply_plan_keep_records(struct apply_plan *plan,
+                             bool (*keeps_fewer_records)(struct str key, struct str old, struct str value))
 {
     for (size_t i = 0; i < plan->count; i++) {
         struct apply_change *change = &plan->changes[i];
 
         if (change->action == APPLY_CHANGE && change->item->kind == APPLY_SETTING &&
-            keeps_fewer_records(change->item, change->old)) {
+            keeps_fewer_records(change->item->key, change->old->value, change->item->value)) {
             change->action = APPLY_CONFLICT;
             plan->conflict_count++;
         }

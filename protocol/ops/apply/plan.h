@@ -31,7 +31,8 @@ struct apply_plan {
 MUST_CHECK bool apply_plan_make(const struct apply_items *wanted, const struct apply_items *found,
                                 unsigned deleted_kinds, struct apply_plan *ret);
 /* Turns each change that replaces a topic's own value with one that keeps fewer records into a conflict. */
-void apply_plan_keep_records(struct apply_plan *plan);
+void apply_plan_keep_records(struct apply_plan *plan,
+                             bool (*keeps_fewer_records)(struct str key, struct str old, struct str value));
 const char *apply_action_name(enum apply_action action);
 /* Appends the item and its values, such as "topic orders: partitions 3 -> 6".  Names are not escaped. */
 void apply_change_describe(const struct apply_change *change, struct buf *to);

@@ -1,6 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """penstock apply and export, and the same file at the start of a single node."""
-import os, subprocess
+import os, re, subprocess
 from pathlib import Path
 
 from tests.harness.penstock import BUILD, TMP, Broker, run
@@ -117,6 +117,27 @@ def a_restart_does_not_take_back_a_longer_retention():
     broker.stop()
 
 
+def a_start_refuses_exactly_the_changes_that_remove_records() -> None:
+    """Each change is a setting, the topic's own value and the file's value."""
+    limits = "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "penstock.ttl.ms"
+    refused = [*((key, "2000", "1000") for key in limits), ("retention.ms", "1000", "0"), ("penstock.ttl.ms", "0", "1000"),
+               ("cleanup.policy", "delete", "compact,delete")]
+    made = [*((key, "1000", "2000") for key in limits), ("retention.ms", "1000", "-1"), ("penstock.ttl.ms", "1000", "0"),
+            ("cleanup.policy", "compact,delete", "delete"), ("segment.ms", "2000", "1000")]
+
+    def topics(column: int) -> str:
+        return "topics:\n" + "".join('  - {name: t%d, config: {%s: "%s"}}\n' % (number, change[0], change[column])
+                                     for number, change in enumerate(refused + made))
+
+    broker = Broker("removals", [file_option(topics(1))]).start()
+    broker.settings.append(file_option(topics(2)))
+    left = broker.restart().cli("export")
+    for number, change in enumerate(refused + made):
+        value = re.search(r"name: t%d\n.*?%s: ([^\n]*)" % (number, change[0]), left, re.S)
+        assert value and value[1].strip('"') == change[1 if change in refused else 2], (change, left)
+    broker.stop()
+
+
 def a_node_that_cannot_apply_its_file_does_not_serve():
     broker = Broker("invalid", [file_option("topic: []")])
     assert subprocess.run([*broker.command(), "--check-config"], capture_output=True).stderr.count(b"line 1: unknown field") == 1
@@ -152,5 +173,5 @@ def kafka_create_topics_creates_missing_topics():
 
 run(a_file_is_planned_applied_and_exported, only_the_named_kinds_are_deleted, mistakes_are_named, a_restart_restores_the_file_and_deletes_nothing,
     a_node_that_cannot_apply_its_file_does_not_serve, the_next_start_completes_what_a_disk_has_interrupted,
-    a_start_does_not_turn_tiering_off,
-        a_restart_does_not_take_back_a_longer_retention, kafka_create_topics_creates_missing_topics)
+    a_start_does_not_turn_tiering_off, a_start_refuses_exactly_the_changes_that_remove_records,
+    a_restart_does_not_take_back_a_longer_retention, kafka_create_topics_creates_missing_topics)

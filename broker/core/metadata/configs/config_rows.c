@@ -12,10 +12,11 @@
 #define DURATION_BYTES_MAX 64
 
 const struct config_row config_rows[CONFIG_COUNT] = {
-#define CONFIG(id, of, stored, key, form, low, high, fallback, value, ...)                                   \
+#define CONFIG(id, of, stored, removes, key, form, low, high, fallback, value, ...)                          \
     {.name = key,                                                                                            \
      .resource = METADATA_RESOURCE_##of,                                                                     \
      .storage = STORAGE_##stored,                                                                            \
+     .removal = REMOVES_##removes,                                                                           \
      .type = CONFIG_##form,                                                                                  \
      .min = low,                                                                                             \
      .max = high,                                                                                            \
@@ -177,4 +178,48 @@ void config_format(const struct config_row *row, struct str stored, const struct
         buf_printf(out, "%" PRId64, default_number(row, options));
     else
         options_format(options, options_find(row->option), out);
+}
+
+/* A number below `least` means no limit. So does a value that is no number, which the broker will refuse. */
+static int64_t retention_limit_of(struct str value, int64_t least)
+{
+    int64_t limit;
+
+    return str_parse_i64(properties_trim(value), &limit) && limit >= least ? limit : INT64_MAX;
+}
+
+static bool is_switched_on(struct str value)
+{
+    bool is_on;
+
+    return config_parse_bool(properties_trim(value), &is_on) && is_on;
+}
+
+static bool adds_list_item(struct str old, struct str list)
+{
+    for (struct str item; str_next_item(&list, &item);)
+        if (!str_list_has(old, item))
+            return true;
+    return false;
+}
+
+bool config_keeps_fewer_records(struct str name, struct str old, struct str value)
+{
+    const struct config_row *row = config_row_find(METADATA_RESOURCE_TOPIC, name);
+
+    if (row == NULL)
+        return false;
+    switch (row->removal) {
+    case REMOVES_IF_LOWER:
+        return retention_limit_of(value, 0) < retention_limit_of(old, 0);
+    case REMOVES_IF_LOWER_NOT_0:
+        return retention_limit_of(value, 1) < retention_limit_of(old, 1);
+    case REMOVES_IF_OFF:
+        return is_switched_on(old) && !is_switched_on(value);
+    case REMOVES_IF_ADDED:
+        return adds_list_item(old, value);
+    case REMOVES_NEVER:
+        break;
+    }
+    return false;
 }

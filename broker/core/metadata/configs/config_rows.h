@@ -20,6 +20,16 @@ enum config_storage {
     STORAGE_EXTRA, /* as a cluster-wide broker setting, because Kafka does not know it (extra_configs.h) */
 };
 
+/* Which change of a setting removes records that the old value would have kept. A setting that only decides
+ * how soon unwanted records go, or where records are stored, removes none. */
+enum config_removal {
+    REMOVES_NEVER,
+    REMOVES_IF_LOWER,       /* a lower limit; a negative number means no limit */
+    REMOVES_IF_LOWER_NOT_0, /* the same, but 0 also means no limit */
+    REMOVES_IF_OFF,         /* a change from true to false */
+    REMOVES_IF_ADDED,       /* a new item in the list */
+};
+
 enum config_value_type {
     CONFIG_BOOL,
     CONFIG_INT,
@@ -42,6 +52,7 @@ struct config_row {
     const char *name;
     enum metadata_resource resource;
     enum config_storage storage;
+    enum config_removal removal;
     enum config_value_type type;
     int64_t min; /* of a number, or of each number of a list */
     int64_t max;
@@ -80,6 +91,9 @@ int64_t config_number(enum config_id which, const struct metadata_configs *own,
                       const struct broker_options *options);
 /* Returns the number that the option with this key has at the moment. */
 int64_t config_option_number(const struct broker_options *options, const char *key);
+
+/* Returns whether a topic keeps fewer records if its setting `name` changes from `old` to `value`. */
+bool config_keeps_fewer_records(struct str name, struct str old, struct str value);
 
 /* ---- parts of values; each returns false for another form ---- */
 
