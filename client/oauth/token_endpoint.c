@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #define HEADERS_BYTES_MAX (64u * 1024u)
-#define NESTING_MAX       16
 
 struct endpoint {
     struct token_source source;
@@ -68,25 +67,6 @@ static enum pst_status write_request(struct endpoint *endpoint,
 
 /* ---- the response ---- */
 
-/* Skips any JSON value, because providers add fields of their own. */
-static bool skip_token_field(struct json_reader *reader, unsigned depth)
-{
-    struct str name;
-    char open;
-
-    while (reader->at < reader->end && strchr(" \t\r\n", *reader->at) != NULL && *reader->at != '\0')
-        reader->at++;
-    open = reader->at < reader->end ? *reader->at : '\0';
-    if (open != '{' && open != '[')
-        return json_skip(reader);
-    if (depth == 0 || !json_enter(reader, open))
-        return false;
-    while (json_more(reader, open == '{' ? '}' : ']'))
-        if ((open == '{' && !json_name(reader, &name)) || !skip_token_field(reader, depth - 1))
-            return false;
-    return reader->problem == NULL;
-}
-
 /* Some providers send numbers as strings. */
 static bool read_seconds(struct json_reader *reader, int64_t *ret)
 {
@@ -113,7 +93,7 @@ static bool read_token_field(struct json_reader *reader, struct token_response *
         return json_text(reader, &ret->error);
     if (str_equal_text(name, "error_description"))
         return json_text(reader, &ret->error_description);
-    return skip_token_field(reader, NESTING_MAX);
+    return json_skip(reader); /* providers add fields of their own */
 }
 
 bool token_response_read(char *text, size_t length, struct token_response *ret)

@@ -3,6 +3,8 @@
 #include "common/base64.h"
 #include "common/hex.h"
 
+#define SKIPPED_DEPTH_MAX 16
+
 struct json_reader json_reader_of(char *at, size_t length)
 {
     return (struct json_reader){.at = at, .end = at + length};
@@ -195,14 +197,27 @@ bool json_bool(struct json_reader *reader, bool *ret)
     return *ret || str_equal_text(word, "false") || json_fail(reader, "expected true or false");
 }
 
-bool json_skip(struct json_reader *reader)
+static bool skip_nested_json(struct json_reader *reader, unsigned depth)
 {
+    char first = peek(reader);
     struct str text;
 
-    if (peek(reader) == '"')
+    if (first == '"')
         return json_text(reader, &text);
-    return read_json_word(reader).length > 0 ||
-           json_fail(reader, "expected a string, a number, true, false or null");
+    if (first != '{' && first != '[')
+        return read_json_word(reader).length > 0 || json_fail(reader, "expected a JSON value");
+    if (depth == SKIPPED_DEPTH_MAX)
+        return json_fail(reader, "a value is nested too deeply");
+    json_enter(reader, first);
+    while (json_more(reader, first == '{' ? '}' : ']'))
+        if (first == '[' || json_name(reader, &text))
+            skip_nested_json(reader, depth + 1);
+    return reader->problem == NULL;
+}
+
+bool json_skip(struct json_reader *reader)
+{
+    return skip_nested_json(reader, 0);
 }
 
 bool json_end(struct json_reader *reader)

@@ -34,7 +34,7 @@ bool json_double(struct json_reader *reader, double *ret);
 bool json_bool(struct json_reader *reader, bool *ret);
 /* Consumes null and returns true if null is next. Any other value is left unread and is not an error. */
 bool json_take_null(struct json_reader *reader);
-/* Skips any value except an object or an array. */
+/* Skips any value. Objects and arrays may be nested 16 deep. */
 bool json_skip(struct json_reader *reader);
 /* Records the caller's own error, a static string. Always returns false. */
 bool json_fail(struct json_reader *reader, const char *problem);

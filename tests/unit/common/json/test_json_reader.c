@@ -34,6 +34,28 @@ static void objects_and_arrays_are_iterated(void **state)
     assert_true(json_end(&reader));
 }
 
+static bool is_skipped_whole(const char *json)
+{
+    char line[64];
+    struct json_reader reader = json_reader_of(line, strlen(json));
+
+    memcpy(line, json, strlen(json));
+    return json_skip(&reader) && json_end(&reader);
+}
+
+static void nested_values_are_skipped(void **state)
+{
+    static const char *const invalid[] = {"", "{", "[1,]", "[1}", "{1}", "{\"a\"}", "{\"a\":}", "[[] []]"};
+
+    (void)state;
+    assert_true(is_skipped_whole(" {\"a\": [1, {}, \"]}\"], \"b\": {\"c\": null}}"));
+    assert_true(is_skipped_whole("[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]"));
+    assert_false(is_skipped_whole("[[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]]"));
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
+        if (is_skipped_whole(invalid[i]))
+            fail_msg("%s was skipped", invalid[i]);
+}
+
 static void strings_are_decoded_in_place(void **state)
 {
     static const struct {
@@ -143,6 +165,7 @@ int main(void)
         cmocka_unit_test(objects_and_arrays_are_iterated), cmocka_unit_test(strings_are_decoded_in_place),
         cmocka_unit_test(values_may_be_missing_or_wrong),  cmocka_unit_test(invalid_strings_are_rejected),
         cmocka_unit_test(base64_gives_every_byte_back),    cmocka_unit_test(invalid_base64_is_rejected),
+        cmocka_unit_test(nested_values_are_skipped),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
