@@ -144,19 +144,16 @@ $(GEN)/console_files.c: $(CONSOLE) broker/services/admin/console/embed.sh
 	$(call say,PACK)
 	$(Q)broker/services/admin/console/embed.sh $@ $(CONSOLE)
 
-# The loggers whose level can be set separately: the first component of every log event name.
-$(GEN)/loggers.h: broker/main.c $(BROKER_SRC) $(call sources,common/store protocol/decode protocol/ops/apply)
-	@mkdir -p $(@D)
-	@cat $^ | tr '\n' ' ' | grep -oE 'LOG_(ERROR|WARN|INFO|DEBUG)\( *"[a-z]+\.' | sed -E 's/.*"([a-z]+)\./"\1",/' | sort -u >$@.new
-	@cmp -s $@.new $@ || cp $@.new $@
-$(BUILD)/broker/main.o: $(GEN)/loggers.h
-
-generated: $(GEN_HEADERS) $(GEN_SOURCES) $(GEN)/schemas.c $(GEN)/console_files.c $(GEN)/loggers.h
+generated: $(GEN_HEADERS) $(GEN_SOURCES) $(GEN)/schemas.c $(GEN)/console_files.c
 
 # --- compilation: a change of flags rebuilds everything ---
+# The comparison is outside the recipe, so that `make -n` and `make -q` know its result.
+ifneq ($(strip $(file <$(BUILD)/flags)),$(strip $(CC) $(ALL_CFLAGS)))
 $(BUILD)/flags: FORCE
+endif
+$(BUILD)/flags:
 	@mkdir -p $(@D)
-	@echo '$(CC) $(subst ','\'',$(ALL_CFLAGS))' | cmp -s - $@ || echo '$(CC) $(subst ','\'',$(ALL_CFLAGS))' > $@
+	@printf '%s\n' '$(subst ','\'',$(CC) $(ALL_CFLAGS))' >$@
 .PHONY: FORCE
 FORCE:
 
@@ -219,7 +216,7 @@ $(BUILD)/penstockd: $(BUILD)/broker/main.o $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
-# The offline commands link the daemon's log code, so they cannot interpret a log differently.
+# The tools link the daemon's code for logs, metadata and backups, so they cannot interpret a file differently.
 $(BUILD)/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) -lyaml $(BASE_LIBS)

@@ -260,9 +260,14 @@ static void log_memory_shortage(size_t wanted_bytes)
              "readers of records have been waiting for the memory budget; give the broker more memory");
 }
 
-/* The logger names, derived from the names of all log events. */
+/* The loggers whose level can be set: the first part of every event's name. test_dynamic_options.py checks
+ * that none is missing. */
 static const char *const loggers[] = {
-#include "loggers.h"
+    "acl",         "api",       "apply",    "backup",     "boot",        "cluster",  "configs",
+    "conn",        "console",   "control",  "controller", "coordinator", "daemon",   "group",
+    "http",        "jwks",      "listener", "log",        "login",       "metadata", "network",
+    "options",     "partition", "peers",    "quotas",     "registry",    "relay",    "replica",
+    "replication", "tier",      "tls",      "topic",      "txn",         "users",    "workers",
 };
 
 int main(int argc, char **argv)

@@ -1,5 +1,6 @@
 #include "broker/core/metadata/quorum.h"
 
+#include "broker/core/metadata/image/served_levels.h"
 #include "broker/core/metadata/incarnation.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -101,12 +102,9 @@ static void on_quorum_timer(struct timer *timer)
 
 static int16_t served_max(struct str feature)
 {
-    unsigned count;
-    const struct served_level *served = lifecycle_served_levels(&count);
-
-    for (unsigned i = 0; i < count; i++) {
-        if (str_equal_text(feature, served[i].name))
-            return served[i].max;
+    for (unsigned i = 0; i < served_level_count; i++) {
+        if (str_equal_text(feature, served_levels[i].name))
+            return served_levels[i].max;
     }
     return 0;
 }

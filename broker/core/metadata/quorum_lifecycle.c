@@ -1,6 +1,7 @@
 #include "broker/core/metadata/quorum_lifecycle.h"
 
 #include "broker/core/metadata/image/record.h"
+#include "broker/core/metadata/image/served_levels.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
@@ -69,25 +70,6 @@ struct broker_lifecycle {
     struct uuid cordoned[DIRECTORIES_MAX];
     unsigned cordoned_count;
 };
-
-/* The supported features. The controllers reject the registration if a feature that is missing here is
- * finalized above level 0. */
-static const struct served_level served_levels[] = {
-    {"metadata.version", METADATA_VERSION_MIN, METADATA_VERSION_MAX},
-    {"kraft.version", 0, 1},
-    {"transaction.version", 0, METADATA_TRANSACTION_VERSION},
-    {"group.version", 0, METADATA_GROUP_VERSION},
-    {"eligible.leader.replicas.version", 0, 1},
-    {"share.version", 0, METADATA_SHARE_VERSION},
-    {FEATURE_MOVED_RECORDS, 0, 1},
-};
-#define SERVED_LEVELS (sizeof served_levels / sizeof served_levels[0])
-
-const struct served_level *lifecycle_served_levels(unsigned *ret_count)
-{
-    *ret_count = SERVED_LEVELS;
-    return served_levels;
-}
 
 static struct reactor *reactor_of(const struct broker_lifecycle *lifecycle)
 {
@@ -218,7 +200,7 @@ static bool fill_registration(struct broker_lifecycle *lifecycle)
     free(lifecycle->listeners); /* from an earlier registration */
     free(lifecycle->features);
     lifecycle->listeners = calloc(from->endpoint_count + 1, sizeof *lifecycle->listeners);
-    lifecycle->features = calloc(SERVED_LEVELS, sizeof *lifecycle->features);
+    lifecycle->features = calloc(served_level_count, sizeof *lifecycle->features);
     if (lifecycle->listeners == NULL || lifecycle->features == NULL)
         return false;
     for (unsigned i = 0; i < from->endpoint_count; i++)
@@ -227,7 +209,7 @@ static bool fill_registration(struct broker_lifecycle *lifecycle)
             .host = from->endpoints[i].host,
             .port = from->endpoints[i].port,
             .security_protocol = from->endpoints[i].security_protocol};
-    for (unsigned i = 0; i < SERVED_LEVELS; i++)
+    for (unsigned i = 0; i < served_level_count; i++)
         lifecycle->features[i] =
             (struct broker_registration_request_feature){.name = str_of(served_levels[i].name),
                                                          .min_supported_version = served_levels[i].min,
@@ -239,7 +221,7 @@ static bool fill_registration(struct broker_lifecycle *lifecycle)
     body->listeners = lifecycle->listeners;
     body->listeners_count = (int32_t)from->endpoint_count;
     body->features = lifecycle->features;
-    body->features_count = (int32_t)SERVED_LEVELS;
+    body->features_count = (int32_t)served_level_count;
     body->rack = from->rack;
     body->log_dirs = (struct uuid *)(uintptr_t)from->directories;
     body->log_dirs_count = (int32_t)from->directory_count;

@@ -35,14 +35,6 @@ struct lifecycle_settings {
     void (*on_left)(void *arg);
 };
 
-/* The feature levels that this broker supports and reports to the controllers. */
-struct served_level {
-    const char *name;
-    int16_t min;
-    int16_t max;
-};
-const struct served_level *lifecycle_served_levels(unsigned *ret_count);
-
 struct broker_lifecycle *lifecycle_new(const struct lifecycle_settings *settings); /* NULL if out of memory */
 void lifecycle_free(struct broker_lifecycle *lifecycle); /* after peers_stop; accepts NULL */
 

@@ -2,7 +2,7 @@
 
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/image/record.h"
-#include "broker/core/metadata/quorum_lifecycle.h"
+#include "broker/core/metadata/image/served_levels.h"
 #include "broker/core/reconfig/initial_users.h"
 #include "common/auth/jaas.h"
 #include "common/auth/scram.h"
@@ -26,12 +26,9 @@ static const struct served_level first_levels[] = {
 /* A broker cannot register in a cluster with a feature that it does not support. */
 static bool is_level_served(const struct served_level *wanted)
 {
-    unsigned count;
-    const struct served_level *served = lifecycle_served_levels(&count);
-
-    for (unsigned i = 0; i < count; i++) {
-        if (strcmp(served[i].name, wanted->name) == 0)
-            return served[i].max >= wanted->max;
+    for (unsigned i = 0; i < served_level_count; i++) {
+        if (strcmp(served_levels[i].name, wanted->name) == 0)
+            return served_levels[i].max >= wanted->max;
     }
     return false;
 }

@@ -156,7 +156,7 @@ def every_event_has_its_logger():
     listed = {entry["name"] for entry in ask(client, "DescribeConfigs", 4, {"resources": [
         {"resourceType": 8, "resourceName": "1", "configurationKeys": None}]})["results"][0]["configs"]}
     used = set()
-    for path in glob.glob(os.path.join(ROOT, "broker/**/*.c"), recursive=True):
+    for path in (path for top in ("broker", "common", "protocol") for path in glob.glob(os.path.join(ROOT, top, "**/*.c"), recursive=True)):
         with open(path) as f:
             used |= set(re.findall(r'LOG_(?:ERROR|WARN|INFO|DEBUG)\(\s*"([a-z]+)\.', f.read()))
     assert listed == used | {"root"}, listed ^ (used | {"root"})

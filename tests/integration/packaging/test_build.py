@@ -1,0 +1,38 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
+"""What the Makefile builds again, and what it links."""
+import os, subprocess
+
+from tests.harness.makefile import run_make
+from tests.harness.penstock import BUILD, TMP, run
+
+
+def only_other_flags_outdate_the_objects() -> None:
+    """Every object depends on the file "flags"."""
+    tree = os.path.abspath(TMP)
+
+    def is_current(flags: str) -> bool:
+        try:
+            run_make("--question", "BUILD=" + tree, "CFLAGS=" + flags, tree + "/flags")
+        except subprocess.CalledProcessError as failure:
+            assert failure.returncode == 1, failure
+            return False
+        return True
+
+    for flags in "", r"""-DTEXT='"a, b\n"'""":
+        assert not is_current(flags), flags
+        run_make("BUILD=" + tree, "CFLAGS=" + flags, tree + "/flags")
+        assert is_current(flags), flags
+
+
+def symbols_of(file: str) -> set[str]:
+    return set(subprocess.check_output(["nm", "--defined-only", os.path.join(BUILD, file)], text=True).split())
+
+
+def the_command_line_links_no_running_broker() -> None:
+    daemon, command_line = symbols_of("penstockd"), symbols_of("penstock")
+    for name in "quorum_open", "peers_reactor", "certificates_context":
+        assert name in daemon, name
+        assert name not in command_line, name
+
+
+run(only_other_flags_outdate_the_objects, the_command_line_links_no_running_broker)
