@@ -155,12 +155,12 @@ pst_err_t pst_describe_acls(struct pst_client *client, const struct pst_acl *fil
                             const struct pst_acls **ret, struct pst_error *error)
 {
     struct describe_acls_request request;
-    struct call call = {.api_key = API_DESCRIBE_ACLS,
-                        .version_min = 1,
-                        .version_max = 3,
-                        .request_schema = &describe_acls_request_schema,
-                        .request = &request,
-                        .response_schema = &describe_acls_response_schema};
+    struct client_call call = {.api_key = API_DESCRIBE_ACLS,
+                               .version_min = 1,
+                               .version_max = 3,
+                               .request_schema = &describe_acls_request_schema,
+                               .request = &request,
+                               .response_schema = &describe_acls_response_schema};
     struct reply reply;
     pst_err_t code;
 
@@ -203,13 +203,13 @@ pst_err_t pst_create_acls(struct pst_client *client, struct pst_new_acl *acls, s
                           int64_t timeout_ms, struct pst_error *error)
 {
     struct create_acls_request request;
-    struct call call = {.target = CALL_CONTROLLER,
-                        .api_key = API_CREATE_ACLS,
-                        .version_min = 1,
-                        .version_max = 3,
-                        .request_schema = &create_acls_request_schema,
-                        .request = &request,
-                        .response_schema = &create_acls_response_schema};
+    struct client_call call = {.target = CALL_CONTROLLER,
+                               .api_key = API_CREATE_ACLS,
+                               .version_min = 1,
+                               .version_max = 3,
+                               .request_schema = &create_acls_request_schema,
+                               .request = &request,
+                               .response_schema = &create_acls_response_schema};
     const struct create_acls_response *response;
     struct reply reply;
     pst_err_t code;
@@ -325,13 +325,13 @@ pst_err_t pst_delete_acls(struct pst_client *client, const struct pst_acl *filte
                           int64_t timeout_ms, const struct pst_acl_deletions **ret, struct pst_error *error)
 {
     struct delete_acls_request request;
-    struct call call = {.target = CALL_CONTROLLER,
-                        .api_key = API_DELETE_ACLS,
-                        .version_min = 1,
-                        .version_max = 3,
-                        .request_schema = &delete_acls_request_schema,
-                        .request = &request,
-                        .response_schema = &delete_acls_response_schema};
+    struct client_call call = {.target = CALL_CONTROLLER,
+                               .api_key = API_DELETE_ACLS,
+                               .version_min = 1,
+                               .version_max = 3,
+                               .request_schema = &delete_acls_request_schema,
+                               .request = &request,
+                               .response_schema = &delete_acls_response_schema};
     struct reply reply;
     pst_err_t code;
 

@@ -31,7 +31,7 @@ static bool parse_config_broker(int type, const char *name, int32_t *ret_id)
     return true;
 }
 
-static void target_config_call(struct call *call, int32_t broker_id, enum call_target otherwise)
+static void target_config_call(struct client_call *call, int32_t broker_id, enum call_target otherwise)
 {
     call->target = broker_id >= 0 ? CALL_BROKER : otherwise;
     call->broker = broker_id;
@@ -117,13 +117,13 @@ static pst_err_t describe_broker_configs(struct pst_client *client, struct descr
                                          int64_t deadline_us, struct pst_error *error)
 {
     struct reply reply;
-    struct call call = {.api_key = API_DESCRIBE_CONFIGS,
-                        .version_min = 1,
-                        .version_max = 4,
-                        .request_schema = &describe_configs_request_schema,
-                        .request = request,
-                        .response_schema = &describe_configs_response_schema,
-                        .deadline_us = deadline_us};
+    struct client_call call = {.api_key = API_DESCRIBE_CONFIGS,
+                               .version_min = 1,
+                               .version_max = 4,
+                               .request_schema = &describe_configs_request_schema,
+                               .request = request,
+                               .response_schema = &describe_configs_response_schema,
+                               .deadline_us = deadline_us};
     pst_err_t code;
 
     request->resources_count = 0;
@@ -253,12 +253,12 @@ static pst_err_t alter_resource_configs(struct pst_client *client, struct pst_re
     struct incremental_alter_configs_request request;
     struct arena *arena = arena_new(SIZE_MAX / 2);
     struct reply reply;
-    struct call call = {.api_key = API_INCREMENTAL_ALTER_CONFIGS,
-                        .version_max = 1,
-                        .request_schema = &incremental_alter_configs_request_schema,
-                        .request = &request,
-                        .response_schema = &incremental_alter_configs_response_schema,
-                        .deadline_us = deadline_us};
+    struct client_call call = {.api_key = API_INCREMENTAL_ALTER_CONFIGS,
+                               .version_max = 1,
+                               .request_schema = &incremental_alter_configs_request_schema,
+                               .request = &request,
+                               .response_schema = &incremental_alter_configs_response_schema,
+                               .deadline_us = deadline_us};
     pst_err_t code = PST_ERR_NO_MEMORY;
     int32_t broker_id = -1;
 

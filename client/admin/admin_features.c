@@ -45,14 +45,14 @@ pst_err_t pst_describe_features(struct pst_client *client, int32_t broker, int64
 {
     const struct api_versions_response *response;
     struct api_versions_request request;
-    struct call call = {.target = broker < 0 ? CALL_ANY : CALL_BROKER,
-                        .broker = broker,
-                        .api_key = API_API_VERSIONS,
-                        .version_min = 3,
-                        .version_max = 4,
-                        .request_schema = &api_versions_request_schema,
-                        .request = &request,
-                        .response_schema = &api_versions_response_schema};
+    struct client_call call = {.target = broker < 0 ? CALL_ANY : CALL_BROKER,
+                               .broker = broker,
+                               .api_key = API_API_VERSIONS,
+                               .version_min = 3,
+                               .version_max = 4,
+                               .request_schema = &api_versions_request_schema,
+                               .request = &request,
+                               .response_schema = &api_versions_response_schema};
     struct reply reply;
     pst_err_t code;
 
@@ -83,13 +83,13 @@ pst_err_t pst_upgrade_feature(struct pst_client *client, const char *name, int16
     const struct update_features_response *response;
     struct update_features_request_feature_update_key update;
     struct update_features_request request;
-    struct call call = {.target = CALL_ANY,
-                        .api_key = API_UPDATE_FEATURES,
-                        .version_min = 1,
-                        .version_max = 2,
-                        .request_schema = &update_features_request_schema,
-                        .request = &request,
-                        .response_schema = &update_features_response_schema};
+    struct client_call call = {.target = CALL_ANY,
+                               .api_key = API_UPDATE_FEATURES,
+                               .version_min = 1,
+                               .version_max = 2,
+                               .request_schema = &update_features_request_schema,
+                               .request = &request,
+                               .response_schema = &update_features_response_schema};
     struct reply reply;
     pst_err_t code;
 

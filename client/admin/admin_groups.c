@@ -55,14 +55,14 @@ static pst_err_t list_of(struct pst_client *client, int32_t broker, int64_t dead
                          struct group_collector *collector, struct pst_error *error)
 {
     struct list_groups_request request;
-    struct call call = {.target = CALL_BROKER,
-                        .broker = broker,
-                        .api_key = API_LIST_GROUPS,
-                        .version_max = 5,
-                        .request_schema = &list_groups_request_schema,
-                        .request = &request,
-                        .response_schema = &list_groups_response_schema,
-                        .deadline_us = deadline_us};
+    struct client_call call = {.target = CALL_BROKER,
+                               .broker = broker,
+                               .api_key = API_LIST_GROUPS,
+                               .version_max = 5,
+                               .request_schema = &list_groups_request_schema,
+                               .request = &request,
+                               .response_schema = &list_groups_response_schema,
+                               .deadline_us = deadline_us};
 
     message_init(&list_groups_request_schema, &request);
     for (unsigned attempt = 0;; attempt++) {

@@ -451,15 +451,15 @@ static pst_err_t request_log_dirs(struct pst_client *client, int32_t broker, boo
                                   int64_t deadline_us, struct reply *ret, struct pst_error *error)
 {
     struct describe_log_dirs_request request;
-    struct call call = {.target = CALL_BROKER,
-                        .broker = broker,
-                        .api_key = API_DESCRIBE_LOG_DIRS,
-                        .version_min = 1,
-                        .version_max = 5,
-                        .request_schema = &describe_log_dirs_request_schema,
-                        .request = &request,
-                        .response_schema = &describe_log_dirs_response_schema,
-                        .deadline_us = deadline_us};
+    struct client_call call = {.target = CALL_BROKER,
+                               .broker = broker,
+                               .api_key = API_DESCRIBE_LOG_DIRS,
+                               .version_min = 1,
+                               .version_max = 5,
+                               .request_schema = &describe_log_dirs_request_schema,
+                               .request = &request,
+                               .response_schema = &describe_log_dirs_response_schema,
+                               .deadline_us = deadline_us};
 
     message_init(&describe_log_dirs_request_schema, &request);
     request.topics_count = lists_replicas ? -1 : 0; /* a null array requests all topics */

@@ -99,13 +99,13 @@ pst_err_t pst_describe_quorum(struct pst_client *client, int64_t timeout_ms, con
     struct describe_quorum_request_topic_data topic = {
         .topic_name = STR_LITERAL("__cluster_metadata"), .partitions = &part, .partitions_count = 1};
     struct describe_quorum_request request;
-    struct call call = {.target = CALL_ANY,
-                        .api_key = API_DESCRIBE_QUORUM,
-                        .version_min = message_version_min(&describe_quorum_request_schema),
-                        .version_max = message_version_max(&describe_quorum_request_schema),
-                        .request_schema = &describe_quorum_request_schema,
-                        .request = &request,
-                        .response_schema = &describe_quorum_response_schema};
+    struct client_call call = {.target = CALL_ANY,
+                               .api_key = API_DESCRIBE_QUORUM,
+                               .version_min = message_version_min(&describe_quorum_request_schema),
+                               .version_max = message_version_max(&describe_quorum_request_schema),
+                               .request_schema = &describe_quorum_request_schema,
+                               .request = &request,
+                               .response_schema = &describe_quorum_response_schema};
     struct reply reply;
     pst_err_t code;
 
@@ -136,12 +136,12 @@ pst_err_t pst_add_voter(struct pst_client *client, int32_t id, const struct pst_
     const struct add_raft_voter_response *response;
     struct add_raft_voter_request_listener listener;
     struct add_raft_voter_request request;
-    struct call call = {.target = CALL_ANY,
-                        .api_key = API_ADD_RAFT_VOTER,
-                        .version_max = 1,
-                        .request_schema = &add_raft_voter_request_schema,
-                        .request = &request,
-                        .response_schema = &add_raft_voter_response_schema};
+    struct client_call call = {.target = CALL_ANY,
+                               .api_key = API_ADD_RAFT_VOTER,
+                               .version_max = 1,
+                               .request_schema = &add_raft_voter_request_schema,
+                               .request = &request,
+                               .response_schema = &add_raft_voter_response_schema};
     struct reply reply;
     pst_err_t code;
 
@@ -180,11 +180,11 @@ pst_err_t pst_remove_voter(struct pst_client *client, int32_t id, const struct p
 {
     const struct remove_raft_voter_response *response;
     struct remove_raft_voter_request request;
-    struct call call = {.target = CALL_ANY,
-                        .api_key = API_REMOVE_RAFT_VOTER,
-                        .request_schema = &remove_raft_voter_request_schema,
-                        .request = &request,
-                        .response_schema = &remove_raft_voter_response_schema};
+    struct client_call call = {.target = CALL_ANY,
+                               .api_key = API_REMOVE_RAFT_VOTER,
+                               .request_schema = &remove_raft_voter_request_schema,
+                               .request = &request,
+                               .response_schema = &remove_raft_voter_response_schema};
     struct reply reply;
     pst_err_t code;
 
@@ -215,11 +215,11 @@ pst_err_t pst_unregister_broker(struct pst_client *client, int32_t id, int64_t t
 {
     const struct unregister_broker_response *response;
     struct unregister_broker_request request;
-    struct call call = {.target = CALL_ANY,
-                        .api_key = API_UNREGISTER_BROKER,
-                        .request_schema = &unregister_broker_request_schema,
-                        .request = &request,
-                        .response_schema = &unregister_broker_response_schema};
+    struct client_call call = {.target = CALL_ANY,
+                               .api_key = API_UNREGISTER_BROKER,
+                               .request_schema = &unregister_broker_request_schema,
+                               .request = &request,
+                               .response_schema = &unregister_broker_response_schema};
     struct reply reply;
     pst_err_t code;
 

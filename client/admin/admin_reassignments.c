@@ -89,13 +89,14 @@ pst_err_t pst_list_reassignments(struct pst_client *client, int64_t timeout_ms,
                                  const struct pst_reassignments **ret, struct pst_error *error)
 {
     struct list_partition_reassignments_request request;
-    struct call call = {.target = CALL_ANY,
-                        .api_key = API_LIST_PARTITION_REASSIGNMENTS,
-                        .version_min = message_version_min(&list_partition_reassignments_request_schema),
-                        .version_max = message_version_max(&list_partition_reassignments_request_schema),
-                        .request_schema = &list_partition_reassignments_request_schema,
-                        .request = &request,
-                        .response_schema = &list_partition_reassignments_response_schema};
+    struct client_call call = {
+        .target = CALL_ANY,
+        .api_key = API_LIST_PARTITION_REASSIGNMENTS,
+        .version_min = message_version_min(&list_partition_reassignments_request_schema),
+        .version_max = message_version_max(&list_partition_reassignments_request_schema),
+        .request_schema = &list_partition_reassignments_request_schema,
+        .request = &request,
+        .response_schema = &list_partition_reassignments_response_schema};
     struct reply reply;
     pst_err_t code;
 

@@ -25,17 +25,17 @@ static pst_err_t check_items(struct pst_client *client, const void *items, size_
 #define VISIBLE_WITHIN_US 2000000 /* the longest wait for a broker that is slow or down */
 #define POLL_INTERVAL_US  5000
 
-static struct call metadata_call(struct metadata_request *request, int64_t deadline_us)
+static struct client_call metadata_call(struct metadata_request *request, int64_t deadline_us)
 {
     request->allow_auto_topic_creation = false;
-    return (struct call){.target = CALL_ANY,
-                         .api_key = API_METADATA,
-                         .version_min = 4, /* older versions auto-create the topic */
-                         .version_max = 12,
-                         .request_schema = &metadata_request_schema,
-                         .request = request,
-                         .response_schema = &metadata_response_schema,
-                         .deadline_us = deadline_us};
+    return (struct client_call){.target = CALL_ANY,
+                                .api_key = API_METADATA,
+                                .version_min = 4, /* older versions auto-create the topic */
+                                .version_max = 12,
+                                .request_schema = &metadata_request_schema,
+                                .request = request,
+                                .response_schema = &metadata_response_schema,
+                                .deadline_us = deadline_us};
 }
 
 /* Returns true if the broker does not show the change yet.  `partitions` is as for await_brokers.  Errors
@@ -51,7 +51,7 @@ static bool lacks_change(const struct metadata_response *response, int32_t parti
     return topic->error_code == KAFKA_NONE && (partitions == 0 || topic->partitions_count < partitions);
 }
 
-static void await_broker(struct pst_client *client, const struct call *call, int32_t partitions)
+static void await_broker(struct pst_client *client, const struct client_call *call, int32_t partitions)
 {
     struct reply reply;
 
@@ -78,7 +78,7 @@ static void await_brokers(struct pst_client *client, const char *name, int32_t p
     struct metadata_request_topic topic;
     struct metadata_request request;
     struct reply reply;
-    struct call call;
+    struct client_call call;
 
     message_init(&metadata_request_schema, &request);
     message_init(&metadata_request_topic_schema, &topic);
@@ -158,13 +158,13 @@ pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *top
     struct create_topics_request request;
     struct arena *arena;
     struct reply reply;
-    struct call call = {.target = CALL_CONTROLLER,
-                        .api_key = API_CREATE_TOPICS,
-                        .version_min = 1,
-                        .version_max = 7,
-                        .request_schema = &create_topics_request_schema,
-                        .request = &request,
-                        .response_schema = &create_topics_response_schema};
+    struct client_call call = {.target = CALL_CONTROLLER,
+                               .api_key = API_CREATE_TOPICS,
+                               .version_min = 1,
+                               .version_max = 7,
+                               .request_schema = &create_topics_request_schema,
+                               .request = &request,
+                               .response_schema = &create_topics_response_schema};
     pst_err_t code = check_items(client, topics, count, error);
 
     if (code != PST_ERR_NONE)
@@ -235,14 +235,14 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
     struct delete_topics_request request;
     struct arena *arena;
     struct reply reply;
-    struct call call = {.target = CALL_CONTROLLER,
-                        .api_key = API_DELETE_TOPICS,
-                        .version_min = 1,
-                        .version_max = 6,
-                        .request_schema = &delete_topics_request_schema,
-                        .request = &request,
-                        .shape = shape_delete,
-                        .response_schema = &delete_topics_response_schema};
+    struct client_call call = {.target = CALL_CONTROLLER,
+                               .api_key = API_DELETE_TOPICS,
+                               .version_min = 1,
+                               .version_max = 6,
+                               .request_schema = &delete_topics_request_schema,
+                               .request = &request,
+                               .shape = shape_delete,
+                               .response_schema = &delete_topics_response_schema};
     pst_err_t code = check_items(client, topics, count, error);
 
     if (code != PST_ERR_NONE)
@@ -297,12 +297,12 @@ pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_parti
     struct create_partitions_request request;
     const struct create_partitions_response *response;
     struct reply reply;
-    struct call call = {.target = CALL_CONTROLLER,
-                        .api_key = API_CREATE_PARTITIONS,
-                        .version_max = 3,
-                        .request_schema = &create_partitions_request_schema,
-                        .request = &request,
-                        .response_schema = &create_partitions_response_schema};
+    struct client_call call = {.target = CALL_CONTROLLER,
+                               .api_key = API_CREATE_PARTITIONS,
+                               .version_max = 3,
+                               .request_schema = &create_partitions_request_schema,
+                               .request = &request,
+                               .response_schema = &create_partitions_response_schema};
     pst_err_t code = check_items(client, topics, count, error);
 
     if (code != PST_ERR_NONE)
@@ -438,7 +438,7 @@ static pst_err_t copy_topics(const struct metadata_response *response, const str
 static pst_err_t request_metadata(struct pst_client *client, struct metadata_request *request,
                                   int64_t timeout_ms, struct reply *ret, struct pst_error *error)
 {
-    struct call call = metadata_call(request, call_deadline_us(client, timeout_ms));
+    struct client_call call = metadata_call(request, call_deadline_us(client, timeout_ms));
 
     return call_send(client, &call, ret, error);
 }
@@ -564,13 +564,13 @@ pst_err_t pst_api_versions(struct pst_client *client, int32_t broker, int64_t ti
 {
     struct api_versions_request request;
     struct reply reply;
-    struct call call = {.target = broker < 0 ? CALL_ANY : CALL_BROKER,
-                        .broker = broker,
-                        .api_key = API_API_VERSIONS,
-                        .version_max = 4,
-                        .request_schema = &api_versions_request_schema,
-                        .request = &request,
-                        .response_schema = &api_versions_response_schema};
+    struct client_call call = {.target = broker < 0 ? CALL_ANY : CALL_BROKER,
+                               .broker = broker,
+                               .api_key = API_API_VERSIONS,
+                               .version_max = 4,
+                               .request_schema = &api_versions_request_schema,
+                               .request = &request,
+                               .response_schema = &api_versions_response_schema};
     pst_err_t code = check_items(client, NULL, 0, error);
 
     if (code != PST_ERR_NONE)

@@ -39,14 +39,14 @@ static pst_err_t list_broker_transactions(struct pst_client *client, int32_t bro
                                           struct arena *arena, struct buf *listings, struct pst_error *error)
 {
     struct list_transactions_request request;
-    const struct call call = {.target = CALL_BROKER,
-                              .broker = broker,
-                              .api_key = API_LIST_TRANSACTIONS,
-                              .version_max = 2,
-                              .request_schema = &list_transactions_request_schema,
-                              .request = &request,
-                              .response_schema = &list_transactions_response_schema,
-                              .deadline_us = deadline_us};
+    const struct client_call call = {.target = CALL_BROKER,
+                                     .broker = broker,
+                                     .api_key = API_LIST_TRANSACTIONS,
+                                     .version_max = 2,
+                                     .request_schema = &list_transactions_request_schema,
+                                     .request = &request,
+                                     .response_schema = &list_transactions_response_schema,
+                                     .deadline_us = deadline_us};
 
     message_init(&list_transactions_request_schema, &request);
     for (unsigned attempt = 0;; attempt++) {

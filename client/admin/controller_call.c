@@ -9,7 +9,7 @@ int32_t controller_call_timeout_ms(const struct pst_client *client, int64_t dead
     return left_ms < 1 ? 1 : (int32_t)left_ms;
 }
 
-pst_err_t controller_call_send(struct pst_client *client, const struct call *call,
+pst_err_t controller_call_send(struct pst_client *client, const struct client_call *call,
                                bool (*is_not_controller)(const void *response), struct reply *ret,
                                struct pst_error *error)
 {

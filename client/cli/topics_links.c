@@ -21,14 +21,14 @@ static void fetch_topic_links(struct topics_links *links, const struct layout *l
     struct describe_configs_request_resource resources[LINKED_TOPICS_PER_REQUEST];
     struct str key = STR_LITERAL(LINK_ENTRY_NAME);
     struct describe_configs_request request = {.resources = resources};
-    struct call call = {.api_key = API_DESCRIBE_CONFIGS,
-                        .version_min = 1,
-                        .version_max = 4,
-                        .target = CALL_ANY,
-                        .request_schema = &describe_configs_request_schema,
-                        .request = &request,
-                        .response_schema = &describe_configs_response_schema,
-                        .deadline_us = call_deadline_us(layout->cli->client, CLI_TIMEOUT_MS)};
+    struct client_call call = {.api_key = API_DESCRIBE_CONFIGS,
+                               .version_min = 1,
+                               .version_max = 4,
+                               .target = CALL_ANY,
+                               .request_schema = &describe_configs_request_schema,
+                               .request = &request,
+                               .response_schema = &describe_configs_response_schema,
+                               .deadline_us = call_deadline_us(layout->cli->client, CLI_TIMEOUT_MS)};
 
     topics_links_free(links);
     links->first = first;

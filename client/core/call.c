@@ -14,7 +14,7 @@ struct sync_call {
     struct exchange exchange;
     struct mail mail;
     struct pst_client *client;
-    const struct call *call; /* valid until `settled` is set */
+    const struct client_call *call; /* valid until `settled` is set */
     pthread_mutex_t lock;
     pthread_cond_t ended;
     bool settled;
@@ -55,7 +55,7 @@ static void settle_sync(struct sync_call *sync, pst_err_t code, const char *text
 static enum pst_status encode_sync(struct exchange *exchange, int16_t version, struct buf *out)
 {
     struct sync_call *sync = CONTAINER_OF(exchange, struct sync_call, exchange);
-    const struct call *call = sync->call;
+    const struct client_call *call = sync->call;
 
     sync->started_us = client_now_us(sync->client);
     if (call->shape != NULL)
@@ -81,7 +81,7 @@ static void sync_release(struct exchange *exchange)
     drop_sync(CONTAINER_OF(exchange, struct sync_call, exchange));
 }
 
-static struct node *target_node(struct cluster *cluster, const struct call *call)
+static struct node *target_node(struct cluster *cluster, const struct client_call *call)
 {
     if (call->target == CALL_BROKER)
         return cluster_node(cluster, call->broker);
@@ -113,7 +113,7 @@ static void deliver_sync(struct mail *mail)
     channel_submit(channel, &sync->exchange);
 }
 
-static struct sync_call *new_sync(struct pst_client *client, const struct call *call)
+static struct sync_call *new_sync(struct pst_client *client, const struct client_call *call)
 {
     struct sync_call *sync = calloc(1, sizeof *sync);
 
@@ -137,7 +137,7 @@ static struct sync_call *new_sync(struct pst_client *client, const struct call *
     return sync;
 }
 
-static pst_err_t decode_reply(struct sync_call *sync, const struct call *call, struct reply *ret,
+static pst_err_t decode_reply(struct sync_call *sync, const struct client_call *call, struct reply *ret,
                               struct pst_error *error)
 {
     struct wire_reader reader =
@@ -171,7 +171,7 @@ void reply_free(struct reply *reply)
     *reply = (struct reply){0};
 }
 
-static pst_err_t send_once(struct pst_client *client, const struct call *call, struct reply *ret,
+static pst_err_t send_once(struct pst_client *client, const struct client_call *call, struct reply *ret,
                            struct pst_error *error)
 {
     struct sync_call *sync = new_sync(client, call);
@@ -228,7 +228,7 @@ pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadli
     return error_set(error, PST_ERR_TIMED_OUT, "timed out: %.80s; last error: %s", what, last_error);
 }
 
-pst_err_t call_send(struct pst_client *client, const struct call *call, struct reply *ret,
+pst_err_t call_send(struct pst_client *client, const struct client_call *call, struct reply *ret,
                     struct pst_error *error)
 {
     struct pst_error why = {0};

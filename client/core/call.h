@@ -12,7 +12,7 @@
 
 enum call_target { CALL_ANY, CALL_CONTROLLER, CALL_BROKER };
 
-struct call {
+struct client_call {
     enum call_target target;
     int32_t broker; /* for CALL_BROKER */
     int16_t api_key;
@@ -42,7 +42,7 @@ int64_t call_deadline_us(const struct pst_client *client, int64_t timeout_ms);
 
 /* Sends the request and waits for the response.  Retries until the deadline if the connection breaks or
  * the broker is unknown.  On success the caller must free the reply with reply_free. */
-pst_err_t call_send(struct pst_client *client, const struct call *call, struct reply *ret,
+pst_err_t call_send(struct pst_client *client, const struct client_call *call, struct reply *ret,
                     struct pst_error *error);
 void reply_free(struct reply *reply);
 

@@ -9,7 +9,7 @@
 #include "client/core/coordinator.h"
 
 struct coordinator_call {
-    struct call call; /* coordinator_call_send sets the target and the deadline */
+    struct client_call call; /* coordinator_call_send sets the target and the deadline */
     enum coordinator_kind kind;
     const char *key;
     int32_t *remembered; /* caches the coordinator's id (-1 if unknown); NULL to look it up every time */

@@ -101,7 +101,7 @@ struct log_config {
 
 /* ---- lifecycle ---- */
 
-/* What the checkpoints and the clean-shutdown marker say about a log that is being opened. */
+/* What the checkpoints and the clean-shutdown file say about a log that is being opened. */
 struct log_opening {
     const char *path;     /* the partition's directory, "…/topic-0"; created when missing */
     struct uuid topic_id; /* written to partition.metadata if that file is missing */

@@ -110,11 +110,12 @@ struct partition *partition_new(const struct partition_env *env, struct str topi
 struct partition *partition_ref(struct partition *partition);
 void partition_unref(struct partition *partition); /* accepts NULL */
 
-/* Detaches all change sets (partition_waiter.lose) and rejects new ones. Call it before the registry drops
- * its reference. */
+/* Detaches all change sets (partition_waiter.lose) and rejects new ones. Call it before the partition table
+ * drops its reference. */
 void partition_dismiss(struct partition *partition);
 /* Sets `deleted`, dismisses and wakes all waiters, and cancels the pending acks. The control thread calls it
- * after removing the partition from the registry. Others may keep their references as long as they like. */
+ * after removing the partition from the partition table. Others may keep their references as long as they
+ * like. */
 void partition_set_deleted(struct partition *partition);
 
 struct str partition_topic(const struct partition *partition);

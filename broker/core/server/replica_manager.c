@@ -339,7 +339,7 @@ static bool is_registered(const struct replica_manager *replicas, const struct m
     return true;
 }
 
-/* A partition that has left the registry. Its folder cannot be used again until its log is deleted. */
+/* A partition that has left the partition table. Its folder cannot be used again until its log is deleted. */
 struct dropped_partition {
     struct list link;
     struct replica_manager *replicas;
@@ -606,8 +606,8 @@ static void finish_drop(struct pin_wait *wait)
     free_dropped_partition(dropped);
 }
 
-/* Takes over the registry's reference. Deletes the log at once, or else as soon as it is unpinned. Unless the
- * replica is copied again, the caller then calls log_manager_forget_deleted. */
+/* Takes over the partition table's reference. Deletes the log at once, or else as soon as it is unpinned.
+ * Unless the replica is copied again, the caller then calls log_manager_forget_deleted. */
 static void begin_drop(struct replica_manager *replicas, struct partition *partition, bool is_copied_again)
 {
     struct dropped_partition *dropped = malloc(sizeof *dropped);

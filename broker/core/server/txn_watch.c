@@ -67,7 +67,7 @@ enum pst_status txn_watch_doubt_all(struct partition_table *partition_table)
     return status;
 }
 
-/* Runs under the registry's lock, so it must not wait for a log. */
+/* Runs under the partition table's lock, so it must not wait for a log. */
 static void note_unstable_partition(struct partition *partition, void *arg)
 {
     struct txn_pass *pass = arg;

@@ -41,7 +41,7 @@ static enum pst_status set_entry_aside(struct recover *recover, const struct dat
 
 /* ---- installing a partition's folder ---- */
 
-/* Leaves the files as a clean stop does, because the directory may have the marker of one. */
+/* Leaves the files as a clean stop does, because the directory may have a clean-shutdown file. */
 static enum pst_status settle_folder(const struct recover *recover, const char *name,
                                      const struct log_opening *opening, struct log_offsets *ret)
 {

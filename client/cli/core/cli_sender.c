@@ -24,16 +24,16 @@ static enum kafka_error send_through_library(struct request_sender *base,
     struct cli_sender *sender = CONTAINER_OF(base, struct cli_sender, base);
     struct pst_client *client = sender->cli->client;
     const struct api *api = api_find(outgoing->api_key);
-    const struct call call = {.target = call_target_of(outgoing->broker),
-                              .broker = outgoing->broker,
-                              .api_key = api->key,
-                              .version_min = outgoing->version,
-                              .version_max = outgoing->version,
-                              .request_schema = api->request,
-                              .request = outgoing->request,
-                              .response_schema = api->response,
-                              .deadline_us = call_deadline_us(client, sender->timeout_ms),
-                              .is_sent_once = outgoing->broker != TO_CONTROLLER};
+    const struct client_call call = {.target = call_target_of(outgoing->broker),
+                                     .broker = outgoing->broker,
+                                     .api_key = api->key,
+                                     .version_min = outgoing->version,
+                                     .version_max = outgoing->version,
+                                     .request_schema = api->request,
+                                     .request = outgoing->request,
+                                     .response_schema = api->response,
+                                     .deadline_us = call_deadline_us(client, sender->timeout_ms),
+                                     .is_sent_once = outgoing->broker != TO_CONTROLLER};
     struct reply *reply = arena_alloc_zero(outgoing->arena, sizeof *reply);
     struct pst_error error;
 

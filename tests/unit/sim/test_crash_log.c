@@ -553,7 +553,7 @@ static void open_log(struct run *run)
     struct log_opening opening = opening_of(run, run->fixture.path);
     char *text = NULL;
 
-    run->clean = false; /* the clean-shutdown marker is removed before any log is opened */
+    run->clean = false; /* the clean-shutdown file is removed before any log is opened */
     sim_window_configure(&run->fixture, &run->dice, run->turn++, 10000 + dice_roll(&run->dice, 20000));
     run->epoch++;
     opening.leader_epoch++;

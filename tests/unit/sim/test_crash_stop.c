@@ -1,5 +1,5 @@
 /* A clean shutdown of many partitions, interrupted by a power loss. Records flushed earlier must survive,
- * and all records must if the clean-shutdown marker exists. */
+ * and all records must if the clean-shutdown file exists. */
 #include "broker/core/log/files/open_files.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "tests/sim/crash_disk.h"

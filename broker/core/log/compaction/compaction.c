@@ -180,7 +180,7 @@ bool log_compaction_stopped(const struct log *log)
 
 /* ---- a round ---- */
 
-struct round {
+struct compaction_round {
     struct log *log;
     const struct compaction_settings *settings;
     const struct log_dirty_range *range;
@@ -196,14 +196,14 @@ struct round {
     int64_t expected_until; /* `txns` knows the aborted transactions that begin below */
 };
 
-static void compaction_used_disk(const struct round *round, uint64_t bytes)
+static void compaction_used_disk(const struct compaction_round *round, uint64_t bytes)
 {
     if (round->settings->used_disk != NULL)
         round->settings->used_disk(round->settings->arg, bytes);
 }
 
 /* Records which batch stopped the round and why. An I/O error takes the log offline. */
-static enum pst_status explain_compaction(struct round *round, enum pst_status status)
+static enum pst_status explain_compaction(struct compaction_round *round, enum pst_status status)
 {
     if (status == PST_CORRUPT || status == PST_FULL)
         snprintf(round->result->text, sizeof round->result->text, "%s at position %" PRId64 ": %s",
@@ -219,7 +219,7 @@ static enum pst_status explain_compaction(struct round *round, enum pst_status s
 
 /* Loads the aborted transactions that overlap the batch and the offsets after it. One search returns a
  * limited number, ordered by their markers, so the next continues after the last. */
-static enum pst_status expect_txns(struct round *round, const struct record_batch_info *batch)
+static enum pst_status expect_txns(struct compaction_round *round, const struct record_batch_info *batch)
 {
     int64_t from = batch->base_offset;
     enum pst_status status = PST_FULL;
@@ -239,7 +239,8 @@ static enum pst_status expect_txns(struct round *round, const struct record_batc
     return status;
 }
 
-static enum pst_status next_batch(struct round *round, struct record_batch_info *info, const uint8_t **bytes)
+static enum pst_status next_batch(struct compaction_round *round, struct record_batch_info *info,
+                                  const uint8_t **bytes)
 {
     enum pst_status status;
 
@@ -256,7 +257,7 @@ static enum pst_status next_batch(struct round *round, struct record_batch_info 
 }
 
 /* Returns PST_FULL if the key map is full. */
-static enum pst_status map_records(struct round *round, const uint8_t *bytes,
+static enum pst_status map_records(struct compaction_round *round, const uint8_t *bytes,
                                    const struct record_batch_info *info)
 {
     struct record_stream records;
@@ -279,7 +280,7 @@ static enum pst_status map_records(struct round *round, const uint8_t *bytes,
     return status == PST_FULL ? PST_NOMEM : status;
 }
 
-static enum pst_status map_batch(struct round *round, const uint8_t *bytes,
+static enum pst_status map_batch(struct compaction_round *round, const uint8_t *bytes,
                                  const struct record_batch_info *info)
 {
     enum pst_status status;
@@ -294,7 +295,8 @@ static enum pst_status map_batch(struct round *round, const uint8_t *bytes,
 }
 
 /* Returns PST_FULL if the key map is full; round->end says how far it got. */
-static enum pst_status map_segment_keys(struct round *round, const struct segment *segment, int64_t next_base)
+static enum pst_status map_segment_keys(struct compaction_round *round, const struct segment *segment,
+                                        int64_t next_base)
 {
     struct record_batch_info info;
     const uint8_t *bytes;
@@ -318,7 +320,7 @@ static enum pst_status map_segment_keys(struct round *round, const struct segmen
 }
 
 /* Reads as many keys of the dirty part as fit into memory. */
-static enum pst_status map_keys(struct round *round)
+static enum pst_status map_keys(struct compaction_round *round)
 {
     uint64_t records = (uint64_t)(round->range->end - round->range->first_dirty);
     uint64_t room = (uint64_t)((double)(round->settings->key_map_bytes / KEY_MAP_SLOT_BYTES) *
@@ -350,7 +352,7 @@ static enum pst_status map_keys(struct round *round)
 
 /* ---- writing the kept records ---- */
 
-static enum pst_status write_cleaned(struct round *round, struct segment *cleaned)
+static enum pst_status write_cleaned(struct compaction_round *round, struct segment *cleaned)
 {
     enum pst_status status = file_write_all(round->log->env.files, cleaned->fd, round->out.at,
                                             round->out.length, cleaned->size_bytes);
@@ -364,8 +366,8 @@ static enum pst_status write_cleaned(struct round *round, struct segment *cleane
     return PST_OK;
 }
 
-static enum pst_status clean_segment(struct round *round, const struct segment *source, bool last_of_group,
-                                     struct segment *cleaned)
+static enum pst_status clean_segment(struct compaction_round *round, const struct segment *source,
+                                     bool last_of_group, struct segment *cleaned)
 {
     struct record_batch_info info;
     const uint8_t *bytes;
@@ -393,7 +395,7 @@ static enum pst_status clean_segment(struct round *round, const struct segment *
 
 /* Syncs the segment and gives it the file time of its newest source, which retention uses for records
  * without timestamps. */
-static enum pst_status finish_segment(struct round *round, struct segment *cleaned,
+static enum pst_status finish_segment(struct compaction_round *round, struct segment *cleaned,
                                       const struct segment *newest_source)
 {
     struct stat info;
@@ -415,7 +417,7 @@ static enum pst_status finish_segment(struct round *round, struct segment *clean
     return status;
 }
 
-static enum pst_status clean_group(struct round *round, struct segment **sources, unsigned count)
+static enum pst_status clean_group(struct compaction_round *round, struct segment **sources, unsigned count)
 {
     struct log *log = round->log;
     struct segment *cleaned = NULL;
@@ -441,7 +443,8 @@ static enum pst_status clean_group(struct round *round, struct segment **sources
 
 /* Returns how many segments from sources[0] on are merged: as many as fit into segment.bytes and a 31-bit
  * offset range. They are open together, so they may take only a part of the descriptors. */
-static unsigned group_size(const struct round *round, struct segment **sources, unsigned count, int64_t end)
+static unsigned group_size(const struct compaction_round *round, struct segment **sources, unsigned count,
+                           int64_t end)
 {
     int64_t size = sources[0]->size_bytes;
     unsigned n = 1;
@@ -457,7 +460,7 @@ static unsigned group_size(const struct round *round, struct segment **sources, 
     return n;
 }
 
-static enum pst_status clean_segments(struct round *round)
+static enum pst_status clean_segments(struct compaction_round *round)
 {
     struct segment **segments = NULL;
     unsigned count = 0;
@@ -476,7 +479,7 @@ static enum pst_status clean_segments(struct round *round)
     return status;
 }
 
-static enum pst_status make_filter(struct round *round)
+static enum pst_status make_filter(struct compaction_round *round)
 {
     const struct log *log = round->log;
     bool waits = log->env.replicated && !log->all_in_sync;
@@ -507,7 +510,7 @@ enum pst_status log_compact(struct log *log, const struct log_dirty_range *range
                             const struct compaction_settings *settings, struct compaction_result *ret)
 {
     unsigned truncations = log->truncations;
-    struct round round = {
+    struct compaction_round round = {
         .log = log, .settings = settings, .range = range, .result = ret, .end = range->first_dirty};
     enum pst_status status;
 

@@ -261,7 +261,7 @@ bool clean_shutdown_exists(const char *dir_path)
     return text_file_find(dir_path, CLEAN_SHUTDOWN_FILE) == PST_OK;
 }
 
-#define MARKER_BYTES_MAX 4096u
+#define CLEAN_SHUTDOWN_BYTES_MAX 4096u
 
 /* {"version":0,"brokerEpoch":12} */
 int64_t clean_shutdown_epoch(const char *dir_path)
@@ -273,7 +273,8 @@ int64_t clean_shutdown_epoch(const char *dir_path)
     struct str name;
     int64_t epoch = -1;
 
-    if (text_file_load(dir_path, CLEAN_SHUTDOWN_FILE, MARKER_BYTES_MAX, &content, &length, &reason) != PST_OK)
+    if (text_file_load(dir_path, CLEAN_SHUTDOWN_FILE, CLEAN_SHUTDOWN_BYTES_MAX, &content, &length, &reason) !=
+        PST_OK)
         return -1;
     reader = json_reader_of(content, length);
     json_enter(&reader, '{');

@@ -1,4 +1,4 @@
-/* The small text files of a log directory: offset checkpoints and the clean-shutdown marker.
+/* The small text files of a log directory: offset checkpoints and the clean-shutdown file.
  *
  * An offset checkpoint has a line with the version (0), a line with the count, and a line "<topic>
  * <partition> <offset>" per partition. It is written to X.tmp, synced and renamed, so a crash leaves the
@@ -60,12 +60,12 @@ unsigned offset_checkpoint_count(const struct offset_checkpoint *checkpoint);
 struct offset_checkpoint_entry offset_checkpoint_entry(const struct offset_checkpoint *checkpoint,
                                                        unsigned index);
 
-/* ---- the clean-shutdown marker: the shutdown was clean if the file exists ---- */
+/* ---- the clean-shutdown file: the shutdown was clean if the file exists ---- */
 
 bool clean_shutdown_exists(const char *dir_path);
-/* Returns the broker epoch of that shutdown, or -1 if there is no marker or it has no epoch. */
+/* Returns the broker epoch of that shutdown, or -1 if there is no file or it has no epoch. */
 int64_t clean_shutdown_epoch(const char *dir_path);
-/* Removes the marker durably. A missing marker is not an error. */
+/* Removes the file durably. A missing file is not an error. */
 MUST_CHECK enum pst_status clean_shutdown_remove(const struct file_ops *files, const char *dir_path);
 MUST_CHECK enum pst_status clean_shutdown_write(const struct file_ops *files, const char *dir_path,
                                                 int64_t broker_epoch);

@@ -30,7 +30,7 @@ struct log_manager_settings {
      * Setting it implies a cluster, and so log_env.replicated. If NULL, a random id is generated. */
     bool (*find_cluster_id)(void *arg, char *ret, size_t size);
     void *find_cluster_id_arg;
-    int64_t broker_epoch; /* initial value for the clean-shutdown marker; -1: unknown */
+    int64_t broker_epoch; /* initial value for the clean-shutdown file; -1: unknown */
     int64_t retention_check_interval_ms;
     int64_t recovery_point_interval_ms; /* log.flush.offset.checkpoint.interval.ms */
     int64_t start_offset_interval_ms;   /* log.flush.start.offset.checkpoint.interval.ms */
@@ -58,7 +58,7 @@ void log_manager_set_standalone(struct log_manager *manager);
 /* Announces the shutdown, so that long work on all logs ends early. Any thread. */
 void log_manager_begin_shutdown(struct log_manager *manager);
 /* Closes all logs in parallel, writes the checkpoints and, in each directory without errors, the
- * clean-shutdown marker, then frees the manager. If the start failed before any log was opened, the
+ * clean-shutdown file, then frees the manager. If the start failed before any log was opened, the
  * directories stay as they were. Blocks. Returns PST_IO if a directory will need recovery. */
 MUST_CHECK enum pst_status log_manager_close(struct log_manager *manager);
 
@@ -73,7 +73,7 @@ unsigned log_manager_closed_count(const struct log_manager *manager); /* of dire
 /* Returns the broker epoch of the last shutdown if that was clean and all directories agree, and -1
  * otherwise. */
 int64_t log_manager_last_broker_epoch(const struct log_manager *manager);
-/* Sets the epoch for the clean-shutdown marker. Any thread, before log_manager_close. */
+/* Sets the epoch for the clean-shutdown file. Any thread, before log_manager_close. */
 void log_manager_set_broker_epoch(struct log_manager *manager, int64_t broker_epoch);
 typedef void interrupted_move_fn(void *arg, struct str topic, int32_t partition, struct log_dir *dir);
 /* Calls fn once for each move (log_move.h) that the last shutdown interrupted; `dir` is its destination.

@@ -117,7 +117,7 @@ struct log_manager {
     char cluster_id[CLUSTER_ID_LENGTH_MAX + 1];
     _Atomic bool high_watermarks_fell; /* an opened log ends below its checkpointed high watermark */
     _Atomic bool recovery_points_fell; /* likewise for its recovery point */
-    _Atomic int64_t broker_epoch;      /* for the clean-shutdown marker */
+    _Atomic int64_t broker_epoch;      /* for the clean-shutdown file */
     struct manager_dir *dirs;
     unsigned dir_count;
     pthread_mutex_t checkpoint_lock; /* serializes checkpoint writes; taken before any other lock */
@@ -136,7 +136,7 @@ struct log_manager {
 
 /* The part of log_manager_new that opens, locks and reads the directories. */
 MUST_CHECK enum pst_status log_manager_open_dirs(struct log_manager *manager, char **ret_text);
-/* Call this before the first log is opened. It removes the clean-shutdown markers, which only
+/* Call this before the first log is opened. It removes the clean-shutdown files, which only
  * log_manager_close writes again. */
 void log_manager_begin(struct log_manager *manager);
 

@@ -67,9 +67,9 @@ struct search {
     bool deleted;           /* the topic was deleted */
     bool denied;            /* the permission or the credentials were revoked */
     uint64_t read_bytes;
-    const char *reason;  /* why the search has ended; NULL while it runs */
-    struct round *round; /* only for a newest-first search */
-    size_t round_bytes;  /* of the round's lines */
+    const char *reason;         /* why the search has ended; NULL while it runs */
+    struct search_round *round; /* only for a newest-first search */
+    size_t round_bytes;         /* of the round's lines */
 };
 
 /* Returns whether the request includes this partition. */

@@ -21,7 +21,7 @@ struct found_record {
 };
 
 /* The newest matches so far, newest first, and no more than are still wanted. */
-struct round {
+struct search_round {
     uint32_t count;
     uint32_t limit;    /* falls during a round if the lines need too much memory */
     int64_t latest_ms; /* the largest timestamp in the piece that is being read */
@@ -43,7 +43,7 @@ static void free_found_line(struct search *search, struct found_record *one)
  * that match has to wait too, and PST_BUSY if there is no room even for a single line. */
 static enum pst_status make_room_in_round(struct search *search, const struct found_record *one, size_t bytes)
 {
-    struct round *round = search->round;
+    struct search_round *round = search->round;
 
     while (round->count > 0) {
         struct found_record *oldest = &round->at[round->count - 1];
@@ -64,7 +64,7 @@ static enum pst_status make_room_in_round(struct search *search, const struct fo
 static enum pst_status keep_newest(struct search *search, struct search_source *source,
                                    const struct record_batch_info *batch, const struct record *record)
 {
-    struct round *round = search->round;
+    struct search_round *round = search->round;
     const struct buf *text = &search->display.text;
     struct found_record one = {.offset = record->offset, .source = source};
     enum pst_status status;
@@ -94,7 +94,7 @@ static enum pst_status keep_newest(struct search *search, struct search_source *
  * end, because a resumed search reads that piece again. */
 static void send_round(struct search *search)
 {
-    struct round *round = search->round;
+    struct search_round *round = search->round;
 
     for (uint32_t i = 0; i < round->count; i++) {
         struct found_record *one = &round->at[i];
@@ -172,7 +172,7 @@ static int64_t narrower_span(int64_t span)
 }
 
 /* Returns NULL, and ends the search, if out of memory. */
-static struct round *new_round(struct search *search)
+static struct search_round *new_round(struct search *search)
 {
     search->round = calloc(1, sizeof *search->round + search->limit * sizeof search->round->at[0]);
     if (search->round == NULL)
@@ -184,7 +184,7 @@ static struct round *new_round(struct search *search)
 
 void search_newest(struct search *search)
 {
-    struct round *round = new_round(search);
+    struct search_round *round = new_round(search);
     int64_t span = first_span(search);
     bool goes_on = round != NULL;
 
@@ -205,7 +205,7 @@ void search_newest(struct search *search)
 
 void search_tail(struct search *search)
 {
-    struct round *round = new_round(search);
+    struct search_round *round = new_round(search);
     bool continues = round != NULL;
 
     for (int64_t span = first_span(search); continues; span = wider_span(span)) {

@@ -436,7 +436,7 @@ static enum pst_status find_replica(const struct uuid *id, int32_t index)
     return status;
 }
 
-static void the_registry_knows_a_topic_until_its_last_replica_is_taken(void **state)
+static void the_table_knows_a_topic_until_its_last_replica_is_taken(void **state)
 {
     const struct uuid *id = &partition->topic_id;
     struct partition *taken;
@@ -538,7 +538,7 @@ static void an_append_that_meets_a_deletion_does_not_wait_for_a_stalled_disk(voi
     log_dir_set_stalled(node.dir, false);
 }
 
-static void create_registry(void)
+static void create_table(void)
 {
     struct partition_table *partition_table = NULL;
     enum pst_status status;
@@ -549,10 +549,10 @@ static void create_registry(void)
     partition_table_free(partition_table);
 }
 
-static void a_registry_that_could_not_be_created_can_be_freed(void **state)
+static void a_table_that_could_not_be_created_can_be_freed(void **state)
 {
     (void)state;
-    faults_sweep(ENOMEM, create_registry, set_up, tear_down);
+    faults_sweep(ENOMEM, create_table, set_up, tear_down);
 }
 
 int main(void)
@@ -569,12 +569,12 @@ int main(void)
         TEST(a_new_leader_lists_only_offsets_that_cannot_go_back),
         TEST(a_partition_without_a_log_refuses_every_access),
         TEST(a_failed_directory_is_reported_for_each_partition_that_the_broker_leads),
-        TEST(the_registry_knows_a_topic_until_its_last_replica_is_taken),
+        TEST(the_table_knows_a_topic_until_its_last_replica_is_taken),
         TEST(a_follower_that_falls_behind_before_it_joins_stops_delaying_consumers),
         TEST(a_fetch_in_another_leader_epoch_confirms_nothing),
         TEST(a_stalled_leader_resigns_even_without_memory),
         TEST(an_append_that_meets_a_deletion_does_not_wait_for_a_stalled_disk),
-        TEST(a_registry_that_could_not_be_created_can_be_freed),
+        TEST(a_table_that_could_not_be_created_can_be_freed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* The text files of a log directory: offset checkpoints, the clean-shutdown marker, partition.metadata and
+/* The text files of a log directory: offset checkpoints, the clean-shutdown file, partition.metadata and
  * meta.properties. */
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/meta_properties.h"
