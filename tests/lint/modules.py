@@ -22,7 +22,7 @@ PARTS = {
     "protocol/record_fields.h": "protocol/record_batch.h",
     "broker/core/api/api_versions.c": "broker/core/api/dispatch.h",  # the ApiVersions response is built from the dispatch table
     "broker/core/api/data/produce_outcome.h": "broker/core/api/data/produce.h",
-    "broker/core/api/data/produce_round.h": "broker/core/api/data/produce.h",
+    "broker/core/api/data/produce_burst.h": "broker/core/api/data/produce.h",
     "broker/core/api/data/produce_txn.h": "broker/core/api/data/produce.h",
     "broker/core/request/session.h": "broker/core/request/call.h",
     "broker/core/log/files/listing.h": "broker/core/log/files/segment.h",

@@ -3,7 +3,7 @@
 #include "broker/core/api/admin/derived_growth.h"
 #include "broker/core/api/admin/extra_creation.h"
 #include "broker/core/api/admin/forced_election.h"
-#include "broker/core/api/data/produce_round.h"
+#include "broker/core/api/data/produce_burst.h"
 #include "broker/core/api/kafka3_configs.h"
 #include "broker/core/api/sasl.h"
 #include "broker/core/peers/in_cluster.h"
@@ -397,7 +397,7 @@ static void on_frames_end(struct conn *conn)
 {
     const struct listener_context *context = conn_listener_data(conn);
 
-    produce_round_end(context->env->loops[loop_index(conn_loop(conn))]);
+    produce_burst_end(context->env->loops[loop_index(conn_loop(conn))]);
 }
 
 /* Otherwise the waiting ShareFetch of a member that is gone would keep its records, and acquire more. */

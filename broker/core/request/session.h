@@ -44,7 +44,7 @@ struct api_loop {
     unsigned calls_free_count;
     size_t response_bytes_max;      /* limit for one response, and for the structs it is encoded from */
     struct list fetches_ready;      /* parked fetches woken in this loop iteration (fetch.c) */
-    struct produce_round *produces; /* see produce_round.c; NULL until first used */
+    struct produce_burst *produces; /* see produce_burst.c; NULL until first used */
     struct durations times[REQUEST_KEYS];
 };
 

@@ -2,7 +2,7 @@
  * client requested.
  *
  * The request is decoded in the read buffer. Its batches are appended before that buffer is reused,
- * together with the batches of other requests from the same receive (produce_round.c). These cases outlive
+ * together with the batches of other requests from the same receive (produce_burst.c). These cases outlive
  * the buffer and keep what they need:
  * - a response that waits for replication or for the disk;
  * - a batch whose append may block, because the log's file is closed; a worker appends it;
@@ -11,8 +11,8 @@
  * - a batch whose partition is moving to another log directory, or whose directory is stalled.
  * The connection's next request waits until such batches are appended, but not for their replication. */
 #include "broker/core/api/data/produce.h"
+#include "broker/core/api/data/produce_burst.h"
 #include "broker/core/api/data/produce_outcome.h"
-#include "broker/core/api/data/produce_round.h"
 #include "broker/core/api/data/produce_txn.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/request/call.h"
@@ -384,7 +384,7 @@ static void append_partition(struct produce *produce, const struct produce_reque
     } else if (needs_verification) {
         append_later(produce, &produce->unverified, partition, &append, response);
     } else {
-        produce_round_add(call_api_loop(call), produce, partition, &append, response);
+        produce_burst_add(call_api_loop(call), produce, partition, &append, response);
     }
 }
 
@@ -518,7 +518,7 @@ static void *take_produce_frames(const struct produce *produce)
     return session == NULL ? NULL : conn_take_frames(session->conn, any->append.bytes);
 }
 
-/* Prepares the delayed requests of a round to outlive it. */
+/* Prepares the delayed requests of a burst to outlive it. */
 static void keep_delayed(struct produce *first)
 {
     void *frames = take_produce_frames(first);
@@ -575,7 +575,7 @@ void api_handle_produce(struct call *call)
     struct produce *produce = produce_begin(call, request);
     enum kafka_error refusal = produce_check_txns(call, request);
 
-    if (produce == NULL || !produce_round_join(call_api_loop(call), produce)) {
+    if (produce == NULL || !produce_burst_join(call_api_loop(call), produce)) {
         call_fail(call, "out of memory");
         return;
     }

@@ -15,7 +15,7 @@ typedef struct produce_response_partition_produce_response partition_produce_res
 /* A Produce request and its response, which may still be incomplete after the request has been processed. */
 struct produce {
     struct call *call;
-    /* the next request of the round; or the next delayed request, which starts after the appends of this one
+    /* the next request of the burst; or the next delayed request, which starts after the appends of this one
      */
     struct produce *next;
     struct produce_response response;
@@ -28,7 +28,7 @@ struct produce {
     struct check_budget budget;      /* once it is exceeded, user workers append the delayed batches */
     void *frames; /* malloc'ed, or NULL: holds the delayed batches of this request and the earlier ones */
     int64_t queued_bytes; /* counted in user_memory.h for this request and the later ones */
-    /* in the read buffer; valid only until the round ends, unless copied */
+    /* in the read buffer; valid only until the burst ends, unless copied */
     struct str txn_id;
     int32_t timeout_ms; /* how long to wait for replication */
     int16_t acks;
