@@ -62,9 +62,9 @@ static const struct {
     [CHECK_METADATA_UNPROTECTED] =
         {"metadata_unprotected", HEALTH_LEVEL_DEGRADED, NULL, NULL,
          "the broker cannot write both copies of its metadata: free space or repair the disk"},
-    [CHECK_BUCKET_TAKEN] = {"bucket_taken", HEALTH_LEVEL_DEGRADED, "broker has", "brokers have",
-                            "stopped uploading, because a restored broker owns the bucket: move the clients "
-                            "to the restored broker"},
+    [CHECK_BUCKET_TAKEN] = {"bucket_taken", HEALTH_LEVEL_DEGRADED, "broker shares", "brokers share",
+                            "the bucket with a clone, an old copy or a restored broker: stop the one that "
+                            "you do not need, then run `penstock bucket forget` for its head"},
     [CHECK_STORE_FAILING] = {"store_failing", HEALTH_LEVEL_DEGRADED, "broker gets", "brokers get",
                              "errors from the object store, so uploads or reads of old records wait: check "
                              "the store, the network and the credentials"},
@@ -76,7 +76,7 @@ static const struct {
                              "penstock.tier.backup.interval.ms: check the store and open transactions"},
     [CHECK_STRAY_OBJECTS] = {"stray_objects", HEALTH_LEVEL_AT_RISK, "broker finds", "brokers find",
                              "objects with records that their partition no longer has: list them with "
-                             "`penstock bucket verify`, save what you need, then delete them"},
+                             "`penstock bucket show`, save what you need, then run `penstock bucket forget`"},
     [CHECK_CLEANUP_PAUSED] = {"cleanup_paused", HEALTH_LEVEL_AT_RISK, NULL, NULL, CLEANUP_PAUSED_TEXT},
     [CHECK_SET_ASIDE] =
         {"set_aside", HEALTH_LEVEL_AT_RISK, "log directory holds", "log directories hold",

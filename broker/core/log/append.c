@@ -154,11 +154,26 @@ static void update_producers(struct log *log, struct segment *segment, const str
     atomic_store(&log->first_unstable, producer_state_first_unstable(log->producers));
 }
 
+_Atomic uint64_t log_cuts;
+
+/* An append that another one has caused reads the counter later, so a cut never has an effect without its
+ * cause. */
+static void note_end_at_cut(struct log *log)
+{
+    uint64_t cut = log_cuts;
+
+    if (log->cut != cut) {
+        log->cut = cut;
+        log->cut_end = log->end_offset;
+    }
+}
+
 /* Makes a batch visible to readers once its bytes are in the file. */
 static void publish_batch(struct log *log, struct segment *segment, const struct append_batch *batch,
                           int64_t position)
 {
     pthread_mutex_lock(&log->state_lock);
+    note_end_at_cut(log);
     segment_note_append(segment, batch->info.last_offset, position, batch->info.size_bytes,
                         batch->info.max_timestamp_ms, log->config.index_interval_bytes);
     log->tail[log->tail_next++ % LOG_TAIL_BATCHES] =

@@ -841,6 +841,8 @@ void log_inherit_role(struct log *log, struct log *before)
     producer_state_inherit_guards(log->producers, before->producers);
     pthread_mutex_unlock(&before->append_lock);
     log->role = before->role;
+    log->cut = before->cut;
+    log->cut_end = before->cut_end;
     log->leader_epoch = before->leader_epoch;
     log->last_high_watermark = before->last_high_watermark;
     atomic_store(&log->remote.tiered_end, before->remote.tiered_end);

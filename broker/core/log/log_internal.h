@@ -111,6 +111,8 @@ struct log {
      * removes them. Guarded by state_lock. */
     int64_t plain_from;
     int64_t plain_until;
+    uint64_t cut;     /* state_lock; the value of log_cuts at the last append */
+    int64_t cut_end;  /* state_lock; the end before the first append with that value */
     int64_t consumed; /* state_lock; consumers may hold bytes of the records below this offset */
 
     /* Written by the append path (release) and read by any thread (acquire). A store to end_offset
@@ -136,8 +138,9 @@ struct log {
     _Atomic int64_t kept_from;          /* see log_keep_from */
     _Atomic int64_t kept_bytes;         /* this and the next: see log_kept_bytes */
     _Atomic int64_t kept_end;
-    _Atomic int64_t cleaned_offset;     /* compacted below this offset; -1: never. Written by compaction */
-    _Atomic bool all_in_sync;           /* see log_set_all_in_sync */
+    _Atomic int64_t cleaned_offset; /* compacted below this offset; -1: never. Written by compaction */
+    _Atomic int64_t cleaning_end;   /* the last compaction has used the records below it to remove others */
+    _Atomic bool all_in_sync;       /* see log_set_all_in_sync */
     _Atomic int64_t unflushed_since_ms; /* 0: nothing unsynced */
     /* the active segment's file may be closed; written under append_lock */
     _Atomic bool active_closed;
@@ -177,6 +180,9 @@ struct log {
     int64_t recent_ends[LOG_RECENT_TICKS]; /* the end offsets at the last calls of log_age_tail */
     unsigned tick_of_day;                  /* counts those calls */
 };
+
+/* Counts the calls of log_begin_cut, for all logs of the process. */
+extern _Atomic uint64_t log_cuts;
 
 /* Whether some records are only in the object store. */
 bool log_has_remote_part(const struct log *log);

@@ -79,19 +79,6 @@ struct log_backlog partition_upload_backlog(struct partition *partition, int64_t
     return backlog;
 }
 
-void partition_roll_below(struct partition *partition, int64_t offset)
-{
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
-    enum pst_status status;
-
-    if (log == NULL)
-        return;
-    status = log_roll_below(log, offset);
-    (void)status; /* the log reports the errors of its disk */
-    partition_unpin_log(partition, pin);
-}
-
 bool partition_object_fits(struct partition *partition, const struct tier_object *object, bool compares_batch)
 {
     unsigned pin;
@@ -137,7 +124,8 @@ int64_t partition_local_retention_end(struct partition *partition, int64_t limit
     return min_i64(end, limit);
 }
 
-enum pst_status partition_capture(struct partition *partition, int64_t from_offset, struct log_capture *ret)
+enum pst_status partition_capture(struct partition *partition, int64_t from_offset, uint64_t cut,
+                                  struct log_capture *ret)
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
@@ -146,7 +134,33 @@ enum pst_status partition_capture(struct partition *partition, int64_t from_offs
     *ret = (struct log_capture){0};
     if (log == NULL)
         return PST_OFFLINE;
-    status = log_capture(log, from_offset, ret);
+    status = log_capture(log, from_offset, cut, ret);
+    partition_unpin_log(partition, pin);
+    return status;
+}
+
+int64_t partition_end_at_cut(struct partition *partition, uint64_t cut)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    int64_t end;
+
+    if (log == NULL)
+        return -1;
+    end = log_end_at_cut(log, cut);
+    partition_unpin_log(partition, pin);
+    return end;
+}
+
+enum pst_status partition_sync_below(struct partition *partition, int64_t offset)
+{
+    unsigned pin;
+    struct log *log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
+    enum pst_status status;
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    status = log_offsets(log).recovery_point >= offset ? PST_OK : log_flush(log);
     partition_unpin_log(partition, pin);
     return status;
 }

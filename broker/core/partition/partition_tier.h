@@ -15,8 +15,6 @@ MUST_CHECK enum pst_status partition_prepare_upload(struct partition *partition,
                                                     int64_t chunk_bytes, struct log_upload *ret);
 struct log_backlog partition_upload_backlog(struct partition *partition,
                                             int64_t offset); /* zeroed without a log */
-/* The backlog shows whether it has succeeded. */
-void partition_roll_below(struct partition *partition, int64_t offset);
 
 bool partition_object_fits(struct partition *partition, const struct tier_object *object,
                            bool compares_batch);
@@ -27,7 +25,9 @@ void partition_set_tiered_end(struct partition *partition, const struct tier_obj
 int64_t partition_local_retention_end(struct partition *partition, int64_t limit);
 
 /* As log_capture. The result does not pin the log. */
-MUST_CHECK enum pst_status partition_capture(struct partition *partition, int64_t from_offset,
+MUST_CHECK enum pst_status partition_capture(struct partition *partition, int64_t from_offset, uint64_t cut,
                                              struct log_capture *ret);
+int64_t partition_end_at_cut(struct partition *partition, uint64_t cut); /* -1 without a log */
+MUST_CHECK enum pst_status partition_sync_below(struct partition *partition, int64_t offset);
 
 #endif

@@ -800,8 +800,6 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
     unsigned dropped = 0;
     unsigned added = 0;
 
-    if (replicas->env->hooks.remote != NULL)
-        replicas->env->hooks.remote->note_deleted_topics(replicas->env, delta);
     for (unsigned i = 0; i < delta->topic_count; i++) {
         const struct metadata_topic_change *change = &delta->topics[i];
 

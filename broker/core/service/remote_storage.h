@@ -7,7 +7,6 @@
 #include <stdint.h>
 
 struct api_env;
-struct metadata_delta;
 struct partition;
 
 struct bucket_sizes {
@@ -19,8 +18,6 @@ struct remote_storage {
     /* Sets `remote` and `remote_source` of a new partition. Returns false if out of memory. */
     bool (*attach)(const struct api_env *api, struct partition *partition);
     void (*note_election)(struct partition *partition);
-    /* Runs before the logs of the deleted topics are removed. */
-    void (*note_deleted_topics)(const struct api_env *api, const struct metadata_delta *delta);
     /* Returns true if this broker's data was restored from the store. */
     bool (*is_restored)(const struct api_env *api);
     /* Only the partition's leader asks. Thread: any. */

@@ -2,71 +2,67 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
-#include "broker/services/backup/backup_logs.h"
-#include "broker/services/backup/report_task.h"
-#include "broker/services/backup/snapshot_task.h"
-#include "broker/services/tier/tier.h"
+#include "broker/services/backup/backup_writer.h"
+#include "broker/services/backup/sweep.h"
+#include "broker/services/tier/tier_catalogs.h"
 #include "common/minmax.h"
+#include "common/os/completion.h"
 #include "common/os/logger.h"
-#include "common/os/monotonic_cond.h"
-#include "common/os/thread.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PASS_MS          1000
-#define HANDOVER_PASS_MS 20
-#define FINAL_PASS_MS    5
-#define LATE_PASS_MS     10000 /* after this time without a pass, the age is unknown */
-#define RETRY_PAUSE_MS   10000
-#define FINAL_PAUSE_MS   200
-#define SNAPSHOT_GAP_MS  5000 /* between snapshots while the metadata keeps changing */
-#define FINAL_ROUND      INT64_MAX
-#define OWN_TASK_THREADS 3
+#define PASS_MS            1000
+#define QUICK_PASS_MS      20    /* while the broker hands over, or a round waits for the tier */
+#define LATE_PASS_MS       10000 /* after this time without a pass, the age is unknown */
+#define RETRY_PAUSE_MS     10000
+#define FINAL_PAUSE_MS     200
+#define URGENT_GAP_MS      5000          /* between rounds that are brought forward */
+#define UNFINISHED_GAP_MS  60000         /* between rounds while the uploads of segments catch up */
+#define FULL_LISTING_MS    (6 * 3600000) /* the longest time between sweeps, and between audits */
+#define ROUNDS_PER_AUDIT   100
+#define BACKUP_JOB_THREADS 3
 
+enum final_stage { FINAL_NOT_YET, FINAL_UPLOADING, FINAL_AUDITING, FINAL_DONE };
+
+/* Times in microseconds are monotonic, and those in milliseconds are on the wall clock. */
 struct backup {
     struct backup_settings settings;
-    pthread_t thread;
-    bool has_thread;
+    bool is_on; /* as in struct backup_status */
+    struct backup_logs *logs;
+    struct workers *pool;
+    struct worker_job watch_job; /* never waits for the store */
+    struct worker_job write_job;
+    struct worker_job sweep_job;
+    struct completion handed_over; /* a pass has run since backup_begin_handover */
+    struct completion finished;
 
     /* control thread */
     int64_t next_producer_id;
     uint64_t features_hash;
 
-    /* the backup's thread */
-    struct workers *pool; /* has a thread for each of the next three tasks */
-    struct snapshot_task snapshot;
-    struct backup_task uploads;
-    struct report_task report;
-    struct backup_logs *logs;
-    int64_t uploads_deadline_us; /* the input of `uploads` */
-    int64_t timeline;            /* -1: unknown yet */
-    int64_t check_us;            /* as in struct backup_pass */
-    int64_t round;
-    int64_t round_ms; /* its start on the wall clock */
-    int64_t next_round_us;
-    int64_t snapshot_round; /* these three: in which the task was last started */
-    int64_t uploads_round;
-    int64_t report_round;
-    int64_t snapshot_us;  /* when that task was last started */
-    int64_t snapshot_ms;  /* the same on the wall clock */
-    int64_t saved_offset; /* the bucket has the metadata up to here */
-    int64_t saved_ms;     /* and so all changes before this time; -1: unknown */
+    /* write_job */
+    struct backup_writer writer;
+    unsigned wishes;   /* those of the tier that are still open */
+    bool is_in_round;  /* one has begun, and has not succeeded yet */
+    unsigned failures; /* in a row */
+    int64_t round_us;  /* when the last round began; 0: never */
+    bool has_final_audit;
 
     _Atomic int64_t changed_offset; /* of the last metadata change that a restore needs */
+    _Atomic bool needs_sweep;       /* only a new manifest lets others expire */
+    _Atomic bool is_handing_over;
+    _Atomic int final_stage;
 
-    pthread_mutex_t lock; /* guards the rest */
-    pthread_cond_t changed;
-    int64_t pass_ms; /* the time between passes */
-    bool is_woken;   /* the next pass begins at once */
-    bool is_in_pass;
-    bool is_stopping;
-    int64_t deadline_us; /* of the final round; 0 before it */
-    bool has_finished;
-    struct backup_pass last_pass; /* without its error */
-    int64_t known_ms;             /* the time of the last pass that knew the age, or of the start */
-    char error[TIER_ERROR_BYTES];
+    pthread_mutex_t watch_lock; /* keeps an older pass from replacing a newer one; comes before `lock` */
+    pthread_mutex_t lock;       /* guards the rest */
+    int64_t saved_offset;       /* the bucket has the metadata up to here */
+    int64_t saved_ms;           /* and so all changes before this time; -1: unknown */
+    size_t saved_logs;
+    struct backup_pass last_pass;
+    int64_t known_ms;            /* the time of the last pass that knew the age, or of the start */
+    struct backup_status status; /* only its texts */
 };
 
 /* ---- the metadata ---- */
@@ -95,7 +91,7 @@ static uint64_t hash_of_features(const struct metadata_image *image)
     return hash;
 }
 
-/* Most records of a cluster are heartbeats of the quorum and changes of an ISR, which need no snapshot. */
+/* Most records of a cluster are heartbeats of the quorum and changes of an ISR, which need no round. */
 static void note_metadata_for_backup(void *arg, const struct metadata_image *image,
                                      const struct metadata_delta *delta)
 {
@@ -113,183 +109,239 @@ static void note_metadata_for_backup(void *arg, const struct metadata_image *ima
         backup->changed_offset = metadata_image_offset(image);
 }
 
-static bool needs_snapshot_task(const struct backup *backup, const struct backup_pass *pass, int64_t now_us)
-{
-    int64_t gap_ms = min_i64(SNAPSHOT_GAP_MS, backup->settings.options->tier_backup_interval_ms);
-    int64_t rounds = backup->round - backup->snapshot_round;
+/* ---- watching ---- */
 
-    if (backup->timeline < 0 || backup->snapshot.task.failures > 0)
-        return true;
-    if (backup->saved_offset < backup->changed_offset)
-        return pass->is_final || now_us - backup->snapshot_us >= gap_ms * 1000;
-    if (pass->is_final) /* the snapshot may have vanished */
-        return rounds > 0;
-    return rounds >= (backup->snapshot.has_leftovers ? 1 : BACKUP_RECHECK_ROUNDS);
+/* Short intervals in the settings shorten the broker's own pauses too. */
+static int64_t shortened_us(const struct backup *backup, int64_t usual_ms)
+{
+    const struct broker_options *options = backup->settings.options;
+
+    return min_i64(usual_ms, min_i64(options->remote_log_manager_task_interval_ms,
+                                     options->tier_backup_interval_ms / 4)) *
+           1000;
 }
 
-static void back_up_metadata(struct backup *backup, struct backup_pass *pass, int64_t now_us)
+static void watch_backup(struct backup *backup)
 {
-    struct snapshot_task *snapshot = &backup->snapshot;
+    struct backup_pass pass = {.oldest_ms = INT64_MAX};
 
-    if (backup_task_collect(&snapshot->task)) {
-        backup->timeline = snapshot->task.timeline;
-        backup->saved_offset = snapshot->wanted_offset;
-        backup->saved_ms = backup->snapshot_ms;
+    pthread_mutex_lock(&backup->watch_lock);
+    if (backup->is_on)
+        pass = backup_logs_pass(backup->logs, backup->final_stage != FINAL_NOT_YET);
+    pthread_mutex_lock(&backup->lock);
+    if (backup->saved_ms >= 0 && backup->saved_offset >= backup->changed_offset) {
+        backup->saved_ms = pass.now_ms;
+    } else {
+        pass.oldest_ms = min_i64(pass.oldest_ms, backup->saved_ms);
+        pass.is_urgent = true;
     }
-    if (backup_task_is_ready(&snapshot->task, pass->pause_max_ms) &&
-        needs_snapshot_task(backup, pass, now_us)) {
-        snapshot->wanted_offset = backup->changed_offset;
-        backup->snapshot_round = backup->round;
-        backup->snapshot_us = now_us;
-        backup->snapshot_ms = pass->now_ms;
-        backup_task_submit(&snapshot->task, backup->pool, backup->timeline);
+    backup->last_pass = pass;
+    if (pass.oldest_ms >= 0 || pass.now_ms < backup->known_ms)
+        backup->known_ms = pass.now_ms;
+    pthread_mutex_unlock(&backup->lock);
+    pthread_mutex_unlock(&backup->watch_lock);
+}
+
+static void run_watch_job(struct worker_job *job)
+{
+    struct backup *backup = CONTAINER_OF(job, struct backup, watch_job);
+    bool is_handing_over = backup->is_handing_over;
+
+    watch_backup(backup);
+    if (is_handing_over)
+        completion_signal(&backup->handed_over);
+    workers_submit_after(backup->pool, job, shortened_us(backup, is_handing_over ? QUICK_PASS_MS : PASS_MS));
+}
+
+/* ---- sweeping ---- */
+
+/* Returns a small share of the period, but at least one tick of the tier. */
+static int64_t share_of_period_us(const struct backup *backup, int64_t most_ms)
+{
+    const struct broker_options *options = backup->settings.options;
+
+    return max_i64(min_i64(options->tier_delete_delay_ms / SERIES_PER_PERIOD, most_ms) * 1000,
+                   shortened_us(backup, most_ms));
+}
+
+static void run_sweep_job(struct worker_job *job)
+{
+    struct backup *backup = CONTAINER_OF(job, struct backup, sweep_job);
+    struct tier *tier = backup->settings.tier;
+    struct manifest_index index = {.store = tier_store(tier), .cluster_id = tier_cluster_id(tier)};
+    int64_t pause_us = shortened_us(backup, FULL_LISTING_MS);
+    struct store_error error;
+    enum pst_status status;
+
+    if (tier_may_expire(tier) && backup->final_stage == FINAL_NOT_YET &&
+        atomic_exchange(&backup->needs_sweep, false)) {
+        status = bucket_sweep(&index, backup->writer.publisher.run,
+                              backup->settings.options->tier_delete_delay_ms, &error);
+        manifest_index_free(&index);
+        if (status != PST_OK)
+            backup->needs_sweep = true;
+        if (status != PST_OK && status != PST_AGAIN && status != PST_CLOSED)
+            LOG_WARN("backup.cleanup.failed", "prefix=%s/ reason=\"%s\"", index.cluster_id, error.text);
+        if (status != PST_AGAIN)
+            tier_note_outside_work(tier, TIER_SWEEPING, status, &error);
+        pause_us = share_of_period_us(
+            backup, status == PST_OK ? FULL_LISTING_MS : backup->settings.options->tier_backup_interval_ms);
     }
-    pass->timeline = backup->timeline;
-    pass->error = snapshot->task.error;
-    if (backup->timeline >= 0 && backup->saved_offset >= backup->changed_offset &&
-        (!pass->is_final || (!snapshot->task.is_busy && snapshot->task.failures == 0)))
-        backup->saved_ms = pass->now_ms;
-    else
-        pass->oldest_ms = backup->saved_ms;
+    workers_submit_after(backup->pool, job, pause_us);
 }
 
 /* ---- rounds ---- */
 
-/* The next passes show what is still missing. */
-static enum pst_status run_round_uploads(struct backup_task *task, struct backup_folder *folder)
+/* Even an idle broker publishes several times in a period, because a silent one cannot be told from a lost
+ * one. */
+static int64_t regular_gap_ms(const struct backup *backup)
 {
-    const struct backup *backup = CONTAINER_OF(task, struct backup, uploads);
+    const struct broker_options *options = backup->settings.options;
+    int64_t least_ms =
+        backup->is_on ? FULL_LISTING_MS : max_i64(PASS_MS, options->remote_log_manager_task_interval_ms);
 
-    (void)folder;
-    tier_upload_all(task->settings->tier, backup->uploads_deadline_us);
+    return min_i64(options->tier_backup_interval_ms,
+                   max_i64(options->tier_delete_delay_ms / SERIES_PER_PERIOD, least_ms));
+}
+
+static bool is_round_due(struct backup *backup)
+{
+    int64_t since_us = clock_monotonic_us(&real_clock) - backup->round_us;
+    bool is_urgent;
+
+    pthread_mutex_lock(&backup->lock);
+    is_urgent = backup->last_pass.is_urgent || (backup->wishes & TIER_WANTS_MANIFEST) != 0;
+    pthread_mutex_unlock(&backup->lock);
+    if (backup->round_us == 0 || (is_urgent && since_us >= shortened_us(backup, URGENT_GAP_MS)))
+        return true;
+    if (backup->writer.unfinished > 0 && since_us >= shortened_us(backup, UNFINISHED_GAP_MS))
+        return true;
+    return since_us >= regular_gap_ms(backup) * 1000;
+}
+
+static enum pst_status survey_for_tier(struct backup *backup)
+{
+    backup->wishes &= ~(unsigned)TIER_WANTS_SURVEY;
+    return backup_survey(&backup->writer);
+}
+
+static enum pst_status audit_if_due(struct backup *backup)
+{
+    int64_t every_ms =
+        min_i64(FULL_LISTING_MS, ROUNDS_PER_AUDIT * backup->settings.options->tier_backup_interval_ms);
+    int64_t now_ms = clock_wall_ms(backup->settings.clock);
+    enum pst_status status;
+    bool is_intact;
+
+    if (llabs(now_ms - backup->writer.audited_ms) < every_ms)
+        return PST_OK;
+    status = backup_audit(&backup->writer, &is_intact);
+    if (status == PST_OK)
+        backup->writer.audited_ms = now_ms;
+    backup->is_in_round |= status == PST_OK && !is_intact;
+    return status;
+}
+
+static enum pst_status publish_round(struct backup *backup, bool is_final)
+{
+    const struct bucket_manifest *last = &backup->writer.publisher.last;
+    int64_t began_us = clock_monotonic_us(&real_clock);
+    enum pst_status status = backup_run_round(&backup->writer, is_final);
+
+    if (status != PST_OK)
+        return status;
+    backup->is_in_round = false;
+    backup->round_us = began_us;
+    backup->wishes &= ~(unsigned)TIER_WANTS_MANIFEST;
+    pthread_mutex_lock(&backup->lock);
+    backup->saved_offset = last->metadata_offset;
+    backup->saved_ms = last->name.time_ms;
+    backup->saved_logs = last->log_count;
+    pthread_mutex_unlock(&backup->lock);
+    watch_backup(backup);
+    backup->needs_sweep = true;
+    return is_final ? PST_OK : survey_for_tier(backup);
+}
+
+static enum pst_status write_what_is_due(struct backup *backup, bool is_final)
+{
+    enum pst_status status = PST_OK;
+
+    backup->wishes |= tier_take_wishes(backup->settings.tier);
+    if (!backup->is_in_round && !tier_is_rehearsal(backup->settings.tier) &&
+        (is_final || is_round_due(backup))) {
+        backup->is_in_round = true;
+        if (!metadata_is_standalone(backup->settings.metadata))
+            backup->wishes |= TIER_WANTS_SURVEY;
+    }
+    if (!backup->writer.is_loaded || backup->failures > 0 || (backup->wishes & TIER_WANTS_SURVEY) != 0)
+        status = survey_for_tier(backup);
+    if (status != PST_OK || tier_is_rehearsal(backup->settings.tier))
+        return status;
+    if (!is_final)
+        status = audit_if_due(backup);
+    return status == PST_OK && backup->is_in_round ? publish_round(backup, is_final) : status;
+}
+
+/* The audit comes last, so that it takes no time from the uploads. */
+static enum pst_status advance_final_stage(struct backup *backup)
+{
+    enum pst_status status = PST_OK;
+    bool is_intact = true;
+
+    if (backup->final_stage == FINAL_UPLOADING)
+        status = write_what_is_due(backup, true);
+    if (status != PST_OK || backup->writer.unfinished > 0)
+        return status;
+    backup->final_stage = FINAL_AUDITING;
+    if (!backup->has_final_audit)
+        status = backup_audit(&backup->writer, &is_intact);
+    if (status != PST_OK)
+        return status;
+    backup->has_final_audit = true;
+    backup->final_stage = is_intact ? FINAL_DONE : FINAL_UPLOADING;
     return PST_OK;
 }
 
-/* The copies go first, because they say which records were consumed or delivered. */
-static void start_round_uploads(struct backup *backup, const struct backup_pass *pass, int64_t deadline_us)
+static void report_writing(struct backup *backup, enum pst_status status)
 {
-    if (backup->uploads.is_busy || backup->uploads_round == backup->round)
-        return;
-    if (!pass->is_final && (pass->copying > 0 || pass->timeline < 0))
-        return;
-    backup->uploads_round = backup->round;
-    backup->uploads_deadline_us = deadline_us;
-    backup_task_submit(&backup->uploads, backup->pool, backup->timeline);
-}
+    const struct backup_writer *writer = &backup->writer;
+    char error[TIER_ERROR_BYTES];
 
-/* A round is reported when it is complete, or else when half of its time is over. One more report, for round
- * 0, withdraws the claim of a clean stop at once. */
-static bool is_report_due(const struct backup *backup, const struct backup_pass *pass, int64_t now_us)
-{
-    int64_t interval_us = backup->settings.options->tier_backup_interval_ms * 1000;
-
-    if (backup->report_round == backup->round)
-        return backup->report.task.failures > 0;
-    if (!pass->is_final && backup->report.task.failures > 0)
-        return true;
-    if (pass->is_final)
-        return pass->copies_tails && pass->incomplete == pass->stuck && backup->saved_ms == pass->now_ms;
-    return pass->oldest_ms >= backup->round_ms || backup->round - backup->report_round > 1 ||
-           now_us >= backup->next_round_us - interval_us / 2;
-}
-
-static void report_round(struct backup *backup, struct backup_pass *pass, int64_t now_us)
-{
-    struct backup_task *task = &backup->report.task;
-
-    backup_task_collect(task);
-    if (pass->error == NULL)
-        pass->error = task->error;
-    if (backup->timeline < 0 || !backup_task_is_ready(task, pass->pause_max_ms) ||
-        !is_report_due(backup, pass, now_us))
-        return;
-    if (!backup_logs_report(backup->logs, &backup->report.report))
-        return;
-    backup->report_round = backup->report_round < 0 ? 0 : backup->round;
-    backup_task_submit(task, backup->pool, backup->timeline);
-}
-
-/* deadline_us is 0 unless the broker stops. */
-static struct backup_pass run_backup_pass(struct backup *backup, int64_t deadline_us)
-{
-    int64_t interval_ms = backup->settings.options->tier_backup_interval_ms;
-    int64_t now_us = clock_monotonic_us(backup->settings.clock);
-    struct backup_pass pass = {.now_ms = clock_wall_ms(backup->settings.clock),
-                               .pause_max_ms =
-                                   min_i64(interval_ms, deadline_us > 0 ? FINAL_PAUSE_MS : RETRY_PAUSE_MS),
-                               .is_final = deadline_us > 0,
-                               .check_us = backup->check_us,
-                               .oldest_ms = INT64_MAX};
-
-    if (pass.is_final) {
-        backup->round = FINAL_ROUND;
-    } else if (now_us >= backup->next_round_us) {
-        backup->round++;
-        backup->round_ms = pass.now_ms;
-        backup->next_round_us = now_us + interval_ms * 1000;
-    }
-    backup_task_collect(&backup->uploads);
-    pass.round = backup->round;
-    pass.copies_tails = backup->uploads_round == FINAL_ROUND && !backup->uploads.is_busy;
-    back_up_metadata(backup, &pass, now_us);
-    backup_logs_pass(backup->logs, &pass);
-    start_round_uploads(backup, &pass, pass.is_final ? deadline_us : now_us);
-    report_round(backup, &pass, now_us);
-    return pass;
-}
-
-static bool has_final_round_ended(const struct backup *backup)
-{
-    const struct backup_task *report = &backup->report.task;
-
-    if (backup->round != FINAL_ROUND)
-        return false;
-    if (backup_task_is_stuck(&backup->snapshot.task) || backup_task_is_stuck(report))
-        return true;
-    return backup->report_round == FINAL_ROUND && !report->is_busy && report->failures == 0;
-}
-
-/* The check comes last, so that it takes no time from the uploads. Returns whether the backup has finished.
- */
-static bool advance_final_round(struct backup *backup, const struct backup_pass *pass)
-{
-    if (backup->check_us > 0)
-        return pass->unchecked == 0;
-    if (!has_final_round_ended(backup))
-        return false;
-    if (pass->oldest_ms != INT64_MAX)
-        return true;
-    backup->check_us = clock_monotonic_us(&real_clock);
-    return false;
-}
-
-static void *run_backup_thread(void *arg)
-{
-    struct backup *backup = arg;
-
-    pthread_setname_np(pthread_self(), "backup");
+    backup->failures = status == PST_OK ? 0 : backup->failures + 1;
+    tier_note_outside_work(backup->settings.tier, TIER_PUBLISHING, status, &writer->error);
+    memcpy(error, writer->problem, sizeof error);
+    if (status != PST_OK)
+        snprintf(error, sizeof error, "%s; %s", writer->error.text, writer->error.advice);
+    if (backup->is_on && error[0] != '\0' && strcmp(error, backup->status.error) != 0)
+        LOG_WARN("backup.failed", "reason=\"%s\"", error);
     pthread_mutex_lock(&backup->lock);
-    while (!backup->is_stopping && !backup->has_finished) {
-        int64_t deadline_us = backup->deadline_us;
-        struct backup_pass pass;
-
-        backup->is_woken = false;
-        backup->is_in_pass = true;
-        pthread_mutex_unlock(&backup->lock);
-        pass = run_backup_pass(backup, deadline_us);
-        pthread_mutex_lock(&backup->lock);
-        backup->is_in_pass = false;
-        backup->last_pass = pass;
-        if (pass.oldest_ms >= 0 || pass.now_ms < backup->known_ms)
-            backup->known_ms = pass.now_ms;
-        snprintf(backup->error, sizeof backup->error, "%s", pass.error == NULL ? "" : pass.error);
-        backup->has_finished = advance_final_round(backup, &pass);
-        pthread_cond_broadcast(&backup->changed);
-        if (!backup->is_woken)
-            monotonic_cond_wait_for(&backup->changed, &backup->lock, backup->pass_ms * 1000);
-    }
+    memcpy(backup->status.error, error, sizeof error);
+    memcpy(backup->status.rival, writer->rival, sizeof writer->rival);
+    memcpy(backup->status.kept, writer->kept, sizeof writer->kept);
     pthread_mutex_unlock(&backup->lock);
-    return NULL;
+}
+
+static void run_write_job(struct worker_job *job)
+{
+    struct backup *backup = CONTAINER_OF(job, struct backup, write_job);
+    bool is_final = backup->final_stage != FINAL_NOT_YET;
+    enum pst_status status;
+    int64_t pause_ms;
+
+    if (backup->final_stage == FINAL_DONE)
+        return;
+    tier_lower_priority();
+    status = is_final ? advance_final_stage(backup) : write_what_is_due(backup, false);
+    if (status != PST_AGAIN && status != PST_CLOSED)
+        report_writing(backup, status);
+    if (is_final && (backup->final_stage == FINAL_DONE || status == PST_DENIED || status == PST_INVALID))
+        completion_signal(&backup->finished);
+    pause_ms =
+        is_final ? FINAL_PAUSE_MS : clamp_i64((int64_t)backup->failures * PASS_MS, PASS_MS, RETRY_PAUSE_MS);
+    workers_submit_after(
+        backup->pool, job,
+        shortened_us(backup, status == PST_AGAIN && backup->failures == 0 ? QUICK_PASS_MS : pause_ms));
 }
 
 /* ---- lifecycle ---- */
@@ -301,17 +353,19 @@ static struct backup *new_backup(const struct backup_settings *settings)
     if (backup == NULL)
         return NULL;
     backup->settings = *settings;
-    backup->snapshot.task = (struct backup_task){.settings = &backup->settings, .run = snapshot_task_run};
-    backup->report.task = (struct backup_task){.settings = &backup->settings, .run = report_task_run};
-    backup->uploads = (struct backup_task){.settings = &backup->settings, .run = run_round_uploads};
-    backup->timeline = -1;
-    backup->report_round = -1;
+    backup->is_on = settings->options->tier_backup && !tier_is_rehearsal(settings->tier);
+    backup->watch_job = (struct worker_job){.run = run_watch_job, .ordering_key = 1};
+    backup->write_job = (struct worker_job){.run = run_write_job, .ordering_key = 2};
+    backup->sweep_job = (struct worker_job){.run = run_sweep_job, .ordering_key = 3};
+    backup->logs = backup_logs_new(&backup->settings);
+    backup_writer_init(&backup->writer, &backup->settings, backup->logs);
     backup->saved_ms = -1;
-    backup->pass_ms = min_i64(PASS_MS, settings->options->tier_backup_interval_ms / 4);
     backup->last_pass.oldest_ms = -1;
     backup->known_ms = clock_wall_ms(settings->clock);
+    completion_init(&backup->handed_over);
+    completion_init(&backup->finished);
+    pthread_mutex_init(&backup->watch_lock, NULL);
     pthread_mutex_init(&backup->lock, NULL);
-    monotonic_cond_init(&backup->changed);
     return backup;
 }
 
@@ -327,79 +381,63 @@ enum pst_status backup_start(const struct backup_settings *settings, struct back
     image = metadata_acquire(settings->metadata);
     note_metadata_for_backup(backup, image, NULL);
     metadata_release(image);
-    backup->logs = backup_logs_new(&backup->settings);
-    status = backup->logs == NULL ? PST_NOMEM : workers_new("backup", OWN_TASK_THREADS, &backup->pool);
+    status = backup->logs == NULL ? PST_NOMEM
+                                  : metadata_subscribe(settings->metadata, note_metadata_for_backup, backup);
     if (status == PST_OK)
-        status = metadata_subscribe(settings->metadata, note_metadata_for_backup, backup);
+        status = workers_new("backup", BACKUP_JOB_THREADS, &backup->pool);
     if (status != PST_OK)
         return status;
-    backup->has_thread = thread_start_without_signals(&backup->thread, run_backup_thread, backup);
-    return backup->has_thread ? PST_OK : PST_NOMEM;
-}
-
-/* The caller holds the lock. */
-static void hurry_backup(struct backup *backup, int64_t pass_ms)
-{
-    backup->pass_ms = pass_ms;
-    backup->is_woken = true;
-    pthread_cond_broadcast(&backup->changed);
+    workers_submit(backup->pool, &backup->watch_job);
+    workers_submit(backup->pool, &backup->write_job);
+    workers_submit(backup->pool, &backup->sweep_job);
+    return PST_OK;
 }
 
 void backup_begin_handover(struct backup *backup)
 {
-    int64_t deadline_us = clock_monotonic_us(&real_clock) + PASS_MS * 1000;
-
-    if (backup == NULL || !backup->has_thread)
+    if (backup == NULL || backup->pool == NULL || !backup->is_on)
         return;
-    pthread_mutex_lock(&backup->lock);
-    hurry_backup(backup, HANDOVER_PASS_MS);
-    while ((backup->is_woken || backup->is_in_pass) && clock_monotonic_us(&real_clock) < deadline_us)
-        monotonic_cond_wait(&backup->changed, &backup->lock, deadline_us);
-    pthread_mutex_unlock(&backup->lock);
+    backup->is_handing_over = true;
+    (void)workers_submit_unless_queued(backup->pool, &backup->watch_job);
+    (void)completion_wait_for(&backup->handed_over, PASS_MS * 1000);
 }
 
 /* The caller holds the lock. */
-static void log_final_round(const struct backup *backup, int64_t took_ms)
+static void log_final_round(const struct backup *backup, bool has_finished, int64_t took_ms)
 {
-    const struct backup_pass *pass = &backup->last_pass;
     const char *reason = "the store has not taken everything within penstock.tier.stop.timeout.ms";
-    struct tier_status tier;
+    bool is_uploaded = backup->last_pass.oldest_ms == INT64_MAX && backup->final_stage != FINAL_UPLOADING;
 
-    tier_status(backup->settings.tier, &tier);
-    if (backup->has_finished && pass->oldest_ms == INT64_MAX && !tier.is_superseded) {
+    if (backup->status.error[0] != '\0')
+        reason = backup->status.error;
+    if (is_uploaded && has_finished && backup->status.error[0] == '\0')
         LOG_INFO("backup.complete", "took_ms=%" PRId64, took_ms);
-        return;
-    }
-    if (pass->unchecked > 0 && pass->oldest_ms == INT64_MAX && !tier.is_superseded) {
+    else if (is_uploaded && !has_finished)
         LOG_WARN("backup.unverified",
-                 "partitions=%u reason=\"all records were uploaded, but penstock.tier.stop.timeout.ms has "
-                 "ended the check "
-                 "that the store still has them\" help=\"run penstock bucket verify\"",
-                 pass->unchecked);
-        return;
-    }
-    if (backup->error[0] != '\0')
-        reason = backup->error;
-    else if (tier.error[0] != '\0')
-        reason = tier.error;
-    LOG_ERROR("backup.incomplete", "partitions=%u reason=\"%s\" help=\"keep the data directory: %s\"",
-              pass->incomplete, reason,
-              tier.is_superseded ? "the restored broker lacks its last records"
-                                 : "the backup continues at the next start");
+                 "partitions=%zu reason=\"all records were uploaded, but penstock.tier.stop.timeout.ms has "
+                 "ended the check that the store still has them\" help=\"run penstock bucket verify\"",
+                 backup->saved_logs);
+    else
+        LOG_ERROR("backup.incomplete",
+                  "partitions=%u reason=\"%s\" help=\"keep the data directory: the backup continues at the "
+                  "next start\"",
+                  backup->last_pass.incomplete, reason);
 }
 
 void backup_finish(struct backup *backup)
 {
     int64_t began_us = clock_monotonic_us(&real_clock);
+    bool has_finished;
 
-    if (backup == NULL || !backup->has_thread)
+    if (backup == NULL || backup->pool == NULL || !backup->is_on)
         return;
+    backup->final_stage = FINAL_UPLOADING;
+    (void)workers_submit_unless_queued(backup->pool, &backup->watch_job);
+    (void)workers_submit_unless_queued(backup->pool, &backup->write_job);
+    has_finished =
+        completion_wait_for(&backup->finished, backup->settings.options->tier_stop_timeout_ms * 1000);
     pthread_mutex_lock(&backup->lock);
-    backup->deadline_us = began_us + backup->settings.options->tier_stop_timeout_ms * 1000;
-    hurry_backup(backup, FINAL_PASS_MS);
-    while (!backup->has_finished && clock_monotonic_us(&real_clock) < backup->deadline_us)
-        monotonic_cond_wait(&backup->changed, &backup->lock, backup->deadline_us);
-    log_final_round(backup, (clock_monotonic_us(&real_clock) - began_us) / 1000);
+    log_final_round(backup, has_finished, (clock_monotonic_us(&real_clock) - began_us) / 1000);
     pthread_mutex_unlock(&backup->lock);
 }
 
@@ -407,14 +445,8 @@ void backup_stop(struct backup *backup)
 {
     if (backup == NULL)
         return;
-    pthread_mutex_lock(&backup->lock);
-    backup->is_stopping = true;
-    hurry_backup(backup, FINAL_PASS_MS);
-    pthread_mutex_unlock(&backup->lock);
     store_cancel(tier_store(backup->settings.tier));
-    if (backup->has_thread)
-        pthread_join(backup->thread, NULL);
-    workers_free(backup->pool);
+    workers_close(backup->pool);
     backup_logs_free(backup->logs);
 }
 
@@ -422,10 +454,9 @@ void backup_free(struct backup *backup)
 {
     if (backup == NULL)
         return;
-    backup_task_free(&backup->snapshot.task);
-    backup_task_free(&backup->report.task);
-    free(backup->report.report.entries);
-    pthread_cond_destroy(&backup->changed);
+    workers_free(backup->pool);
+    backup_writer_free(&backup->writer);
+    pthread_mutex_destroy(&backup->watch_lock);
     pthread_mutex_destroy(&backup->lock);
     free(backup);
 }
@@ -439,9 +470,9 @@ void backup_status(struct backup *backup, struct backup_status *ret)
     pthread_mutex_lock(&backup->lock);
     pass = backup->last_pass;
     known_ms = backup->known_ms;
-    memcpy(ret->error, backup->error, sizeof ret->error);
+    *ret = backup->status;
     pthread_mutex_unlock(&backup->lock);
-    ret->copied_bytes = pass.copied_bytes;
+    ret->is_on = backup->is_on;
     if (pass.oldest_ms == INT64_MAX)
         ret->age_ms = now_ms - pass.now_ms < LATE_PASS_MS ? 0 : -1;
     else

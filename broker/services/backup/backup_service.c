@@ -1,12 +1,12 @@
 #include "broker/services/backup/backup_service.h"
 
+#include "broker/core/log/log.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/options/options.h"
 #include "broker/core/service/store_health.h"
-#include "broker/core/txn/kind.h"
-#include "broker/core/txn/table.h"
 #include "broker/services/backup/backup.h"
 #include "broker/services/tier/metrics_store.h"
+#include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_service.h"
 
 #include <inttypes.h>
@@ -32,14 +32,15 @@ static enum pst_status start_backup_service(const struct service_host *host, voi
                                              .tier = tier_of(api),
                                              .partition_table = api->partition_table,
                                              .metadata = api->metadata,
-                                             .skipped_topic = TXN_TOPIC,
+                                             .files = host->log_env->files,
+                                             .dir = host->metadata_dir,
                                              .urgent_topic = SCHEMAS_TOPIC,
                                              .node_id = api->node_id,
                                              .has_authorizer = api->authorizer != NULL};
     struct backup *backup = NULL;
     enum pst_status status;
 
-    if (settings.tier == NULL || !api->options->tier_backup)
+    if (settings.tier == NULL)
         return PST_OK;
     status = backup_start(&settings, &backup);
     *state = backup;
@@ -66,15 +67,21 @@ static void free_backup_service(void *state)
     backup_free(state);
 }
 
-static void check_backup_age(const struct api_env *api, struct store_health *health)
+static void check_backup_health(const struct api_env *api, struct store_health *health)
 {
     int64_t limit_ms = 2 * (api->options->tier_backup_interval_ms + api->options->tier_request_timeout_ms);
     struct backup_status backup;
 
     if (backup_of(api) == NULL)
         return;
-    health->has_backup = true;
     backup_status(backup_of(api), &backup);
+    if (backup.rival[0] != '\0')
+        store_health_fail(health, CHECK_BUCKET_TAKEN, "%s", backup.rival);
+    if (backup.kept[0] != '\0')
+        store_health_fail(health, CHECK_STRAY_OBJECTS, "%s", backup.kept);
+    if (!backup.is_on)
+        return;
+    health->has_backup = true;
     health->backup_age_ms = backup.age_ms;
     if (backup.error[0] != '\0' && (backup.age_ms < 0 || backup.age_ms > limit_ms))
         store_health_fail(health, CHECK_BACKUP_BEHIND, "the backup fails: %s", backup.error);
@@ -93,7 +100,7 @@ static void write_backup_metrics(const struct api_env *api, struct buf *to)
 
     if (backup_of(api) != NULL)
         backup_status(backup_of(api), &status);
-    metrics_write_store_age(to, "penstock_backup_age_seconds", status.age_ms,
+    metrics_write_store_age(to, "penstock_backup_age_seconds", status.is_on ? status.age_ms : -1,
                             "Age of the oldest record that is not in the bucket; 0 if there is none.");
 }
 
@@ -104,6 +111,6 @@ const struct service backup_service = {
     .stop[SERVICE_FLUSH] = flush_backup_service,
     .stop[SERVICE_CLOSE] = close_backup_service,
     .stop[SERVICE_FREE] = free_backup_service,
-    .store_health = check_backup_age,
+    .store_health = check_backup_health,
     .metrics = write_backup_metrics,
 };

@@ -1,4 +1,5 @@
-/* The service that keeps a whole broker in the object store, with penstock.tier.backup. */
+/* The service that publishes the manifests of a broker with a store, and keeps all of it there with
+ * penstock.tier.backup. */
 #ifndef PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_SERVICE_H
 #define PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_SERVICE_H
 

@@ -7,6 +7,7 @@
 
 struct broker_options;
 struct clock;
+struct file_ops;
 struct metadata;
 struct partition_table;
 struct tier;
@@ -18,8 +19,9 @@ struct backup_settings {
     struct tier *tier;
     struct partition_table *partition_table;
     struct metadata *metadata;
-    const char *skipped_topic; /* is not backed up */
-    const char *urgent_topic;  /* is copied soon after each change, because other records depend on it */
+    const struct file_ops *files;
+    const char *dir;          /* holds the files of bucket_note.h */
+    const char *urgent_topic; /* is copied soon after each change, because other records depend on it */
     int32_t node_id;
     bool has_authorizer;
 };

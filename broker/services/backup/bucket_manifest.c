@@ -271,7 +271,7 @@ int64_t manifest_log_saved_end(const struct manifest_log *log)
 
 /* A new leader's copy has all that was committed. Its first objects may not, so they rank by their records.
  */
-static int64_t saved_epoch_of(const struct manifest_log *log)
+int64_t manifest_log_saved_epoch(const struct manifest_log *log)
 {
     int64_t epoch = log->has_copy ? log->leader_epoch : -1;
 
@@ -282,8 +282,8 @@ bool manifest_log_outranks(const struct manifest_log *a, const struct manifest_l
 {
     if (b == NULL)
         return true;
-    if (saved_epoch_of(a) != saved_epoch_of(b))
-        return saved_epoch_of(a) > saved_epoch_of(b);
+    if (manifest_log_saved_epoch(a) != manifest_log_saved_epoch(b))
+        return manifest_log_saved_epoch(a) > manifest_log_saved_epoch(b);
     if (manifest_log_saved_end(a) != manifest_log_saved_end(b))
         return manifest_log_saved_end(a) > manifest_log_saved_end(b);
     if (a->has_copy != b->has_copy)

@@ -76,7 +76,10 @@ struct manifest_log {
     int32_t leader_epoch; /* in which the copy was made */
     struct copy_list copy;
     char *copy_texts;    /* holds the copy's epochs and producers */
-    int64_t local_bytes; /* not stored; the size of the log from which this run has made the copy */
+    /* These are not stored. */
+    int64_t local_bytes;    /* the size of the log from which this run has made the copy, or -1 */
+    int64_t copied_from;    /* where the objects ended then */
+    int32_t compared_epoch; /* in which this run has compared the log with its peers' entries */
 };
 
 /* It is the same in a full manifest and in those that are based on it. */
@@ -131,6 +134,7 @@ struct manifest_log *bucket_manifest_find(const struct bucket_manifest *manifest
 bool bucket_manifest_has_topic(const struct bucket_manifest *manifest, const struct uuid *topic_id);
 /* Returns the offset at which the copy or the objects end, whichever is later. */
 int64_t manifest_log_saved_end(const struct manifest_log *log);
+int64_t manifest_log_saved_epoch(const struct manifest_log *log); /* likewise; -1: none */
 /* Whether a restore prefers `a` to another broker's entry for the partition. `b` may be NULL. */
 bool manifest_log_outranks(const struct manifest_log *a, const struct manifest_log *b);
 

@@ -5,13 +5,11 @@
 #include "broker/services/backup/bucket_manifest.h"
 
 /* The broker writes this one before and after each manifest. */
-#define BUCKET_NOTE_FILE      "penstock-bucket"
+#define BUCKET_NOTE_FILE     "penstock-bucket"
 /* A restore leaves a manifest here. The broker takes its ancestors and its logs' objects, and ignores the
  * rest. */
-#define BUCKET_RESTORED_FILE  "penstock-bucket-restored"
-/* While this file exists, the broker never changes the bucket. Its content is for people. */
-#define BUCKET_REHEARSAL_FILE "penstock-rehearsal"
-#define BUCKET_NOTE_RUNS      16
+#define BUCKET_RESTORED_FILE "penstock-bucket-restored"
+#define BUCKET_NOTE_RUNS     16
 
 struct file_ops;
 

@@ -1,12 +1,10 @@
 #include "broker/services/backup/copy_parts.h"
 
 #include "broker/core/log/files/segment_reader.h"
-#include "broker/services/tier/tier.h"
 #include "common/array.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
 
-#include <inttypes.h>
 #include <limits.h>
 #include <sys/stat.h>
 
@@ -29,7 +27,7 @@ static struct copy_part next_empty_part(const struct copy_upload *upload, const 
     const struct copy_list *list = &upload->list;
     int64_t base_offset = source->captured->base_offset;
     struct copy_part part = {
-        .object = {.kind = BACKUP_PART, .version = upload->version, .base_offset = base_offset},
+        .object = {.kind = BACKUP_PART, .version.node_id = upload->node_id, .base_offset = base_offset},
         .next_offset = base_offset,
         .inode = source->inode};
 
@@ -99,7 +97,7 @@ static bool has_last_header(const struct part_source *source, const struct copy_
 
 /* Whether an earlier part has the segment's next bytes. Published bytes never change (invariant 1), so they
  * are compared only if they were uploaded from another file. */
-static bool is_part_current(struct copy_upload *upload, const struct part_source *source,
+static bool is_part_current(const struct copy_upload *upload, const struct part_source *source,
                             const struct copy_part *part)
 {
     struct copy_part local = next_empty_part(upload, source);
@@ -110,17 +108,16 @@ static bool is_part_current(struct copy_upload *upload, const struct part_source
         return false;
     if (end_position > source->captured->size_bytes || part->next_offset > source->captured->end_offset)
         return false;
-    if (!backup_folder_has(upload->folder, &part->object) || !has_last_header(source, part))
+    if (!has_last_header(source, part))
         return false;
-    if (upload->previous->version.node_id == upload->version.node_id && part->inode == source->inode)
+    if (part->object.version.node_id == upload->node_id && part->inode == source->inode)
         return true;
-    upload->has_changes = true;
     return scan_part(source, end_position, &local) == PST_OK && local.object.crc == part->object.crc;
 }
 
 static enum pst_status reuse_parts(struct copy_upload *upload, const struct part_source *source)
 {
-    const struct copy_list *previous = &upload->previous->list;
+    const struct copy_list *previous = upload->previous;
     enum pst_status status = PST_OK;
 
     for (; upload->next_previous < previous->part_count && status == PST_OK; upload->next_previous++) {
@@ -131,26 +128,11 @@ static enum pst_status reuse_parts(struct copy_upload *upload, const struct part
         if (!is_part_current(upload, source, &part))
             continue;
         part.inode = source->inode;
+        part.object.version.node_id = upload->node_id;
+        upload->current_count++;
         status = add_copy_part(&upload->list, &part);
     }
     return status;
-}
-
-/* Finds the same bytes among the parts of attempts that did not get as far as their list. */
-static const struct backup_object *find_unlisted_part(const struct copy_upload *upload,
-                                                      const struct backup_object *part)
-{
-    for (size_t i = upload->folder->count; i > 0; i--) {
-        const struct backup_object *other = &upload->folder->objects[i - 1];
-
-        if (other->kind != BACKUP_PART ||
-            backup_version_compare(&other->version, &upload->previous->version) <= 0)
-            break;
-        if (other->base_offset == part->base_offset && other->position == part->position &&
-            other->size_bytes == part->size_bytes && other->crc == part->crc)
-            return other;
-    }
-    return NULL;
 }
 
 /* ---- new parts ---- */
@@ -168,35 +150,7 @@ static void drop_small_parts(struct copy_list *list, const struct part_source *s
     }
 }
 
-static enum pst_status store_new_part(struct copy_upload *upload, const struct part_source *source,
-                                      struct copy_part *part)
-{
-    const struct backup_object *unlisted = find_unlisted_part(upload, &part->object);
-    enum pst_status status = PST_OK;
-
-    if (unlisted != NULL) {
-        part->object = *unlisted;
-    } else {
-        status = tier_check_owner(upload->tier, upload->folder->error);
-        if (status == PST_OK)
-            status = backup_folder_put_part(upload->folder, &part->object, source->captured->segment->fd);
-    }
-    upload->has_changes = true;
-    return status == PST_OK ? add_copy_part(&upload->list, part) : status;
-}
-
-static enum pst_status explain_unreadable(const struct copy_upload *upload, int64_t offset,
-                                          enum pst_status status)
-{
-    if (upload->partition->deleted)
-        return PST_AGAIN;
-    return store_fail(upload->folder->error, status,
-                      "the bucket keeps the last good copy; check the partition's files with penstock dump",
-                      "cannot read %s-%d at offset %" PRId64 ": %s", upload->partition->topic,
-                      upload->partition->index, offset, pst_status_text(status));
-}
-
-static enum pst_status upload_new_bytes(struct copy_upload *upload, const struct part_source *source)
+static enum pst_status add_new_bytes(struct copy_upload *upload, const struct part_source *source)
 {
     struct copy_part part = next_empty_part(upload, source);
     enum pst_status status;
@@ -207,9 +161,23 @@ static enum pst_status upload_new_bytes(struct copy_upload *upload, const struct
     drop_small_parts(&upload->list, source);
     part = next_empty_part(upload, source);
     status = scan_part(source, source->captured->size_bytes, &part);
-    if (status != PST_OK)
-        return explain_unreadable(upload, part.next_offset, status);
-    return store_new_part(upload, source, &part);
+    upload->failed_offset = part.next_offset;
+    return status == PST_OK ? add_copy_part(&upload->list, &part) : status;
+}
+
+static enum pst_status pack_segment_parts(struct copy_upload *upload, const struct part_source *source)
+{
+    enum pst_status status = PST_OK;
+
+    for (size_t i = source->first_part; i < upload->list.part_count && status == PST_OK; i++) {
+        struct copy_part *part = &upload->list.parts[i];
+
+        if (packer_may_reuse(upload->packer, part))
+            continue;
+        segment_note_read(source->captured->segment, part->object.position, part->object.size_bytes);
+        status = packer_add(upload->packer, part, source->captured->segment->fd);
+    }
+    return status;
 }
 
 static enum pst_status copy_captured_segment(struct copy_upload *upload, unsigned index)
@@ -227,11 +195,27 @@ static enum pst_status copy_captured_segment(struct copy_upload *upload, unsigne
         status = PST_IO;
     if (status == PST_OK && !source.is_last)
         status = txn_index_find(segment->txns, 0, INT64_MAX, &upload->list.aborted);
-    if (status != PST_OK)
-        return explain_unreadable(upload, segment->base_offset, status);
+    upload->failed_offset = segment->base_offset;
     source.inode = file.st_ino;
-    status = reuse_parts(upload, &source);
-    return status == PST_OK ? upload_new_bytes(upload, &source) : status;
+    if (status == PST_OK)
+        status = reuse_parts(upload, &source);
+    if (status == PST_OK)
+        status = add_new_bytes(upload, &source);
+    return status == PST_OK ? pack_segment_parts(upload, &source) : status;
+}
+
+/* A damaged transaction index must not make the whole manifest unreadable. */
+static enum pst_status check_copy_list(const struct copy_list *list)
+{
+    struct copy_list decoded = {0};
+    enum pst_status status;
+    struct buf content;
+
+    copy_list_encode(list, &content);
+    status = content.status == PST_OK ? copy_list_decode(buf_view(&content), &decoded) : content.status;
+    copy_list_free(&decoded);
+    buf_free(&content);
+    return status;
 }
 
 enum pst_status copy_upload_parts(struct copy_upload *upload)
@@ -255,9 +239,6 @@ enum pst_status copy_upload_parts(struct copy_upload *upload)
         if (capture->segments[i].size_bytes > 0)
             status = copy_captured_segment(upload, i);
         log_capture_release(capture, i);
-        if (upload->partition->deleted)
-            status = PST_AGAIN;
     }
-    upload->has_changes |= upload->list.part_count != upload->previous->list.part_count;
-    return status;
+    return status == PST_OK ? check_copy_list(&upload->list) : status;
 }

@@ -1,27 +1,26 @@
-/* Puts the bytes of a captured log into the bucket, except those that are there already. Blocks. */
+/* Puts the bytes of a captured log into packs, except those that are there already. Blocks. */
 #ifndef PENSTOCK_BROKER_SERVICES_BACKUP_COPY_PARTS_H
 #define PENSTOCK_BROKER_SERVICES_BACKUP_COPY_PARTS_H
 
-#include "broker/core/partition/partition_tier.h"
-#include "broker/services/backup/backup_task.h"
+#include "broker/core/log/upload/log_capture.h"
+#include "broker/services/backup/packer.h"
 
 /* One thread owns it, and zeroes the fields that are not inputs. */
 struct copy_upload {
     /* in */
-    struct tier *tier;
-    const struct partition *partition;
-    const struct backup_folder *folder; /* listed */
-    const struct stored_copy *previous; /* zeroed if there is none */
-    struct log_capture *capture;        /* its segments are released one by one */
-    struct backup_version version;      /* for new parts */
+    struct packer *packer;
+    const struct copy_list *previous; /* zeroed if there is none */
+    struct log_capture *capture;      /* its segments are released one by one */
+    int32_t node_id;
     /* out */
     struct copy_list list; /* points into the capture; the owner frees it, also after a failure */
-    bool has_changes;      /* the parts are not exactly those of the previous list */
+    size_t current_count;  /* of the previous parts that the log still has */
+    int64_t failed_offset;
     /* private */
     size_t next_previous;
 };
 
-/* Returns PST_CORRUPT if the bytes to upload are damaged, and PST_AGAIN if the partition is deleted. */
+/* Fails like packer_add. Returns PST_CORRUPT if the bytes to upload are damaged. */
 MUST_CHECK enum pst_status copy_upload_parts(struct copy_upload *upload);
 
 #endif

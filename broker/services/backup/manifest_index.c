@@ -136,19 +136,30 @@ const struct manifest_series *manifest_index_last_of_run(const struct manifest_i
 
 /* ---- which manifests replace which ---- */
 
-static void note_replacements(const struct manifest_index *index, struct manifest_series *series)
+/* A manifest replaces its ancestors. An original that has published since its clone was made is not among them. */
+static void note_replacements(const struct manifest_index *index, const struct manifest_series *series)
 {
     const struct run_ids *ancestors = &series->header.ancestors;
-    int64_t stored_ms = series->first->stored_ms;
 
-    if (series > index->series && series[-1].base.run == series->base.run)
-        series[-1].replaced_ms = min_i64(series[-1].replaced_ms, stored_ms);
     for (size_t i = 0; i < ancestors->count; i++) {
         struct manifest_series *earlier = series_up_to(index, ancestors->at[i]);
 
-        /* An original that has published since its clone was made is not replaced by that clone. */
         if (earlier != NULL && earlier->last->name.id.number <= ancestors->at[i].number)
-            earlier->replaced_ms = min_i64(earlier->replaced_ms, stored_ms);
+            earlier->replaced_ms = min_i64(earlier->replaced_ms, series->first->stored_ms);
+    }
+}
+
+/* It also replaces the earlier ones of its run, unless it is empty. */
+static void note_successions(const struct manifest_index *index)
+{
+    for (size_t i = index->series_count; i > 1; i--) {
+        struct manifest_series *later = &index->series[i - 1], *earlier = later - 1;
+
+        if (earlier->base.run != later->base.run)
+            continue;
+        earlier->replaced_ms = min_i64(earlier->replaced_ms, later->replaced_ms);
+        if (!later->header.is_empty)
+            earlier->replaced_ms = min_i64(earlier->replaced_ms, later->first->stored_ms);
     }
 }
 
@@ -165,6 +176,7 @@ static void relate_series(const struct manifest_index *index)
         note_replacements(index, &index->series[i]);
         mark_kept_series(index, &index->series[i].header.kept, true);
     }
+    note_successions(index);
     for (size_t i = 0; i < index->series_count; i++)
         if (index->series[i].header.is_empty)
             mark_kept_series(index, &index->series[i].header.kept, false);

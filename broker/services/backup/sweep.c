@@ -4,6 +4,7 @@
 #include "common/array.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
+#include "common/os/logger.h"
 
 #include <stdlib.h>
 
@@ -312,6 +313,14 @@ static enum pst_status visit_swept_key(void *context, const struct store_entry *
     return sweep->candidates[sweep->candidate_count++] == NULL ? PST_NOMEM : PST_OK;
 }
 
+static void log_emptied_topic(const struct sweep *sweep, const struct partition_key *place, size_t next_candidate)
+{
+    struct tier_key prefix = tier_topic_prefix(sweep->index->cluster_id, place->topic, &place->id);
+
+    if (next_candidate == sweep->candidate_count || strncmp(sweep->candidates[next_candidate], prefix.text, strlen(prefix.text)) != 0)
+        LOG_INFO("tier.topic.deleted", "topic=%.*s prefix=%s", STR_FORMAT(place->topic), prefix.text);
+}
+
 static enum pst_status delete_garbage(struct sweep *sweep)
 {
     struct tier_key prefix = tier_key_of("%s/", sweep->index->cluster_id);
@@ -330,8 +339,11 @@ static enum pst_status delete_garbage(struct sweep *sweep)
     for (size_t i = 0; i < sweep->candidate_count && status == PST_OK; i++) {
         struct swept_object object = swept_object_of(sweep, str_of(sweep->candidates[i]));
 
-        if (is_object_garbage(sweep, &object))
-            status = store_delete(sweep->index->store, sweep->candidates[i], sweep->error);
+        if (!is_object_garbage(sweep, &object))
+            continue;
+        status = store_delete(sweep->index->store, sweep->candidates[i], sweep->error);
+        if (status == PST_OK && object.place.name.length > 0 && !bucket_needs_topic(&sweep->needs, &object.place.id))
+            log_emptied_topic(sweep, &object.place, i + 1);
     }
     return status;
 }

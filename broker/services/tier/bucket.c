@@ -1,19 +1,17 @@
-/* The tier's calls of the store, and the check that this broker still owns the bucket. */
+/* The tier's calls of the store, and the check that it is the right one. */
 #include "broker/services/tier/tier_internal.h"
 
 #include "broker/core/partition/partition_table.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
-#define OWNER_TRUSTED_US  1000000
-#define SUPERSEDED_ADVICE "move the clients to the restored broker, and stop this one"
+#define STORE_TRUSTED_US 1000000
 
 struct name_listing {
     size_t prefix_length;
-    bool (*visit)(void *arg, struct str name, int64_t size_bytes);
+    void (*visit)(void *arg, struct str name, int64_t size_bytes);
     void *arg;
 };
 
@@ -23,11 +21,12 @@ static enum pst_status visit_bucket_entry(void *context, const struct store_entr
     size_t skipped = min_size(names->prefix_length, entry->key.length);
     struct str name = str_of_bytes(entry->key.at + skipped, entry->key.length - skipped);
 
-    return names->visit(names->arg, name, entry->size_bytes) ? PST_OK : PST_EOF;
+    names->visit(names->arg, name, entry->size_bytes);
+    return PST_OK;
 }
 
 enum pst_status bucket_list(struct tier *tier, const char *prefix, const char *after,
-                            bool (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
+                            void (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
                             struct store_error *error)
 {
     struct name_listing names = {strlen(prefix), visit, arg};
@@ -40,15 +39,13 @@ enum pst_status bucket_list(struct tier *tier, const char *prefix, const char *a
     return store_list(tier->env.store, &listing, error);
 }
 
-static bool note_highest_owner(void *arg, struct str name, int64_t size_bytes)
+static void note_any_key(void *arg, struct str name, int64_t size_bytes)
 {
-    int64_t *highest = arg;
-    int64_t generation;
+    bool *is_found = arg;
 
+    (void)name;
     (void)size_bytes;
-    if (tier_parse_owner(name, &generation))
-        *highest = max_i64(*highest, generation);
-    return true;
+    *is_found = true;
 }
 
 static void note_remote_part(struct partition *partition, void *arg)
@@ -60,77 +57,51 @@ static void note_remote_part(struct partition *partition, void *arg)
         *has_remote_part = true;
 }
 
-/* A wrong URL or an empty mount point looks like a new store, and records must not move there. */
-static enum pst_status claim_bucket(struct tier *tier, bool has_earlier_owner, bool was_owner,
-                                    struct store_error *error)
+/* A wrong URL or an empty mount point looks like a new store, and records must not move there. A store that
+ * has manifests, or the backup of an earlier release, has only lost its flag to a lifecycle rule. */
+static enum pst_status flag_store(struct tier *tier, bool was_flagged, struct store_error *error)
 {
-    struct tier_key own = tier_owner_key(tier->env.cluster_id, tier->generation);
-    bool has_remote_part = false;
+    struct tier_key flag = tier_owner_key(tier->env.cluster_id, TIER_FIRST_GENERATION);
+    bool has_remote_part = false, is_known = false;
+    enum pst_status status = bucket_list(tier, tier_key_of("%s/manifests/", tier->env.cluster_id).text, "",
+                                         note_any_key, &is_known, error);
 
-    if (has_earlier_owner)
-        return store_fail(
-            error, PST_INVALID, "set penstock.tier.url to the URL that penstock restore was given",
-            "this broker was restored from another store: %s lacks %s, and earlier brokers may still use it",
-            store_url(tier->env.store), own.text);
+    if (status == PST_OK && !is_known)
+        status = bucket_list(tier, tier_key_of("%s/metadata/", tier->env.cluster_id).text, "", note_any_key,
+                             &is_known, error);
+    if (status != PST_OK)
+        return status;
     partition_table_each(tier->env.partition_table, note_remote_part, &has_remote_part);
-    if (!has_remote_part && was_owner)
+    if (is_known || (!has_remote_part && !was_flagged))
+        return tier->env.is_rehearsal ? PST_OK
+                                      : store_put_bytes(tier->env.store, flag.text, STR_LITERAL(""), error);
+    if (!has_remote_part)
         return store_fail(
             error, PST_INVALID, "mount the store, or restart the broker to upload everything again",
-            "%s has lost %s, and perhaps all other objects", store_url(tier->env.store), own.text);
-    if (!has_remote_part)
-        return store_put_bytes(tier->env.store, own.text, STR_LITERAL(""), error);
+            "%s has lost %s, and perhaps all other objects", store_url(tier->env.store), flag.text);
     return store_fail(error, PST_INVALID,
                       "correct penstock.tier.url or mount the store; to use this store all the same, create "
                       "that object, empty",
                       "%s is not the store that holds this broker's records, because it lacks %s",
-                      store_url(tier->env.store), own.text);
+                      store_url(tier->env.store), flag.text);
 }
 
-static enum pst_status read_bucket_owner(struct tier *tier, struct store_error *error)
+enum pst_status tier_check_store(struct tier *tier, struct store_error *error)
 {
-    struct tier_key prefix = tier_owner_prefix(tier->env.cluster_id);
     int64_t began_us = tier_now_us();
-    bool was_owner = tier->owner_checked_us != 0; /* another thread may claim during the listing */
-    int64_t highest = 0;
-    enum pst_status status = bucket_list(tier, prefix.text, "", note_highest_owner, &highest, error);
+    int64_t checked_us = tier->store_checked_us; /* another thread may write the flag during the listing */
+    enum pst_status status;
+    bool has_flag = false;
 
-    if (highest > tier->generation && !atomic_exchange(&tier->is_superseded, true))
-        LOG_ERROR("tier.superseded",
-                  "generation=%" PRId64 " owner=%" PRId64
-                  " reason=\"another broker was restored from this bucket\" effect=\"this broker no longer "
-                  "changes the bucket, and keeps new records on its disk\" help=\"" SUPERSEDED_ADVICE "\"",
-                  tier->generation, highest);
-    if (status == PST_OK && highest < tier->generation)
-        status = claim_bucket(tier, highest > 0, was_owner, error);
+    if (checked_us != 0 && began_us - checked_us < min_i64(STORE_TRUSTED_US, tier->interval_us))
+        return PST_OK;
+    status =
+        bucket_list(tier, tier_owner_prefix(tier->env.cluster_id).text, "", note_any_key, &has_flag, error);
+    if (status == PST_OK && !has_flag)
+        status = flag_store(tier, checked_us != 0, error);
     if (status == PST_OK)
-        tier->owner_checked_us = began_us;
+        tier->store_checked_us = began_us;
     return status;
-}
-
-enum pst_status tier_check_owner(struct tier *tier, struct store_error *error)
-{
-    enum pst_status status = PST_OK;
-
-    if (!tier->is_superseded &&
-        tier_now_us() - tier->owner_checked_us >= min_i64(OWNER_TRUSTED_US, tier->interval_us))
-        status = read_bucket_owner(tier, error);
-    if (tier->is_superseded)
-        return store_fail(error, PST_BUSY, SUPERSEDED_ADVICE, "another broker was restored from this bucket");
-    return status;
-}
-
-enum pst_status bucket_put_marker(struct tier *tier, struct tier_key key, struct store_error *error)
-{
-    enum pst_status status = tier_check_owner(tier, error);
-
-    return status == PST_OK ? store_put_bytes(tier->env.store, key.text, STR_LITERAL(""), error) : status;
-}
-
-enum pst_status bucket_delete(struct tier *tier, struct tier_key key, struct store_error *error)
-{
-    enum pst_status status = tier_check_owner(tier, error);
-
-    return status == PST_OK ? store_delete(tier->env.store, key.text, error) : status;
 }
 
 enum pst_status tier_lack_memory(struct store_error *error)
@@ -142,14 +113,20 @@ enum pst_status tier_lack_memory(struct store_error *error)
 void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_status status,
                        const struct store_error *error)
 {
-    if (status == PST_OK || status == PST_CLOSED || (status == PST_BUSY && tier->is_superseded)) {
+    if (status == PST_OK)
         *failed_us = 0;
+    if (status == PST_OK || status == PST_CLOSED)
         return;
-    }
     pthread_mutex_lock(&tier->lock);
     snprintf(tier->error, sizeof tier->error, "%s; %s", error->text, error->advice);
     pthread_mutex_unlock(&tier->lock);
     if (*failed_us == 0)
         *failed_us = tier_now_us();
     LOG_WARN("tier.failed", "reason=\"%s\" help=\"%s\"", error->text, error->advice);
+}
+
+void tier_note_outside_work(struct tier *tier, enum tier_outside_work work, enum pst_status status,
+                            const struct store_error *error)
+{
+    tier_note_outcome(tier, &tier->outside_failed_us[work], status, error);
 }

@@ -1,5 +1,5 @@
-/* Lists a partition's objects, decides which of them count, and lets local retention delete what they hold.
- */
+/* Decides which of a partition's objects count, compares them with the store's listing, and lets local
+ * retention delete what they hold. */
 #include "broker/services/tier/tier_internal.h"
 
 #include "common/array.h"
@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #define WHOLE_LISTING_US    INT64_C(3600000000) /* how long local retention trusts that older objects exist */
-#define IDLE_LISTING_MS     (6 * 3600000) /* how long a leader trusts that, if nothing else makes it list */
 #define GAP_LISTING_TICKS   20
 #define FUTILE_LISTINGS_MAX 5 /* a follower doubles its pause that many times */
 
@@ -18,7 +17,6 @@ struct object_listing {
     int64_t above_offset;
     int64_t generation;
     struct start_marker marker;
-    struct start_marker old_marker;
     bool lacks_memory;
 };
 
@@ -53,8 +51,12 @@ static bool is_stray_replaced(const struct tier_round *round, const struct tier_
 
 static enum entry_state revised_state(const struct tier_round *round, const struct catalog_entry *entry)
 {
-    enum entry_state state = judge_listed_object(round, &entry->object);
+    enum entry_state state;
 
+    if (entry->state == ENTRY_MISSING)
+        return partition_object_fits(round->partition, &entry->object, false) ? ENTRY_MISSING
+                                                                              : ENTRY_UNDECIDED;
+    state = judge_listed_object(round, &entry->object);
     if (entry->state != ENTRY_STRAY)
         return state;
     return state == ENTRY_COUNTS && !is_stray_replaced(round, &entry->object) ? ENTRY_COUNTS : ENTRY_STRAY;
@@ -99,18 +101,17 @@ static void add_listed_object(struct object_listing *listing, const struct tier_
     found->count++;
 }
 
-static void note_stray_marker(const struct object_listing *listing, const struct tier_object *object)
+static void note_stray_flag(const struct object_listing *listing, const struct tier_object *object)
 {
     struct catalog_entry *entry = catalog_find_object(&listing->found, object);
 
-    if (entry == NULL)
-        return;
-    entry->state = ENTRY_STRAY;
-    entry->has_stray_marker = true;
+    if (entry != NULL)
+        entry->state = ENTRY_STRAY;
 }
 
-/* The markers sort after the segments. An object of the wrong size counts as missing. */
-static bool visit_partition_key(void *arg, struct str name, int64_t size_bytes)
+/* The flag objects of earlier releases sort after the segments. An object of the wrong size counts as
+ * missing. */
+static void visit_partition_key(void *arg, struct str name, int64_t size_bytes)
 {
     struct object_listing *listing = arg;
     struct start_marker marker;
@@ -119,35 +120,76 @@ static bool visit_partition_key(void *arg, struct str name, int64_t size_bytes)
     if (tier_object_parse(name, &object)) {
         if (object.next_offset > listing->above_offset && size_bytes == object.size_bytes)
             add_listed_object(listing, &object);
-    } else if (tier_parse_start(name, &marker) && marker.generation <= listing->generation) {
-        listing->old_marker = listing->marker;
+    } else if (tier_parse_start(name, &marker) && marker.generation == listing->generation) {
         listing->marker = marker;
     } else if (str_take_prefix(&name, TIER_STRAY_PREFIX) && tier_object_parse(name, &object)) {
-        note_stray_marker(listing, &object);
+        note_stray_flag(listing, &object);
     }
-    return !listing->lacks_memory;
 }
 
-static enum pst_status adopt_listing(struct tier_round *round, struct object_listing *listing)
+static void mark_missing_objects(const struct tier_round *round, const struct object_listing *listing)
+{
+    struct remote_log *remote = &round->task->remote;
+    size_t first = catalog_first_above(round->objects, listing->above_offset);
+
+    for (size_t i = round->objects->count; i > first; i--) {
+        const struct catalog_entry *entry = &round->objects->at[i - 1];
+
+        if (catalog_find_object(&listing->found, &entry->object) != NULL) {
+            if (entry->state == ENTRY_MISSING)
+                remote_log_set_state(remote, i - 1, judge_listed_object(round, &entry->object));
+        } else if (entry->state == ENTRY_COUNTS) {
+            remote_log_set_state(remote, i - 1, ENTRY_MISSING);
+        } else if (entry->state != ENTRY_MISSING) {
+            remote_log_remove(remote, i - 1, 1);
+        }
+    }
+}
+
+/* A clone's object may fit the log as well as the right one. So where manifests are to be had, a listed
+ * object only fills a gap of which they know nothing. */
+static bool may_adopt_object(const struct tier_round *round, const struct tier_object *object)
+{
+    int64_t from = max_i64(object->first_offset, round->offsets.start);
+
+    if (object->next_offset <= from || round->task->is_discarded ||
+        catalog_find_object(round->objects, object) != NULL)
+        return false;
+    return round->tier->trusts_listings || (catalog_named_end(round->objects, from) <
+                                                min_i64(object->next_offset, round->offsets.local_start) &&
+                                            partition_object_fits(round->partition, object, true));
+}
+
+static enum pst_status adopt_listing(struct tier_round *round, const struct object_listing *listing)
 {
     struct tier_task *task = round->task;
-    bool is_trusted = remote_log_is_listed(&task->remote);
+    bool shows_later_run = listing->marker.leader_epoch > task->opened_epoch;
 
-    if (!partition_offsets(round->partition, &round->offsets))
-        return PST_CLOSED;
-    for (size_t i = 0; i < listing->found.count; i++) {
-        struct catalog_entry *entry = &listing->found.at[i];
-        const struct catalog_entry *known = catalog_find_object(round->objects, &entry->object);
-
-        if (is_trusted && known != NULL)
-            entry->state = known->state;
-        else if (!entry->has_stray_marker)
-            entry->state = (uint8_t)judge_listed_object(round, &entry->object);
-    }
-    if (listing->lacks_memory || !remote_log_replace(&task->remote, listing->above_offset, &listing->found))
+    if (listing->lacks_memory)
         return tier_lack_memory(&round->error);
-    task->marker = listing->marker;
-    task->old_marker = listing->old_marker;
+    if (!partition_offsets(round->partition, &round->offsets))
+        return store_fail(&round->error, PST_OFFLINE, "check the broker's log directories",
+                          "the log of %s-%d has gone offline", round->partition->topic,
+                          round->partition->index);
+    mark_missing_objects(round, listing);
+    for (size_t i = 0; i < listing->found.count; i++) {
+        const struct catalog_entry *entry = &listing->found.at[i];
+        enum entry_state state = ENTRY_STRAY;
+
+        if (!may_adopt_object(round, &entry->object))
+            continue;
+        if (entry->state != ENTRY_STRAY) {
+            state = judge_listed_object(round, &entry->object);
+            shows_later_run |= state != ENTRY_COUNTS || entry->object.uploader_epoch > task->opened_epoch;
+        }
+        if (!remote_log_add(&task->remote, &entry->object, state))
+            return tier_lack_memory(&round->error);
+    }
+    if (shows_later_run && !task->is_compared && round->tier->trusts_listings)
+        tier_pause_cleanup(
+            round->tier,
+            tier_key_of("topic=%s partition=%d", round->partition->topic, round->partition->index).text);
+    task->flagged_start = listing->marker.offset;
     judge_remaining_objects(round);
     return PST_OK;
 }
@@ -170,50 +212,77 @@ static enum pst_status list_all_objects(struct tier_round *round)
     struct tier_task *task = round->task;
     enum pst_status status = list_objects_above(round, 0);
 
-    if (status == PST_OK) {
-        if (task->listed_epoch != round->leader_epoch)
-            task->strays_due_us = tier_now_us() + round->tier->env.options->tier_delete_delay_ms * 1000;
-        task->listed_epoch = round->leader_epoch;
+    if (status == PST_OK)
         task->listed_us = tier_now_us();
-        task->listed_ms = clock_wall_ms(round->tier->env.clock);
-    }
     remote_log_end_listing(&task->remote, status == PST_OK);
     return status;
 }
 
-static bool needs_whole_listing(const struct tier_round *round)
+static bool needs_whole_listing(const struct tier_round *round, bool is_ready)
 {
     struct tier_task *task = round->task;
+    bool has_gap = catalog_covered_end(round->objects, round->offsets.start) < round->offsets.local_start;
 
-    if (remote_log_wants_listing(&task->remote))
+    if (remote_log_wants_listing(&task->remote) || (has_gap && !is_ready))
         return true;
-    if (task->listed.has_gap &&
+    if ((has_gap || task->listed.stray_bytes > 0) &&
         tier_now_us() - task->listed_us >= GAP_LISTING_TICKS * round->tier->interval_us)
         return true;
     /* In a later epoch, a log may be empty because its disk or folder was lost. */
-    if (round->leader_epoch < 0 || (round->leader_epoch == 0 && round->offsets.end == 0))
+    if (!round->tier->trusts_listings || (round->leader_epoch <= 0 && round->offsets.end == 0))
         return false;
-    if (round->objects->count > 0 &&
-        llabs(clock_wall_ms(round->tier->env.clock) - task->listed_ms) >= IDLE_LISTING_MS)
-        return true;
-    return task->listed_epoch != round->leader_epoch || !remote_log_is_listed(&task->remote);
+    return !is_ready || (round->leader_epoch >= 0 && task->listed_epoch != round->leader_epoch);
+}
+
+/* Returns whether lookups see the catalog. */
+static bool judge_catalog(const struct tier_round *round)
+{
+    struct tier_task *task = round->task;
+    bool is_discarded = task->is_discarded && round->offsets.start == round->offsets.local_start;
+    size_t unneeded = catalog_first_above(round->objects, is_discarded ? INT64_MAX : round->offsets.start);
+    bool is_ready;
+
+    remote_log_remove(&task->remote, 0, unneeded);
+    if (unneeded > 0 && !round->tier->env.options->tier_backup)
+        round->tier->wishes |= TIER_WANTS_MANIFEST;
+    if (has_history_changed(round))
+        remote_log_invalidate(&task->remote);
+    is_ready = remote_log_is_listed(&task->remote);
+    for (size_t i = 0; !is_ready && i < round->objects->count; i++)
+        if (round->objects->at[i].state == ENTRY_COUNTS)
+            remote_log_set_state(&task->remote, i, ENTRY_UNDECIDED);
+    judge_remaining_objects(round);
+    pthread_mutex_lock(&task->remote.lock);
+    task->has_unjudged_news &= task->remote.news.count > 0;
+    pthread_mutex_unlock(&task->remote.lock);
+    return is_ready;
 }
 
 enum pst_status tier_update_catalog(struct tier_round *round)
 {
     struct tier_task *task = round->task;
+    enum pst_status status = PST_OK;
+    bool is_ready;
 
-    if (round->leader_epoch < 0) { /* the leader deletes these objects */
-        int64_t end = task->is_turned_off && !round->config.uploads ? INT64_MAX : round->offsets.start;
-
-        remote_log_remove(&task->remote, 0, catalog_first_above(round->objects, end));
-    }
-    if (has_history_changed(round))
-        remote_log_invalidate(&task->remote);
-    if (needs_whole_listing(round))
-        return list_all_objects(round);
-    judge_remaining_objects(round);
+    if (!remote_log_take_news(&task->remote))
+        return tier_lack_memory(&round->error);
+    is_ready = judge_catalog(round);
+    if (needs_whole_listing(round, is_ready))
+        status = list_all_objects(round);
+    else if (!is_ready)
+        remote_log_show(&task->remote);
+    if (status != PST_OK)
+        return status;
+    task->listed_epoch = round->leader_epoch;
+    task->awaited_survey = 0;
+    if (round->leader_epoch >= 0)
+        task->is_compared = true;
     return PST_OK;
+}
+
+int64_t tier_expired_end(const struct tier_task *task)
+{
+    return max_i64(task->offered_start, task->flagged_start);
 }
 
 /* ---- local retention ---- */
@@ -236,26 +305,35 @@ static int64_t gapless_end_of(const struct tier_round *round)
     return catalog_covered_end(round->objects, round->offsets.start);
 }
 
-/* Only a leader knows without a request how far the uploads have come. */
-static bool has_segments_to_release(const struct tier_round *round)
+static int64_t published_end_of(const struct tier_round *round)
 {
-    const struct tier_task *task = round->task;
-    bool leads = round->leader_epoch >= 0;
-    int64_t limit = leads ? gapless_end_of(round) : round->offsets.last_stable;
-
-    if (!leads && tier_now_us() < task->confirm_us)
-        return false;
-    return partition_local_retention_end(round->partition, limit) >
-           max_i64(task->deletable_end, round->offsets.local_start);
+    return min_i64(gapless_end_of(round), catalog_published_end(round->objects, round->offsets.start));
 }
 
-/* A lifecycle rule or an operator may have removed an object since it was uploaded or listed. */
+/* Asks for what local retention lacks, and returns whether a listing can help it now. */
+static bool prepare_release(const struct tier_round *round)
+{
+    const struct tier_task *task = round->task;
+    int64_t wanted = partition_local_retention_end(round->partition, round->offsets.last_stable);
+    int64_t released = max_i64(task->deletable_end, round->offsets.local_start);
+    int64_t uploaded = gapless_end_of(round), published = published_end_of(round);
+    bool awaits_leader =
+        round->leader_epoch < 0 && wanted > max_i64(uploaded, released) && tier_now_us() >= task->confirm_us;
+
+    if (min_i64(wanted, uploaded) > max_i64(published, released))
+        round->tier->wishes |= TIER_WANTS_MANIFEST;
+    if (awaits_leader)
+        round->tier->wishes |= TIER_WANTS_SURVEY;
+    return min_i64(wanted, published) > released || (awaits_leader && round->tier->trusts_listings);
+}
+
+/* A lifecycle rule or an operator may have removed an object since it was uploaded. So may a sweep that began
+ * before this broker's manifest named it. */
 static enum pst_status confirm_objects(struct tier_round *round)
 {
     struct tier_task *task = round->task;
-    bool is_recent =
-        remote_log_is_listed(&task->remote) && tier_now_us() - task->listed_us < WHOLE_LISTING_US;
-    enum pst_status status = tier_check_owner(round->tier, &round->error);
+    bool is_recent = task->listed_us != 0 && tier_now_us() - task->listed_us < WHOLE_LISTING_US;
+    enum pst_status status = tier_check_store(round->tier, &round->error);
     int64_t end;
 
     if (status == PST_OK)
@@ -271,7 +349,7 @@ static enum pst_status confirm_objects(struct tier_round *round)
     else if (task->futile_listings < FUTILE_LISTINGS_MAX)
         task->futile_listings++;
     task->confirm_us = tier_now_us() + (round->tier->interval_us << task->futile_listings) / 2;
-    task->deletable_end = end;
+    task->deletable_end = min_i64(end, published_end_of(round));
     return PST_OK;
 }
 
@@ -280,9 +358,9 @@ enum pst_status tier_release_segments(struct tier_round *round)
     struct tier_task *task = round->task;
     enum pst_status status = PST_OK;
 
-    if (!round->config.is_tiered || round->tier->is_superseded)
+    if (!round->config.is_tiered)
         task->deletable_end = 0;
-    else if (has_segments_to_release(round))
+    else if (prepare_release(round))
         status = confirm_objects(round);
     task->deletable_end = min_i64(task->deletable_end, gapless_end_of(round));
     partition_set_tiered_end(round->partition, last_tiered_object(round), task->deletable_end);

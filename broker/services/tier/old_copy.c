@@ -1,5 +1,5 @@
-/* Notices that a single node runs on an old copy of its data, and pauses retention until the operator has
- * checked the settings. In a cluster the controllers have the current settings. */
+/* Pauses retention on a single node that runs on an old copy of its data, until the operator has checked the
+ * settings. In a cluster the controllers have the current settings. */
 #include "broker/services/tier/tier_internal.h"
 
 #include "broker/core/metadata/metadata.h"
@@ -53,39 +53,19 @@ void tier_submit_pause(struct tier *tier)
     (void)tier_submit(tier, tier->env.control, &tier->pause_job);
 }
 
-/* This process has not yet written anything for the partition. */
-static bool shows_later_run(const struct tier_round *round)
+void tier_pause_cleanup(struct tier *tier, const char *evidence)
 {
-    const struct tier_task *task = round->task;
-
-    for (size_t i = 0; i < round->objects->count; i++) {
-        const struct catalog_entry *entry = &round->objects->at[i];
-
-        if (!entry->has_stray_marker &&
-            (entry->state == ENTRY_STRAY || entry->object.uploader_epoch > task->opened_epoch))
-            return true;
-    }
-    return task->marker.generation == round->tier->generation &&
-           task->marker.leader_epoch > task->opened_epoch;
-}
-
-void tier_compare_history(struct tier_round *round)
-{
-    struct tier *tier = round->tier;
     int expected = PAUSE_NONE;
 
-    if (round->task->is_compared || round->leader_epoch < 0)
+    if (!metadata_is_standalone(tier->env.metadata) ||
+        !atomic_compare_exchange_strong(&tier->pause_state, &expected, PAUSE_WANTED))
         return;
-    if (metadata_is_standalone(tier->env.metadata) && shows_later_run(round) &&
-        atomic_compare_exchange_strong(&tier->pause_state, &expected, PAUSE_WANTED)) {
-        LOG_WARN("tier.data.old",
-                 "topic=%s partition=%d reason=\"the store is ahead of this data directory\" "
-                 "effect=\"the broker pauses retention and compaction\" help=\"check the retention "
-                 "settings of all topics, and then run `" CLEANUP_RESUME_COMMAND "`\"",
-                 round->partition->topic, round->partition->index);
-        tier_submit_pause(tier);
-    }
-    round->task->is_compared = true;
+    LOG_WARN("tier.data.old",
+             "%s reason=\"the store is ahead of this data directory\" "
+             "effect=\"the broker pauses retention and compaction\" help=\"check the retention "
+             "settings of all topics, and then run `" CLEANUP_RESUME_COMMAND "`\"",
+             evidence);
+    tier_submit_pause(tier);
 }
 
 bool tier_is_pause_pending(const struct tier *tier)
@@ -95,7 +75,8 @@ bool tier_is_pause_pending(const struct tier *tier)
     return state == PAUSE_WANTED || state == PAUSE_SUBMITTED;
 }
 
-/* Each condition takes over from the one before it, so their order matters. */
+/* A pause is pending before the comparison ends, and is in the options before it ceases to be pending. Read
+ * in another order, all three could allow what the pause forbids. */
 bool tier_may_expire(const struct tier *tier)
 {
     return (tier->are_all_compared || !metadata_is_standalone(tier->env.metadata)) &&

@@ -21,13 +21,10 @@ static bool begin_tier_round(struct tier_round *round)
 static struct tier_partition_status summarize_catalog(const struct tier_round *round)
 {
     struct tier_partition_status sums = {
-        .listed_us = round->task->listed_us,
         .tiered_end = catalog_covered_end(round->objects, round->offsets.start),
         .uploaded_end = catalog_covered_end(round->objects, round->offsets.local_start)};
-    int64_t start = round->offsets.start;
+    int64_t start = max_i64(round->offsets.start, tier_expired_end(round->task)); /* a follower may lag */
 
-    if (round->task->marker.generation == round->tier->generation) /* a follower may not know of it yet */
-        start = max_i64(start, round->task->marker.offset);
     sums.has_gap = catalog_covered_end(round->objects, start) < round->offsets.local_start;
     for (size_t i = 0; i < round->objects->count; i++) {
         const struct catalog_entry *entry = &round->objects->at[i];
@@ -58,7 +55,8 @@ static void report_new_problems(const struct tier_task *task, const struct tier_
         LOG_WARN("tier.objects.stray",
                  "topic=%s partition=%d bytes=%" PRId64
                  " prefix=%s reason=\"the store has records that this log lacks, after an unclean election "
-                 "or a start from old data\" effect=\"they are not served, and expire by retention.ms\"",
+                 "or a start from old data\" effect=\"they are not served, and are deleted after the log "
+                 "start has passed them\"",
                  partition->topic, partition->index, now->stray_bytes, task->remote.prefix);
 }
 
@@ -74,28 +72,7 @@ static void publish_catalog_summary(const struct tier_round *round)
     pthread_mutex_unlock(&task->remote.lock);
 }
 
-/* The start is published first, so that the bucket alone tells a missing object from an expired one. */
-static enum pst_status lead_tier_round(struct tier_round *round)
-{
-    enum pst_status status;
-
-    tier_apply_retention(round);
-    publish_catalog_summary(round);
-    status = tier_publish_start(round);
-    if (status != PST_OK)
-        return status;
-    round->task->published_start = round->task->marker.offset;
-    tier_begin_upload(round);
-    return tier_delete_expired(round);
-}
-
-/* A log that has lost everything leaves the bucket as it is until its first record. */
-static bool may_change_bucket(const struct tier_round *round)
-{
-    return round->leader_epoch >= 0 && round->task->listed_epoch == round->leader_epoch &&
-           round->offsets.end > 0 && !round->tier->is_superseded;
-}
-
+/* A listing that fails leaves the catalog as it was, so retention goes on during an outage. */
 static enum pst_status do_tier_round(struct tier_round *round)
 {
     struct tier_task *task = round->task;
@@ -103,16 +80,17 @@ static enum pst_status do_tier_round(struct tier_round *round)
 
     tier_collect_upload(round);
     status = tier_update_catalog(round);
-    if (status != PST_OK)
+    if (status == PST_OK)
+        status = tier_release_segments(round);
+    if (!remote_log_is_listed(&task->remote))
         return status;
-    tier_compare_history(round);
-    status = tier_release_segments(round);
-    if (status != PST_OK || !remote_log_is_listed(&task->remote))
-        return status;
-    if (may_change_bucket(round))
-        return lead_tier_round(round);
-    publish_catalog_summary(round);
-    return PST_OK;
+    if (round->leader_epoch >= 0)
+        tier_apply_retention(round);
+    if (status == PST_OK || task->summary_epoch == round->leader_epoch)
+        publish_catalog_summary(round);
+    if (status == PST_OK && round->leader_epoch >= 0)
+        tier_begin_upload(round);
+    return status;
 }
 
 void tier_run_round(struct worker_job *job)
@@ -120,13 +98,15 @@ void tier_run_round(struct worker_job *job)
     struct tier_task *task = CONTAINER_OF(job, struct tier_task, round);
     struct tier_round round = {
         .tier = task->tier, .task = task, .partition = task->partition, .objects = &task->remote.objects};
-    enum pst_status status = PST_OK;
 
     task->is_round_queued = false;
-    if (begin_tier_round(&round))
-        status = do_tier_round(&round);
-    else if (remote_log_wants_listing(&task->remote))
-        remote_log_end_listing(&task->remote, false);
-    tier_note_outcome(task->tier, &task->round_failed_us, status, &round.error);
+    /* Read in this order, a first survey that succeeds just now is not taken for a failed one. */
+    if (!begin_tier_round(&round) || (task->tier->ended_surveys > 0 && !task->tier->has_surveyed)) {
+        task->round_failed_us = 0;
+        if (remote_log_wants_listing(&task->remote))
+            remote_log_end_listing(&task->remote, false);
+    } else if (task->tier->has_surveyed && !tier_awaits_survey(&round)) {
+        tier_note_outcome(task->tier, &task->round_failed_us, do_tier_round(&round), &round.error);
+    }
     partition_unref(task->partition);
 }

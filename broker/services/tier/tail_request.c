@@ -5,31 +5,42 @@
 
 #include <inttypes.h>
 
-/* If several objects end there in that epoch, they all describe the same history. */
-static bool visit_tail_candidate(void *arg, struct str name, int64_t size_bytes)
+struct tail_search {
+    struct tail_request *request;
+    bool is_ambiguous; /* a cloned cluster has reached the same offset in the same epoch */
+    bool is_named;     /* by a peer's manifest */
+};
+
+static void visit_tail_candidate(void *arg, struct str name, int64_t size_bytes)
 {
-    struct tail_request *request = arg;
+    struct tail_search *search = arg;
+    struct tail_request *request = search->request;
     struct tier_object object;
 
-    if (!tier_object_parse(name, &object))
-        return true;
-    if (object.next_offset == request->next_offset && object.last_epoch == request->last_epoch &&
-        size_bytes == object.size_bytes) {
-        request->object = object;
-        request->status = PST_OK;
-    }
-    return object.next_offset <= request->next_offset;
+    if (search->is_named || !tier_object_parse(name, &object) || object.next_offset != request->next_offset ||
+        object.last_epoch != request->last_epoch || size_bytes != object.size_bytes)
+        return;
+    search->is_ambiguous |= request->status == PST_OK && request->object.last_crc != object.last_crc;
+    search->is_named = catalog_find_object(&request->partition->remote->objects, &object) != NULL;
+    request->object = object;
+    request->status = PST_OK;
 }
 
 static enum pst_status download_requested_tail(struct tail_request *request, struct store_error *error)
 {
     struct tier_task *task = tier_task_of(request->partition);
     struct tier_key key = tier_key_of("%020" PRId64, request->next_offset);
+    struct tail_search search = {request};
     enum pst_status status =
-        bucket_list(task->tier, task->remote.prefix, key.text, visit_tail_candidate, request, error);
+        bucket_list(task->tier, task->remote.prefix, key.text, visit_tail_candidate, &search, error);
 
+    task->tier->wishes |= TIER_WANTS_SURVEY;
     if (status != PST_OK)
         return status;
+    if (search.is_ambiguous && !search.is_named)
+        return store_fail(error, PST_AGAIN, "wait for the leader's next manifest",
+                          "%s has objects of two histories that end at offset %" PRId64, task->remote.prefix,
+                          request->next_offset);
     if (request->status != PST_OK)
         return store_fail(error, PST_NOT_FOUND,
                           "give all brokers the same penstock.tier.url; a topic that Apache Kafka tiers must "

@@ -13,7 +13,6 @@
 #define DEFAULT_UPLOAD_THREADS    10
 #define UPLOAD_THREADS_MAX        64
 #define TICKS_PER_BACKUP_INTERVAL 4
-#define IDLE_OWNER_CHECK_US       60000000
 
 static int64_t stored_generation(struct metadata *metadata)
 {
@@ -43,22 +42,6 @@ static unsigned upload_thread_count(const struct broker_options *options)
     return wanted < 1 ? DEFAULT_UPLOAD_THREADS : (unsigned)min_i64(wanted, UPLOAD_THREADS_MAX);
 }
 
-/* An idle broker checks the owner too, so that health shows a wrong key or a restore. */
-static void run_tier_maintenance(struct worker_job *job)
-{
-    struct tier *tier = CONTAINER_OF(job, struct tier, maintenance);
-    int64_t checked_us = tier->owner_checked_us;
-    struct store_error error = {0};
-    enum pst_status status = PST_OK;
-
-    if (checked_us == 0 || tier_now_us() - checked_us >= IDLE_OWNER_CHECK_US)
-        status = tier_check_owner(tier, &error);
-    if (status == PST_OK)
-        status = deleted_topics_purge(tier, &error);
-    tier_note_outcome(tier, &tier->maintenance_failed_us, status, &error);
-    tier->is_maintenance_queued = false;
-}
-
 enum pst_status tier_new(const struct tier_settings *settings, struct tier **ret)
 {
     struct tier *tier = calloc(1, sizeof *tier);
@@ -69,13 +52,8 @@ enum pst_status tier_new(const struct tier_settings *settings, struct tier **ret
     tier->env = *settings;
     tier->generation = stored_generation(settings->metadata);
     tier->interval_us = tier_interval_us(settings->options);
-    tier->maintenance.run = run_tier_maintenance;
-    pthread_mutex_init(&tier->watch_lock, NULL);
     pthread_mutex_init(&tier->lock, NULL);
-    list_init(&tier->uploading);
-    status = deleted_topics_load(tier);
-    if (status == PST_OK)
-        status = workers_new("tier", ROUND_THREADS, &tier->rounds);
+    status = workers_new("tier", ROUND_THREADS, &tier->rounds);
     if (status == PST_OK)
         status = workers_new("upload", upload_thread_count(settings->options), &tier->uploads);
     if (status == PST_OK)
@@ -153,10 +131,7 @@ int64_t tier_tick(struct tier *tier)
     tier->has_ticked = true;
     tier_submit_pause(tier);
     chunk_cache_tick(tier->env.cache);
-    if (!atomic_exchange(&tier->is_maintenance_queued, true))
-        (void)tier_submit(tier, tier->rounds, &tier->maintenance);
     tier->oldest_failed_us = tier_watch_all(tier);
-    tier_save_deleted_topics(tier);
     return tier_now_us() + tier->interval_us;
 }
 
@@ -168,9 +143,8 @@ void tier_stop(struct tier *tier)
     tier->is_stopping = true;
     pthread_mutex_unlock(&tier->lock);
     store_cancel(tier->env.store);
-    workers_drain(tier->uploads);
-    workers_drain(tier->rounds);
-    tier_save_deleted_topics(tier);
+    workers_close(tier->uploads);
+    workers_close(tier->rounds);
 }
 
 void tier_free(struct tier *tier)
@@ -179,18 +153,17 @@ void tier_free(struct tier *tier)
         return;
     workers_free(tier->uploads);
     workers_free(tier->rounds);
-    deleted_topics_free(tier->deleted);
-    pthread_mutex_destroy(&tier->watch_lock);
     pthread_mutex_destroy(&tier->lock);
     free(tier);
 }
 
 void tier_status(struct tier *tier, struct tier_status *ret)
 {
-    int64_t failed_us = tier_earlier_failure(tier->oldest_failed_us, tier->maintenance_failed_us);
+    int64_t failed_us = tier->oldest_failed_us;
 
-    *ret = (struct tier_status){.is_superseded = tier->is_superseded,
-                                .deleted_topics = deleted_topics_count(tier->deleted)};
+    for (int work = 0; work < TIER_OUTSIDE_WORKS; work++)
+        failed_us = tier_earlier_failure(failed_us, tier->outside_failed_us[work]);
+    *ret = (struct tier_status){0};
     if (failed_us == 0)
         return;
     ret->failing_ms = max_i64(1, (tier_now_us() - failed_us) / 1000);
@@ -217,4 +190,9 @@ const char *tier_cluster_id(const struct tier *tier)
 int64_t tier_generation(const struct tier *tier)
 {
     return tier->generation;
+}
+
+bool tier_is_rehearsal(const struct tier *tier)
+{
+    return tier->env.is_rehearsal;
 }

@@ -52,9 +52,6 @@ static void check_store_calls(const struct api_env *api, struct tier *tier, stru
     tier_status(tier, &status);
     chunk_cache_status(tier_cache(tier), &cache);
     health->cache_bytes = cache.used_bytes;
-    if (status.is_superseded)
-        store_health_fail(health, CHECK_BUCKET_TAKEN,
-                          "`penstock restore` has given the bucket to another broker");
     if (status.failing_ms > patience_ms)
         store_health_fail(health, CHECK_STORE_FAILING, "%s", status.error);
     if (cache.failing_ms > patience_ms)

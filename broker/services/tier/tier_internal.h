@@ -1,4 +1,4 @@
-/* Shared by the files of the tier service. Lock order: watch_lock, a catalog's lock, tier.lock. */
+/* Shared by the files of the tier service. Lock order: a catalog's lock, tier.lock. */
 #ifndef PENSTOCK_BROKER_SERVICES_TIER_TIER_INTERNAL_H
 #define PENSTOCK_BROKER_SERVICES_TIER_TIER_INTERNAL_H
 
@@ -6,10 +6,8 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_tier.h"
 #include "broker/services/tier/remote/catalog.h"
-#include "broker/services/tier/tier.h"
+#include "broker/services/tier/tier_catalogs.h"
 #include "common/store/store.h"
-
-#define TIER_DELETIONS_PER_STEP 64 /* other partitions have their turn in between */
 
 enum pause_state { PAUSE_NONE, PAUSE_WANTED, PAUSE_SUBMITTED, PAUSE_STORED };
 
@@ -20,22 +18,21 @@ struct tier {
     int64_t interval_us; /* between ticks */
     struct workers *rounds;
     struct workers *uploads;
-    struct deleted_topics *deleted;
     _Atomic bool has_ticked;
     _Atomic bool is_stopping; /* written under `lock` */
-    _Atomic bool is_superseded;
-    _Atomic bool are_all_compared; /* see tier_compare_history */
+    _Atomic unsigned wishes;  /* enum tier_wish */
+    _Atomic uint64_t begun_surveys;
+    _Atomic uint64_t ended_surveys;
+    _Atomic bool has_surveyed;
+    _Atomic bool trusts_listings;  /* see tier_end_survey */
+    _Atomic bool are_all_compared; /* no listing can still show that the data is an old copy */
     _Atomic int pause_state;
     struct worker_job pause_job;
-    _Atomic int64_t owner_checked_us; /* 0: never */
-    struct worker_job maintenance;    /* checks the owner, and deletes the objects of deleted topics */
-    _Atomic bool is_maintenance_queued;
-    _Atomic int64_t
-        maintenance_failed_us;        /* this and those like it: since when the work fails; 0: it does not */
-    _Atomic int64_t oldest_failed_us; /* of all work, at the last tick */
-    pthread_mutex_t watch_lock;       /* held while a thread watches a partition */
+    _Atomic int64_t store_checked_us; /* 0: never */
+    /* This and those like it: since when the work fails; 0: it does not. */
+    _Atomic int64_t outside_failed_us[TIER_OUTSIDE_WORKS];
+    _Atomic int64_t oldest_failed_us; /* of all partitions, at the last tick */
     pthread_mutex_t lock;             /* guards the rest */
-    struct list uploading;            /* the tasks whose upload is running */
     char error[TIER_ERROR_BYTES];
 };
 
@@ -46,50 +43,43 @@ struct tier_task {
     struct remote_log remote;
     struct tier *tier;
     struct partition *partition;
-    int32_t opened_epoch;       /* the leader epoch before this run began its own */
-    _Atomic bool is_in_use;     /* the partition uploads, or may have objects */
-    _Atomic bool uploads;       /* as partition_uploads_segments */
-    _Atomic bool is_turned_off; /* remote.log.delete.on.disable applies */
+    int32_t opened_epoch;          /* the leader epoch before this run began its own */
+    _Atomic bool is_in_use;        /* the partition uploads, or may have objects */
+    _Atomic bool uploads;          /* as partition_uploads_segments */
+    _Atomic bool is_turned_off;    /* remote.log.delete.on.disable applies */
+    _Atomic bool is_discarded;     /* and no backup needs the objects either */
+    _Atomic bool may_upload;       /* a manifest has the topic, so the sweep will notice its deletion */
+    _Atomic int64_t offered_start; /* the highest start in a manifest; written under the catalog's lock */
 
     /* Owner: the round, which is the catalog's writer. */
     struct worker_job round;
     _Atomic bool is_round_queued;
     _Atomic int64_t round_failed_us;
-    _Atomic int64_t published_start;
+    _Atomic uint64_t awaited_survey; /* 0: none */
+    int64_t survey_deadline_us;
     _Atomic bool is_compared;
-    int32_t listed_epoch;  /* in which this broker has listed as the leader, or -1 */
+    int32_t listed_epoch;  /* in which this broker has updated the catalog as the leader, or -1 */
     int64_t listed_us;     /* of the last whole listing */
-    int64_t listed_ms;     /* the same by the wall clock */
     int64_t deletable_end; /* local retention may delete below it */
     int64_t confirm_us;    /* of the next listing for local retention */
     unsigned futile_listings;
-    struct start_marker marker;     /* the greatest; zeroed if there is none */
-    struct start_marker old_marker; /* one that has yet to be deleted; likewise */
-    int64_t doomed_end;             /* the objects up to it are deleted at doomed_us */
-    int64_t doomed_us;
-    int64_t strays_due_us; /* a new leader deletes no stray object before this */
+    int64_t flagged_start; /* the start that an earlier release has published */
 
     /* Owner: the upload while it is UPLOAD_BUSY, and otherwise the round. */
     struct worker_job upload;
     _Atomic int upload_state;
     _Atomic int64_t upload_failed_us;
-    _Atomic int64_t held_offset; /* where an upload has last found no stable segment */
     int64_t upload_from;
     int64_t upload_retry_us;
     struct tier_object uploaded;
-    struct list uploading_link;
 
-    /* Guarded by watch_lock. */
-    bool was_tiered;
-    int64_t rolled_us;
+    bool was_tiered; /* owner: the tick */
 
     /* Guarded by the catalog's lock. */
     struct tier_partition_status listed; /* the sums of the catalog; only the round writes them */
     int32_t summary_epoch;               /* the round's leader_epoch at that time */
     struct log_backlog backlog;
-    int64_t complete_ms;
-    int64_t cut_offset; /* the log's end at cut_ms, until that is uploaded; 0: none */
-    int64_t cut_ms;
+    bool has_unjudged_news; /* offered objects that no round has compared with the log yet */
 };
 
 /* What one round knows of its partition. */
@@ -126,48 +116,44 @@ bool tier_submit(struct tier *tier, struct workers *pool, struct worker_job *job
 bool tier_submit_for(struct tier_task *task, struct workers *pool, struct worker_job *job);
 bool tier_queue_round(struct tier_task *task);
 
-/* ---- bucket.c: the calls of the store. Those that change it check the owner first. ---- */
+/* ---- bucket.c: the calls of the store ---- */
 
-/* `visit` gets each key without the prefix, and returns false to end the listing. `after` is such a name or
- * empty. */
+/* `visit` gets each key without the prefix. `after` is such a name or empty. */
 enum pst_status bucket_list(struct tier *tier, const char *prefix, const char *after,
-                            bool (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
+                            void (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
                             struct store_error *error);
-enum pst_status bucket_put_marker(struct tier *tier, struct tier_key key, struct store_error *error);
-enum pst_status bucket_delete(struct tier *tier, struct tier_key key, struct store_error *error);
 enum pst_status tier_lack_memory(struct store_error *error);
-/* Updates *failed_us, and reports a failure. PST_CLOSED means that the work is no longer wanted. */
+/* Updates *failed_us, and reports a failure. A failure while the store is cancelled changes nothing. */
 void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_status status,
                        const struct store_error *error);
+
+/* ---- catalogs.c ---- */
+
+/* Whether the round must wait for the peers' manifests. The end of the survey queues another round. */
+bool tier_awaits_survey(const struct tier_round *round);
 
 /* ---- listing.c ---- */
 
 /* Brings the catalog up to date, with as few requests as possible. */
 enum pst_status tier_update_catalog(struct tier_round *round);
+/* Returns the offset below which some broker has let the objects expire. */
+int64_t tier_expired_end(const struct tier_task *task);
 /* Tells the log how far the store has it, and what local retention may delete. */
 enum pst_status tier_release_segments(struct tier_round *round);
 
 /* ---- old_copy.c ---- */
 
-/* Once for each partition, looks in the catalog for signs that the data directory has gone back in time. */
-void tier_compare_history(struct tier_round *round);
 /* Begins to store the pause, if one is wanted. */
 void tier_submit_pause(struct tier *tier);
-bool tier_is_pause_pending(const struct tier *tier);
-/* While this is false, the tier applies no retention and deletes no object of an existing topic. */
-bool tier_may_expire(const struct tier *tier);
 
 /* ---- expiry.c: only for a leader that has listed ---- */
 
 void tier_apply_retention(struct tier_round *round);
-enum pst_status tier_publish_start(struct tier_round *round);
-enum pst_status tier_delete_expired(struct tier_round *round);
 
 /* ---- upload.c ---- */
 
 void tier_collect_upload(struct tier_round *round);
 void tier_begin_upload(struct tier_round *round);
-bool tier_is_uploading(struct tier *tier, const struct uuid *topic_id);
 
 /* ---- round.c ---- */
 
@@ -178,13 +164,5 @@ void tier_run_round(struct worker_job *job);
 void tier_begin_watching(struct tier_task *task);
 /* Watches every partition and queues its round. Returns since when the work for any has failed, or 0. */
 int64_t tier_watch_all(struct tier *tier);
-
-/* ---- deleted_topics.c ---- */
-
-enum pst_status deleted_topics_load(struct tier *tier);
-void deleted_topics_free(struct deleted_topics *deleted);
-unsigned deleted_topics_count(const struct deleted_topics *deleted);
-/* Does what is due. One thread at a time. */
-enum pst_status deleted_topics_purge(struct tier *tier, struct store_error *error);
 
 #endif

@@ -1,5 +1,6 @@
 #include "broker/services/tier/tier_service.h"
 
+#include "broker/core/log/files/text_file.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
@@ -11,6 +12,7 @@
 #include "broker/services/tier/store_options.h"
 #include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_health.h"
+#include "common/os/logger.h"
 #include "common/os/ticker.h"
 
 #include <stdlib.h>
@@ -36,17 +38,6 @@ static bool attach_to_tier(const struct api_env *api, struct partition *partitio
     return tier_attach(tier_of(api), partition);
 }
 
-static void delete_objects_of_topics(const struct api_env *api, const struct metadata_delta *delta)
-{
-    struct tier *tier = tier_of(api);
-
-    for (unsigned i = 0; i < delta->topic_count; i++) {
-        if (delta->topics[i].after == NULL)
-            tier_delete_topic(tier, delta->topics[i].before);
-    }
-    tier_save_deleted_topics(tier);
-}
-
 static bool is_later_generation(const struct api_env *api)
 {
     return tier_generation(tier_of(api)) > TIER_FIRST_GENERATION;
@@ -64,7 +55,6 @@ static struct bucket_sizes tiered_sizes_of(struct partition *partition)
 static const struct remote_storage tier_storage = {
     .attach = attach_to_tier,
     .note_election = tier_note_election,
-    .note_deleted_topics = delete_objects_of_topics,
     .is_restored = is_later_generation,
     .sizes = tiered_sizes_of,
 };
@@ -92,13 +82,14 @@ static void apply_store_rates(void *state, const struct broker_options *options)
 }
 
 static enum pst_status open_tier_store(struct tier_parts *parts, const struct broker_options *options,
-                                       const struct file_ops *files, struct buf *messages)
+                                       const struct tier_settings *tier, struct buf *messages)
 {
     struct store_settings settings = store_settings_of(options);
     struct store_error error;
     enum pst_status status;
 
-    settings.files = files;
+    settings.files = tier->files;
+    settings.is_read_only = tier->is_rehearsal;
     status = store_open(&settings, &parts->store, &error);
     if (status != PST_OK)
         buf_printf(messages, "error: penstock.tier.url: %s; %s\n", error.text, error.advice);
@@ -136,7 +127,13 @@ static enum pst_status open_tier_service(const struct service_host *host, void *
     parts = *state = calloc(1, sizeof *parts);
     if (parts == NULL)
         return PST_NOMEM;
-    status = open_tier_store(parts, api->options, settings.files, host->messages);
+    settings.is_rehearsal = text_file_find(settings.dir, BUCKET_REHEARSAL_FILE) != PST_NOT_FOUND;
+    if (settings.is_rehearsal)
+        LOG_WARN("tier.rehearsal",
+                 "file=%s/" BUCKET_REHEARSAL_FILE
+                 " effect=\"this broker only reads the bucket, and backs up nothing\"",
+                 settings.dir);
+    status = open_tier_store(parts, api->options, &settings, host->messages);
     if (status != PST_OK)
         return status;
     settings.store = parts->store;

@@ -26,30 +26,6 @@ void tier_lower_priority(void)
                       getpriority(PRIO_PROCESS, (id_t)gettid()) + UPLOAD_NICENESS);
 }
 
-static void note_running_upload(struct tier_task *task, bool is_running)
-{
-    pthread_mutex_lock(&task->tier->lock);
-    if (is_running)
-        list_push_back(&task->tier->uploading, &task->uploading_link);
-    else
-        list_remove(&task->uploading_link);
-    pthread_mutex_unlock(&task->tier->lock);
-}
-
-bool tier_is_uploading(struct tier *tier, const struct uuid *topic_id)
-{
-    bool is_uploading = false;
-
-    pthread_mutex_lock(&tier->lock);
-    LIST_FOR_EACH (link, &tier->uploading) {
-        const struct tier_task *task = CONTAINER_OF(link, struct tier_task, uploading_link);
-
-        is_uploading |= uuid_equal(&task->partition->topic_id, topic_id);
-    }
-    pthread_mutex_unlock(&tier->lock);
-    return is_uploading;
-}
-
 static enum pst_status put_segment_object(struct tier_task *task, const struct log_upload *upload,
                                           struct store_error *error)
 {
@@ -59,7 +35,7 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
                                     .has_crc = true,
                                     .crc = upload->crc};
     struct tier_key key = remote_log_key(&task->remote, &upload->object);
-    enum pst_status status = tier_check_owner(task->tier, error);
+    enum pst_status status = tier_check_store(task->tier, error);
 
     if (status == PST_OK)
         status = store_put(task->tier->env.store, key.text, &body, error);
@@ -70,24 +46,25 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
     return PST_OK;
 }
 
-/* Returns PST_CLOSED if there is nothing to do. */
-static enum pst_status upload_next_segment(struct tier_task *task, struct store_error *error)
+/* Also succeeds if no segment is ready. */
+static enum pst_status upload_next_segment(struct tier_task *task, bool *is_uploaded,
+                                           struct store_error *error)
 {
     struct partition *partition = task->partition;
     struct log_upload upload;
     enum pst_status status = task->tier->is_stopping ? PST_CLOSED : PST_OK;
 
     if (status == PST_OK && task->upload_failed_us != 0) /* while the store is down, spare the disk */
-        status = tier_check_owner(task->tier, error);
+        status = tier_check_store(task->tier, error);
     if (status != PST_OK)
         return status;
     status = partition_prepare_upload(partition, task->upload_from, task->tier->env.options->tier_chunk_bytes,
                                       &upload);
     if (status == PST_OK) {
         status = put_segment_object(task, &upload, error);
+        *is_uploaded = status == PST_OK;
     } else if (status == PST_NOT_FOUND) {
-        task->held_offset = task->upload_from;
-        status = PST_CLOSED;
+        status = PST_OK;
     } else {
         store_fail(error, status,
                    "run penstock status; the uploads continue once the log is readable or repaired",
@@ -103,16 +80,15 @@ static void run_segment_upload(struct worker_job *job)
     struct tier_task *task = CONTAINER_OF(job, struct tier_task, upload);
     struct store_error error = {0};
     enum pst_status status;
+    bool is_uploaded = false;
 
     tier_lower_priority();
-    note_running_upload(task, true);
-    status = upload_next_segment(task, &error);
-    note_running_upload(task, false);
+    status = upload_next_segment(task, &is_uploaded, &error);
     tier_note_outcome(task->tier, &task->upload_failed_us, status, &error);
-    if (status != PST_OK && status != PST_CLOSED)
+    if (status != PST_OK)
         task->upload_retry_us = tier_now_us() + min_i64(UPLOAD_RETRY_US, task->tier->interval_us);
-    task->upload_state = status == PST_OK ? UPLOAD_DONE : UPLOAD_IDLE;
-    if (status == PST_OK)
+    task->upload_state = is_uploaded ? UPLOAD_DONE : UPLOAD_IDLE;
+    if (is_uploaded)
         (void)tier_queue_round(task);
     partition_unref(task->partition);
 }
@@ -130,6 +106,8 @@ void tier_collect_upload(struct tier_round *round)
     if (!fits)
         task->upload_retry_us = tier_now_us() + min_i64(UPLOAD_RETRY_US, round->tier->interval_us);
     task->upload_state = UPLOAD_IDLE;
+    if (!round->tier->env.options->tier_backup) /* a backup has these records in its packs, or soon will */
+        round->tier->wishes |= TIER_WANTS_MANIFEST;
 }
 
 void tier_begin_upload(struct tier_round *round)
@@ -143,7 +121,9 @@ void tier_begin_upload(struct tier_round *round)
         task->upload_failed_us = 0;
         return;
     }
-    if (tier_now_us() < task->upload_retry_us)
+    if (!task->may_upload)
+        round->tier->wishes |= TIER_WANTS_MANIFEST;
+    if (!task->may_upload || tier_now_us() < task->upload_retry_us)
         return;
     task->upload_from = offset;
     task->upload.run = run_segment_upload;

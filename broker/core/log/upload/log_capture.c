@@ -5,6 +5,23 @@
 
 #include <stdlib.h>
 
+uint64_t log_begin_cut(void)
+{
+    return ++log_cuts;
+}
+
+int64_t log_end_at_cut(struct log *log, uint64_t cut)
+{
+    int64_t end;
+
+    if (cut == LOG_NO_CUT)
+        return log_offsets(log).high_watermark;
+    pthread_mutex_lock(&log->state_lock);
+    end = log->cut == cut ? log->cut_end : log->end_offset;
+    pthread_mutex_unlock(&log->state_lock);
+    return end;
+}
+
 /* Takes the snapshot with which recovery would begin. The caller holds files_lock. */
 static enum pst_status capture_producers(struct log *log, struct log_capture *capture)
 {
@@ -54,12 +71,16 @@ static enum pst_status capture_segments(struct log *log, int64_t from_offset, st
 }
 
 /* files_lock keeps compaction from removing a record whose successor is above the captured high watermark. */
-static enum pst_status capture_locked(struct log *log, int64_t from_offset, struct log_capture *capture)
+static enum pst_status capture_locked(struct log *log, int64_t from_offset, uint64_t cut,
+                                      struct log_capture *capture)
 {
     enum pst_status status;
 
     capture->cleaned_offset = log->cleaned_offset;
     capture->offsets = log_offsets(log);
+    capture->offsets.high_watermark = log_end_at_cut(log, cut);
+    if (cut != LOG_NO_CUT && log->cleaning_end > capture->offsets.high_watermark)
+        return PST_AGAIN;
     if (max_i64(capture->cleaned_offset, capture->offsets.local_start) > capture->offsets.high_watermark)
         return PST_AGAIN;
     status = capture_producers(log, capture);
@@ -71,16 +92,16 @@ static enum pst_status capture_locked(struct log *log, int64_t from_offset, stru
     return status;
 }
 
-enum pst_status log_capture(struct log *log, int64_t from_offset, struct log_capture *ret)
+enum pst_status log_capture(struct log *log, int64_t from_offset, uint64_t cut, struct log_capture *ret)
 {
     enum pst_status status;
 
     *ret = (struct log_capture){.env = log->env};
     buf_init(&ret->producers, PRODUCER_SNAPSHOT_BYTES_MAX);
     pthread_mutex_lock(&log->files_lock);
-    status = capture_locked(log, from_offset, ret);
+    status = capture_locked(log, from_offset, cut, ret);
     pthread_mutex_unlock(&log->files_lock);
-    return status == PST_OK ? log_flush(log) : status;
+    return status;
 }
 
 enum pst_status log_capture_open(const struct log_capture *capture, unsigned index)

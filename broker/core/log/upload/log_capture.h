@@ -17,7 +17,7 @@ struct captured_segment {
 };
 
 struct log_capture {
-    struct log_offsets offsets; /* the capture ends at the high watermark, and is synced */
+    struct log_offsets offsets; /* the capture ends at `high_watermark` */
     int64_t cleaned_offset;
     int32_t last_epoch;       /* of the last record; -1: unknown */
     struct buf epochs;        /* the text of leader-epoch-checkpoint */
@@ -28,9 +28,18 @@ struct log_capture {
     struct log_env env; /* private */
 };
 
-/* Captures at least the local records from from_offset on. Returns PST_AGAIN if the high watermark has yet to
- * pass what is compacted, or PST_OFFLINE, PST_IO or PST_NOMEM. The caller frees *ret in any case. */
-MUST_CHECK enum pst_status log_capture(struct log *log, int64_t from_offset, struct log_capture *ret);
+#define LOG_NO_CUT 0
+
+/* A cut is one moment for all logs of a single node. It lasts until the next one begins. Neither call blocks.
+ */
+uint64_t log_begin_cut(void);
+int64_t log_end_at_cut(struct log *log, uint64_t cut); /* the high watermark for LOG_NO_CUT */
+
+/* Captures at least the local records from from_offset up to that end, and does not sync them. Returns
+ * PST_AGAIN if compaction or retention has passed the end, or PST_IO or PST_NOMEM. The caller frees *ret in
+ * any case. */
+MUST_CHECK enum pst_status log_capture(struct log *log, int64_t from_offset, uint64_t cut,
+                                       struct log_capture *ret);
 /* Opens a segment's file. Returns PST_CORRUPT if it is missing or too short. */
 MUST_CHECK enum pst_status log_capture_open(const struct log_capture *capture, unsigned index);
 /* Gives up a segment, so that the log may close its file. */

@@ -27,13 +27,12 @@ size_t catalog_first_above(const struct catalog_entries *entries, int64_t offset
     return low;
 }
 
-static bool is_same_object(const struct tier_object *a, const struct tier_object *b)
+bool catalog_same_object(const struct tier_object *a, const struct tier_object *b)
 {
-    char names[2][TIER_OBJECT_NAME_BYTES];
-
-    tier_object_format(a, names[0]);
-    tier_object_format(b, names[1]);
-    return strcmp(names[0], names[1]) == 0;
+    return a->first_offset == b->first_offset && a->next_offset == b->next_offset &&
+           a->max_timestamp_ms == b->max_timestamp_ms && a->log_bytes == b->log_bytes &&
+           a->size_bytes == b->size_bytes && a->last_epoch == b->last_epoch &&
+           a->uploader_epoch == b->uploader_epoch && a->last_crc == b->last_crc;
 }
 
 struct catalog_entry *catalog_find_object(const struct catalog_entries *entries,
@@ -42,7 +41,7 @@ struct catalog_entry *catalog_find_object(const struct catalog_entries *entries,
     size_t end = catalog_first_above(entries, object->next_offset);
 
     for (size_t i = catalog_first_above(entries, object->next_offset - 1); i < end; i++) {
-        if (is_same_object(&entries->at[i].object, object))
+        if (catalog_same_object(&entries->at[i].object, object))
             return &entries->at[i];
     }
     return NULL;
@@ -82,6 +81,29 @@ int64_t catalog_covered_end(const struct catalog_entries *entries, int64_t offse
     return last == NULL ? offset : last->next_offset;
 }
 
+static int64_t end_of_adjoining(const struct catalog_entries *entries, int64_t offset, bool only_published)
+{
+    for (size_t i = catalog_first_above(entries, offset); i < entries->count; i++) {
+        const struct catalog_entry *entry = &entries->at[i];
+        bool is_followed = only_published ? entry->state == ENTRY_COUNTS && entry->is_published
+                                          : entry->state == ENTRY_COUNTS || entry->state == ENTRY_MISSING;
+
+        if (is_followed && entry->object.first_offset <= offset)
+            offset = entry->object.next_offset;
+    }
+    return offset;
+}
+
+int64_t catalog_published_end(const struct catalog_entries *entries, int64_t offset)
+{
+    return end_of_adjoining(entries, offset, true);
+}
+
+int64_t catalog_named_end(const struct catalog_entries *entries, int64_t offset)
+{
+    return end_of_adjoining(entries, offset, false);
+}
+
 /* ---- the writer ---- */
 
 bool remote_log_init(struct remote_log *remote, const char *prefix)
@@ -99,57 +121,80 @@ void remote_log_free(struct remote_log *remote)
         return;
     pthread_mutex_destroy(&remote->lock);
     free(remote->objects.at);
+    free(remote->news.at);
     free(remote->prefix);
     free(remote);
 }
 
-/* Replaces `removed` entries at `index` with `count` others. */
-static bool splice_entries(struct remote_log *remote, size_t index, size_t removed,
-                           const struct catalog_entry *added, size_t count)
+/* The caller holds the lock. */
+static bool insert_catalog_entry(struct catalog_entries *objects, const struct tier_object *object,
+                                 enum entry_state state)
 {
-    struct catalog_entries *objects = &remote->objects;
-    size_t following = objects->count - index - removed;
-    bool fits;
+    size_t index = catalog_first_above(objects, object->next_offset);
 
-    if (removed + count == 0)
-        return true;
+    if (!ARRAY_RESERVE(objects->at, objects->capacity, objects->count + 1))
+        return false;
+    memmove(objects->at + index + 1, objects->at + index, (objects->count - index) * sizeof *objects->at);
+    objects->at[index] = (struct catalog_entry){.object = *object, .state = (uint8_t)state};
+    objects->count++;
+    return true;
+}
+
+bool remote_log_take_news(struct remote_log *remote)
+{
+    bool fits = true;
+
     pthread_mutex_lock(&remote->lock);
-    fits = ARRAY_RESERVE(objects->at, objects->capacity, index + count + following);
+    for (size_t i = 0; i < remote->news.count && fits; i++) {
+        const struct catalog_entry *news = &remote->news.at[i];
+        struct catalog_entry *known = catalog_find_object(&remote->objects, &news->object);
+
+        if (known != NULL)
+            known->is_published |= news->is_published;
+        else if (!news->is_published)
+            fits = insert_catalog_entry(&remote->objects, &news->object, ENTRY_UNDECIDED);
+    }
     if (fits) {
-        memmove(objects->at + index + count, objects->at + index + removed, following * sizeof *objects->at);
-        if (count > 0)
-            memcpy(objects->at + index, added, count * sizeof *added);
-        objects->count = index + count + following;
+        free(remote->news.at);
+        remote->news = (struct catalog_entries){0};
     }
     pthread_mutex_unlock(&remote->lock);
     return fits;
 }
 
-bool remote_log_replace(struct remote_log *remote, int64_t above_offset, const struct catalog_entries *listed)
-{
-    size_t index = catalog_first_above(&remote->objects, above_offset);
-
-    return splice_entries(remote, index, remote->objects.count - index, listed->at, listed->count);
-}
-
 bool remote_log_add(struct remote_log *remote, const struct tier_object *uploaded, enum entry_state state)
 {
-    const struct catalog_entry entry = {.object = *uploaded, .state = (uint8_t)state};
+    struct catalog_entry *known = catalog_find_object(&remote->objects, uploaded);
+    bool fits = true;
 
-    if (catalog_find_object(&remote->objects, uploaded) != NULL)
-        return true;
-    return splice_entries(remote, catalog_first_above(&remote->objects, uploaded->next_offset), 0, &entry, 1);
+    pthread_mutex_lock(&remote->lock);
+    if (known == NULL)
+        fits = insert_catalog_entry(&remote->objects, uploaded, state);
+    else if (known->state == ENTRY_MISSING)
+        *known = (struct catalog_entry){.object = *uploaded, .state = (uint8_t)state};
+    pthread_mutex_unlock(&remote->lock);
+    return fits;
 }
 
 void remote_log_remove(struct remote_log *remote, size_t index, size_t count)
 {
-    (void)splice_entries(remote, index, count, NULL, 0); /* needs no memory */
+    struct catalog_entries *objects = &remote->objects;
+
+    if (count == 0)
+        return;
+    pthread_mutex_lock(&remote->lock);
+    objects->count -= count;
+    memmove(objects->at + index, objects->at + index + count, (objects->count - index) * sizeof *objects->at);
+    pthread_mutex_unlock(&remote->lock);
 }
 
 void remote_log_set_state(struct remote_log *remote, size_t index, enum entry_state state)
 {
+    struct catalog_entry *entry = &remote->objects.at[index];
+
     pthread_mutex_lock(&remote->lock);
-    remote->objects.at[index].state = (uint8_t)state;
+    entry->is_published &= entry->state == state; /* a manifest may have left it out meanwhile */
+    entry->state = (uint8_t)state;
     pthread_mutex_unlock(&remote->lock);
 }
 
@@ -182,6 +227,14 @@ void remote_log_end_listing(struct remote_log *remote, bool has_succeeded)
     remote->is_listing_wanted = false;
     remote->has_listing_failed = !has_succeeded;
     remote->next_listing_us = clock_monotonic_us(&real_clock) + pause_us;
+    pthread_mutex_unlock(&remote->lock);
+}
+
+void remote_log_show(struct remote_log *remote)
+{
+    pthread_mutex_lock(&remote->lock);
+    remote->is_listed = true;
+    remote->has_listing_failed = false;
     pthread_mutex_unlock(&remote->lock);
 }
 
@@ -270,7 +323,7 @@ void remote_log_note_missing(struct remote_log *remote)
 {
     pthread_mutex_lock(&remote->lock);
     if (!remote->is_listing_wanted && !remote->has_listing_failed)
-        remote->next_listing_us = 0; /* the listing drops the object, so this does not repeat */
+        remote->next_listing_us = 0; /* the listing marks the object as missing, so this does not repeat */
     (void)ask_for_listing(remote);
     pthread_mutex_unlock(&remote->lock);
 }

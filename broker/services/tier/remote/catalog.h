@@ -43,13 +43,14 @@ void remote_log_note_missing(struct remote_log *remote);
 enum entry_state {
     ENTRY_UNDECIDED, /* beyond the high watermark, or below the log start */
     ENTRY_COUNTS,
-    ENTRY_STRAY, /* belongs to another history of the log */
+    ENTRY_STRAY,   /* belongs to another history of the log */
+    ENTRY_MISSING, /* it would count, but the store lacks it */
 };
 
 struct catalog_entry {
     struct tier_object object;
-    uint8_t state;         /* enum entry_state; written under the lock once the entry is in a catalog */
-    bool has_stray_marker; /* only the writer uses it */
+    uint8_t state;     /* enum entry_state; written under the lock once the entry is in a catalog */
+    bool is_published; /* a manifest of this run has it; likewise */
 };
 
 struct catalog_entries { /* sorted by next_offset; begins zeroed */
@@ -66,17 +67,18 @@ struct remote_log {
     bool (*wake_writer)(struct remote_log *remote);
     pthread_mutex_t lock; /* guards the rest */
     struct catalog_entries objects;
-    bool is_listed; /* if false, lookups ignore `objects` */
+    struct catalog_entries news; /* unsorted; what other threads have for remote_log_take_news */
+    bool is_listed;              /* if false, lookups ignore `objects` */
     bool is_listing_wanted;
     bool has_listing_failed;
     int64_t next_listing_us; /* lookups ask for no listing before this monotonic time */
 };
 
-/* `remote` is zeroed. This and the next two return false if out of memory, and then change nothing. */
+/* `remote` is zeroed. This and the next two return false if out of memory, and can then be repeated. */
 MUST_CHECK bool remote_log_init(struct remote_log *remote, const char *prefix);
-/* Replaces the entries that end above this offset. */
-MUST_CHECK bool remote_log_replace(struct remote_log *remote, int64_t above_offset,
-                                   const struct catalog_entries *listed);
+/* Marks the known objects among the news as published if they say so, and adds the others as undecided. */
+MUST_CHECK bool remote_log_take_news(struct remote_log *remote);
+/* Of the entries that exist already, it changes only the missing ones. */
 MUST_CHECK bool remote_log_add(struct remote_log *remote, const struct tier_object *uploaded,
                                enum entry_state state);
 void remote_log_remove(struct remote_log *remote, size_t index, size_t count);
@@ -86,9 +88,12 @@ bool remote_log_is_listed(struct remote_log *remote);
 bool remote_log_wants_listing(struct remote_log *remote);
 /* Records the outcome of a whole listing. */
 void remote_log_end_listing(struct remote_log *remote, bool has_succeeded);
-/* Hides the entries until the next whole listing, because the log's history changes. Any thread. */
+/* Lets lookups see the entries without a listing. One that is wanted meanwhile stays so. */
+void remote_log_show(struct remote_log *remote);
+/* Hides the entries until the writer has judged them again, because the log's history changes. Any thread. */
 void remote_log_invalidate(struct remote_log *remote);
 
+bool catalog_same_object(const struct tier_object *a, const struct tier_object *b);
 /* Returns the index of the first entry that ends above the offset, or the count. */
 size_t catalog_first_above(const struct catalog_entries *entries, int64_t offset);
 struct catalog_entry *catalog_find_object(const struct catalog_entries *entries,
@@ -97,5 +102,8 @@ struct catalog_entry *catalog_find_object(const struct catalog_entries *entries,
 const struct tier_object *catalog_last_adjoining(const struct catalog_entries *entries, int64_t offset);
 /* Returns where that gap begins. */
 int64_t catalog_covered_end(const struct catalog_entries *entries, int64_t offset);
+/* Likewise, but the first follows only the published objects, and the second also the missing ones. */
+int64_t catalog_published_end(const struct catalog_entries *entries, int64_t offset);
+int64_t catalog_named_end(const struct catalog_entries *entries, int64_t offset);
 
 #endif

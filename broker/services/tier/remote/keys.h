@@ -6,8 +6,9 @@
  *   CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/start-GENERATION-EPOCH-OFFSET
  *   CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/stray-NAME
  *
- * Only the segments have content. Everything below a topic's prefix is deleted with the topic. A parser takes
- * the last part of a key, and returns false for another form. Any thread; needs no broker. */
+ * Only the segments have content. A broker writes only those and the first owner; the other keys are from
+ * releases without manifests. A parser takes the last part of a key, and returns false for another form. Any
+ * thread; needs no broker. */
 #ifndef PENSTOCK_BROKER_SERVICES_TIER_REMOTE_KEYS_H
 #define PENSTOCK_BROKER_SERVICES_TIER_REMOTE_KEYS_H
 
@@ -19,6 +20,8 @@
 #define TIER_GENERATION_CONFIG "penstock.tier.generation"
 #define TIER_FIRST_GENERATION  1
 #define TIER_STRAY_PREFIX      "stray-"
+/* While this file exists beside the metadata's folder, the broker never changes the bucket. */
+#define BUCKET_REHEARSAL_FILE  "penstock-rehearsal"
 
 struct tier_key {
     char text[TIER_KEY_BYTES]; /* NUL-terminated */

@@ -1,0 +1,57 @@
+/* The state of one round, which backup_round.c, cut.c and log_entry.c share. Thread: that of the writer. */
+#ifndef PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_ROUND_H
+#define PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_ROUND_H
+
+#include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_tier.h"
+#include "broker/services/backup/backup_writer.h"
+#include "broker/services/backup/packer.h"
+#include "broker/services/tier/tier_catalogs.h"
+
+enum log_plan {
+    PLAN_UNUSABLE,   /* the log cannot be read, so its earlier entry stays */
+    PLAN_OBJECTS,    /* this broker need not copy it */
+    PLAN_UNFINISHED, /* it cannot copy it yet */
+    PLAN_UNCHANGED,  /* the earlier copy is current */
+    PLAN_CAPTURED,
+    PLAN_AT_PEER, /* the broker stops, and the next leader has copied all of it */
+};
+
+struct round_log {
+    struct partition *partition;        /* referenced */
+    const struct manifest_log *earlier; /* in the last manifest, or NULL */
+    enum log_plan plan;
+    struct backup_duty duty;
+    struct catalog_view catalog;
+    struct log_summary summary; /* from before the cut, except for the high watermark */
+    int64_t copied_from;
+    struct log_capture capture;
+    bool names_catalog; /* the new entry has all objects of `catalog` */
+};
+
+struct backup_round {
+    struct backup_writer *writer;
+    const struct backup_settings *settings;
+    bool is_final;
+    const struct metadata_image *image;
+    struct round_log *logs;
+    size_t count;
+    size_t capacity;
+    bool lacks_memory;
+    struct packer packer;
+    struct bucket_manifest manifest;
+};
+
+/* ---- cut.c ---- */
+
+/* Takes the metadata and the logs, and fills all of the manifest except its metadata and logs. Errors:
+ * PST_AGAIN while a catalog is not ready, PST_NOMEM. */
+MUST_CHECK enum pst_status backup_cut(struct backup_round *round);
+void backup_release_cut(struct backup_round *round);
+
+/* ---- log_entry.c ---- */
+
+/* Adds all logs to the manifest, and packs their new bytes. Fails with PST_NOMEM or the packer's status. */
+MUST_CHECK enum pst_status backup_enter_logs(struct backup_round *round);
+
+#endif

@@ -1,0 +1,55 @@
+/* The work on the bucket that a broker does in turn: surveys, rounds and audits.
+ *
+ * Threads: one at a time. The functions block, and fill writer->error when they fail. */
+#ifndef PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_WRITER_H
+#define PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_WRITER_H
+
+#include "broker/services/backup/backup_logs.h"
+#include "broker/services/backup/peer_manifests.h"
+#include "broker/services/tier/tier_status.h"
+
+struct metadata_image;
+
+struct backup_writer {
+    const struct backup_settings *settings;
+    struct backup_logs *logs;
+    struct store_error error;
+    struct publisher publisher;
+    struct peer_manifests peers;
+    struct bucket_manifest attempt; /* of a failed round, whose packs the next one uses */
+    struct run_ids lost_packs;
+    bool is_loaded;
+    int64_t registered_offset; /* of this run's first metadata record */
+    int64_t audited_ms; /* this and the next two: on the wall clock */
+    int64_t surveyed_ms;
+    int64_t indexed_ms;  /* when the whole index was read */
+    /* of the last survey; each may be empty */
+    char rival[TIER_ERROR_BYTES];
+    char kept[TIER_ERROR_BYTES];
+    /* of the last round */
+    char problem[TIER_ERROR_BYTES]; /* why some log could not be saved; waiting does not help; or empty */
+    unsigned unfinished;            /* logs that a later round will complete */
+};
+
+/* ---- survey.c ---- */
+
+void backup_writer_init(struct backup_writer *writer, const struct backup_settings *settings, struct backup_logs *logs);
+void backup_writer_free(struct backup_writer *writer);
+/* Fills a zeroed manifest's time, header and topics. Returns false if out of memory. */
+MUST_CHECK bool backup_describe_broker(const struct backup_settings *settings, const struct metadata_image *image, struct bucket_manifest *ret);
+/* Reads what is new among the manifests, and offers their objects to the tier. The first survey also loads what this
+ * broker has inherited, and must succeed before anything else is called. */
+MUST_CHECK enum pst_status backup_survey(struct backup_writer *writer);
+
+/* ---- backup_round.c ---- */
+
+/* Publishes one manifest. Returns PST_AGAIN, without an error, if the tier is not ready yet. */
+MUST_CHECK enum pst_status backup_run_round(struct backup_writer *writer, bool is_final);
+
+/* ---- audit.c ---- */
+
+/* Lists the bucket, because a lifecycle rule or an operator may have removed something that the last manifest names.
+ * The next round uploads that again, if the disk has it. */
+MUST_CHECK enum pst_status backup_audit(struct backup_writer *writer, bool *ret_is_intact);
+
+#endif

@@ -1,0 +1,253 @@
+/* Reads the manifests that concern this broker: the one that it has inherited, its peers', and those of
+ * rivals. */
+#include "broker/services/backup/backup_writer.h"
+
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/options/options.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/services/tier/tier_catalogs.h"
+#include "common/os/logger.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define SMALL_INDEX_COUNT 200     /* a larger index is usually only extended */
+#define WHOLE_INDEX_MS    3600000 /* a manifest that the next constant misses is found within this time */
+#define SURVEY_OVERLAP_MS 600000  /* for long rounds, and for clocks that differ */
+
+void backup_writer_init(struct backup_writer *writer, const struct backup_settings *settings,
+                        struct backup_logs *logs)
+{
+    const struct metadata_image *image = metadata_acquire(settings->metadata);
+    const struct metadata_broker *self = metadata_broker_find(image, settings->node_id);
+    int64_t registered_offset = self != NULL ? self->epoch : INT64_MAX;
+    struct uuid incarnation = uuid_random();
+
+    if (!metadata_is_standalone(settings->metadata) && self != NULL && !uuid_is_zero(&self->incarnation))
+        incarnation = self->incarnation; /* the peers find the run by it */
+    metadata_release(image);
+    *writer = (struct backup_writer){
+        .settings = settings,
+        .logs = logs,
+        .registered_offset = registered_offset,
+        .publisher = {.index = {tier_store(settings->tier), tier_cluster_id(settings->tier)},
+                      .files = settings->files,
+                      .dir = settings->dir,
+                      .run = run_of_incarnation(&incarnation)}};
+}
+
+void backup_writer_free(struct backup_writer *writer)
+{
+    publisher_free(&writer->publisher);
+    peer_manifests_free(&writer->peers);
+    bucket_manifest_free(&writer->attempt);
+    free(writer->lost_packs.at);
+}
+
+struct described_topics {
+    struct bucket_manifest *manifest;
+    bool fits;
+};
+
+static bool add_described_topic(void *arg, const struct metadata_topic *topic)
+{
+    struct described_topics *topics = arg;
+
+    topics->fits = topics->fits && bucket_manifest_add_topic(topics->manifest, &topic->id);
+    return topics->fits;
+}
+
+bool backup_describe_broker(const struct backup_settings *settings, const struct metadata_image *image,
+                            struct bucket_manifest *ret)
+{
+    struct described_topics topics = {ret, true};
+    struct manifest_header *header = &ret->header;
+
+    ret->name.time_ms = clock_wall_ms(settings->clock);
+    ret->metadata_offset = metadata_image_offset(image);
+    ret->has_authorizer = settings->has_authorizer;
+    *header = (struct manifest_header){.node_id = settings->node_id,
+                                       .is_standalone = metadata_is_standalone(settings->metadata),
+                                       .has_backup = settings->options->tier_backup,
+                                       .generation = tier_generation(settings->tier),
+                                       .period_ms = settings->options->tier_delete_delay_ms};
+    (void)gethostname(header->host, sizeof header->host - 1);
+    for (unsigned i = 0; i < metadata_broker_count(image) && !header->is_standalone; i++) {
+        const struct metadata_broker *broker = metadata_broker_at(image, i);
+
+        if (broker->id != settings->node_id &&
+            !run_ids_add(&header->registered,
+                         (struct run_id){run_of_incarnation(&broker->incarnation), broker->id}))
+            return false;
+    }
+    metadata_topic_each(image, add_described_topic, &topics);
+    bucket_manifest_sort(ret);
+    return topics.fits;
+}
+
+/* ---- objects for the tier ---- */
+
+static enum pst_status offer_manifest(struct backup_writer *writer, const struct bucket_manifest *manifest,
+                                      bool offers_objects)
+{
+    bool fits = true;
+
+    for (size_t i = 0; i < manifest->log_count && fits; i++) {
+        const struct manifest_log *log = &manifest->logs[i];
+        struct partition *partition;
+
+        if (partition_table_find_by_id(writer->settings->partition_table, &log->topic_id, log->partition,
+                                       &partition) != PST_OK)
+            continue;
+        fits = tier_offer_objects(partition, log->objects, offers_objects ? log->object_count : 0,
+                                  log->start_offset);
+        partition_unref(partition);
+    }
+    return fits ? PST_OK : manifests_lack_memory(&writer->error);
+}
+
+/* An old copy has old retention settings, and begins with objects that may have expired since. In a cluster,
+ * the controllers and the leaders know better. */
+static enum pst_status look_for_later_history(struct backup_writer *writer)
+{
+    const struct manifest_index *index = &writer->publisher.index;
+    enum pst_status status = PST_OK;
+
+    for (size_t i = 0; i < index->series_count && status == PST_OK; i++) {
+        const struct manifest_series *head = &index->series[i];
+        struct bucket_manifest later;
+
+        if (!manifest_series_is_head(head) || !publisher_is_overtaken_by(&writer->publisher, head))
+            continue;
+        tier_pause_cleanup(writer->settings->tier,
+                           tier_key_of("head=%s", run_id_text(head->last->name.id).text).text);
+        status = manifest_index_get(index, head->last->name.id, &later, &writer->error);
+        if (status == PST_OK && later.header.generation == tier_generation(writer->settings->tier))
+            status = offer_manifest(writer, &later, false);
+        bucket_manifest_free(&later);
+    }
+    return status == PST_CORRUPT || status == PST_NOT_FOUND || status == PST_UNSUPPORTED ? PST_OK : status;
+}
+
+static enum pst_status survey_peers(struct backup_writer *writer)
+{
+    const struct metadata_image *image = metadata_acquire(writer->settings->metadata);
+    struct bucket_manifest own = {0};
+    enum pst_status status = backup_describe_broker(writer->settings, image, &own)
+                                 ? PST_OK
+                                 : manifests_lack_memory(&writer->error);
+
+    metadata_release(image);
+    if (status == PST_OK)
+        status = peer_manifests_update(&writer->peers, &writer->publisher.index, &own.header, &writer->error);
+    bucket_manifest_free(&own);
+    for (size_t i = 0; i < writer->peers.count && status == PST_OK; i++)
+        status = offer_manifest(writer, &writer->peers.at[i].manifest, true);
+    return status == PST_OK ? peer_manifests_retire(&writer->peers, &writer->publisher, &writer->error)
+                            : status;
+}
+
+/* ---- other histories ---- */
+
+static void report_rival(struct backup_writer *writer, const struct manifest_series *own,
+                         const struct manifest_series *rival)
+{
+    bool is_restored = rival->header.generation > own->header.generation;
+    bool is_new = writer->rival[0] == '\0';
+
+    snprintf(writer->rival, sizeof writer->rival, "%s on %s has written the head %.40s",
+             is_restored ? "a restored broker" : "another copy of the data", rival->header.host,
+             run_id_text(rival->last->name.id).text);
+    if (is_new && is_restored)
+        LOG_ERROR("tier.superseded",
+                  "generation=%lld owner=%lld reason=\"%s\" effect=\"the bucket keeps both histories\" "
+                  "help=\"move the clients to the restored broker, and stop this one\"",
+                  (long long)own->header.generation, (long long)rival->header.generation, writer->rival);
+    else if (is_new)
+        LOG_WARN("tier.rival",
+                 "reason=\"%s\" effect=\"the bucket keeps both histories\" help=\"stop the copy that you do "
+                 "not need, and run penstock bucket forget for its head\"",
+                 writer->rival);
+}
+
+static void look_for_other_histories(struct backup_writer *writer)
+{
+    const struct publisher *publisher = &writer->publisher;
+    const struct manifest_index *index = &publisher->index;
+    const struct manifest_series *own = manifest_index_last_of_run(index, publisher->run), *rival = NULL;
+
+    if (own == NULL || own->header.is_empty)
+        return;
+    for (size_t i = 0; i < index->series_count && rival == NULL; i++)
+        if (manifest_series_is_head(&index->series[i]) &&
+            manifest_heads_are_rivals(index, own, &index->series[i]))
+            rival = &index->series[i];
+    if (rival != NULL)
+        report_rival(writer, own, rival);
+    else
+        writer->rival[0] = '\0';
+    writer->kept[0] = '\0';
+    for (size_t i = 0; i < publisher->kept.count; i++) {
+        const struct manifest_series *series = manifest_index_series_of(index, publisher->kept.at[i]);
+
+        if (series != NULL && series->is_kept)
+            snprintf(writer->kept, sizeof writer->kept,
+                     "the manifest %.40s has records that this broker has lost",
+                     run_id_text(publisher->kept.at[i]).text);
+    }
+}
+
+/* ---- a survey ---- */
+
+static enum pst_status update_writer_index(struct backup_writer *writer)
+{
+    struct manifest_index *index = &writer->publisher.index;
+    int64_t now_ms = clock_wall_ms(writer->settings->clock);
+    bool is_whole = index->count < SMALL_INDEX_COUNT || now_ms < writer->surveyed_ms ||
+                    now_ms - writer->indexed_ms >= WHOLE_INDEX_MS;
+    enum pst_status status =
+        is_whole ? publisher_read_index(&writer->publisher, &writer->error)
+                 : manifest_index_extend(index, writer->surveyed_ms - SURVEY_OVERLAP_MS, &writer->error);
+
+    if (status == PST_OK)
+        writer->surveyed_ms = now_ms;
+    if (status == PST_OK && is_whole)
+        writer->indexed_ms = now_ms;
+    return status;
+}
+
+static enum pst_status read_surveyed_manifests(struct backup_writer *writer)
+{
+    const struct backup_settings *settings = writer->settings;
+    enum pst_status status = PST_OK;
+
+    if (!writer->is_loaded) {
+        status = tier_check_store(settings->tier, &writer->error);
+        if (status == PST_OK)
+            status = publisher_load(&writer->publisher, &writer->error);
+        if (status == PST_OK)
+            status = offer_manifest(writer, &writer->publisher.last, true);
+    }
+    if (status != PST_OK || tier_is_rehearsal(settings->tier))
+        return status;
+    status = update_writer_index(writer);
+    if (status != PST_OK)
+        return status;
+    look_for_other_histories(writer);
+    if (!metadata_is_standalone(settings->metadata))
+        return survey_peers(writer);
+    return writer->is_loaded ? PST_OK : look_for_later_history(writer);
+}
+
+enum pst_status backup_survey(struct backup_writer *writer)
+{
+    enum pst_status status;
+
+    tier_begin_survey(writer->settings->tier);
+    status = read_surveyed_manifests(writer);
+    writer->is_loaded |= status == PST_OK;
+    tier_end_survey(writer->settings->tier, status == PST_OK,
+                    !writer->publisher.has_last || writer->peers.has_old_release);
+    return status;
+}
