@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+#define LATE_UPLOAD_MS 86400000 /* for so long, a dropped topic may still get an object */
+
 /* All times are by the store's clock. */
 struct sweep {
     struct manifest_index *index;
@@ -291,7 +293,19 @@ static enum pst_status note_swept_object(struct sweep *sweep, const struct swept
     return object->place.name.length > 0 ? add_to_sweep_set(sweep, sweep->stored, id) : PST_OK;
 }
 
-/* Most objects are segments of existing topics. They take no memory here. */
+/* A listing can miss both a manifest that is being published, and its predecessor that another sweep is deleting. So
+ * an object goes only if the listings before and after this one agree. */
+static bool is_spared_by_first_listing(const struct sweep *sweep, const struct swept_object *object, int64_t stored_ms)
+{
+    const struct manifest_series *series = manifest_index_series_before(sweep->index, object->pack);
+
+    if (object->kind == SWEPT_PACK)
+        return stored_ms >= sweep->now_ms || (series != NULL && !is_series_expired(sweep, series) && is_pack_needed(sweep, object->pack));
+    if (object->kind == SWEPT_SEGMENT)
+        return bucket_needs_topic(&sweep->needs, &object->place.id) && !is_object_garbage(sweep, object);
+    return object->kind == SWEPT_NEVER || (object->kind == SWEPT_DROPPED && sweep->now_ms - stored_ms < LATE_UPLOAD_MS);
+}
+
 static enum pst_status visit_swept_key(void *context, const struct store_entry *entry)
 {
     struct sweep *sweep = context;
@@ -300,13 +314,8 @@ static enum pst_status visit_swept_key(void *context, const struct store_entry *
 
     if (object.kind >= SWEPT_OLD_DELETED)
         sweep->old_layout_ms = max_i64(sweep->old_layout_ms, max_i64(entry->modified_ms, 1));
-    if (status != PST_OK || object.kind == SWEPT_NEVER)
+    if (status != PST_OK || is_spared_by_first_listing(sweep, &object, entry->modified_ms))
         return status;
-    if (object.kind == SWEPT_SEGMENT && bucket_needs_topic(&sweep->needs, &object.place.id) &&
-        !is_object_garbage(sweep, &object))
-        return PST_OK;
-    if (object.kind == SWEPT_DROPPED && sweep->now_ms - entry->modified_ms < sweep->period_ms)
-        return PST_OK; /* an upload may still arrive */
     if (!ARRAY_RESERVE(sweep->candidates, sweep->candidate_capacity, sweep->candidate_count + 1))
         return PST_NOMEM;
     sweep->candidates[sweep->candidate_count] = str_dup(entry->key);
@@ -327,13 +336,9 @@ static enum pst_status delete_garbage(struct sweep *sweep)
     const struct store_listing listing = {.prefix = prefix.text, .visit = visit_swept_key, .context = sweep};
     enum pst_status status = store_list(sweep->index->store, &listing, sweep->error);
 
-    /* A broker may have taken over objects from a manifest just before that was deleted. One listing can miss
-     * both: the new manifest because its page came too early, and the old one because another sweep was
-     * quicker. */
+    /* An old copy may have taken over objects from an expired manifest just before that was deleted. */
     if (status == PST_OK)
         status = manifest_index_read(sweep->index, sweep->error);
-    if (status == PST_OK)
-        status = manifest_index_extend(sweep->index, 0, sweep->error);
     if (status == PST_OK)
         status = count_needs(sweep, true);
     for (size_t i = 0; i < sweep->candidate_count && status == PST_OK; i++) {
