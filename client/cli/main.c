@@ -26,6 +26,7 @@ const struct cli_command cli_commands[] = {
     {"du", "show the disk usage of topics", cli_du},
     {"recover", "examine and repair the data of a stopped broker", cli_recover},
     {"restore", "make a data directory from the backup in a bucket", cli_restore},
+    {"undelete", "bring a deleted topic back from the backup in a bucket", cli_undelete},
     {"bucket", "show and verify a bucket, without a broker", cli_bucket},
     {"cluster", "show health and the quorum; add, drain and remove nodes", cli_cluster},
     {"partitions", "rebalance, replicate and move partitions; elect leaders", cli_partitions},

@@ -1,60 +1,71 @@
-/* penstock bucket: shows and verifies what brokers have put into a bucket. */
+/* penstock bucket: shows, verifies and removes what brokers have put into a bucket. */
+#include "broker/services/backup/bucket_edits.h"
 #include "broker/tools/backup/bucket_report.h"
-#include "broker/tools/backup/store_flags.h"
+#include "broker/tools/backup/bucket_rounds.h"
+#include "broker/tools/backup/decided_txns.h"
+#include "broker/tools/backup/legacy_backup.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
+#include "client/cli/core/print.h"
+#include "common/os/clock.h"
 #include "protocol/decode/internal_records.h"
+
+#include <stdlib.h>
 
 static const char usage[] =
     "usage: penstock bucket show [OPTION]... URL [TOPIC]...\n"
     "       penstock bucket verify [OPTION]... URL [TOPIC]...\n"
+    "       penstock bucket forget [OPTION]... URL HEAD [--execute]\n"
+    "       penstock bucket erase [OPTION]... URL TOPIC [--execute]\n"
     "\n"
-    "Reads a bucket without a broker, and changes nothing.  URL is the brokers' penstock.tier.url:\n"
-    "s3://BUCKET/PREFIX or file:///PATH.\n"
+    "Works on a bucket without a broker.  URL is the brokers' penstock.tier.url: s3://BUCKET/PREFIX or\n"
+    "file:///PATH.\n"
     "\n"
-    "show prints each partition's offsets and size, and up to when it is complete.  It notices missing\n"
-    "objects.  verify also downloads all records, and compares their checksums.  Both exit with 1 if\n"
-    "anything is missing or damaged, and with -q they print only that.\n"
+    "show prints each broker's last round, which is called its head, and each partition's offsets, size,\n"
+    "and up to when it is complete.  It notices missing objects.  verify also downloads all records, and\n"
+    "compares their checksums.  Both only read.  They exit with 1 if anything is missing or damaged, and\n"
+    "with -q they print only that.\n"
+    "\n"
+    "forget gives up the head of a discarded clone or disk, whose objects then expire.  erase destroys the\n"
+    "records of all deleted topics of that name at once, in every round.\n"
     "\n" STORE_KEYS_HELP;
 
 static const char examples[] = "  penstock bucket show file:///mnt/backup\n"
-                               "  penstock bucket verify -q file:///mnt/backup orders\n";
+                               "  penstock bucket show --rounds --at -2h file:///mnt/backup\n"
+                               "  penstock bucket verify -q file:///mnt/backup orders\n"
+                               "  penstock bucket forget file:///mnt/backup 5f0c2a9e41d7b863-12 --execute\n"
+                               "  penstock bucket erase file:///mnt/backup orders --execute\n";
 
 #define FIRST_TOPIC_ARGUMENT 2
 
 struct bucket_command {
     struct cli cli;
-    struct store_settings store_settings;
-    const char *cluster_id;
-    struct store *store;
+    struct store_flags flags;
+    bool lists_rounds;
+    bool executes;
     struct bucket_contents bucket;
     struct bucket_histories histories;
+    struct decided_txns decided;
 };
 
 static const struct cli_flag bucket_flags[] = {
-    {0, "cluster", "ID", CLI_TEXT(struct bucket_command, cluster_id), NULL,
-     "choose one of several clusters in the bucket"},
-    STORE_FLAGS(struct bucket_command, store_settings),
+    {0, "rounds", NULL, CLI_SWITCH(struct bucket_command, lists_rounds), "show",
+     "also list every round that can be restored"},
+    {0, "execute", NULL, CLI_SWITCH(struct bucket_command, executes), "forget,erase",
+     "make the change, instead of only showing it"},
+    STORE_FLAGS(struct bucket_command, flags, "show,verify"),
 };
 
 static bool is_examined_topic(const void *arg, const struct bucket_topic *topic)
 {
-    const struct cli *cli = arg;
-    bool is_named = cli->argc == FIRST_TOPIC_ARGUMENT;
+    const struct bucket_contents *bucket = arg;
+    const struct cli *cli = bucket->cli;
+    bool is_named = cli->argc == FIRST_TOPIC_ARGUMENT && (topic->is_in_metadata || bucket->round_count == 0);
 
     for (int i = FIRST_TOPIC_ARGUMENT; i < cli->argc; i++)
         is_named |= strcmp(cli->argv[i], topic->name) == 0;
     return is_named && !topic->is_deleted &&
            internal_topic_named(str_of(topic->name)) != INTERNAL_TRANSACTIONS;
-}
-
-static bool require_bucket_topic(const struct bucket_contents *bucket, const char *name)
-{
-    for (size_t i = 0; i < bucket->topic_count; i++)
-        if (!bucket->topics[i]->is_deleted && strcmp(bucket->topics[i]->name, name) == 0)
-            return true;
-    cli_error(bucket->cli, "the bucket has no topic %s; leave out the name to see all topics", name);
-    return false;
 }
 
 static void print_bucket_summary(const struct bucket_command *command, enum history_depth depth)
@@ -72,40 +83,175 @@ static void print_bucket_summary(const struct bucket_command *command, enum hist
     }
 }
 
-static int examine_bucket(struct bucket_command *command, enum history_depth depth)
-{
-    const struct cli *cli = &command->cli;
-    int code = store_flags_open(cli, &command->store_settings, cli->argv[1], &command->store);
+/* ---- show and verify ---- */
 
-    if (code != CLI_OK)
-        return code;
-    if (!bucket_contents_read(cli, command->store, command->cluster_id, BACKUP_LAST_TIMELINE,
-                              &command->bucket))
-        return CLI_FAILED;
-    for (int i = FIRST_TOPIC_ARGUMENT; i < cli->argc; i++)
-        if (!require_bucket_topic(&command->bucket, cli->argv[i]))
-            return CLI_FAILED;
-    if (!bucket_histories_read(&command->bucket, depth, is_examined_topic, cli, &command->histories))
-        return CLI_FAILED;
-    bucket_report_partitions(&command->bucket, &command->histories);
+static bool examine_partitions(struct bucket_command *command, enum history_depth depth)
+{
+    const struct bucket_contents *bucket = &command->bucket;
+    struct bucket_histories *histories = &command->histories;
+
+    for (int i = FIRST_TOPIC_ARGUMENT; i < command->cli.argc; i++)
+        if (bucket_require_topic(bucket, command->cli.argv[i]) == NULL)
+            return false;
+    if (!bucket_histories_read(bucket, depth, is_examined_topic, bucket, histories))
+        return false;
+    bucket_report_partitions(bucket, histories);
+    bucket_report_problems(&command->decided.states);
+    histories->damaged_count += command->decided.states.damaged_count;
     print_bucket_summary(command, depth);
-    if (depth == HISTORY_ALL && command->histories.unfinished_count > 0)
-        return CLI_FAILED;
-    return command->histories.damaged_count == 0 ? CLI_OK : CLI_FAILED;
+    return histories->damaged_count == 0;
 }
 
 static int show_bucket(void *arg)
 {
-    return examine_bucket(arg, HISTORY_NAMES);
+    struct bucket_command *command = arg;
+    struct bucket_contents *bucket = &command->bucket;
+    int code = bucket_open(&command->cli, &command->flags, command->cli.argv[1], bucket);
+
+    if (code != CLI_OK)
+        return code;
+    command->flags.takes_any_head = true;
+    if ((!command->cli.quiet && !bucket_report_heads(bucket)) || !bucket_contents_read(bucket) ||
+        (command->lists_rounds && !bucket_report_rounds(bucket)))
+        return CLI_FAILED;
+    return examine_partitions(command, HISTORY_NAMES) ? CLI_OK : CLI_FAILED;
 }
 
 static int verify_bucket(void *arg)
 {
-    return examine_bucket(arg, HISTORY_ALL);
+    struct bucket_command *command = arg;
+    struct bucket_contents *bucket = &command->bucket;
+    int code = bucket_open(&command->cli, &command->flags, command->cli.argv[1], bucket);
+
+    if (code != CLI_OK)
+        return code;
+    if (!bucket_contents_read(bucket) ||
+        (command->cli.argc == FIRST_TOPIC_ARGUMENT && !decided_txns_read(bucket, &command->decided)))
+        return CLI_FAILED;
+    return examine_partitions(command, HISTORY_ALL) && command->histories.unfinished_count == 0 ? CLI_OK
+                                                                                                : CLI_FAILED;
+}
+
+/* ---- forget and erase ---- */
+
+static int open_bucket_for_change(struct bucket_command *command)
+{
+    command->flags.settings.is_read_only = !command->executes;
+    return bucket_open(&command->cli, &command->flags, command->cli.argv[1], &command->bucket);
+}
+
+static bool is_only_head(const struct manifest_index *index, const struct manifest_series *series)
+{
+    for (size_t i = 0; i < index->series_count; i++)
+        if (&index->series[i] != series && manifest_series_is_head(&index->series[i]))
+            return false;
+    return manifest_series_is_head(series);
+}
+
+/* Returns NULL after printing an error. */
+static const struct manifest_series *find_head_to_forget(const struct bucket_contents *bucket,
+                                                         const char *text)
+{
+    struct run_id id;
+    const struct manifest_series *series =
+        run_id_parse(str_of(text), &id) ? manifest_index_series_of(&bucket->index, id) : NULL;
+
+    if (text_starts_with(text, LEGACY_HEAD))
+        cli_error(bucket->cli,
+                  "the brokers remove an earlier release's backup by themselves, once it no longer changes");
+    else if (series == NULL || (!manifest_series_is_head(series) && !series->is_kept))
+        cli_error(bucket->cli, "the bucket has no head %s; run penstock bucket show to see the heads", text);
+    else if (!series->is_kept && id.number < series->last->name.id.number)
+        cli_error(bucket->cli, "the broker on %s has written %s since; stop it first", series->header.host,
+                  run_id_text(series->last->name.id).text);
+    else if (is_only_head(&bucket->index, series) && bucket->legacy.count == 0)
+        cli_error(bucket->cli, "%s is the only head; to give up the whole backup, delete the folder %s", text,
+                  bucket->cluster_id);
+    else
+        return series;
+    return NULL;
+}
+
+static int forget_bucket_head(void *arg)
+{
+    struct bucket_command *command = arg;
+    const struct cli *cli = &command->cli;
+    const struct manifest_series *head;
+    char when[ROUND_TIME_BYTES];
+    struct store_error error;
+    int code = open_bucket_for_change(command);
+
+    if (code != CLI_OK)
+        return code;
+    head = find_head_to_forget(&command->bucket, cli->argv[2]);
+    if (head == NULL)
+        return CLI_FAILED;
+    if (!cli->json && !cli->quiet)
+        cli_printf(stdout, "%s is from broker %d on %s, at %s\n", cli->argv[2], head->header.node_id,
+                   head->header.host, bucket_report_time(head->last->name.time_ms, when));
+    if (!cli_executes(cli, command->executes))
+        return CLI_OK;
+    if (bucket_forget(&command->bucket.index, head->last->name.id, clock_wall_ms(&real_clock), &error) !=
+        PST_OK) {
+        bucket_fail(&command->bucket, &error);
+        return CLI_FAILED;
+    }
+    cli_print_done(cli, "forgot", "head", cli->argv[2]);
+    return CLI_OK;
+}
+
+/* A topic of that name that exists now is left alone. */
+static bool erase_deleted_topics(const struct bucket_command *command, const char *name,
+                                 const struct topic_ids *ids)
+{
+    const struct bucket_contents *bucket = &command->bucket;
+    char id[UUID_TEXT_LENGTH + 1];
+    struct store_error error;
+    size_t count = 0;
+
+    for (size_t i = 0; i < ids->count; i++) {
+        const struct bucket_topic *topic = bucket_find_topic(bucket, &ids->at[i]);
+
+        if (topic != NULL && !topic->is_deleted)
+            continue;
+        if (command->executes &&
+            bucket_erase_topic(&bucket->index, str_of(name), &ids->at[i], &error) != PST_OK)
+            return bucket_fail(bucket, &error);
+        uuid_format(&ids->at[i], id);
+        cli_print_done(bucket->cli, command->executes ? "erased" : "would erase", "topicId", id);
+        count++;
+    }
+    if (count == 0)
+        cli_error(bucket->cli,
+                  "the bucket has no deleted topic %s; delete the topic, and wait for the next round", name);
+    else
+        cli_executes(bucket->cli, command->executes);
+    return count > 0;
+}
+
+static int erase_bucket_topic(void *arg)
+{
+    struct bucket_command *command = arg;
+    const char *name = command->cli.argv[2];
+    struct topic_ids ids = {0};
+    int code = strchr(name, '/') != NULL ? cli_usage(&command->cli, "%s is not a topic's name", name)
+                                         : open_bucket_for_change(command);
+
+    if (code == CLI_OK &&
+        !(bucket_find_topic_ids(&command->bucket, name, &ids) && bucket_contents_read(&command->bucket) &&
+          erase_deleted_topics(command, name, &ids)))
+        code = CLI_FAILED;
+    free(ids.at);
+    return code;
 }
 
 static const struct cli_verb verbs[] = {
-    {"show", "URL [TOPIC]...", show_bucket}, {"verify", "URL [TOPIC]...", verify_bucket}, {NULL, NULL, NULL}};
+    {"show", "URL [TOPIC]...", show_bucket},
+    {"verify", "URL [TOPIC]...", verify_bucket},
+    {"forget", "URL HEAD", forget_bucket_head},
+    {"erase", "URL TOPIC", erase_bucket_topic},
+    {NULL, NULL, NULL},
+};
 
 static const struct cli_syntax syntax = {.command = "bucket",
                                          .usage = usage,
@@ -116,14 +262,14 @@ static const struct cli_syntax syntax = {.command = "bucket",
 
 int cli_bucket(int argc, char **argv)
 {
-    struct bucket_command command = {0};
+    struct bucket_command command = {.flags = STORE_FLAGS_INIT};
     int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
     if (code == CLI_OK)
         code = cli_run_verb(&command.cli, &command);
     bucket_histories_free(&command.histories);
-    bucket_contents_free(&command.bucket);
-    store_close(command.store);
+    decided_txns_free(&command.decided);
+    bucket_close(&command.bucket);
     cli_end(&command.cli);
     return code;
 }

@@ -2,6 +2,8 @@
 
 #include "broker/core/metadata/image/image_change.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/tools/backup/bucket_rounds.h"
+#include "broker/tools/backup/legacy_backup.h"
 #include "client/cli/core/when.h"
 #include "common/array.h"
 #include "common/hashmap.h"
@@ -12,11 +14,6 @@
 
 #define TOPIC_NAME_BYTES_MAX 249
 #define NAME_FAULT_BYTES_MAX 4096
-#define OWNER_BYTES_MAX      4096
-#define OTHER_RESTORE_TEXT                                                                                   \
-    "another restore has taken over the bucket; use its directory, or run this command again"
-
-typedef enum pst_status (*entry_visitor)(void *context, const struct store_entry *entry);
 
 bool bucket_fail(const struct bucket_contents *bucket, const struct store_error *error)
 {
@@ -24,9 +21,17 @@ bool bucket_fail(const struct bucket_contents *bucket, const struct store_error 
     return false;
 }
 
-static bool list_bucket_folder(struct bucket_contents *bucket, const char *prefix, entry_visitor visit)
+bool bucket_lacks_memory(const struct bucket_contents *bucket)
 {
-    struct store_listing listing = {.prefix = prefix, .visit = visit, .context = bucket};
+    cli_error(bucket->cli, "%s", pst_status_text(PST_NOMEM));
+    return false;
+}
+
+bool bucket_list(const struct bucket_contents *bucket, const char *folder,
+                 enum pst_status (*visit)(void *context, const struct store_entry *entry), void *context)
+{
+    struct tier_key prefix = tier_key_of("%s/%s", bucket->cluster_id, folder);
+    struct store_listing listing = {.prefix = prefix.text, .visit = visit, .context = context};
     struct store_error error;
 
     return store_list(bucket->store, &listing, &error) == PST_OK || bucket_fail(bucket, &error);
@@ -35,6 +40,19 @@ static bool list_bucket_folder(struct bucket_contents *bucket, const char *prefi
 static void note_used_epoch(struct bucket_contents *bucket, int64_t epoch)
 {
     bucket->highest_epoch = (int32_t)min_i64(INT32_MAX, max_i64(bucket->highest_epoch, epoch));
+}
+
+static bool note_topic_epochs(void *bucket, const struct metadata_topic *topic)
+{
+    for (int32_t i = 0; i < topic->partition_count; i++)
+        note_used_epoch(bucket,
+                        max_i64(topic->partitions[i]->leader_epoch, topic->partitions[i]->partition_epoch));
+    return true;
+}
+
+void bucket_note_epochs(struct bucket_contents *bucket, const struct metadata_image *image)
+{
+    metadata_topic_each(image, note_topic_epochs, bucket);
 }
 
 /* ---- choosing the cluster ---- */
@@ -48,29 +66,50 @@ struct cluster_choice {
     struct store_error error;
 };
 
-static enum pst_status note_first_owner(void *context, const struct store_entry *entry)
+static enum pst_status note_first_use(void *context, const struct store_entry *entry)
 {
     struct cluster_choice *choice = context;
+    struct str name = tier_key_last_part(entry->key);
+    struct manifest_name manifest;
+    struct backup_object object;
+    struct partition_key key;
+    int64_t generation;
 
+    if (!tier_parse_owner(name, &generation) && !manifest_name_parse(name, &manifest) &&
+        !backup_object_parse(name, &object) && !backup_split_key(entry->key, &key))
+        return PST_OK;
     choice->first_used_ms = max_i64(0, entry->modified_ms);
     return PST_EOF;
+}
+
+/* A lifecycle rule may have removed the owner, which is never written again. */
+static enum pst_status find_first_use(struct cluster_choice *choice, const char *id)
+{
+    static const char *const folders[] = {"owner/", MANIFESTS_FOLDER, "metadata/", "topics/"};
+    enum pst_status status = PST_OK;
+
+    choice->first_used_ms = -1;
+    for (size_t i = 0;
+         i < sizeof folders / sizeof folders[0] && choice->first_used_ms < 0 && status == PST_OK; i++) {
+        struct tier_key prefix = tier_key_of("%s/%s", id, folders[i]);
+        struct store_listing listing = {.prefix = prefix.text, .visit = note_first_use, .context = choice};
+
+        status = store_list(choice->bucket->store, &listing, &choice->error);
+    }
+    return status;
 }
 
 static enum pst_status consider_cluster_folder(void *context, const struct store_entry *entry)
 {
     struct cluster_choice *choice = context;
     char id[CLUSTER_ID_LENGTH_MAX + 1], when[WHEN_TEXT_BYTES];
-    struct tier_key prefix;
-    struct store_listing owners = {.prefix = prefix.text, .visit = note_first_owner, .context = choice};
 
     if (!entry->is_folder || entry->key.length > sizeof id || str_equal_text(entry->key, "lost+found/"))
         return PST_OK;
     snprintf(id, sizeof id, "%.*s", (int)entry->key.length - 1, entry->key.at);
     if (choice->wanted != NULL && strcmp(choice->wanted, id) != 0)
         return PST_OK;
-    prefix = tier_owner_prefix(id);
-    choice->first_used_ms = -1;
-    if (store_list(choice->bucket->store, &owners, &choice->error) != PST_OK)
+    if (find_first_use(choice, id) != PST_OK)
         return choice->error.status;
     if (choice->first_used_ms < 0 && choice->wanted == NULL)
         return PST_OK;
@@ -104,88 +143,9 @@ static bool choose_bucket_cluster(struct bucket_contents *bucket, const char *wa
     return status == PST_OK && choice.match_count == 1;
 }
 
-/* ---- owners ---- */
-
-static enum pst_status note_bucket_owner(void *context, const struct store_entry *entry)
-{
-    struct bucket_contents *bucket = context;
-    int64_t generation;
-
-    if (tier_parse_owner(tier_key_last_part(entry->key), &generation))
-        bucket->generation = max_i64(bucket->generation, generation);
-    return PST_OK;
-}
-
-static enum pst_status note_past_restore(void *context, const struct store_entry *entry)
-{
-    struct bucket_contents *bucket = context;
-    struct past_restore restore;
-
-    if (!backup_restore_parse(tier_key_last_part(entry->key), &restore))
-        return PST_OK;
-    if (!ARRAY_RESERVE(bucket->restores, bucket->restore_capacity, bucket->restore_count + 1))
-        return PST_NOMEM;
-    bucket->restores[bucket->restore_count++] = restore;
-    note_used_epoch(bucket, restore.first_epoch);
-    return PST_OK;
-}
-
-bool bucket_take_over(const struct bucket_contents *bucket, const struct uuid *token)
-{
-    struct tier_key key = tier_owner_key(bucket->cluster_id, bucket->generation + 1);
-    struct bucket_contents now = *bucket;
-    char text[UUID_TEXT_LENGTH + 1];
-    struct store_error error;
-
-    if (!list_bucket_folder(&now, tier_owner_prefix(bucket->cluster_id).text, note_bucket_owner))
-        return false;
-    if (now.generation != bucket->generation) {
-        cli_error(bucket->cli, OTHER_RESTORE_TEXT);
-        return false;
-    }
-    uuid_format(token, text);
-    return store_put_bytes(bucket->store, key.text, str_of(text), &error) == PST_OK ||
-           bucket_fail(bucket, &error);
-}
-
-static bool still_owns_bucket(const struct bucket_contents *bucket, const struct uuid *token)
-{
-    struct bucket_contents now = *bucket;
-    struct store_error error;
-    struct buf content;
-    struct uuid found;
-    bool is_ours = false;
-
-    if (!list_bucket_folder(&now, tier_owner_prefix(bucket->cluster_id).text, note_bucket_owner))
-        return false;
-    buf_init(&content, OWNER_BYTES_MAX);
-    if (store_get_bytes(bucket->store, tier_owner_key(bucket->cluster_id, now.generation).text, 0,
-                        STORE_TO_END, &content, &error) != PST_OK)
-        bucket_fail(bucket, &error);
-    else if (uuid_parse(buf_view(&content), &found) && uuid_equal(&found, token))
-        is_ours = true;
-    else
-        cli_error(bucket->cli, OTHER_RESTORE_TEXT);
-    buf_free(&content);
-    return is_ours;
-}
-
-bool bucket_record_restore(const struct bucket_contents *bucket, const struct uuid *token,
-                           int32_t first_epoch)
-{
-    struct tier_key key =
-        backup_restore_key(bucket->cluster_id, &(struct past_restore){bucket->generation, first_epoch});
-    struct store_error error;
-
-    if (!still_owns_bucket(bucket, token))
-        return false;
-    return store_put_bytes(bucket->store, key.text, STR_LITERAL(""), &error) == PST_OK ||
-           bucket_fail(bucket, &error);
-}
-
 /* ---- topics ---- */
 
-static struct bucket_topic *find_bucket_topic(const struct bucket_contents *bucket, const struct uuid *id)
+struct bucket_topic *bucket_find_topic(const struct bucket_contents *bucket, const struct uuid *id)
 {
     return hashmap_get(bucket->topics_by_id, str_of_bytes(id, sizeof *id));
 }
@@ -224,34 +184,48 @@ static enum pst_status grow_bucket_topic(struct bucket_topic *topic, int64_t cou
     return PST_OK;
 }
 
+static void note_legacy_copy(struct bucket_contents *bucket, struct bucket_partition *partition,
+                             struct str name, int64_t stored_ms)
+{
+    struct backup_object object;
+
+    if (!backup_object_parse(name, &object))
+        return;
+    note_used_epoch(bucket, object.version.epoch);
+    partition->kept_count += object.kind == BACKUP_KEEP;
+    if (object.kind != BACKUP_LIST)
+        return;
+    if (!legacy_includes(bucket, &object.version, stored_ms)) {
+        partition->has_later_copy = true;
+    } else if (backup_version_compare(&object.version, &partition->copy) >= 0) {
+        partition->has_copy = true;
+        partition->copy = object.version;
+    }
+}
+
 static enum pst_status note_partition_object(struct bucket_contents *bucket,
                                              struct bucket_partition *partition,
-                                             const struct partition_key *key, int64_t size_bytes)
+                                             const struct partition_key *key, int64_t stored_ms)
 {
-    struct backup_object copied;
+    bool is_too_new = stored_ms > bucket->flags->at_ms;
     struct start_marker start;
     struct tier_object object;
     struct str name = key->name;
 
     if (key->is_of_copy) {
-        if (backup_object_parse(key->name, &copied)) {
-            partition->has_copy |= copied.kind == BACKUP_LIST;
-            partition->kept_count += copied.kind == BACKUP_KEEP;
-            note_used_epoch(bucket, copied.version.epoch);
-        }
-    } else if (tier_parse_start(key->name, &start)) {
-        partition->start = start;
+        note_legacy_copy(bucket, partition, name, stored_ms);
+    } else if (tier_parse_start(name, &start)) {
+        if (legacy_includes(bucket, &(struct backup_version){.generation = start.generation}, stored_ms))
+            partition->start = start;
         note_used_epoch(bucket, start.leader_epoch);
-    } else if (tier_object_parse(key->name, &object)) {
+    } else if (tier_object_parse(name, &object)) {
         note_used_epoch(bucket, max_i64(object.last_epoch, object.uploader_epoch));
-        if (object.size_bytes != size_bytes) {
-            partition->wrong_size_end = object.next_offset;
+        if (is_too_new)
             return PST_OK;
-        }
         if (!ARRAY_RESERVE(partition->objects, partition->object_capacity, partition->object_count + 1))
             return PST_NOMEM;
         partition->objects[partition->object_count++] = object;
-    } else if (str_take_prefix(&name, TIER_STRAY_PREFIX) && tier_object_parse(name, &object)) {
+    } else if (!is_too_new && str_take_prefix(&name, TIER_STRAY_PREFIX) && tier_object_parse(name, &object)) {
         if (!ARRAY_RESERVE(partition->strays, partition->stray_capacity, partition->stray_count + 1))
             return PST_NOMEM;
         partition->strays[partition->stray_count++] = object;
@@ -259,29 +233,45 @@ static enum pst_status note_partition_object(struct bucket_contents *bucket,
     return PST_OK;
 }
 
+static enum pst_status note_listed_key(void *context, const struct store_entry *entry)
+{
+    const struct bucket_contents *bucket = context;
+    struct store_entry *copy = malloc(sizeof *copy);
+
+    if (copy == NULL || hashmap_put(bucket->listed, entry->key, copy) != PST_OK) {
+        free(copy);
+        return PST_NOMEM;
+    }
+    *copy = (struct store_entry){.size_bytes = entry->size_bytes, .is_archived = entry->is_archived};
+    return PST_OK;
+}
+
 static enum pst_status note_topic_object(void *context, const struct store_entry *entry)
 {
     struct bucket_contents *bucket = context;
-    enum pst_status status = PST_OK;
+    enum pst_status status = note_listed_key(bucket, entry);
     struct bucket_topic *topic;
     struct partition_key key;
 
-    if (!backup_split_key(entry->key, &key) || key.index >= PARTITIONS_OF_TOPIC_MAX)
-        return PST_OK;
-    topic = find_bucket_topic(bucket, &key.id);
+    if (status != PST_OK || !backup_split_key(entry->key, &key) || key.index >= PARTITIONS_OF_TOPIC_MAX)
+        return status;
+    topic = bucket_find_topic(bucket, &key.id);
     if (topic == NULL)
         status = add_bucket_topic(bucket, key.topic, &key.id, &topic);
-    if (status == PST_INVALID || (status == PST_OK && !str_equal_text(key.topic, topic->name)))
+    if (status != PST_OK || !str_equal_text(key.topic, topic->name))
+        return status == PST_INVALID ? PST_OK : status;
+    if (bucket->round_count > 0 && topic->is_in_metadata && key.index >= topic->partition_count)
         return PST_OK;
-    if (status == PST_OK)
-        status = grow_bucket_topic(topic, key.index + 1);
+    topic->is_deleted |= !topic->is_in_metadata && entry->modified_ms < bucket->metadata.stored_ms;
+    status = grow_bucket_topic(topic, key.index + 1);
     return status == PST_OK
-               ? note_partition_object(bucket, &topic->partitions[key.index], &key, entry->size_bytes)
+               ? note_partition_object(bucket, &topic->partitions[key.index], &key, entry->modified_ms)
                : status;
 }
 
-/* Metadata of a later generation overrules the mark, which a replaced broker has then written. */
-static enum pst_status note_deletion_mark(void *context, const struct store_entry *entry)
+/* A manifest overrules the flag object. So does metadata of a later generation, or of a head that has gone
+ * on. */
+static enum pst_status note_legacy_deletion(void *context, const struct store_entry *entry)
 {
     const struct bucket_contents *bucket = context;
     struct bucket_topic *topic = NULL;
@@ -289,9 +279,23 @@ static enum pst_status note_deletion_mark(void *context, const struct store_entr
     struct uuid id;
 
     if (tier_parse_deleted(tier_key_last_part(entry->key), &generation, &id))
-        topic = find_bucket_topic(bucket, &id);
-    if (topic != NULL && (!topic->is_in_metadata || generation >= bucket->metadata.version.generation))
-        topic->is_deleted = true;
+        topic = bucket_find_topic(bucket, &id);
+    if (topic == NULL || entry->modified_ms > bucket->flags->at_ms)
+        return PST_OK;
+    topic->is_deleted |=
+        !topic->is_in_metadata || (bucket->round_count == 0 && !bucket->legacy.has_later_head &&
+                                   generation >= bucket->metadata.generation);
+    return PST_OK;
+}
+
+static enum pst_status note_erased_bucket_topic(void *context, const struct store_entry *entry)
+{
+    struct uuid id;
+    struct bucket_topic *topic =
+        uuid_parse(tier_key_last_part(entry->key), &id) ? bucket_find_topic(context, &id) : NULL;
+
+    if (topic != NULL)
+        topic->is_deleted = topic->is_erased = true;
     return PST_OK;
 }
 
@@ -300,50 +304,16 @@ static int compare_bucket_topics(const void *a, const void *b)
     return strcmp((*(struct bucket_topic *const *)a)->name, (*(struct bucket_topic *const *)b)->name);
 }
 
-/* ---- leader epochs that were used twice ---- */
-
-static bool has_stray_marker(const struct bucket_partition *partition, const struct tier_object *object)
+const struct bucket_topic *bucket_require_topic(const struct bucket_contents *bucket, const char *name)
 {
-    for (size_t i = 0; i < partition->stray_count; i++) {
-        const struct tier_object *stray = &partition->strays[i];
-
-        if (stray->next_offset == object->next_offset && stray->uploader_epoch == object->uploader_epoch &&
-            stray->last_crc == object->last_crc)
-            return true;
-    }
-    return false;
-}
-
-/* The objects of one leader do not overlap. */
-static bool was_stray_epoch_reused(const struct bucket_partition *partition, const struct tier_object *stray)
-{
-    for (size_t i = 0; i < partition->object_count; i++) {
-        const struct tier_object *object = &partition->objects[i];
-        bool overlaps =
-            object->first_offset < stray->next_offset && stray->first_offset < object->next_offset;
-
-        if (overlaps && object->uploader_epoch == stray->uploader_epoch &&
-            object->last_epoch == stray->last_epoch && !has_stray_marker(partition, object))
-            return true;
-    }
-    return false;
-}
-
-/* Such an epoch does not tell two histories apart, so the leader's markers decide. */
-static void drop_ambiguous_strays(struct bucket_partition *partition)
-{
-    bool is_ambiguous = false;
-    size_t kept = 0;
-
-    for (size_t i = 0; i < partition->stray_count && !is_ambiguous; i++)
-        is_ambiguous = was_stray_epoch_reused(partition, &partition->strays[i]);
-    if (!is_ambiguous)
-        return;
-    for (size_t i = 0; i < partition->object_count; i++)
-        if (!has_stray_marker(partition, &partition->objects[i]))
-            partition->objects[kept++] = partition->objects[i];
-    partition->dropped_count = partition->object_count - kept;
-    partition->object_count = kept;
+    for (size_t i = 0; i < bucket->topic_count; i++)
+        if (!bucket->topics[i]->is_deleted && strcmp(bucket->topics[i]->name, name) == 0)
+            return bucket->topics[i];
+    cli_error(bucket->cli,
+              "the bucket has no topic %s in this round; if it was deleted, choose an earlier round with "
+              "--at, or run penstock undelete",
+              name);
+    return NULL;
 }
 
 /* ---- the metadata ---- */
@@ -356,16 +326,14 @@ static enum pst_status add_backed_up_topic(struct bucket_contents *bucket, const
     if (status != PST_OK)
         return status;
     topic->is_in_metadata = true;
-    for (int32_t i = 0; i < known->partition_count; i++)
-        note_used_epoch(bucket,
-                        max_i64(known->partitions[i]->leader_epoch, known->partitions[i]->partition_epoch));
+    note_topic_epochs(bucket, known);
     return grow_bucket_topic(topic, known->partition_count);
 }
 
 static bool add_backed_up_topics(struct bucket_contents *bucket)
 {
     size_t count = 0;
-    const struct metadata_topic **topics = metadata_topics_sorted(bucket->image, &count);
+    const struct metadata_topic **topics = metadata_topics_sorted(bucket->metadata.image, &count);
     enum pst_status status = topics == NULL ? PST_NOMEM : PST_OK;
 
     for (size_t i = 0; i < count && status == PST_OK; i++)
@@ -376,76 +344,90 @@ static bool add_backed_up_topics(struct bucket_contents *bucket)
     return status == PST_OK;
 }
 
-static enum pst_status note_any_report(void *context, const struct store_entry *entry)
+bool bucket_wants_image(const struct bucket_contents *bucket, const struct metadata_image *image)
+{
+    const struct metadata_topic *topic;
+
+    if (bucket->flags->deleted_topic == NULL)
+        return true;
+    topic = metadata_topic_find(image, str_of(bucket->flags->deleted_topic));
+    return topic != NULL && !uuid_equal(&topic->id, &bucket->flags->existing_id);
+}
+
+bool bucket_is_one_moment(const struct bucket_contents *bucket)
+{
+    return bucket->round_count == 1 && bucket->rounds[0].is_one_moment;
+}
+
+/* ---- the whole ---- */
+
+int bucket_open(const struct cli *cli, struct store_flags *flags, const char *url,
+                struct bucket_contents *ret)
+{
+    struct store_error error;
+    int code;
+
+    *ret = (struct bucket_contents){.cli = cli, .flags = flags, .generation = TIER_FIRST_GENERATION};
+    code = store_flags_open(cli, flags, url, &ret->store);
+    if (code != CLI_OK)
+        return code;
+    ret->index = (struct manifest_index){.store = ret->store, .cluster_id = ret->cluster_id};
+    if (!choose_bucket_cluster(ret, flags->cluster_id) || !legacy_list(ret))
+        return CLI_FAILED;
+    return manifest_index_read(&ret->index, &error) == PST_OK || bucket_fail(ret, &error) ? CLI_OK
+                                                                                          : CLI_FAILED;
+}
+
+static enum pst_status stop_at_first_key(void *context, const struct store_entry *entry)
 {
     (void)entry;
     *(bool *)context = true;
     return PST_EOF;
 }
 
+/* A bucket without metadata may be one with only tiered topics, but then it has no packs. */
 static bool check_backup_was_off(const struct bucket_contents *bucket)
 {
-    struct tier_key prefix = backup_progress_prefix(bucket->cluster_id);
-    bool has_report = false;
-    struct store_listing listing = {.prefix = prefix.text, .visit = note_any_report, .context = &has_report};
-    struct store_error error;
+    bool has_packs = false;
 
-    if (store_list(bucket->store, &listing, &error) != PST_OK)
-        return bucket_fail(bucket, &error);
-    if (has_report)
-        cli_error(bucket->cli, "the backup's metadata is missing; put back the objects in %s",
-                  backup_metadata_prefix(bucket->cluster_id).text);
-    return !has_report;
+    if (bucket->flags->deleted_topic == NULL &&
+        !bucket_list(bucket, PACKS_FOLDER, stop_at_first_key, &has_packs))
+        return false;
+    if (has_packs)
+        cli_error(bucket->cli,
+                  "the backup has no head, so its metadata is missing; wait for the first round, put back "
+                  "the objects in %s/" MANIFESTS_FOLDER ", or choose a forgotten head with --head",
+                  bucket->cluster_id);
+    return !has_packs;
 }
 
-static bool read_backed_up_metadata(struct bucket_contents *bucket, int64_t timeline)
+/* A broker may be writing. So the manifests and reports are read before the objects that they count on, and
+ * the flag objects after the objects whose absence they explain. */
+bool bucket_contents_read(struct bucket_contents *bucket)
 {
-    struct store_error error;
-    enum pst_status status =
-        backup_read_snapshot(bucket->store, bucket->cluster_id, timeline, &bucket->metadata, &error);
-
-    if (status == PST_NOT_FOUND)
-        return check_backup_was_off(bucket);
-    if (status == PST_OK)
-        status = backup_read_progress(bucket->store, bucket->cluster_id, &bucket->metadata, &bucket->report,
-                                      &error);
-    if (status == PST_OK)
-        status = backup_load_image(&bucket->metadata, &bucket->image, &error);
-    if (status != PST_OK)
-        return bucket_fail(bucket, &error);
-    bucket->generation = max_i64(bucket->generation, bucket->metadata.version.generation);
-    return add_backed_up_topics(bucket);
-}
-
-/* A broker may be writing. So the reports are read before the objects that they count on, and the marks after
- * the objects whose absence they explain. */
-bool bucket_contents_read(const struct cli *cli, struct store *store, const char *cluster_id,
-                          int64_t timeline, struct bucket_contents *ret)
-{
-    const char *id = ret->cluster_id;
-
-    *ret = (struct bucket_contents){
-        .cli = cli, .store = store, .generation = TIER_FIRST_GENERATION, .topics_by_id = hashmap_new()};
-    if (ret->topics_by_id == NULL) {
-        cli_error(cli, "%s", pst_status_text(PST_NOMEM));
+    bucket->topics_by_id = hashmap_new();
+    bucket->listed = hashmap_new();
+    if (bucket->topics_by_id == NULL || bucket->listed == NULL)
+        return bucket_lacks_memory(bucket);
+    if (!bucket_rounds_read(bucket) || !legacy_read(bucket) ||
+        !(bucket->metadata.image != NULL ? add_backed_up_topics(bucket) : check_backup_was_off(bucket)) ||
+        !bucket_list(bucket, "topics/", note_topic_object, bucket) ||
+        !bucket_list(bucket, PACKS_FOLDER, note_listed_key, bucket) ||
+        !bucket_list(bucket, "deleted/", note_legacy_deletion, bucket) ||
+        !bucket_list(bucket, ERASED_FOLDER, note_erased_bucket_topic, bucket))
         return false;
-    }
-    if (!choose_bucket_cluster(ret, cluster_id) || !read_backed_up_metadata(ret, timeline) ||
-        !list_bucket_folder(ret, tier_owner_prefix(id).text, note_bucket_owner) ||
-        !list_bucket_folder(ret, tier_key_of("%s/restores/", id).text, note_past_restore) ||
-        !list_bucket_folder(ret, tier_key_of("%s/topics/", id).text, note_topic_object) ||
-        !list_bucket_folder(ret, tier_deleted_prefix(id).text, note_deletion_mark))
-        return false;
-    for (size_t i = 0; i < ret->topic_count; i++)
-        for (int32_t index = 0; index < ret->topics[i]->partition_count; index++)
-            drop_ambiguous_strays(&ret->topics[i]->partitions[index]);
-    if (ret->topic_count > 0)
-        qsort(ret->topics, ret->topic_count, sizeof ret->topics[0], compare_bucket_topics);
+    for (size_t i = 0; i < bucket->legacy.restore_count; i++)
+        note_used_epoch(bucket, bucket->legacy.restores[i].first_epoch);
+    if (bucket->topic_count > 0)
+        qsort(bucket->topics, bucket->topic_count, sizeof bucket->topics[0], compare_bucket_topics);
     return true;
 }
 
-void bucket_contents_free(struct bucket_contents *bucket)
+void bucket_close(struct bucket_contents *bucket)
 {
+    struct str key;
+    void *entry;
+
     for (size_t i = 0; i < bucket->topic_count; i++) {
         struct bucket_topic *topic = bucket->topics[i];
 
@@ -458,9 +440,18 @@ void bucket_contents_free(struct bucket_contents *bucket)
     }
     free(bucket->topics);
     hashmap_free(bucket->topics_by_id);
-    free(bucket->restores);
-    free(bucket->report.entries);
-    metadata_release(bucket->image);
-    buf_free(&bucket->metadata.bytes);
+    for (size_t cursor = 0; bucket->listed != NULL && hashmap_next(bucket->listed, &cursor, &key, &entry);)
+        free(entry);
+    hashmap_free(bucket->listed);
+    for (size_t i = 0; i < bucket->round_count; i++)
+        bucket_manifest_free(&bucket->rounds[i]);
+    free(bucket->rounds);
+    free(bucket->heads.at);
+    manifest_index_free(&bucket->index);
+    free(bucket->legacy.objects);
+    free(bucket->legacy.restores);
+    free(bucket->legacy.report.entries);
+    metadata_release(bucket->metadata.image);
+    store_close(bucket->store);
     *bucket = (struct bucket_contents){0};
 }

@@ -1,11 +1,14 @@
 #include "broker/tools/backup/bucket_report.h"
 
+#include "broker/tools/backup/bucket_rounds.h"
+#include "broker/tools/backup/legacy_backup.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
 #include "common/minmax.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 static const char *const source_names[] = {
     [HISTORY_EMPTY] = "empty", [HISTORY_FROM_OBJECTS] = "segments", [HISTORY_FROM_COPY] = "copy"};
@@ -26,9 +29,159 @@ static void put_bucket_time(struct buf *json, const char *name, int64_t time_ms)
         json_put_number(json, name, time_ms);
 }
 
+struct buf *bucket_report_position(struct str group, struct str topic, int32_t partition, int64_t offset)
+{
+    struct buf *json = bucket_report_line("position");
+
+    json_put_lossless(json, "group", group);
+    json_put_text(json, "topic", topic);
+    json_put_number(json, "partition", partition);
+    json_put_number(json, "offset", offset);
+    return json;
+}
+
+const char *bucket_report_time(int64_t time_ms, char text[ROUND_TIME_BYTES])
+{
+    char seconds[WHEN_TEXT_BYTES];
+
+    if (when_format(time_ms, NULL, seconds) == NULL)
+        return "unknown";
+    snprintf(text, ROUND_TIME_BYTES, "%.*s.%03dZ", (int)strlen(seconds) - 1, seconds, (int)(time_ms % 1000));
+    return text;
+}
+
+/* ---- heads and rounds ---- */
+
+struct reported_head {
+    struct tier_key id;
+    const char *state;
+    const char *host; /* NULL: unknown */
+    int64_t node_id;
+    size_t round_count;
+    int64_t first_ms;
+    int64_t last_ms;
+};
+
+static void print_reported_head(const struct cli *cli, const struct reported_head *head)
+{
+    char first[ROUND_TIME_BYTES], last[ROUND_TIME_BYTES];
+    struct buf *json;
+
+    if (!cli->json) {
+        cli_printf(stdout, "%-23s  %-8s  %6" PRId64 "  %6zu  %-24s  %-24s  %s\n", head->id.text, head->state,
+                   head->node_id, head->round_count, bucket_report_time(head->first_ms, first),
+                   bucket_report_time(head->last_ms, last), head->host != NULL ? head->host : "unknown");
+        return;
+    }
+    json = bucket_report_line("head");
+    json_put_text(json, "id", str_of(head->id.text));
+    json_put_text(json, "state", str_of(head->state));
+    json_put_number(json, "broker", head->node_id);
+    json_put_text(json, "host", str_of(head->host));
+    json_put_number(json, "rounds", (int64_t)head->round_count);
+    put_bucket_time(json, "firstTime", head->first_ms);
+    put_bucket_time(json, "lastTime", head->last_ms);
+    json_line_end(stdout);
+}
+
+static const char *state_of_series(const struct manifest_index *index, const struct manifest_series *series)
+{
+    if (series->status != PST_OK)
+        return "damaged";
+    if (!manifest_series_is_head(series))
+        return "kept";
+    for (size_t i = 0; i < index->series_count; i++)
+        if (manifest_series_is_head(&index->series[i]) &&
+            manifest_heads_are_rivals(index, series, &index->series[i]))
+            return "rival";
+    return "current";
+}
+
+static bool print_series_head(const struct bucket_contents *bucket, const struct manifest_series *series)
+{
+    struct run_id id = series->last->name.id;
+    struct reported_head head = {.id = run_id_text(id),
+                                 .state = state_of_series(&bucket->index, series),
+                                 .host = series->header.host,
+                                 .node_id = series->header.node_id,
+                                 .last_ms = series->last->name.time_ms};
+    struct manifest_name *rounds =
+        bucket_list_rounds(bucket, &(struct run_ids){.at = &id, .count = 1}, &head.round_count);
+
+    if (rounds == NULL)
+        return bucket_lacks_memory(bucket);
+    head.first_ms = head.round_count > 0 ? rounds[head.round_count - 1].time_ms : -1;
+    print_reported_head(bucket->cli, &head);
+    free(rounds);
+    return true;
+}
+
+bool bucket_report_heads(const struct bucket_contents *bucket)
+{
+    if (!bucket->cli->json)
+        printf("%-23s  %-8s  %6s  %6s  %-24s  %-24s  %s\n", "HEAD", "STATE", "BROKER", "ROUNDS", "FIRST",
+               "LAST", "HOST");
+    for (size_t i = 0; i < bucket->legacy.count; i++) {
+        const struct backup_version *version = &bucket->legacy.objects[i].object.version;
+
+        if (legacy_is_head(&bucket->legacy, &bucket->legacy.objects[i]))
+            print_reported_head(bucket->cli, &(struct reported_head){legacy_head_id(version), "legacy", NULL,
+                                                                     version->node_id, 1, version->time_ms,
+                                                                     version->time_ms});
+    }
+    for (size_t i = 0; i < bucket->index.series_count; i++) {
+        const struct manifest_series *series = &bucket->index.series[i];
+
+        if ((manifest_series_is_head(series) || series->is_kept) && !print_series_head(bucket, series))
+            return false;
+    }
+    if (!bucket->cli->json)
+        putchar('\n');
+    fflush(stdout);
+    return true;
+}
+
+static void print_reported_round(const struct bucket_contents *bucket, const struct manifest_name *name)
+{
+    const struct manifest_header *header = &manifest_index_series_of(&bucket->index, name->id)->header;
+    char when[ROUND_TIME_BYTES];
+    struct buf *json;
+
+    if (!bucket->cli->json) {
+        cli_printf(stdout, "%-23s  %6d  %-24s  %s\n", run_id_text(name->id).text, header->node_id,
+                   bucket_report_time(name->time_ms, when), header->host);
+        return;
+    }
+    json = bucket_report_line("round");
+    json_put_text(json, "id", str_of(run_id_text(name->id).text));
+    json_put_number(json, "broker", header->node_id);
+    json_put_text(json, "host", str_of(header->host));
+    put_bucket_time(json, "time", name->time_ms);
+    json_line_end(stdout);
+}
+
+bool bucket_report_rounds(const struct bucket_contents *bucket)
+{
+    size_t count;
+    struct manifest_name *rounds = bucket_list_rounds(bucket, &bucket->heads, &count);
+
+    if (rounds == NULL)
+        return bucket_lacks_memory(bucket);
+    if (!bucket->cli->json)
+        printf("%-23s  %6s  %-24s  %s\n", "ROUND", "BROKER", "TIME", "HOST");
+    while (count > 0)
+        print_reported_round(bucket, &rounds[--count]);
+    if (!bucket->cli->json)
+        putchar('\n');
+    free(rounds);
+    return true;
+}
+
+/* ---- partitions ---- */
+
 static int64_t backed_up_metadata_ms(const struct bucket_contents *bucket)
 {
-    return bucket->image == NULL ? -1 : bucket->metadata.version.time_ms;
+    return bucket->metadata.time_ms == 0 ? -1 : bucket->metadata.time_ms;
 }
 
 static size_t kept_copies_of(const struct partition_history *history)
@@ -105,18 +258,29 @@ static void print_history_problems(const struct partition_history *history)
                    history->topic->name, history->index, kept_copies_of(history));
 }
 
+void bucket_report_problems(const struct bucket_histories *histories)
+{
+    for (size_t i = 0; i < histories->count; i++) {
+        const struct partition_history *history = &histories->at[i];
+
+        if (!history->bucket->cli->json)
+            print_history_problems(history);
+        else if (history->problems.length > 0 || history->is_unfinished)
+            print_history_json(history);
+    }
+}
+
 void bucket_report_partitions(const struct bucket_contents *bucket, const struct bucket_histories *histories)
 {
     const struct cli *cli = bucket->cli;
 
     if (!cli->json && !cli->quiet)
         print_history_table(bucket, histories);
-    for (size_t i = 0; i < histories->count; i++) {
-        if (!cli->json)
-            print_history_problems(&histories->at[i]);
-        else if (!cli->quiet || histories->at[i].problems.length > 0 || histories->at[i].is_unfinished)
+    if (!cli->json || cli->quiet)
+        bucket_report_problems(histories);
+    else
+        for (size_t i = 0; i < histories->count; i++)
             print_history_json(&histories->at[i]);
-    }
 }
 
 struct buf *bucket_report_summary(const struct bucket_contents *bucket,
@@ -127,6 +291,7 @@ struct buf *bucket_report_summary(const struct bucket_contents *bucket,
     json_put_text(json, "cluster", str_of(bucket->cluster_id));
     json_put_number(json, "generation", bucket->generation);
     put_bucket_time(json, "metadataTime", backed_up_metadata_ms(bucket));
+    json_put_bool(json, "isOneMoment", bucket_is_one_moment(bucket) && histories->damaged_count == 0);
     json_put_number(json, "partitions", (int64_t)histories->count);
     json_put_number(json, "damagedPartitions", (int64_t)histories->damaged_count);
     json_put_number(json, "segmentBytes", histories->object_bytes);

@@ -1,9 +1,20 @@
-/* Prints the partitions of a bucket, as a table or as JSON lines. Main thread only. */
+/* Prints the heads, rounds and partitions of a bucket, as tables or as JSON lines. Main thread only. */
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_BUCKET_REPORT_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_BUCKET_REPORT_H
 
 #include "broker/tools/backup/bucket_history.h"
 
+#define ROUND_TIME_BYTES 48
+
+/* Formats a time with its milliseconds, so that --at finds the same round. */
+const char *bucket_report_time(int64_t time_ms, char text[ROUND_TIME_BYTES]);
+/* These return false after printing an error. The second prints the rounds of the chosen history. */
+bool bucket_report_heads(const struct bucket_contents *bucket);
+bool bucket_report_rounds(const struct bucket_contents *bucket);
+/* Prints only the partitions with problems. */
+void bucket_report_problems(const struct bucket_histories *histories);
+/* Begins a JSON line with a group's position. */
+struct buf *bucket_report_position(struct str group, struct str topic, int32_t partition, int64_t offset);
 /* With -q it prints only the problems. */
 void bucket_report_partitions(const struct bucket_contents *bucket, const struct bucket_histories *histories);
 /* Begins a JSON line with the field "type". */

@@ -1,12 +1,12 @@
-/* penstock restore: makes a standalone broker's data directory from the backup in a bucket.
- *
- * It reads the bucket twice: first to find reasons to refuse while the old broker is still the owner, and
- * again after the takeover, when that broker adds and deletes nothing more. */
+/* penstock restore: makes a standalone broker's data directory from the backup in a bucket. */
+#include "broker/core/metadata/image/image_change.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/services/schemas/schema_state.h"
 #include "broker/tools/backup/bucket_report.h"
+#include "broker/tools/backup/legacy_backup.h"
+#include "broker/tools/backup/log_download.h"
 #include "broker/tools/backup/restore_dir.h"
 #include "broker/tools/backup/restore_files.h"
-#include "broker/tools/backup/store_flags.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"
@@ -22,47 +22,68 @@ static const char usage[] =
     "\n"
     "Makes an empty directory the data directory of a single node, from the backup that a broker or a\n"
     "cluster with penstock.tier.backup=true has made.  URL is its penstock.tier.url: s3://BUCKET/PREFIX\n"
-    "or file:///PATH.  Records keep their offsets, and the history stays in the bucket.\n"
+    "or file:///PATH.  Records keep their offsets.  Closed segments stay in the bucket, unless you add\n"
+    "--download.\n"
     "\n"
-    "The command prints up to when each partition is complete.  It takes over the bucket, so the old\n"
-    "brokers can no longer write there.  If it is interrupted, run it again.  It changes nothing and\n"
-    "exits with 1 if the directory is not empty, or if objects are missing.\n"
+    "The command only reads the bucket, and prints up to when each partition is complete.  The new broker\n"
+    "continues the backup, unless you add --rehearse.  If the command is interrupted, run it again: it\n"
+    "keeps what it has downloaded.  It changes nothing and exits with 1 if the directory is not empty, or\n"
+    "if objects are missing.  penstock undelete brings one topic back into a running broker.\n"
     "\n" STORE_KEYS_HELP;
 
-static const char examples[] = "  penstock restore --dry-run file:///mnt/backup /srv/restored\n"
-                               "  penstock restore file:///mnt/backup /srv/restored\n";
+static const char examples[] =
+    "  penstock restore --dry-run file:///mnt/backup /srv/restored\n"
+    "  penstock restore file:///mnt/backup /srv/restored\n"
+    "  penstock restore --rehearse file:///mnt/backup /srv/trial\n"
+    "  penstock restore --at -2h --topic orders --download file:///mnt/backup /srv/orders\n";
 
 struct restore {
     struct cli cli;
-    struct store_settings store_settings;
-    const char *cluster_id;
-    int64_t node_id;  /* -1: not given */
-    int64_t timeline; /* BACKUP_LAST_TIMELINE: not given */
+    struct store_flags flags;
+    struct buf topics; /* separated by commas; empty: all */
+    int64_t node_id;   /* -1: not given */
     bool dry_run;
     bool accepts_loss;
     bool takes_unknown_topics;
-    struct store *store;
     struct ownership ownership;
     struct restore_dir dir;
     struct bucket_contents bucket;
     struct bucket_histories histories;
+    struct decided_txns decided;
     struct restore_files files;
 };
+
+static bool add_restored_topic_name(void *arg, const char *name)
+{
+    struct restore *restore = arg;
+
+    buf_printf(&restore->topics, "%s%s", restore->topics.length > 0 ? "," : "", name);
+    restore->files.has_all_topics = false;
+    restore->files.is_rehearsal = true;
+    if (name[0] != '\0' && restore->topics.status == PST_OK)
+        return true;
+    cli_error(&restore->cli, "--topic needs a topic's name");
+    return false;
+}
 
 static const struct cli_flag restore_flags[] = {
     {'n', "dry-run", NULL, CLI_SWITCH(struct restore, dry_run), NULL,
      "show what would be restored, and change nothing"},
+    {0, "rehearse", NULL, CLI_SWITCH(struct restore, files.is_rehearsal), NULL,
+     "make a broker that never writes to the bucket"},
+    {0, "download", NULL, CLI_SWITCH(struct restore, files.downloads_all), NULL,
+     "download all records, so that the broker does not need the bucket"},
+    {'t', "topic", "TOPIC", CLI_CALL(add_restored_topic_name), NULL,
+     "leave out the other topics; may be repeated, and implies --rehearse"},
     {0, "node-id", "N", CLI_NUMBER(struct restore, node_id, 0, INT32_MAX), NULL,
      "the new broker's node.id (default: the lowest of the old brokers)"},
     {0, "accept-loss", NULL, CLI_SWITCH(struct restore, accepts_loss), NULL,
-     "give up damaged copies, and all records up to a partition's last missing object"},
+     "leave out the records of missing and damaged objects"},
     {0, "unknown-topics", NULL, CLI_SWITCH(struct restore, takes_unknown_topics), NULL,
      "also restore the topics that the backup's metadata lacks, with default settings"},
-    {0, "cluster", "ID", CLI_TEXT(struct restore, cluster_id), NULL,
-     "choose one of several clusters in the bucket"},
-    {0, "timeline", "N", CLI_NUMBER(struct restore, timeline, 0, INT32_MAX), NULL,
+    {0, "timeline", "N", CLI_NUMBER(struct restore, flags.timeline, 0, INT32_MAX), NULL,
      "choose the metadata from before or after a start from an empty or old disk"},
-    STORE_FLAGS(struct restore, store_settings),
+    STORE_FLAGS(struct restore, flags, NULL),
 };
 
 /* ---- choosing the topics ---- */
@@ -84,12 +105,30 @@ static bool can_adopt_topic(const struct bucket_contents *bucket, const struct b
     return !metadata_name_is_internal(str_of(topic->name)) && !shares_topic_name(bucket, topic);
 }
 
+/* A topic is of little use without its groups and schemas. */
+static bool is_requested_topic(const struct restore *restore, struct str name)
+{
+    return restore->files.has_all_topics || str_list_has(buf_view(&restore->topics), name) ||
+           metadata_name_is_internal(name) || str_equal_text(name, SCHEMAS_TOPIC);
+}
+
+static bool require_requested_topics(const struct restore *restore)
+{
+    struct str rest = buf_view(&restore->topics), name;
+
+    while (!restore->files.has_all_topics && str_next_item(&rest, &name))
+        if (bucket_require_topic(&restore->bucket, tier_key_of("%.*s", STR_FORMAT(name)).text) == NULL)
+            return false;
+    return true;
+}
+
 /* A transaction's state could let a producer commit although some of its records are lost. */
 static bool is_restored_topic(const void *arg, const struct bucket_topic *topic)
 {
     const struct restore *restore = arg;
 
-    if (topic->is_deleted || internal_topic_named(str_of(topic->name)) == INTERNAL_TRANSACTIONS)
+    if (topic->is_deleted || !is_requested_topic(restore, str_of(topic->name)) ||
+        internal_topic_named(str_of(topic->name)) == INTERNAL_TRANSACTIONS)
         return false;
     return topic->is_in_metadata ||
            (restore->takes_unknown_topics && can_adopt_topic(&restore->bucket, topic));
@@ -122,10 +161,11 @@ static void print_omitted_topic(const struct restore *restore, const struct buck
 static void print_restore_plan(const struct restore *restore)
 {
     bucket_report_partitions(&restore->bucket, &restore->histories);
+    bucket_report_problems(&restore->decided.states);
     for (size_t i = 0; i < restore->bucket.topic_count; i++) {
         const struct bucket_topic *topic = restore->bucket.topics[i];
 
-        if (!is_restored_topic(restore, topic) &&
+        if (!is_restored_topic(restore, topic) && is_requested_topic(restore, str_of(topic->name)) &&
             internal_topic_named(str_of(topic->name)) != INTERNAL_TRANSACTIONS)
             print_omitted_topic(restore, topic);
     }
@@ -137,14 +177,23 @@ static void print_restore_json(const struct restore *restore)
     struct buf *json = bucket_report_summary(&restore->bucket, &restore->histories);
 
     json_put_bool(json, "restored", !restore->dry_run);
+    json_put_bool(json, "isRehearsal", restore->files.is_rehearsal);
     json_put_number(json, "broker", restore->node_id);
-    json_put_bool(json, "needsAuthorizer", restore->bucket.metadata.snapshot.has_authorizer);
+    json_put_bool(json, "needsAuthorizer", restore->bucket.metadata.has_authorizer);
     if (!restore->dry_run) {
         json_put_number(json, "committedTransactions", restore->files.committed_count);
         json_put_number(json, "abortedTransactions", restore->files.aborted_count);
         json_put_number(json, "repeatedDeliveries", restore->files.repeated_count);
     }
     json_line_end(stdout);
+}
+
+static bool are_all_final(const struct bucket_histories *histories)
+{
+    for (size_t i = 0; i < histories->count; i++)
+        if (!histories->at[i].is_final)
+            return false;
+    return true;
 }
 
 static void print_steps_after_restore(const struct restore *restore)
@@ -160,14 +209,22 @@ static void print_steps_after_restore(const struct restore *restore)
                files->repeated_count);
     if (files->next_schema_id > 0)
         printf("new schemas get ids from %" PRId64 " on\n", files->next_schema_id);
-    puts("\n1. Stop the old brokers and all clients.\n"
-         "2. Start penstockd as a single node, with the old settings for security, retention and the store, "
+    if (!files->is_one_moment && !are_all_final(&restore->histories))
+        puts("the partitions end at different moments, so transactions may be incomplete; rebuild any state "
+             "that "
+             "applications derive from them");
+    printf("\n1. %s\n", files->is_rehearsal
+                            ? "The old brokers may keep running, because this one never writes to the bucket."
+                            : "Stop the old brokers and all clients.");
+    puts("2. Start penstockd as a single node, with the old settings for security, retention and the store, "
          "and:");
     cli_printf(stdout, "     log.dirs=%s\n", restore->dir.path);
     printf("     node.id=%" PRId64 "\n", restore->node_id);
-    cli_printf(stdout, "     penstock.tier.url=%s\n", store_url(restore->store));
-    puts("     penstock.tier.backup=true");
-    if (restore->bucket.metadata.snapshot.has_authorizer)
+    if (!files->is_rehearsal || !files->downloads_all)
+        cli_printf(stdout, "     penstock.tier.url=%s\n", store_url(restore->bucket.store));
+    if (!files->is_rehearsal)
+        puts("     penstock.tier.backup=true");
+    if (restore->bucket.metadata.has_authorizer)
         puts("     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     puts("3. Retention and compaction are paused. Check the topics' settings, and resume them:\n"
          "     " CLEANUP_RESUME_COMMAND);
@@ -176,132 +233,88 @@ static void print_steps_after_restore(const struct restore *restore)
 static void print_restore_result(const struct restore *restore)
 {
     char local[UNITS_TEXT_BYTES], remote[UNITS_TEXT_BYTES];
+    int64_t downloaded_bytes = 0;
 
+    for (size_t i = 0; i < restore->histories.count; i++)
+        if (history_is_downloaded(&restore->histories.at[i], restore->files.downloads_all))
+            downloaded_bytes += restore->histories.at[i].object_bytes;
     if (restore->cli.json)
         print_restore_json(restore);
     if (restore->cli.json || restore->cli.quiet)
         return;
     cli_printf(stdout, "%s %zu partitions: %s on the disk, %s only in the bucket\n",
                restore->dry_run ? "would restore" : "restored", restore->histories.count,
-               units_format_size(restore->histories.copy_bytes, local),
-               units_format_size(restore->histories.object_bytes, remote));
+               units_format_size(restore->histories.copy_bytes + downloaded_bytes, local),
+               units_format_size(restore->histories.object_bytes - downloaded_bytes, remote));
     if (!restore->dry_run)
         print_steps_after_restore(restore);
 }
 
 /* ---- the steps ---- */
 
-/* Counts the topics that the last metadata lacks and this timeline has, or may have if it cannot be read. */
-static size_t count_topics_left_in(const struct bucket_contents *bucket, int64_t timeline)
+/* The records are worth more than a refusal, but they are not all that the broker had. */
+static bool accept_tiered_only(struct restore *restore)
 {
-    const struct metadata_image *image = NULL;
-    struct stored_snapshot stored;
-    struct store_error error;
-    size_t count = 0;
-    enum pst_status status =
-        backup_read_snapshot(bucket->store, bucket->cluster_id, timeline, &stored, &error);
+    struct bucket_contents *bucket = &restore->bucket;
 
-    if (status == PST_OK)
-        status = backup_load_image(&stored, &image, &error);
-    for (size_t i = 0; i < bucket->topic_count; i++) {
-        const struct bucket_topic *topic = bucket->topics[i];
-
-        if (!topic->is_in_metadata && !topic->is_deleted)
-            count += status != PST_OK || metadata_topic_find_by_id(image, &topic->id) != NULL;
+    if (!restore->takes_unknown_topics && !restore->accepts_loss) {
+        cli_error(&restore->cli,
+                  "%s has no backup, which a broker makes with penstock.tier.backup=true; --accept-loss "
+                  "restores the uploaded segments of its tiered topics",
+                  store_url(bucket->store));
+        return false;
     }
-    metadata_release(image);
-    buf_free(&stored.bytes);
-    return count;
-}
-
-/* A broker with a fixed cluster id that is restarted after the loss of its disk backs up empty metadata. */
-static bool require_timeline_choice(const struct restore *restore)
-{
-    int64_t last = restore->bucket.metadata.last_timeline;
-    int64_t timeline = restore->timeline == BACKUP_LAST_TIMELINE ? last : 0;
-    size_t count = 0;
-
-    while (count == 0 && timeline > 0)
-        count = count_topics_left_in(&restore->bucket, --timeline);
-    if (count == 0)
+    if (bucket->metadata.image != NULL)
         return true;
     cli_error(&restore->cli,
-              "the last metadata lacks %zu of the bucket's topics, and a broker may have started from an "
-              "empty or old disk; add --timeline %" PRId64
-              " for the topics, users and ACLs from before that start, or --timeline %" PRId64
-              " for the last ones. Compare them with --dry-run first",
-              count, timeline, last);
-    return false;
+              "the bucket has no metadata, so the new broker has no users, ACLs or topic settings");
+    restore->takes_unknown_topics = true;
+    bucket->metadata.image = image_new();
+    return bucket->metadata.image != NULL || bucket_lacks_memory(bucket);
 }
 
-static bool has_unknown_topic(const struct bucket_contents *bucket)
+static bool read_restored_histories(struct restore *restore)
 {
-    for (size_t i = 0; i < bucket->topic_count; i++)
-        if (!bucket->topics[i]->is_in_metadata && !bucket->topics[i]->is_deleted)
-            return true;
-    return false;
+    enum history_depth depth = restore->files.downloads_all ? HISTORY_ALL : HISTORY_COPIES;
+
+    return bucket_histories_read(&restore->bucket, restore->accepts_loss ? depth : HISTORY_NAMES,
+                                 is_restored_topic, restore, &restore->histories) &&
+           decided_txns_read(&restore->bucket, &restore->decided);
 }
 
-static bool plan_restore(struct restore *restore, const char *cluster_id)
+static bool plan_restore(struct restore *restore)
 {
-    enum history_depth depth = restore->accepts_loss ? HISTORY_COPIES : HISTORY_NAMES;
+    struct bucket_contents *bucket = &restore->bucket;
 
-    bucket_histories_free(&restore->histories);
-    bucket_contents_free(&restore->bucket);
-    if (!bucket_contents_read(&restore->cli, restore->store, cluster_id, restore->timeline, &restore->bucket))
+    if (!bucket_contents_read(bucket) || (!bucket->metadata.has_backup && !accept_tiered_only(restore)) ||
+        !legacy_require_timeline(bucket) || !require_requested_topics(restore) ||
+        !read_restored_histories(restore))
         return false;
-    if (restore->bucket.image == NULL) {
-        cli_error(&restore->cli,
-                  "%s has no backup of the metadata; a broker makes one with penstock.tier.backup=true",
-                  store_url(restore->store));
-        return false;
-    }
-    if ((has_unknown_topic(&restore->bucket) && !require_timeline_choice(restore)) ||
-        !bucket_histories_read(&restore->bucket, depth, is_restored_topic, restore, &restore->histories))
-        return false;
+    restore->histories.damaged_count += restore->decided.states.damaged_count;
+    restore->files.is_one_moment = bucket_is_one_moment(bucket) && restore->histories.damaged_count == 0;
+    print_restore_plan(restore);
     if (restore->histories.damaged_count == 0 || restore->accepts_loss)
         return true;
-    print_restore_plan(restore);
-    cli_error(&restore->cli,
-              "objects are missing or damaged; put them back, or add --accept-loss to keep only the "
-              "offsets shown. The new broker then deletes the rest");
+    cli_error(&restore->cli, "objects are missing or damaged; put them back, choose an earlier round with "
+                             "--at, or add --accept-loss to restore the rest");
     return false;
-}
-
-static bool write_restore(struct restore *restore, const struct uuid *token)
-{
-    struct restore_files *files = &restore->files;
-
-    if (!plan_restore(restore, files->properties.cluster_id))
-        return false;
-    print_restore_plan(restore);
-    return restore_files_write(files) &&
-           bucket_record_restore(&restore->bucket, token, files->leader_epoch) &&
-           restore_dir_finish(&restore->dir, &files->properties);
 }
 
 static bool execute_restore(struct restore *restore)
 {
-    struct uuid token = uuid_random();
+    struct restore_files *files = &restore->files;
 
-    restore->files = (struct restore_files){
-        .bucket = &restore->bucket,
-        .histories = &restore->histories,
-        .path = restore->dir.path,
-        .properties = {.version = 1, .node_id = (int32_t)restore->node_id, .directory_id = uuid_random()}};
-    memcpy(restore->files.properties.cluster_id, restore->bucket.cluster_id,
-           sizeof restore->bucket.cluster_id);
+    restore->bucket.generation++;
+    files->path = restore->dir.path;
+    files->properties = (struct meta_properties){
+        .version = 1, .node_id = (int32_t)restore->node_id, .directory_id = uuid_random()};
+    memcpy(files->properties.cluster_id, restore->bucket.cluster_id, sizeof restore->bucket.cluster_id);
     umask(umask(0) | 027); /* the metadata holds the SCRAM credentials */
-    if (!cli_confirm(&restore->cli,
-                     "The old brokers will no longer be able to write to this bucket. Restore?") ||
-        !restore_dir_begin(&restore->dir, restore->histories.copy_bytes) ||
-        !bucket_take_over(&restore->bucket, &token))
+    if (!restore_dir_begin(&restore->dir))
         return false;
-    if (write_restore(restore, &token))
+    if (restore_files_write(files) && restore_dir_finish(&restore->dir, &files->properties))
         return true;
-    cli_error(&restore->cli,
-              "the restore is unfinished, and the old brokers can no longer write to the bucket; remove "
-              "the cause and run it again");
+    cli_error(&restore->cli, "the restore is unfinished; remove the cause, and run it again");
     return false;
 }
 
@@ -314,18 +327,17 @@ static int run_restore(struct restore *restore)
         return cli_usage(&restore->cli, "expected the bucket's URL and an empty directory");
     restore->dir.path = restore->cli.argv[1];
     logger_set_level_of(0, LOGGER_ERROR - 1); /* the output replaces the logs' messages */
-    code = store_flags_open(&restore->cli, &restore->store_settings, restore->cli.argv[0], &restore->store);
+    if (!ownership_begin(&restore->cli, restore->dir.path, &restore->ownership))
+        return CLI_FAILED;
+    code = bucket_open(&restore->cli, &restore->flags, restore->cli.argv[0], &restore->bucket);
     if (code != CLI_OK)
         return code;
-    if (!ownership_begin(&restore->cli, restore->dir.path, &restore->ownership) ||
-        !restore_dir_check(&restore->dir) || !plan_restore(restore, restore->cluster_id))
+    if (!restore_dir_check(&restore->dir) || !plan_restore(restore))
         return CLI_FAILED;
-    image = restore->bucket.image;
+    image = restore->bucket.metadata.image;
     if (restore->node_id < 0)
         restore->node_id = metadata_broker_count(image) > 0 ? metadata_broker_at(image, 0)->id : 1;
-    if (restore->dry_run)
-        print_restore_plan(restore);
-    else if (!execute_restore(restore))
+    if (!restore->dry_run && !execute_restore(restore))
         return CLI_FAILED;
     print_restore_result(restore);
     return CLI_OK;
@@ -336,15 +348,23 @@ static const struct cli_syntax syntax = {
 
 int cli_restore(int argc, char **argv)
 {
-    struct restore restore = {
-        .node_id = -1, .timeline = BACKUP_LAST_TIMELINE, .dir = {.cli = &restore.cli, .lock_fd = -1}};
-    int code = cli_read(&restore.cli, &syntax, argc, argv, &restore);
+    struct restore restore = {.node_id = -1,
+                              .flags = STORE_FLAGS_INIT,
+                              .files = {.bucket = &restore.bucket,
+                                        .histories = &restore.histories,
+                                        .decided = &restore.decided,
+                                        .has_all_topics = true},
+                              .dir = {.cli = &restore.cli, .lock_fd = -1}};
+    int code;
 
+    buf_init(&restore.topics, INT32_MAX);
+    code = cli_read(&restore.cli, &syntax, argc, argv, &restore);
     if (code == CLI_OK)
         code = run_restore(&restore);
     bucket_histories_free(&restore.histories);
-    bucket_contents_free(&restore.bucket);
-    store_close(restore.store);
+    decided_txns_free(&restore.decided);
+    bucket_close(&restore.bucket);
+    buf_free(&restore.topics);
     restore_dir_close(&restore.dir);
     ownership_end(&restore.ownership);
     cli_end(&restore.cli);

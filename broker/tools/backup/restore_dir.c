@@ -3,8 +3,8 @@
 #include "broker/core/log/files/restore_marks.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/trash.h"
-#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/files/names.h"
+#include "broker/services/backup/bucket_note.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,7 +12,6 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define MARK "version=" META_VERSION_RESTORING "\n"
@@ -84,45 +83,21 @@ static bool lock_restore_dir(struct restore_dir *dir)
 
 static bool remove_unfinished_restore(const struct restore_dir *dir)
 {
-    DIR *listing = opendir(dir->path);
-    const struct dirent *entry;
-    bool is_removed = true;
+    static const char *const names[] = {METADATA_DIR_NAME, METADATA_COPY_FILE, NEEDS_AUTHORIZER_FILE,
+                                        BUCKET_REHEARSAL_FILE};
+    char path[PATH_MAX];
 
-    if (listing == NULL)
-        return fail_restore_dir(dir, strerror(errno));
-    while (is_removed && (entry = readdir(listing)) != NULL) {
-        char path[PATH_MAX];
-        struct str topic;
-        int32_t partition;
-
-        if (!log_dir_name_parse(str_of(entry->d_name), &topic, &partition) &&
-            strcmp(entry->d_name, NEEDS_AUTHORIZER_FILE) != 0 &&
-            strcmp(entry->d_name, METADATA_COPY_FILE) != 0)
-            continue;
-        snprintf(path, sizeof path, "%s/%s", dir->path, entry->d_name);
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        snprintf(path, sizeof path, "%s/%s", dir->path, names[i]);
         trash_remove_now(&posix_files, path);
-        is_removed = access(path, F_OK) != 0;
+        if (access(path, F_OK) == 0)
+            return fail_restore_dir(
+                dir, "the files of the unfinished restore cannot be removed; empty the directory");
     }
-    closedir(listing);
-    return is_removed ||
-           fail_restore_dir(dir,
-                            "the files of the unfinished restore cannot be removed; empty the directory");
+    return true;
 }
 
-static bool has_room_to_restore(const struct restore_dir *dir, int64_t size_bytes)
-{
-    char text[UNITS_TEXT_BYTES];
-    struct statvfs info;
-
-    if (fstatvfs(dir->lock_fd, &info) != 0 || info.f_blocks == 0 ||
-        (uint64_t)info.f_bavail * info.f_frsize >= (uint64_t)size_bytes)
-        return true;
-    cli_error(dir->cli, "%s: the restore needs at least %s of free space", dir->path,
-              units_format_size(size_bytes, text));
-    return false;
-}
-
-bool restore_dir_begin(struct restore_dir *dir, int64_t size_bytes)
+bool restore_dir_begin(struct restore_dir *dir)
 {
     char path[PATH_MAX];
     enum pst_status status = PST_OK;
@@ -134,7 +109,7 @@ bool restore_dir_begin(struct restore_dir *dir, int64_t size_bytes)
         status = file_replace(&posix_files, path, STR_LITERAL(MARK));
     if (status != PST_OK)
         return fail_restore_dir(dir, pst_status_text(status));
-    return remove_unfinished_restore(dir) && has_room_to_restore(dir, size_bytes);
+    return remove_unfinished_restore(dir);
 }
 
 bool restore_dir_finish(const struct restore_dir *dir, const struct meta_properties *properties)

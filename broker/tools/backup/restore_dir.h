@@ -16,9 +16,9 @@ struct restore_dir {
 
 /* Checks that the directory is missing, is empty, or holds an unfinished restore. Changes nothing. */
 bool restore_dir_check(const struct restore_dir *dir);
-/* Creates, locks and marks the directory, and removes what an unfinished restore has left. Fails if its file
- * system has no room for `size_bytes`. */
-bool restore_dir_begin(struct restore_dir *dir, int64_t size_bytes);
+/* Creates, locks and marks the directory, and removes what an unfinished restore has left, except for its
+ * logs. */
+bool restore_dir_begin(struct restore_dir *dir);
 /* Syncs all files, and then replaces the mark. */
 bool restore_dir_finish(const struct restore_dir *dir, const struct meta_properties *properties);
 void restore_dir_close(struct restore_dir *dir);

@@ -3,12 +3,14 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/restore_marks.h"
-#include "broker/core/log/log_tier.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/services/backup/bucket_note.h"
 #include "broker/services/schemas/schema_state.h"
 #include "broker/tools/backup/bucket_report.h"
+#include "broker/tools/backup/legacy_history.h"
+#include "broker/tools/backup/log_download.h"
 #include "broker/tools/backup/restored_deliveries.h"
 #include "broker/tools/backup/restored_groups.h"
 #include "broker/tools/offline_log.h"
@@ -115,7 +117,7 @@ static enum pst_status encode_restored_metadata(const struct restore_writer *wri
     restoration.setting = (struct metadata_config){STR_LITERAL(TIER_GENERATION_CONFIG), str_of(generation)};
     restoration.topic_count = list_restored_topics(writer, topics);
     buf_init(&reason, METADATA_REASON_MAX);
-    status = metadata_export_restored(files->bucket->image, &restoration, ret_id, out, &reason);
+    status = metadata_export_restored(files->bucket->metadata.image, &restoration, ret_id, out, &reason);
     if (status != PST_OK && reason.length > 0)
         *ret_text = str_dup(buf_view(&reason));
     buf_free(&reason);
@@ -201,8 +203,7 @@ static int64_t restored_end_for_groups(void *arg, const struct metadata_topic *t
     const struct restore_writer *writer = arg;
     const struct partition_history *first = hashmap_get(writer->first_histories, metadata_topic_name(topic));
 
-    return min_i64(first[partition].end,
-                   history_end_of_generation(writer->files->bucket, &first[partition], writer->generation));
+    return min_i64(first[partition].end, legacy_end_of_generation(&first[partition], writer->generation));
 }
 
 static void print_moved_position(void *arg, struct str group, struct str topic, int32_t partition,
@@ -210,16 +211,12 @@ static void print_moved_position(void *arg, struct str group, struct str topic, 
 {
     struct restore_writer *writer = arg;
 
-    if (writer->cli->quiet)
+    if (writer->cli->quiet ||
+        (!writer->files->has_all_topics && hashmap_get(writer->first_histories, topic) == NULL))
         return;
     cli_progress_end(&writer->progress);
     if (writer->cli->json) {
-        struct buf *json = bucket_report_line("position");
-
-        json_put_lossless(json, "group", group);
-        json_put_text(json, "topic", topic);
-        json_put_number(json, "partition", partition);
-        json_put_number(json, "offset", offset);
+        bucket_report_position(group, topic, partition, offset);
         json_line_end(stdout);
     } else if (offset < 0) {
         cli_printf(stdout, "%.*s-%d: group %.*s has lost its position\n", STR_FORMAT(topic), partition,
@@ -275,9 +272,8 @@ static enum pst_status repeat_lost_deliveries(struct restore_writer *writer,
     struct restored_deliveries deliveries = {.may_be_lost = delivery_may_be_lost, .arg = writer};
     enum pst_status status;
 
-    if (writer->generation > TIER_FIRST_GENERATION)
-        deliveries.first_offset =
-            history_end_of_generation(writer->files->bucket, history, writer->generation - 1);
+    if (history->is_legacy && writer->generation > TIER_FIRST_GENERATION)
+        deliveries.first_offset = legacy_end_of_generation(history, writer->generation - 1);
     status = restored_deliveries_repeat(&deliveries, log);
     writer->files->repeated_count += deliveries.repeated_count;
     return status;
@@ -296,11 +292,13 @@ static enum restore_stage stage_of_history(const struct restore_writer *writer,
                                                                                              : STAGE_OTHERS;
 }
 
-/* An object is uploaded only when all its transactions are decided. A copy does not tell. */
-static bool was_committed_later(const struct partition_history *history, const struct log_producer *producer)
+/* An object is uploaded only when all its transactions are decided. For a copy, only the coordinator knows.
+ */
+static bool was_committed_later(const struct restore_files *files, const struct partition_history *history,
+                                const struct log_producer *producer)
 {
     if (history->source != HISTORY_FROM_OBJECTS)
-        return false;
+        return decided_txns_commits(files->decided, history, producer);
     for (unsigned i = 0; i < history->tail.aborted_count; i++) {
         const struct aborted_txn *txn = &history->tail.aborted[i];
 
@@ -325,7 +323,7 @@ static enum pst_status settle_restored_producers(const struct restore_writer *wr
         status = note_delivering_producer(writer, history, &producers[i]);
         if (status != PST_OK || producers[i].txn_first_offset < 0)
             continue;
-        commit = was_committed_later(history, &producers[i]);
+        commit = was_committed_later(writer->files, history, &producers[i]);
         writer->files->committed_count += commit;
         writer->files->aborted_count += !commit;
         status = restored_log_end_txn(log, &producers[i], commit);
@@ -336,7 +334,7 @@ static enum pst_status settle_restored_producers(const struct restore_writer *wr
 
 static int64_t restored_cleaned_offset(const struct partition_history *history)
 {
-    return history->source == HISTORY_FROM_COPY ? history->copy.list.cleaned_offset : -1;
+    return history->source == HISTORY_FROM_COPY ? history->log.copy.cleaned_offset : -1;
 }
 
 static enum pst_status fit_restored_state(struct restore_writer *writer,
@@ -346,14 +344,13 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
     struct restore_files *files = writer->files;
     const char *topic = history->topic->name;
 
-    writer->generation =
-        history->source == HISTORY_FROM_COPY ? history->copy.version.generation : TIER_FIRST_GENERATION;
+    writer->generation = history->generation;
     if (internal_topic_named(str_of(topic)) == INTERNAL_SHARE_STATE)
         return restored_groups_fit_shares(&writer->groups, log);
     if (internal_topic_named(str_of(topic)) == INTERNAL_GROUPS)
         return restored_groups_fit_offsets(&writer->groups, log, restored_cleaned_offset(history));
     if (stage_of_history(writer, history) == STAGE_WAITING)
-        return repeat_lost_deliveries(writer, history, log);
+        return files->is_one_moment ? PST_OK : repeat_lost_deliveries(writer, history, log);
     if (strcmp(topic, SCHEMAS_TOPIC) != 0 || history->index != 0)
         return PST_OK;
     return restored_log_skip_schema_ids(
@@ -419,25 +416,12 @@ static enum pst_status open_restored_log(struct restore_writer *writer,
 
 static bool write_restored_log(struct restore_writer *writer, const struct partition_history *history)
 {
-    const struct bucket_contents *bucket = writer->files->bucket;
-    struct store_error error;
     enum pst_status status;
     char path[PATH_MAX];
     char *text = NULL;
 
     snprintf(path, sizeof path, "%s/%s-%d", writer->files->path, history->topic->name, history->index);
-    status = make_restored_folder(path);
-    if (status == PST_OK && history->source == HISTORY_FROM_COPY &&
-        backup_download_copy(bucket->store, &history->copy, path, &error) != PST_OK) {
-        cli_progress_end(&writer->progress);
-        if (error.status == PST_CORRUPT)
-            error.advice = "if that happens again, put back an intact object, or add --accept-loss";
-        return bucket_fail(bucket, &error);
-    }
-    if (status == PST_OK && history->source == HISTORY_FROM_OBJECTS)
-        status = log_create_from_tail(&posix_files, path, history->start, &history->tail);
-    if (status == PST_OK)
-        status = open_restored_log(writer, history, path, &text);
+    status = open_restored_log(writer, history, path, &text);
     return check_restore_step(writer, path, status, text);
 }
 
@@ -472,15 +456,62 @@ static bool write_restored_checkpoints(struct restore_writer *writer)
     return check_restore_step(writer, path, status, NULL);
 }
 
-static bool require_old_authorizer(struct restore_writer *writer)
+static bool write_restore_mark(struct restore_writer *writer, const char *name, const char *text)
 {
-    static const char text[] = "While this file exists, penstockd starts only with authorizer.class.name.\n";
     char path[PATH_MAX];
 
-    if (!writer->files->bucket->metadata.snapshot.has_authorizer)
-        return true;
-    snprintf(path, sizeof path, "%s/" NEEDS_AUTHORIZER_FILE, writer->files->path);
+    snprintf(path, sizeof path, "%s/%s", writer->files->path, name);
     return check_restore_step(writer, path, file_replace(&posix_files, path, str_of(text)), NULL);
+}
+
+static bool write_restore_marks(struct restore_writer *writer)
+{
+    if (writer->files->is_rehearsal &&
+        !write_restore_mark(writer, BUCKET_REHEARSAL_FILE,
+                            "While this file exists, penstockd only reads the bucket.\n"))
+        return false;
+    return !writer->files->bucket->metadata.has_authorizer ||
+           write_restore_mark(writer, NEEDS_AUTHORIZER_FILE,
+                              "While this file exists, penstockd starts only with authorizer.class.name.\n");
+}
+
+/* A log with a gap is on the disk, and the broker uploads it again with objects that span the gap. */
+static bool add_restored_objects(struct bucket_manifest *manifest, const struct partition_history *history)
+{
+    struct manifest_log *log = bucket_manifest_add_log(manifest, &history->topic->id, history->index);
+
+    if (log == NULL)
+        return false;
+    log->start_offset = log->needed_from = history->start;
+    log->end_offset = history->end;
+    for (size_t i = 0; i < history->log.object_count && !history->has_gap; i++)
+        if (history->log.objects[i].next_offset <= history->end &&
+            !manifest_log_add_object(log, &history->log.objects[i]))
+            return false;
+    return true;
+}
+
+/* Tells the broker which objects it has, and which heads its first manifest replaces. */
+static bool write_restored_manifest(struct restore_writer *writer)
+{
+    const struct restore_files *files = writer->files;
+    const struct run_ids *heads = &files->bucket->heads;
+    struct bucket_manifest manifest = {0};
+    struct run_ids *ancestors = &manifest.header.ancestors;
+    enum pst_status status;
+    bool has_room = true;
+
+    for (size_t i = 0; i < heads->count && !files->is_rehearsal; i++)
+        has_room &=
+            run_ids_raise(ancestors, heads->at[i]) &&
+            run_ids_raise_all(
+                ancestors, &manifest_index_series_of(&files->bucket->index, heads->at[i])->header.ancestors);
+    for (size_t i = 0; i < files->histories->count; i++)
+        has_room &= add_restored_objects(&manifest, &files->histories->at[i]);
+    bucket_manifest_sort(&manifest);
+    status = has_room ? bucket_restored_save(&posix_files, files->path, &manifest) : PST_NOMEM;
+    bucket_manifest_free(&manifest);
+    return check_restore_step(writer, files->path, status, NULL);
 }
 
 static enum pst_status prepare_restore_writer(struct restore_writer *writer)
@@ -489,12 +520,13 @@ static enum pst_status prepare_restore_writer(struct restore_writer *writer)
     enum pst_status status = workers_new("restore", 1, &writer->env.workers);
 
     writer->env.syncers = writer->env.workers;
-    writer->groups = (struct restored_groups){.complete_ms = earliest_complete_ms(histories),
-                                              .start_of = restored_start_for_groups,
-                                              .end_of = restored_end_for_groups,
-                                              .moved = print_moved_position,
-                                              .arg = writer,
-                                              .share_keys = hashmap_new()};
+    writer->groups = (struct restored_groups){
+        .complete_ms = writer->files->is_one_moment ? INT64_MAX : earliest_complete_ms(histories),
+        .start_of = restored_start_for_groups,
+        .end_of = restored_end_for_groups,
+        .moved = print_moved_position,
+        .arg = writer,
+        .share_keys = hashmap_new()};
     writer->first_histories = hashmap_new();
     writer->next_sequences = hashmap_new();
     if (writer->next_sequences == NULL || writer->groups.share_keys == NULL ||
@@ -520,12 +552,15 @@ bool restore_files_write(struct restore_files *files)
                                     .env = {.clock = &real_clock, .files = &posix_files}};
     bool is_written;
 
+    if (!logs_download(files->bucket, files->histories, files->path, files->downloads_all))
+        return false;
     cli_progress_start(&writer.progress, writer.cli);
     writer.progress.unit = "partitions";
     is_written = check_restore_step(&writer, files->path, prepare_restore_writer(&writer), NULL) &&
                  write_restored_metadata(&writer) && write_restored_logs(&writer, STAGE_SHARE_STATE) &&
                  write_restored_logs(&writer, STAGE_OTHERS) && write_restored_logs(&writer, STAGE_WAITING) &&
-                 write_restored_checkpoints(&writer) && require_old_authorizer(&writer);
+                 write_restored_checkpoints(&writer) && write_restored_manifest(&writer) &&
+                 write_restore_marks(&writer);
     cli_progress_end(&writer.progress);
     workers_free(writer.env.workers);
     metadata_release(writer.groups.image);

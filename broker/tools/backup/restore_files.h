@@ -2,12 +2,17 @@
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_RESTORE_FILES_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_RESTORE_FILES_H
 
-#include "broker/tools/backup/bucket_history.h"
+#include "broker/tools/backup/decided_txns.h"
 
 /* All pointers are borrowed. */
 struct restore_files {
-    const struct bucket_contents *bucket;     /* as it is after the takeover */
+    const struct bucket_contents *bucket;     /* its generation is the new one */
     const struct bucket_histories *histories; /* of the topics to restore */
+    const struct decided_txns *decided;
+    bool is_one_moment; /* so the logs agree with each other */
+    bool downloads_all;
+    bool is_rehearsal;
+    bool has_all_topics;
     const char *path;
     struct meta_properties properties;
     /* out */

@@ -1,28 +1,57 @@
-/* The flags with which a command reaches an object store. Keys come from the environment, because other users
- * can read a command line. */
+/* The flags with which a command reaches an object store, and chooses a backup there. Keys come from the
+ * environment, because other users can read a command line. */
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_STORE_FLAGS_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_STORE_FLAGS_H
 
 #include "client/cli/core/cli.h"
 #include "common/store/store.h"
+#include "common/uuid.h"
 
 #define STORE_KEYS_HELP                                                                                      \
     "For S3, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, unless the container has a role.\n"
+#define BACKUP_LAST_TIMELINE (-1)
+#define BACKUP_LAST_ROUND    INT64_MAX
 
-/* Rows of a table of flags. `field` is a struct store_settings in `owner`. */
+struct store_flags {
+    struct store_settings settings;
+    int64_t request_count;  /* at a time */
+    const char *cluster_id; /* NULL: the bucket must have only one cluster */
+    const char *heads;      /* separated by commas; may be NULL */
+    const char *at;         /* may be NULL */
+    int64_t at_ms;          /* store_flags_open sets it */
+    int64_t timeline;
+    /* The command itself sets the rest. */
+    bool takes_any_head;       /* the latest of several histories applies */
+    const char *deleted_topic; /* if not NULL, the last round with a topic of this name applies, */
+    struct uuid existing_id;   /* unless the topic has this id */
+};
+
 /* clang-format off */
-#define STORE_FLAGS(owner, field) \
-    {0, "endpoint", "URL", CLI_TEXT(owner, field.endpoint), NULL, \
+#define STORE_FLAGS_INIT \
+    {.settings = {.is_read_only = true, .patience_ms = 300000}, .request_count = 16, .timeline = BACKUP_LAST_TIMELINE}
+
+/* Rows of a table of flags. `field` is a struct store_flags in `owner`. Only `verbs` choose a round. */
+#define STORE_FLAGS(owner, field, verbs) \
+    {0, "at", "TIME", CLI_TEXT(owner, field.at), verbs, \
+     "use the last round up to this time, such as 2024-05-01T13:00 (UTC) or -2h"}, \
+    {0, "head", "ID[,ID]", CLI_TEXT(owner, field.heads), verbs, \
+     "choose one of several histories, by an id that penstock bucket show prints"}, \
+    {0, "cluster", "ID", CLI_TEXT(owner, field.cluster_id), NULL, "choose one of several clusters in the bucket"}, \
+    {0, "endpoint", "URL", CLI_TEXT(owner, field.settings.endpoint), NULL, \
      "the S3 server (default: AWS_ENDPOINT_URL, or Amazon's)"}, \
-    {0, "region", "NAME", CLI_TEXT(owner, field.region), NULL, \
+    {0, "region", "NAME", CLI_TEXT(owner, field.settings.region), NULL, \
      "the bucket's region (default: AWS_REGION, or us-east-1)"}, \
-    {0, "ca-file", "FILE", CLI_TEXT(owner, field.ca_file), NULL, "the certificates that verify the server"}, \
-    {0, "instance-metadata", NULL, CLI_SWITCH(owner, field.asks_instance_metadata), NULL, \
-     "take the keys of this EC2 instance's role"}
+    {0, "ca-file", "FILE", CLI_TEXT(owner, field.settings.ca_file), NULL, \
+     "the certificates that verify the server"}, \
+    {0, "instance-metadata", NULL, CLI_SWITCH(owner, field.settings.asks_instance_metadata), NULL, \
+     "take the keys of this EC2 instance's role"}, \
+    {0, "parallel", "N", CLI_NUMBER(owner, field.request_count, 1, 256), NULL, \
+     "send up to N requests to the store at a time (default: 16)"}, \
+    {0, "retry-for", "DURATION", CLI_DURATION(owner, field.settings.patience_ms, 0, INT32_MAX), NULL, \
+     "repeat a request for this long while the store is busy or away (default: 5m)"}
 /* clang-format on */
 
 /* Returns CLI_OK, or another exit status after printing an error. The caller closes *ret. */
-int store_flags_open(const struct cli *cli, struct store_settings *settings, const char *url,
-                     struct store **ret);
+int store_flags_open(const struct cli *cli, struct store_flags *flags, const char *url, struct store **ret);
 
 #endif

@@ -10,6 +10,7 @@
 int cli_dump(int argc, char **argv);
 int cli_recover(int argc, char **argv);
 int cli_restore(int argc, char **argv);
+int cli_undelete(int argc, char **argv);
 int cli_bucket(int argc, char **argv);
 
 struct offline_user {

@@ -1,0 +1,427 @@
+#include "broker/tools/backup/bucket_rounds.h"
+
+#include "broker/core/metadata/metadata.h"
+#include "broker/tools/backup/bucket_reads.h"
+#include "broker/tools/backup/legacy_backup.h"
+#include "common/array.h"
+#include "common/minmax.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define SEARCHED_AT_ONCE 256 /* manifests */
+
+static const struct manifest_header *header_of_round(const struct bucket_contents *bucket, struct run_id id)
+{
+    return &manifest_index_series_of(&bucket->index, id)->header;
+}
+
+/* The caller frees both results after a failure too. */
+static enum pst_status download_round(const struct bucket_contents *bucket, struct run_id id,
+                                      struct bucket_manifest *ret, const struct metadata_image **ret_image,
+                                      struct store_error *error)
+{
+    enum pst_status status = manifest_index_get(&bucket->index, id, ret, error);
+
+    *ret_image = NULL;
+    return status == PST_OK ? bucket_load_image(buf_view(&ret->metadata), ret_image, error) : status;
+}
+
+/* ---- choosing a history ---- */
+
+static int64_t start_of_run_ms(const struct manifest_index *index, const struct manifest_series *series)
+{
+    while (series > index->series && series[-1].base.run == series->base.run)
+        series--;
+    return series->first->name.time_ms;
+}
+
+/* Returns the head whose run has begun first, or the first rival of `before` that has begun after it, or
+ * NULL. */
+static const struct manifest_series *next_timeline(const struct manifest_index *index,
+                                                   const struct manifest_series *before)
+{
+    const struct manifest_series *next = NULL;
+
+    for (size_t i = 0; i < index->series_count; i++) {
+        const struct manifest_series *head = &index->series[i];
+
+        if (!manifest_series_is_head(head) ||
+            (next != NULL && start_of_run_ms(index, head) >= start_of_run_ms(index, next)))
+            continue;
+        if (before == NULL || (start_of_run_ms(index, head) > start_of_run_ms(index, before) &&
+                               manifest_heads_are_rivals(index, before, head)))
+            next = head;
+    }
+    return next;
+}
+
+static enum pst_status parse_wanted_heads(const struct bucket_contents *bucket, struct run_ids *wanted,
+                                          struct store_error *error)
+{
+    static const char advice[] = "run penstock bucket show to see the heads";
+    const struct manifest_series *head = next_timeline(&bucket->index, NULL);
+    struct str rest = str_of(bucket->flags->heads), word;
+    struct run_id id;
+
+    while (str_next_part(&rest, ',', &word)) {
+        if (!run_id_parse(word, &id) || manifest_index_find(&bucket->index, id) == NULL)
+            return store_fail(error, PST_INVALID, advice, "the bucket has no head %.*s", STR_FORMAT(word));
+        if (!run_ids_add(wanted, id))
+            return manifests_lack_memory(error);
+    }
+    if (wanted->count > 0 || head == NULL || bucket->flags->timeline == BACKUP_LAST_TIMELINE)
+        return PST_OK;
+    for (int64_t i = 0; i < bucket->flags->timeline && head != NULL; i++)
+        head = next_timeline(&bucket->index, head);
+    if (head == NULL)
+        return store_fail(error, PST_INVALID, advice, "the backup has no timeline %" PRId64,
+                          bucket->flags->timeline);
+    return run_ids_add(wanted, head->last->name.id) ? PST_OK : manifests_lack_memory(error);
+}
+
+static const struct manifest_series *latest_head(const struct manifest_index *index)
+{
+    const struct manifest_series *latest = NULL;
+
+    for (size_t i = 0; i < index->series_count; i++)
+        if (manifest_series_is_head(&index->series[i]) &&
+            (latest == NULL || index->series[i].last->name.time_ms > latest->last->name.time_ms))
+            latest = &index->series[i];
+    return latest;
+}
+
+/* Whether clients have written to the head's run since its last round before this time. */
+static bool has_records_since(const struct bucket_contents *bucket, const struct manifest_series *head,
+                              int64_t time_ms)
+{
+    const struct listed_manifest *earlier = head->last;
+    struct bucket_manifest before = {0}, now;
+    const struct metadata_image *image;
+    struct store_error error;
+    bool is_read, has_grown = false;
+
+    while (earlier->name.time_ms > time_ms && earlier > bucket->index.manifests &&
+           earlier[-1].name.id.run == head->base.run)
+        earlier--;
+    is_read = download_round(bucket, head->last->name.id, &now, &image, &error) == PST_OK &&
+              manifest_index_get(&bucket->index, earlier->name.id, &before, &error) == PST_OK;
+    for (size_t i = 0; is_read && i < now.log_count; i++) {
+        const struct manifest_log *log = &now.logs[i],
+                                  *old = bucket_manifest_find(&before, &log->topic_id, log->partition);
+        const struct metadata_topic *topic = metadata_topic_find_by_id(image, &log->topic_id);
+
+        if (old != NULL && topic != NULL && !metadata_name_is_internal(metadata_topic_name(topic)))
+            has_grown |= log->end_offset > old->end_offset;
+    }
+    metadata_release(image);
+    bucket_manifest_free(&before);
+    bucket_manifest_free(&now);
+    return has_grown;
+}
+
+/* Whether the other heads are copies that came and went while this single node ran, and it has kept its
+ * clients. */
+static bool has_outlived_copies(const struct bucket_contents *bucket, const struct manifest_series *head)
+{
+    const struct manifest_index *index = &bucket->index;
+    int64_t last_ms = 0;
+
+    for (size_t i = 0; i < index->series_count; i++) {
+        const struct manifest_series *other = &index->series[i];
+
+        if (other == head || !manifest_series_is_head(other))
+            continue;
+        if (!other->header.is_standalone || other->header.generation != head->header.generation ||
+            start_of_run_ms(index, other) < start_of_run_ms(index, head))
+            return false;
+        last_ms = max_i64(last_ms, other->last->name.time_ms);
+    }
+    return head->header.is_standalone && has_records_since(bucket, head, last_ms);
+}
+
+/* An earlier release goes on writing if only a copy of its data was upgraded, or after a downgrade. */
+static enum pst_status refuse_legacy_rival(const struct bucket_contents *bucket, struct run_id id,
+                                           struct store_error *error)
+{
+    const struct manifest_series *head = manifest_index_series_of(&bucket->index, id);
+
+    for (size_t i = bucket->legacy.count; i > 0; i--) {
+        const struct backup_version *version = &bucket->legacy.objects[i - 1].object.version;
+
+        if ((head->header.is_standalone || head->header.node_id == version->node_id) &&
+            version->time_ms > start_of_run_ms(&bucket->index, head))
+            return store_fail(error, PST_BUSY, "choose one with --head",
+                              "the bucket has more than one history, with the heads %s and %s",
+                              run_id_text(id).text, legacy_head_id(version).text);
+    }
+    return PST_OK;
+}
+
+static enum pst_status choose_history(struct bucket_contents *bucket, struct run_ids *wanted,
+                                      struct store_error *error)
+{
+    const struct manifest_series *latest = latest_head(&bucket->index);
+    enum pst_status status = parse_wanted_heads(bucket, wanted, error);
+    bool is_chosen = wanted->count > 0 || bucket->flags->takes_any_head;
+
+    if (status == PST_OK)
+        status = manifest_index_choose(&bucket->index, wanted, BACKUP_LAST_ROUND, &bucket->heads, error);
+    if (status == PST_BUSY && wanted->count == 0 && (is_chosen || has_outlived_copies(bucket, latest))) {
+        cli_error(bucket->cli,
+                  "%s; using %s of the host %s, which has gone on longest. --head chooses another",
+                  error->text, run_id_text(latest->last->name.id).text, latest->header.host);
+        if (!run_ids_add(wanted, latest->last->name.id))
+            return manifests_lack_memory(error);
+        status = manifest_index_choose(&bucket->index, wanted, BACKUP_LAST_ROUND, &bucket->heads, error);
+    }
+    for (size_t i = 0; i < bucket->heads.count && status == PST_OK && !is_chosen; i++)
+        status = refuse_legacy_rival(bucket, bucket->heads.at[i], error);
+    return status;
+}
+
+/* ---- searching for a topic ---- */
+
+static int compare_newest_first(const void *left, const void *right)
+{
+    const struct manifest_name *a = left, *b = right;
+
+    if (a->time_ms != b->time_ms)
+        return a->time_ms > b->time_ms ? -1 : 1;
+    return (a->id.number < b->id.number) - (a->id.number > b->id.number);
+}
+
+struct manifest_name *bucket_list_rounds(const struct bucket_contents *bucket, const struct run_ids *heads,
+                                         size_t *ret_count)
+{
+    struct manifest_name *names = calloc(bucket->index.count + 1, sizeof *names);
+
+    *ret_count = 0;
+    if (names == NULL)
+        return NULL;
+    for (size_t i = 0; i < bucket->index.count; i++) {
+        const struct manifest_name *name = &bucket->index.manifests[i].name;
+        bool is_in_history = heads == NULL || run_ids_reach(heads, name->id);
+
+        for (size_t k = 0; !is_in_history && k < heads->count; k++)
+            is_in_history = run_ids_reach(&header_of_round(bucket, heads->at[k])->ancestors, name->id);
+        if (is_in_history && !header_of_round(bucket, name->id)->is_empty)
+            names[(*ret_count)++] = *name;
+    }
+    qsort(names, *ret_count, sizeof *names, compare_newest_first);
+    return names;
+}
+
+struct topic_search {
+    const struct bucket_contents *bucket;
+    const char *topic;
+    struct manifest_name *names;
+    size_t count;
+    size_t first;                      /* the index of the manifest that ids[0] is from */
+    struct uuid ids[SEARCHED_AT_ONCE]; /* zero: the manifest has no such topic */
+};
+
+static enum pst_status search_one_round(void *arg, size_t index, struct store_error *error)
+{
+    struct topic_search *search = arg;
+    const struct metadata_topic *topic = NULL;
+    const struct metadata_image *image;
+    struct bucket_manifest manifest;
+    enum pst_status status =
+        download_round(search->bucket, search->names[search->first + index].id, &manifest, &image, error);
+
+    if (status == PST_OK)
+        topic = metadata_topic_find(image, str_of(search->topic));
+    search->ids[index] = topic != NULL ? topic->id : (struct uuid){0};
+    metadata_release(image);
+    bucket_manifest_free(&manifest);
+    if (status == PST_CORRUPT)
+        cli_error(search->bucket->cli, "%s, and is skipped", error->text);
+    return bucket_is_damage(status) ? PST_OK : status; /* a missing one has just expired */
+}
+
+/* Takes the indexes in turn. Returns the topic's id in that manifest, or NULL after printing an error. */
+static const struct uuid *topic_id_in_round(struct topic_search *search, size_t index)
+{
+    if (index % SEARCHED_AT_ONCE == 0) {
+        search->first = index;
+        if (!bucket_run_parallel(search->bucket, "rounds", min_size(SEARCHED_AT_ONCE, search->count - index),
+                                 search_one_round, search))
+            return NULL;
+    }
+    return &search->ids[index - search->first];
+}
+
+static bool add_topic_id(struct topic_ids *ids, const struct uuid *id)
+{
+    for (size_t i = 0; i < ids->count; i++)
+        if (uuid_equal(&ids->at[i], id))
+            return true;
+    if (!ARRAY_RESERVE(ids->at, ids->capacity, ids->count + 1))
+        return false;
+    ids->at[ids->count++] = *id;
+    return true;
+}
+
+static enum pst_status add_listed_topic_id(void *context, const struct store_entry *entry)
+{
+    struct partition_key key;
+
+    return !backup_split_key(entry->key, &key) || add_topic_id(context, &key.id) ? PST_OK : PST_NOMEM;
+}
+
+bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *name, struct topic_ids *ret)
+{
+    struct topic_search search = {.bucket = bucket, .topic = name};
+    bool is_read;
+
+    search.names = bucket_list_rounds(bucket, NULL, &search.count);
+    is_read = search.names != NULL || bucket_lacks_memory(bucket);
+    for (size_t i = 0; i < search.count && is_read; i++) {
+        const struct uuid *id = topic_id_in_round(&search, i);
+
+        is_read = id != NULL && (uuid_is_zero(id) || add_topic_id(ret, id) || bucket_lacks_memory(bucket));
+    }
+    free(search.names);
+    return is_read && bucket_list(bucket, tier_key_of("topics/%s/", name).text, add_listed_topic_id, ret);
+}
+
+/* Whether a manifest is from another broker of the cluster that has written these. */
+static bool is_further_broker(const struct bucket_contents *bucket, const struct run_ids *rounds,
+                              const struct manifest_header *header)
+{
+    for (size_t i = 0; i < rounds->count; i++) {
+        const struct manifest_header *chosen = header_of_round(bucket, rounds->at[i]);
+
+        if (header->is_standalone || chosen->node_id == header->node_id ||
+            chosen->generation != header->generation)
+            return false;
+    }
+    return true;
+}
+
+/* Brokers learn of a deletion at different times, so each gives its own last round with the topic. */
+static bool find_rounds_before_deletion(const struct bucket_contents *bucket, struct run_ids *rounds)
+{
+    struct topic_search search = {.bucket = bucket, .topic = bucket->flags->deleted_topic};
+    struct uuid deleted = {0};
+    size_t broker_count = 1;
+    bool is_read;
+
+    search.names = bucket_list_rounds(bucket, &bucket->heads, &search.count);
+    is_read = search.names != NULL || bucket_lacks_memory(bucket);
+    for (size_t i = 0; i < search.count && is_read && rounds->count < broker_count; i++) {
+        const struct manifest_header *header = header_of_round(bucket, search.names[i].id);
+        const struct uuid *id = topic_id_in_round(&search, i);
+
+        is_read = id != NULL;
+        if (!is_read || uuid_is_zero(id) || uuid_equal(id, &bucket->flags->existing_id))
+            continue;
+        if (rounds->count == 0) {
+            deleted = *id;
+            broker_count =
+                header->is_standalone ? 1 : max_size(bucket->heads.count, header->registered.count + 1);
+        }
+        if (uuid_equal(id, &deleted) && is_further_broker(bucket, rounds, header))
+            is_read = run_ids_add(rounds, search.names[i].id) || bucket_lacks_memory(bucket);
+    }
+    free(search.names);
+    return is_read;
+}
+
+/* ---- reading the rounds ---- */
+
+static bool add_chosen_round(struct bucket_contents *bucket, struct run_id id)
+{
+    struct bucket_manifest *round = &bucket->rounds[bucket->round_count++];
+    const struct metadata_image *image;
+    struct store_error error;
+
+    if (download_round(bucket, id, round, &image, &error) != PST_OK)
+        return bucket_fail(bucket, &error);
+    if (bucket->metadata.image != NULL && bucket->metadata.offset >= round->metadata_offset) {
+        metadata_release(image);
+        return true;
+    }
+    metadata_release(bucket->metadata.image);
+    bucket->metadata =
+        (struct bucket_metadata){.image = image,
+                                 .offset = round->metadata_offset,
+                                 .time_ms = round->name.time_ms,
+                                 .stored_ms = manifest_index_find(&bucket->index, id)->stored_ms,
+                                 .generation = round->header.generation};
+    return true;
+}
+
+static bool add_chosen_rounds(struct bucket_contents *bucket, const struct run_ids *rounds)
+{
+    bucket->rounds = calloc(rounds->count + 1, sizeof *bucket->rounds);
+    if (bucket->rounds == NULL)
+        return bucket_lacks_memory(bucket);
+    for (size_t i = 0; i < rounds->count; i++)
+        if (!add_chosen_round(bucket, rounds->at[i]))
+            return false;
+    for (size_t i = 0; i < rounds->count; i++) {
+        bucket->metadata.has_authorizer |= bucket->rounds[i].has_authorizer;
+        bucket->metadata.has_backup |= bucket->rounds[i].header.has_backup;
+    }
+    return true;
+}
+
+/* The restored broker must use none of the numbers of later rounds or of other histories. If its own history
+ * has got an authorizer since the chosen round, it needs one too. */
+static bool note_other_heads(struct bucket_contents *bucket, const struct run_ids *rounds)
+{
+    for (size_t i = 0; i < bucket->index.series_count; i++) {
+        const struct manifest_series *series = &bucket->index.series[i];
+        const struct metadata_image *image;
+        struct bucket_manifest head;
+        struct store_error error;
+        enum pst_status status;
+
+        bucket->generation = max_i64(bucket->generation, series->header.generation);
+        if (!manifest_series_is_head(series) || run_ids_has(rounds, series->last->name.id))
+            continue;
+        status = download_round(bucket, series->last->name.id, &head, &image, &error);
+        if (status == PST_OK) {
+            bucket_note_epochs(bucket, image);
+            bucket->metadata.has_authorizer |=
+                head.has_authorizer && run_ids_has(&bucket->heads, head.name.id);
+        }
+        metadata_release(image);
+        bucket_manifest_free(&head);
+        if (status != PST_OK && !bucket_is_damage(status))
+            return bucket_fail(bucket, &error);
+    }
+    return true;
+}
+
+static bool choose_rounds(struct bucket_contents *bucket, struct run_ids *rounds)
+{
+    const struct store_flags *flags = bucket->flags;
+    struct run_ids wanted = {0};
+    struct store_error error;
+    enum pst_status status;
+
+    if (flags->heads != NULL && text_starts_with(flags->heads, LEGACY_HEAD) && bucket->legacy.count > 0)
+        return true;
+    status = choose_history(bucket, &wanted, &error);
+    if (status == PST_OK && flags->deleted_topic == NULL)
+        status = manifest_index_choose(&bucket->index, &wanted, flags->at_ms, rounds, &error);
+    free(wanted.at);
+    if (status == PST_NOT_FOUND && (bucket->legacy.count > 0 || bucket->heads.count == 0))
+        return true;
+    if (status != PST_OK)
+        return bucket_fail(bucket, &error);
+    return flags->deleted_topic == NULL || find_rounds_before_deletion(bucket, rounds);
+}
+
+bool bucket_rounds_read(struct bucket_contents *bucket)
+{
+    struct run_ids rounds = {0};
+    bool is_read = choose_rounds(bucket, &rounds) && add_chosen_rounds(bucket, &rounds) &&
+                   note_other_heads(bucket, &rounds);
+
+    free(rounds.at);
+    return is_read;
+}

@@ -1,0 +1,24 @@
+/* Chooses among the manifests of a bucket. Main thread only. The functions block, and return false after
+ * printing an error. */
+#ifndef PENSTOCK_BROKER_TOOLS_BACKUP_BUCKET_ROUNDS_H
+#define PENSTOCK_BROKER_TOOLS_BACKUP_BUCKET_ROUNDS_H
+
+#include "broker/tools/backup/bucket_contents.h"
+
+/* Fills the heads, the rounds and the metadata. Leaves no round if the flags lead to the legacy layout. */
+bool bucket_rounds_read(struct bucket_contents *bucket);
+
+struct topic_ids { /* begins zeroed; the owner frees `at` */
+    struct uuid *at;
+    size_t count;
+    size_t capacity;
+};
+
+/* Finds every topic of this name that any manifest or object has. */
+bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *name, struct topic_ids *ret);
+/* Returns the manifests with something to restore, newest first: all, or those in the history of `heads` if
+ * that is not NULL. The caller frees the array. Returns NULL if out of memory. */
+struct manifest_name *bucket_list_rounds(const struct bucket_contents *bucket, const struct run_ids *heads,
+                                         size_t *ret_count);
+
+#endif

@@ -1,0 +1,155 @@
+#include "broker/tools/backup/imported_settings.h"
+
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/tools/backup/bucket_report.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "common/arena.h"
+#include "common/minmax.h"
+
+static const struct pst_setting during_import[] = {
+    {"retention.ms", "-1"},
+    {"retention.bytes", "-1"},
+    {"cleanup.policy", "delete"},
+    {"max.message.bytes", "2147483647"},
+    {"message.timestamp.type", "CreateTime"},
+    {"message.timestamp.before.max.ms", "9223372036854775807"},
+    {"message.timestamp.after.max.ms", "9223372036854775807"},
+};
+
+/* The first would delete old records at once. The others would copy or deliver records a second time. */
+static const char withheld[] = "retention.ms,penstock.copy.of,penstock.copy.filter,penstock.deliver.to";
+
+/* Returns NULL if the setting is not needed for the import. */
+static const char *value_during_import(const struct config_row *row)
+{
+    for (size_t i = 0; i < sizeof during_import / sizeof during_import[0]; i++)
+        if (strcmp(row->name, during_import[i].name) == 0)
+            return during_import[i].value;
+    return NULL;
+}
+
+static struct str value_in_backup(const struct topic_import *import, const struct config_row *row)
+{
+    const struct partition_history *history = import->partitions[0].history;
+
+    return config_stored(history->bucket->metadata.image, row, str_of(history->topic->name));
+}
+
+/* `changes` has room for all settings. */
+static bool list_imported_settings(const struct topic_import *import, bool is_final,
+                                   struct pst_config_change *changes, size_t *ret_count)
+{
+    *ret_count = 0;
+    for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
+        const char *temporary = value_during_import(row), *value;
+
+        if (row->resource != METADATA_RESOURCE_TOPIC ||
+            (is_final ? str_list_has(str_of(withheld), str_of(row->name)) : row->storage == STORAGE_EXTRA))
+            continue;
+        value = arena_str_dup(import->arena, value_in_backup(import, row));
+        if (value == NULL && !str_is_null(value_in_backup(import, row)))
+            return bucket_lacks_memory(import->partitions[0].history->bucket);
+        if (!is_final && temporary != NULL)
+            value = temporary;
+        if (value != NULL || temporary != NULL)
+            changes[(*ret_count)++] = (struct pst_config_change){
+                row->name, value != NULL ? PST_CONFIG_SET : PST_CONFIG_DELETE, value};
+    }
+    return true;
+}
+
+static bool check_import_call(const struct topic_import *import, pst_err_t code,
+                              const struct pst_error *error, const struct pst_outcome *outcome)
+{
+    if (code != 0)
+        cli_report_error(import->cli, import->name, error);
+    else if (outcome->code != 0)
+        cli_report_code(import->cli, outcome->code, outcome->text, "%s", import->name);
+    return code == 0 && outcome->code == 0;
+}
+
+static bool alter_imported_topic(const struct topic_import *import, bool is_final)
+{
+    struct pst_config_change changes[CONFIG_COUNT];
+    struct pst_resource_changes topic = {
+        .type = PST_RESOURCE_TOPIC, .name = import->name, .changes = changes};
+    struct pst_error error;
+
+    return list_imported_settings(import, is_final, changes, &topic.change_count) &&
+           check_import_call(import,
+                             pst_alter_configs(import->cli->client, &topic, 1, false, CLI_TIMEOUT_MS, &error),
+                             &error, &topic.outcome);
+}
+
+static bool create_imported_topic(const struct topic_import *import)
+{
+    const struct partition_history *history = import->partitions[0].history;
+    const struct metadata_topic *old =
+        metadata_topic_find_by_id(history->bucket->metadata.image, &history->topic->id);
+    struct pst_config_change changes[CONFIG_COUNT];
+    struct pst_setting settings[CONFIG_COUNT];
+    struct pst_new_topic topic = {
+        .name = import->name, .partitions = import->partition_count, .settings = settings};
+    const struct pst_cluster *cluster;
+    struct pst_error error;
+
+    if (!list_imported_settings(import, false, changes, &topic.setting_count) ||
+        !check_import_call(import,
+                           pst_describe_cluster(import->cli->client, CLI_TIMEOUT_MS, &cluster, &error),
+                           &error, &topic.outcome))
+        return false;
+    topic.replication_factor =
+        (int16_t)min_i64(old->partitions[0]->replica_count, (int64_t)cluster->broker_count);
+    pst_result_free(cluster);
+    if (topic.replication_factor < (int64_t)old->partitions[0]->replica_count)
+        cli_error(import->cli,
+                  "%s gets fewer replicas than it had, because the number of running brokers is %d",
+                  import->name, topic.replication_factor);
+    for (size_t i = 0; i < topic.setting_count; i++)
+        settings[i] = (struct pst_setting){changes[i].name, changes[i].value};
+    return check_import_call(import,
+                             pst_create_topics(import->cli->client, &topic, 1, false, CLI_TIMEOUT_MS, &error),
+                             &error, &topic.outcome);
+}
+
+bool imported_settings_begin(const struct topic_import *import, bool topic_exists)
+{
+    return topic_exists ? alter_imported_topic(import, false) : create_imported_topic(import);
+}
+
+static void print_withheld_setting(const struct topic_import *import, const struct config_row *row)
+{
+    struct str value = value_in_backup(import, row);
+    const char *temporary = value_during_import(row);
+
+    if (temporary != NULL ? str_equal_text(value, temporary) : str_is_null(value))
+        return;
+    if (import->cli->json) {
+        struct buf *json = bucket_report_line("withheld");
+
+        json_put_text(json, "name", str_of(row->name));
+        json_put_text(json, "value", value);
+        json_line_end(stdout);
+        return;
+    }
+    printf("%s is %s. To put it back:\n", row->name,
+           temporary != NULL ? "-1, so that no old record expires yet"
+                             : "left out, because it would repeat records");
+    if (str_is_null(value))
+        cli_printf(stdout, "  penstock configs delete -t %s %s\n", import->name, row->name);
+    else
+        cli_printf(stdout, "  penstock configs set -t %s '%s=%.*s'\n", import->name, row->name,
+                   STR_FORMAT(value));
+}
+
+bool imported_settings_finish(const struct topic_import *import)
+{
+    struct str rest = str_of(withheld), name;
+
+    if (!alter_imported_topic(import, true))
+        return false;
+    while (str_next_item(&rest, &name))
+        print_withheld_setting(import, config_row_find(METADATA_RESOURCE_TOPIC, name));
+    return true;
+}

@@ -1,0 +1,16 @@
+/* Reads a coordinator's state from a bucket. Main thread only. */
+#ifndef PENSTOCK_BROKER_TOOLS_BACKUP_LATEST_RECORDS_H
+#define PENSTOCK_BROKER_TOOLS_BACKUP_LATEST_RECORDS_H
+
+#include "broker/tools/backup/history_records.h"
+#include "protocol/message.h"
+
+/* Visits the last committed value of each key, unless it is a tombstone. Each key has at least its type.
+ * Blocks, and returns false after printing an error. `decided` may be NULL. */
+bool latest_records_visit(const struct partition_history *history, const struct decided_txns *decided,
+                          enum pst_status (*visit)(void *arg, struct str key, struct str value), void *arg);
+/* Decodes such a key or value. The result points only into the arena. */
+bool latest_record_decode(struct str bytes, const struct message_schema *schema, bool is_key,
+                          struct arena *arena, void *ret);
+
+#endif

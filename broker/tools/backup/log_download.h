@@ -1,0 +1,18 @@
+/* Fills the partitions' folders with their logs, as a crash would have left them. Main thread only. */
+#ifndef PENSTOCK_BROKER_TOOLS_BACKUP_LOG_DOWNLOAD_H
+#define PENSTOCK_BROKER_TOOLS_BACKUP_LOG_DOWNLOAD_H
+
+#include "broker/tools/backup/bucket_history.h"
+
+/* Whether the partition's objects come to the disk too. */
+static inline bool history_is_downloaded(const struct partition_history *history, bool downloads_all)
+{
+    return downloads_all || history->has_gap;
+}
+
+/* Keeps the intact bytes of an earlier attempt, and removes its other partitions and files. The caller syncs
+ * the files. Blocks, and returns false after printing an error. */
+bool logs_download(const struct bucket_contents *bucket, const struct bucket_histories *histories,
+                   const char *path, bool downloads_all);
+
+#endif
