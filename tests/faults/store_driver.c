@@ -4,6 +4,7 @@
  * Each line of the input is a call, with tabs between its fields. The program prints the call's results, and
  * then "=" with the outcome. SIGUSR1 cancels the store. */
 #include "common/store/store_internal.h"
+#include "tests/faults/manifest_edits.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -79,6 +80,8 @@ static enum pst_status call(const char *name, char **fields)
                           &error);
     if (strcmp(name, "delete") == 0)
         return store_delete(store, fields[0], &error);
+    if (strcmp(name, "edit") == 0)
+        return edit_manifest(store, fields, &error);
     if (strcmp(name, "patience") == 0) { /* the pauses are printed, and take no time */
         store->patience_ms = atoll(fields[0]);
         store->pause = print_pause;

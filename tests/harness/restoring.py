@@ -5,16 +5,43 @@ import json
 import os
 import shutil
 import subprocess
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
 from tests.harness.batches import raw_batches
 from tests.harness.groups import GroupClient
+from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, wait_for
+from tests.harness.store_driver import Store
 from tests.harness.tiering import TieredBroker
-from tests.harness.transactions import fetch
+from tests.harness.transactions import Producer, fetch, patient
 
 BACKUP = ["penstock.tier.backup=true", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
           "share.coordinator.state.topic.num.partitions=1"]
+KEEP_ROUNDS = ["penstock.tier.delete.delay.ms=604800000"]
+FREQUENT = [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=100"]
+
+
+@contextlib.contextmanager
+def changed(path: str, change: Callable[[bytes], bytes | None]) -> Iterator[None]:
+    """`change` returns the new bytes, or None to remove the object."""
+    before = Path(path).read_bytes()
+    os.unlink(path)
+    if (after := change(before)) is not None:
+        Path(path).write_bytes(after)
+    yield
+    Path(path).write_bytes(before)
+
+
+def flipped(position: int) -> Callable[[bytes], bytes]:
+    return lambda data: data[:position] + bytes([data[position] ^ 1]) + data[position:][1:]
+
+
+def commit_in_transaction(producer: Producer, group: str, offset: int, *topics: str) -> None:
+    request = {**producer.who(), "groupId": group, "topics": [
+        {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]} for topic in topics]}
+    assert patient(lambda: (ask(producer.client, "TxnOffsetCommit", 5, request)["topics"][0]["partitions"][0]["errorCode"],), "a commit")[0] == 0
 
 
 class Outcome:
@@ -36,6 +63,7 @@ class BackedUpBroker(TieredBroker):
     def __init__(self, name, settings=(), **more):
         super().__init__(name, [*BACKUP, *settings], **more)
         self.url = "file://" + self.bucket
+        self.remembered_round = ""
 
     def offline(self, *words: str, code: int = 0, wrapper: tuple[str, ...] = ()) -> subprocess.CompletedProcess:
         done = subprocess.run([*wrapper, os.path.join(BUILD, "penstock"), *words], env=self.environment, stdin=subprocess.DEVNULL,
@@ -49,9 +77,18 @@ class BackedUpBroker(TieredBroker):
     def look(self, verb: str, *flags: str, code: int = 0) -> Outcome:
         return Outcome(self.offline("bucket", verb, "-J", self.url, *flags, code=code))
 
+    def undelete(self, topic: str, *flags: str, code: int = 0) -> Outcome:
+        return Outcome(self.offline("undelete", "-J", "-b", "127.0.0.1:%d" % self.port, self.url, topic, *flags, code=code))
+
+    def heads(self) -> list[str]:
+        """Returns their ids, the latest one last."""
+        return [line["id"] for line in sorted(self.look("show").of("head"), key=lambda line: line["lastTime"])]
+
     def lose_disk(self) -> None:
-        self.kill()
-        shutil.rmtree(self.dir)
+        if self.process:
+            self.kill()
+        if os.path.exists(self.dir):
+            shutil.rmtree(self.dir)
 
     def come_back(self, *flags: str) -> Outcome:
         self.lose_disk()
@@ -59,42 +96,39 @@ class BackedUpBroker(TieredBroker):
         self.start()
         return outcome
 
-    @contextlib.contextmanager
-    def running_without_rolls(self) -> Iterator[None]:
-        """Runs the broker, and makes the backup afterwards. Otherwise its first round would cut a segment at a random offset."""
-        self.settings.append("penstock.tier.backup=false")
-        self.start()
-        yield
-        self.stop()
-        self.settings.pop()
-        self.start().stop()
-
     def in_bucket(self, pattern: str) -> list[str]:
         return sorted(glob.glob(os.path.join(self.bucket, "*", pattern)))
 
-    def snapshots(self) -> Iterator[bytes]:
-        for path in self.in_bucket("metadata/snapshot-*"):
-            with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
-                yield file.read()
+    def bucket_files(self) -> dict[str, bytes]:
+        return {path: Path(path).read_bytes() for path in glob.glob(self.bucket + "/**", recursive=True) if os.path.isfile(path)}
 
-    def wait_for_snapshot(self, topic: str) -> None:
-        """A new topic's records may reach the bucket before its metadata."""
-        wait_for(lambda: any(topic.encode() in content for content in self.snapshots()), "a snapshot with " + topic)
+    def wait_for_round(self) -> str:
+        """Waits for a round that has everything so far, and returns its time for --at."""
+        due_ms = time.time() * 1000
+
+        def find_round() -> list[str]:
+            names = (os.path.basename(path).split("-") for path in self.in_bucket("manifests/*"))
+            return [name[0] for name in names if int(name[0]) > due_ms and name[-1] != "1"]  # a run's first manifest is empty
+
+        return wait_for(find_round, "a round")[0]
 
     def remember_bucket(self) -> None:
-        """Completes the backup with a restart, and keeps a copy of it for turn_back()."""
+        """Completes the backup with a restart, and notes that round for turn_back(). Needs KEEP_ROUNDS."""
         self.stop()
-        shutil.copytree(self.bucket, self.bucket + ".earlier")
+        self.remembered_round = self.heads()[-1]
         self.start()
 
-    def turn_back(self, *folders: str) -> None:
-        """Makes the bucket look as if these folders, and the reports, had got no upload since remember_bucket()."""
-        (cluster,) = self.in_bucket("")
-        for folder in "progress", *folders:
-            earlier = cluster.replace(self.bucket, self.bucket + ".earlier") + folder
-            shutil.rmtree(cluster + folder)
-            if os.path.exists(earlier):
-                shutil.copytree(earlier, cluster + folder)
+    def edit_last_round(self, edit: str, topic: str = "") -> None:
+        """The broker must be stopped. tests/faults/manifest_edits.h lists the edits."""
+        topic_id = topic and Path(self.dir, topic + "-0", "partition.metadata").read_text().split()[-1]
+        last = self.heads()[-1]
+        with Store(self.url) as store:
+            store.call("edit", Path(*self.in_bucket("")).name, last, edit, self.remembered_round or last, topic_id)
+
+    def turn_back(self, *topics: str) -> None:
+        """Makes the last round look as if these topics were on a broker that has published nothing since remember_bucket()."""
+        for topic in topics:
+            self.edit_last_round("log", topic)
 
     def groups(self) -> GroupClient:
         client = GroupClient(self.port)

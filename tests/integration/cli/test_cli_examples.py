@@ -3,7 +3,7 @@ import json, os, re, signal, socket, subprocess
 
 from tests import ROOT
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
-from tests.harness.restoring import BackedUpBroker
+from tests.harness.restoring import FREQUENT, BackedUpBroker
 
 SECONDS = 120
 PLACE = os.path.join(TMP, "place")  # the user's working directory
@@ -97,7 +97,7 @@ def everything_with_a_broker():
     commands = re.findall(r"^  ([a-z]+) ", output("penstock --help").split("Commands:")[1].split("\n\n")[0], re.M)
     assert len(commands) > 10
     for command in commands:
-        if command in ("topics", "recover", "restore", "bucket"):
+        if command in ("topics", "recover", "restore", "undelete", "bucket"):
             continue
         for line in examples(output("penstock %s --help" % command)):
             if "cluster promote" in line:
@@ -121,11 +121,19 @@ def recovery_without_a_broker():
 
 
 def a_bucket_without_a_broker():
-    source = BackedUpBroker("backed-up").start()
-    source.create_tiered("orders")
+    source = BackedUpBroker("backed-up", [*FREQUENT, "penstock.cluster.id=shop"]).start()
     source.stop()
-    for line in examples(output("penstock bucket --help")) + examples(output("penstock restore --help")):
-        output(line.replace("/mnt/backup", source.bucket).replace("/srv/restored", "restored"))
+    (discarded,) = source.heads()
+    source.lose_disk()
+    source.start().create_tiered("orders")
+    names = {"/mnt/backup": source.bucket, "/srv/": "restored-", "-2h": source.wait_for_round(), "5f0c2a9e41d7b863-12": discarded,
+             "undelete": "undelete -b 127.0.0.1:%d" % source.port}
+    assert source.client().delete_topic("orders") == 0
+    lines = [line for command in ("undelete", "restore", "bucket") for line in examples(output("penstock %s --help" % command))]
+    for line in sorted(lines, key=lambda line: "forget" not in line):
+        source.wait_for_round()
+        output(re.sub("|".join(names), lambda match: names[match[0]], line))
+    source.stop()
 
 
 def the_daemons_examples():

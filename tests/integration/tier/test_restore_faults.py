@@ -7,100 +7,98 @@ from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
-from tests.harness.penstock import TMP, run
-from tests.harness.restoring import BackedUpBroker
-from tests.harness.tiering import SMALL_SEGMENTS
+from tests.harness.penstock import TMP, run, wait_for
+from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
+from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS
+from tests.harness.transactions import Producer, read_committed
 
-original = BackedUpBroker("original")
-with original.running_without_rolls():
-    create(original.client(), "orders", SMALL_SEGMENTS)
-    create(original.client(), "table", {"cleanup.policy": "compact"})
-    original.fill("orders", 16)
-    assert original.client().produce("table", batch([b"v" * 50000], keys=[b"k"]))[0] == 0
-    ORDERS = original.batches("orders")
+original = BackedUpBroker("original", ["penstock.tier.backup=false"]).start()
+create(original.client(), "orders", SMALL_SEGMENTS)
+create(original.client(), "table", {"cleanup.policy": "compact"})
+original.fill("orders", 18)
+assert original.client().produce("table", batch([b"t" * 50000], keys=[b"k"]))[0] == 0
+ORDERS = original.batches("orders")
+original.stop()
+original.settings[-1:] = KEEP_ROUNDS
+original.start().wait_for_offset("orders", EARLIEST_PENDING, 16)
+original.stop()
 
 
 def with_that_backup(name):
     return BackedUpBroker(name, bucket=shutil.copytree(original.bucket, os.path.join(TMP, name + ".bucket")))
 
 
-@contextlib.contextmanager
-def changed(path, change):
-    """`change` returns the new bytes, or None to remove the object."""
-    before = Path(path).read_bytes()
-    os.unlink(path)
-    if change(before) is not None:
-        Path(path).write_bytes(change(before))
-    yield
-    Path(path).write_bytes(before)
-
-
-def flipped(position):
-    return lambda data: data[:position] + bytes([data[position] ^ 1]) + data[position:][1:]
+def damage_packs(broker, text):
+    for path in map(Path, broker.in_bucket("packs/*")):
+        path.write_bytes(path.read_bytes().replace(text, text.upper()))
 
 
 def test_verify_finds_each_missing_or_changed_object():
     broker = with_that_backup("verified")
     first, second, *_, last = broker.objects("orders")
-    copied = broker.in_bucket("topics/table/*/copies/0/list-*")[-1:] + broker.in_bucket("topics/table/*/copies/0/part-*")
-    for path in first, second, last, *copied:
+    for path in first, second, last:
         for verb, change in ("show", lambda _: None), ("verify", flipped(7)), ("verify", flipped(-9)), ("show", lambda data: data[:30]):
             with changed(path, change):
-                (line,) = broker.look(verb, "-q", code=1).of("partition")
-                assert "/%s/" % line["topic"] in path, line
-    shutil.copytree(os.path.dirname(first), os.path.dirname(first) + "7")  # no broker writes the folder 07
-    assert len(broker.look("show", "orders").of("partition")) == 1
-    for change in flipped(100), lambda _: None:
-        with contextlib.ExitStack() as stack:
-            for path in broker.in_bucket("metadata/*"):
-                stack.enter_context(changed(path, change))
-            assert "metadata" in broker.look("verify", code=1).errors and "metadata" in broker.restore(code=1).errors
-    report = Path(broker.in_bucket("progress/*/*")[-1])
-    report.write_bytes(b"damaged")
-    assert "delete that object" in broker.restore(code=1).errors
-    report.unlink()
+                assert [line["topic"] for line in broker.look(verb, "-q", code=1).of("partition")] == ["orders"]
+    for folder in "manifests/", "packs/":
+        for change in lambda data: data[:30], lambda _: None:
+            with contextlib.ExitStack() as stack:
+                for path in broker.in_bucket(folder + "*"):
+                    stack.enter_context(changed(path, change))
+                for outcome in broker.look("show", code=1), broker.look("verify", code=1), broker.restore(code=1):
+                    assert folder in outcome.errors + str(outcome.lines), outcome.errors
+    shutil.rmtree(*broker.in_bucket("owner"))
     assert broker.offline("bucket", "verify", "-q", broker.url).stdout == ""
+    damage_packs(broker, b"tttt")
+    assert [line["topic"] for line in broker.look("verify", "-q", code=1).of("partition")] == ["table"]
 
 
-def test_a_loss_needs_consent():
+def test_a_loss_needs_consent_and_leaves_a_gap():
     broker = with_that_backup("gap")
-    _, second, _, last = map(Path, broker.objects("orders"))
-    second.unlink()
-    last.write_bytes(flipped(-9)(last.read_bytes()))
-    os.unlink(broker.in_bucket("topics/table/*/copies/0/part-*")[0])
+    os.unlink(broker.objects("orders")[1])
+    damage_packs(broker, b"tttt")
     refused = broker.restore(code=1)
     assert "--accept-loss" in refused.errors and "offsets 4 to 7 are missing" in refused.partition("orders")["problems"]
-    assert not os.path.exists(broker.dir) and len(broker.in_bucket("owner/*")) == 1
+    assert not os.path.exists(broker.dir)
     assert broker.restore("--accept-loss").partition("orders")["completeUpTo"] is None
-    assert broker.start().batches("orders") == ORDERS[8:12] and broker.batches("table") == []
-    broker.fill("orders", 1)
+    assert broker.start().batches("orders") == ORDERS[:4] + ORDERS[8:]
+    assert broker.client().produce("table", batch([b"new"], keys=[b"k"])) == (0, 1)
     broker.stop()
     broker.look("verify")
+    broker.come_back()
+    assert broker.batches("orders") == ORDERS[:4] + ORDERS[8:] and len(broker.batches("table")) == 1
+    broker.kill()
+
+
+def test_a_lost_part_reveals_no_aborted_record():
+    broker = BackedUpBroker("parts", KEEP_ROUNDS).start()
+    for topic in "plain", "payments":
+        create(broker.client(), topic)
+    producer = Producer(broker.client(), "shop")
+    values = [b"first" * 10000, b"lost" * 1000, b"last"]  # a part is merged only with one of a similar size
+    for value, commit in zip(values, (None, False, True), strict=True):
+        producer.client = broker.client()
+        assert producer.client.produce("plain", batch([value]))[0] == 0
+        wait_for(lambda value=value: producer.send("payments", [value])[0] == 0, "the transaction")
+        assert commit is None or producer.end(commit) == 0
+        broker.remember_bucket()
+    broker.stop()
+    damage_packs(broker, b"lost")
+    assert broker.come_back("--accept-loss").partition("payments")["endOffset"] == 1
+    assert read_committed(broker.client(), "plain") == values[::2] and read_committed(broker.client(), "payments") == []
+    broker.kill()
 
 
 def test_an_interrupted_restore_starts_no_broker():
     broker = with_that_backup("interrupted")
     for handling, code in ("", -signal.SIGXFSZ), ("trap '' XFSZ;", 1):  # killed in a write; a failed write
-        broker.restore(code=code, wrapper=("bash", "-c", handling + 'ulimit -c 0 -f 20; exec "$@"', "-"))
+        broker.restore("--rehearse", "--download", code=code, wrapper=("bash", "-c", handling + 'ulimit -c 0 -f 20; exec "$@"', "-"))
         assert os.path.exists(broker.dir + "/orders-0")
         assert broker.launch().process.wait(60) != 0 and "run penstock restore again" in broker.text(broker.log_offset)
     broker.restore()
+    assert broker.segment_bases("orders") == [16]
     assert "not empty" in broker.restore(code=1).errors
     assert broker.start().batches("orders") == ORDERS and len(broker.batches("table")) == 1
-    broker.kill()
-
-
-def test_the_newer_of_two_histories_wins():
-    broker = with_that_backup("diverged")
-    with contextlib.ExitStack() as late_uploads:
-        for path in broker.objects("orders")[2:] + broker.in_bucket("progress/*/*"):
-            late_uploads.enter_context(changed(path, lambda _: None))
-        broker.restore()
-        broker.start().fill("orders", 2, tag=b"new")
-        wanted = broker.batches("orders")
-        broker.stop()
-    assert broker.come_back().partition("orders")["divergedObjects"] == 2
-    assert broker.batches("orders") == wanted and len(wanted) == 10
     broker.kill()
 
 
@@ -108,19 +106,22 @@ def test_overlapping_objects_make_one_history():
     broker = with_that_backup("overlapping")
     shutil.copytree(original.dir, broker.dir)
     first, second = sorted(Path(broker.dir, "orders-0").glob("*.log"))[:2]
-    for path in broker.objects("orders"):
+    for path in broker.objects("orders")[1:]:
         os.unlink(path)
     for path in Path(broker.dir, "orders-0").iterdir():
         if path.suffix not in (".log", ".metadata") and path.name != "leader-epoch-checkpoint":
             path.unlink()
-    first.write_bytes(b"".join(ORDERS[:6]))  # a replica that has rolled elsewhere
-    second.rename(second.with_name("%020d.log" % 6)).write_bytes(b"".join(ORDERS[6:8]))
-    broker.start().stop()
-    os.unlink(broker.objects("orders")[1])
-    shutil.copy(original.objects("orders")[1], os.path.dirname(broker.objects("orders")[0]))
+    first.write_bytes(b"".join(ORDERS[:2]))  # a replica that has rolled elsewhere
+    second.rename(second.with_name("%020d.log" % 2)).write_bytes(b"".join(ORDERS[2:8]))
+    broker.start()
+    wait_for(lambda: len(broker.objects("orders")) == 4, "the uploads")
+    broker.wait_for_offset("orders", EARLIEST_PENDING, 16)
+    broker.stop()
     broker.look("verify")
-    broker.come_back()
-    assert broker.batches("orders") == ORDERS
+    for flags in ("--rehearse",), ("--download",):
+        broker.come_back(*flags)
+        assert broker.batches("orders") == ORDERS
+    assert broker.undelete("orders", "--at", "now", "--as", "copy").of("undeleted")[0]["records"] == len(ORDERS)
     broker.kill()
 
 
@@ -133,23 +134,13 @@ def test_wrong_command_lines():
     assert "no cluster" in broker.restore("--cluster", "other", code=1).errors
     assert "no topic" in broker.look("show", "other", "--cluster", cluster, code=1).errors
     assert "no broker has written" in BackedUpBroker("empty").restore(code=1).errors
+    assert "no head" in broker.restore("--cluster", cluster, "--head", "other", code=1).errors
+    assert "no head" in broker.look("forget", "other", "--cluster", cluster, code=1).errors
+    assert "--at takes" in broker.restore("--at", "yesterday", code=2).errors
     broker.offline("restore", broker.dir, code=2)
     broker.offline("restore", broker.bucket, broker.dir, code=2)
     assert "(clean stop)" in broker.offline("restore", "--cluster", cluster, broker.url, broker.dir).stdout
 
 
-def test_the_metadata_of_an_earlier_generation_needs_consent():
-    broker = with_that_backup("outdated")
-    broker.restore()
-    broker.start().stop()
-    broker.lose_disk()
-    for path in broker.in_bucket("metadata/snapshot-0002-*"):
-        os.unlink(path)
-    assert "is missing" in broker.look("verify", code=1).errors and "delete progress/" in broker.restore(code=1).errors
-    shutil.rmtree(*broker.in_bucket("progress"))
-    assert broker.restore().partition("orders")["endOffset"] == len(ORDERS)
-
-
-run(test_verify_finds_each_missing_or_changed_object, test_a_loss_needs_consent, test_an_interrupted_restore_starts_no_broker,
-    test_the_newer_of_two_histories_wins, test_overlapping_objects_make_one_history, test_wrong_command_lines,
-    test_the_metadata_of_an_earlier_generation_needs_consent)
+run(test_verify_finds_each_missing_or_changed_object, test_a_loss_needs_consent_and_leaves_a_gap, test_a_lost_part_reveals_no_aborted_record,
+    test_an_interrupted_restore_starts_no_broker, test_overlapping_objects_make_one_history, test_wrong_command_lines)

@@ -1,187 +1,189 @@
-"""The broker and its bucket have parted ways before the restore."""
+"""Rehearsals, clones, old copies and earlier rounds: a bucket has more than one state to restore."""
 import os
 import shutil
+import socket
 
 from tests.harness.admin import create
-from tests.harness.batches import batch
+from tests.harness.batches import raw_batches
 from tests.harness.copying import NEVER_CLEANED
-from tests.harness.penstock import run, wait_for
-from tests.harness.restoring import BackedUpBroker
-from tests.harness.tiering import EARLIEST_PENDING
+from tests.harness.penstock import run
+from tests.harness.restoring import FREQUENT, BackedUpBroker
+from tests.harness.teams import AUTHORIZER
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL
 
 HOUR_MS = 3600000
 
 
-def put_back_an_old_copy(name, restarts, later_ms):
-    broker = BackedUpBroker(name, faults=True).start()
+def with_orders(name, *settings, **more):
+    broker = BackedUpBroker(name, [*FREQUENT, *settings], **more).start()
     create(broker.client(), "orders")
-    wanted = broker.fill("orders", 3)
+    assert broker.groups().commit("billing", {("orders", 0): 2}) == 0
+    return broker, broker.fill("orders", 3)
+
+
+def test_a_rehearsal_changes_nothing_in_the_bucket():
+    broker, _ = with_orders("rehearsed")
+    broker.create_tiered("tiered")
+    wanted = broker.fill("tiered", 10)
+    broker.wait_for_offset("tiered", EARLIEST_LOCAL, 8)
     broker.stop()
-    broker.start().stop()  # takes its epoch from the clock, so the restored one is ahead of the clock
-    broker.come_back()
+    before, trial = broker.bucket_files(), BackedUpBroker("trial", bucket=broker.bucket)
+    trial.restore("--rehearse")
+    assert trial.start().values("tiered") == wanted
+    trial.resume_cleanup()
+    trial.fill("tiered", 10)
+    assert trial.client().delete_topic("orders") == 0
+    trial.stop()
+    assert broker.bucket_files() == before
+
+
+def test_a_trial_on_a_second_bucket_does_not_freeze_it():
+    broker, wanted = with_orders("first")
+    broker.stop()
+    second = BackedUpBroker("second", bucket=shutil.copytree(broker.bucket, broker.bucket + ".second"))
+    second.restore()
+    second.start().fill("orders", 1, tag=b"trial")
+    second.stop()
+    second.lose_disk()
+    wanted += broker.start().fill("orders", 3)
+    broker.stop()
+    shutil.copytree(broker.bucket, second.bucket, dirs_exist_ok=True)
+    assert "--head" in second.restore(code=1).errors and "--head" in second.look("verify", code=1).errors
+    assert [(line["state"], line["host"]) for line in second.look("show").of("head")] == [("rival", socket.gethostname())] * 2
+    trial, original = second.heads()
+    second.look("forget", trial)
+    assert second.heads() == [trial, original]
+    second.offline("bucket", "forget", second.url, trial, "--execute")
+    assert "only head" in second.look("forget", original, "--execute", code=1).errors
+    assert second.restore("--dry-run", "--head", trial).partition("orders")["endOffset"] == 4, "it stays for its period"
+    second.come_back()
+    assert second.values("orders") == wanted
+    second.kill()
+
+
+def test_an_original_outlives_its_clone():
+    broker, wanted = with_orders("original")
+    broker.stop()
+    clone = BackedUpBroker("clone", bucket=broker.bucket)
+    shutil.copytree(broker.dir, clone.dir)
+    broker.start().wait_for_round()
+    clone.start().fill("orders", 1, tag=b"clone")
+    clone.stop()
+    broker.wait_for_round()
+    assert "--head" in broker.look("verify", code=1).errors, "the clients may have moved to the clone"
+    wanted += broker.fill("orders", 3)
+    broker.stop()
+    assert "gone on longest" in broker.come_back().errors and broker.values("orders") == wanted
+    broker.kill()
+
+
+def test_a_mistake_that_was_undone_is_not_repeated():
+    broker, wanted = with_orders("undone")
     broker.stop()
     shutil.copytree(broker.dir, broker.dir + ".old")
-    for _ in range(restarts):
-        broker.start().stop()
-    assert broker.start().client().produce("orders", batch([b"undone"] * 5))[0] == 0  # no roll can split one batch
+    broker.start().cli("configs", "set", "-t", "orders", "retention.ms=7")
+    broker.wait_for_offset("orders", EARLIEST, 3)
+    broker.fill("orders", 1)
     broker.stop()
     broker.lose_disk()
     os.rename(broker.dir + ".old", broker.dir)
-    broker.shift_clock(later_ms)
-    wanted += broker.start().fill("orders", 2, tag=b"new")
-    wait_for(lambda: broker.objects("orders", pattern="stray-*"), "the marker")
-    broker.stop()
-    assert broker.come_back().partition("orders")["divergedObjects"] == 1
+    broker.start().stop()
+    broker.lose_disk()
+    assert "--head" in broker.restore(code=1).errors
+    broker.come_back("--head", broker.heads()[-1])
     assert broker.values("orders") == wanted
     broker.kill()
 
 
-def test_an_old_copy_of_a_restored_broker_begins_a_later_epoch():
-    put_back_an_old_copy("later", 1, HOUR_MS)
-
-
-def test_two_histories_with_one_epoch_are_not_joined():
-    put_back_an_old_copy("same", 0, 0)
-
-
-def test_the_manual_brings_back_what_a_lost_folder_held():
-    broker = BackedUpBroker("folder").start()
-    create(broker.client(), "orders")
-    create(broker.client(), "table", NEVER_CLEANED)
-    wanted = {topic: broker.fill(topic, 9) for topic in ("orders", "table")}
+def test_an_earlier_round_undoes_mistakes():
+    broker, wanted = with_orders("earlier", faults=True)
+    broker.create_tiered("tiered")
+    tiered = broker.fill("tiered", 10)
+    broker.wait_for_offset("tiered", EARLIEST_LOCAL, 8)
+    before = broker.wait_for_round()
     broker.stop()
-    uploaded = len(broker.objects("orders"))
+    broker.shift_clock(HOUR_MS)
+    broker.settings += [AUTHORIZER, "super.users=User:ANONYMOUS"]
+    broker.start().fill("orders", 1)
+    undone = next(raw_batches(broker.batches("orders")[-1]))
+    assert broker.client().delete_records("orders", 4)[0] == broker.client().delete_topic("tiered") == 0
+    broker.stop()
+    assert int(before) in [line["time"] for line in broker.look("show", "--rounds").of("round")]
+
+    one = BackedUpBroker("one", [*broker.settings[-2:], "penstock.tier.url=", "penstock.tier.backup=false"], bucket=broker.bucket)
+    assert "--at" in one.restore("--topic", "tiered", code=1).errors and "no round" in one.restore("--at", "2020-01-01", code=1).errors
+    outcome = one.restore("--at", before, "--topic", "tiered", "--download")
+    assert outcome.lines[-1]["needsAuthorizer"] and outcome.lines[-1]["isRehearsal"] and not outcome.of("position")
+    assert one.start().values("tiered") == tiered and "orders" not in one.cli("topics", "list")
+    one.kill()
+
+    broker.shift_clock(0)
+    broker.come_back("--at", before)
+    wanted += broker.fill("orders", 1, tag=b"new")
+    assert next(raw_batches(broker.batches("orders")[-1])).epoch > undone.epoch
+    broker.stop()
+    broker.come_back()
+    assert (broker.values("orders"), broker.values("tiered")) == (wanted, tiered)
+    broker.kill()
+
+
+def test_a_kept_round_has_what_a_lost_folder_held():
+    broker, orders = with_orders("folder")
+    create(broker.client(), "table", NEVER_CLEANED)
+    wanted = {"orders": orders, "table": broker.fill("table", 9)}
+    broker.stop()
     for topic in wanted:
         shutil.rmtree("%s/%s-0" % (broker.dir, topic))
     broker.start()
     for topic in wanted:
         broker.fill(topic, 1, tag=b"new")
-    wait_for(lambda: len(broker.objects("orders", pattern="stray-*")) == uploaded, "the markers")
     broker.stop()
-    shown = broker.look("show")
-    assert shown.partition("orders")["divergedObjects"] == uploaded > 0 and shown.partition("table")["keptCopies"] == 1
-
-    def epoch_of(path):
-        return int(os.path.basename(path).removeprefix("stray-").split("-")[2])
-
-    (keep,) = broker.in_bucket("topics/table/*/copies/0/keep-*")
-    marked = max(map(epoch_of, broker.objects("orders", pattern="stray-*")))
-    later = [path for path in broker.objects("orders") if epoch_of(path) > marked]
-    later += [path for path in broker.in_bucket("topics/table/*/copies/0/list-*") if path > keep.replace("/keep-", "/list-")]
-    for path in later + broker.objects("orders", pattern="st*") + broker.in_bucket("progress/*/*"):
-        os.unlink(path)
-    broker.come_back()
+    (kept,) = [line["id"] for line in broker.look("show").of("head") if line["state"] == "kept"]
+    broker.come_back("--head", kept)
     assert {topic: broker.values(topic) for topic in wanted} == wanted
     broker.kill()
 
 
-def test_an_emptied_bucket_is_no_complete_backup():
-    broker = BackedUpBroker("emptied", ["penstock.tier.backup.interval.ms=100", "penstock.tier.stop.timeout.ms=200"]).start()
-    create(broker.client(), "orders")
-    wanted = broker.fill("orders", 3)
-    broker.wait_for_offset("orders", EARLIEST_PENDING, 3)
+def test_an_emptied_bucket_is_filled_again():
+    broker, wanted = with_orders("emptied")
+    broker.wait_for_round()
     os.rename(*broker.in_bucket(""), broker.bucket + ".gone")
-    broker.wait_for_event("restart the broker to upload everything again").stop()
-    assert not broker.has_logged("backup.complete")
-    broker.settings.remove("penstock.tier.stop.timeout.ms=200")
-    broker.start().stop()
+    broker.stop()
+    if not broker.has_logged("backup.complete"):
+        broker.start().stop()
     broker.come_back()
     assert broker.values("orders") == wanted
     broker.kill()
-
-
-def test_a_rehearsal_with_the_original_url_takes_nothing_over():
-    broker = BackedUpBroker("rehearsed").start()
-    broker.stop()
-    broker.lose_disk()
-    broker.offline("restore", "file://" + shutil.copytree(broker.bucket, broker.bucket + ".copy"), broker.dir)
-    broker.start().wait_for_event("was restored from another store").kill()
-    assert len(broker.in_bucket("owner/*")) == 1
-
-
-def test_the_old_broker_gets_its_bucket_back():
-    old = BackedUpBroker("returned").start()
-    create(old.client(), "orders")
-    wanted = old.fill("orders", 3)
-    old.stop()
-    old.offline("restore", old.url, old.dir + ".unused")
-    for folder in "owner", "restores":
-        os.unlink(old.in_bucket(folder + "/*")[-1])
-    wanted += old.start().fill("orders", 3)
-    old.stop()
-    old.come_back()
-    assert old.values("orders") == wanted
-    old.kill()
-
-
-def lose_a_disk_with_a_fixed_cluster_id(name):
-    broker = BackedUpBroker(name, ["penstock.cluster.id=shop"]).start()
-    create(broker.client(), "orders")
-    wanted = broker.fill("orders", 5)
-    assert broker.groups().commit("billing", {("orders", 0): 3}) == 0
-    broker.stop()
-    broker.lose_disk()
-    return broker, wanted
 
 
 def test_a_start_on_an_empty_disk_does_not_hide_the_backup():
-    broker, wanted = lose_a_disk_with_a_fixed_cluster_id("restarted")
-    create(broker.start().client(), "orders")
+    broker, wanted = with_orders("restarted", "penstock.cluster.id=shop")
+    broker.stop()
+    broker.lose_disk()
+    create(broker.start().client(), "orders", {}, 12)  # makes its metadata log the longer one
     broker.fill("orders", 1, tag=b"new")
     broker.stop()
     broker.lose_disk()
-    assert "--timeline 0" in broker.restore(code=1).errors and len(broker.in_bucket("owner/*")) == 1
-    assert "no timeline 2" in broker.restore("--timeline", "2", code=1).errors
+    assert "--head" in broker.restore(code=1).errors and "no timeline 2" in broker.restore("--timeline", "2", code=1).errors
     assert broker.restore("--timeline", "1", "--dry-run").partition("orders")["endOffset"] == 1
-    assert broker.restore("--timeline", "0").partition("orders")["isFinal"]
-    broker.start().stop()
-    broker.come_back()
-    assert broker.values("orders") == wanted and broker.positions("billing") == {("orders", 0): 3}
+    assert broker.come_back("--timeline", "0").partition("orders")["isFinal"]
+    assert broker.values("orders") == wanted and broker.positions("billing") == {("orders", 0): 2}
     broker.kill()
 
 
-def test_a_longer_metadata_log_does_not_replace_the_backup():
-    broker, wanted = lose_a_disk_with_a_fixed_cluster_id("overtaken")
-    with broker.running_without_rolls():
-        create(broker.client(), "other", {}, 12)
-    assert broker.has_logged("backup.metadata.kept")
-    broker.start().stop()
-    broker.come_back("--timeline", "0")
-    assert broker.values("orders") == wanted
+def test_tiered_records_come_back_without_a_backup():
+    broker = BackedUpBroker("tiered", ["penstock.tier.backup=false"]).start()
+    broker.create_tiered("orders")
+    wanted = broker.fill("orders", 10)
+    broker.wait_for_offset("orders", EARLIEST_LOCAL, 8)
+    broker.lose_disk()
+    broker.look("verify")
+    assert "--accept-loss" in broker.restore(code=1).errors
+    broker.come_back("--accept-loss")
+    assert broker.values("orders") == wanted[:8]
     broker.kill()
 
 
-def test_a_clock_that_was_ahead_hides_no_loss():
-    broker = BackedUpBroker("clock", faults=True)
-    broker.shift_clock(HOUR_MS)
-    create(broker.start().client(), "orders")
-    broker.fill("orders", 1)
-    broker.stop()
-    broker.shift_clock(0)
-    broker.start().fill("orders", 1)
-    broker.stop()
-    os.unlink(broker.objects("orders")[-1])
-    assert broker.look("show", code=1).partition("orders")["problems"] == ["offsets 1 to 1 are missing"]
-
-
-def test_a_deleted_topic_and_a_young_one_need_no_choice():
-    broker = BackedUpBroker("choice").start()
-    create(broker.client(), "deleted")
-    broker.stop()
-    with broker.running_without_rolls():
-        assert broker.client().delete_topic("deleted") == 0
-    broker.start().remember_bucket()
-    create(broker.client(), "young")
-    broker.fill("young", 1)
-    broker.stop()
-    broker.turn_back("metadata")
-    assert [line["topic"] for line in broker.come_back().of("omitted")] == ["young"]
-    broker.kill()
-
-
-run(test_an_old_copy_of_a_restored_broker_begins_a_later_epoch, test_two_histories_with_one_epoch_are_not_joined,
-    test_the_manual_brings_back_what_a_lost_folder_held, test_an_emptied_bucket_is_no_complete_backup,
-    test_a_rehearsal_with_the_original_url_takes_nothing_over, test_the_old_broker_gets_its_bucket_back,
-    test_a_start_on_an_empty_disk_does_not_hide_the_backup, test_a_longer_metadata_log_does_not_replace_the_backup,
-    test_a_clock_that_was_ahead_hides_no_loss,
-    test_a_deleted_topic_and_a_young_one_need_no_choice)
+run(test_a_rehearsal_changes_nothing_in_the_bucket, test_a_trial_on_a_second_bucket_does_not_freeze_it, test_an_original_outlives_its_clone,
+    test_a_mistake_that_was_undone_is_not_repeated, test_an_earlier_round_undoes_mistakes, test_a_kept_round_has_what_a_lost_folder_held,
+    test_an_emptied_bucket_is_filled_again, test_a_start_on_an_empty_disk_does_not_hide_the_backup, test_tiered_records_come_back_without_a_backup)

@@ -1,21 +1,18 @@
-"""The parts of a backup are from different moments, and the restore makes them fit."""
-import os
-
+"""The parts of a cluster's backup are from different moments, and the restore makes them fit."""
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
 from tests.harness.relaying import at, named, now_ms, read_until, scheduled, send, values
-from tests.harness.restoring import BackedUpBroker
+from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, commit_in_transaction
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.share_client import ACCEPT, Member, Queue, offsets, topic_id
-from tests.harness.stores import SILENCE, S3Mock
-from tests.harness.tiering import LATEST, SMALL_SEGMENTS, value_at
-from tests.harness.transactions import Producer, patient, read_committed
+from tests.harness.tiering import EARLIEST_PENDING, LATEST, SMALL_SEGMENTS, value_at
+from tests.harness.transactions import Producer, read_committed
 
 
 def test_readers_that_were_ahead_skip_no_new_record():
-    broker = BackedUpBroker("ahead").start()
+    broker = BackedUpBroker("ahead", KEEP_ROUNDS).start()
     queue = Queue(broker, "jobs")
     create(broker.client(), "derived", {"penstock.copy.of": "jobs"})
     queue.add(4)
@@ -29,7 +26,7 @@ def test_readers_that_were_ahead_skip_no_new_record():
     assert broker.groups().commit("behind", {("jobs", 0): 2}) == 0
     broker.wait_for_offset("derived", LATEST, 10)
     broker.stop()
-    broker.turn_back("topics/jobs")
+    broker.turn_back("jobs")
     moved = broker.come_back().of("position")
     queue.reconnect()
     queue.add(8)
@@ -43,8 +40,8 @@ def test_readers_that_were_ahead_skip_no_new_record():
     broker.kill()
 
 
-def test_a_second_restore_finds_the_same_old_offsets_and_schemas():
-    broker = BackedUpBroker("again", http=True).start()
+def test_each_restore_of_one_round_gives_new_schema_ids():
+    broker = BackedUpBroker("again", KEEP_ROUNDS, http=True).start()
     create(broker.client(), "orders")
     broker.fill("orders", 4)
     assert broker.groups().commit("billing", {("orders", 0): 10}) == 0
@@ -53,8 +50,7 @@ def test_a_second_restore_finds_the_same_old_offsets_and_schemas():
     for name in "B", "C", "D":
         ids.append(Schemas(broker).register(name, avro_record(name)))
         broker.stop()
-        broker.turn_back("topics/_schemas", "topics/__consumer_offsets")
-        broker.come_back()
+        broker.come_back("--head", broker.remembered_round)
         assert broker.positions("billing") == {("orders", 0): 4}
         broker.fill("orders", 8)
     assert len(set(ids)) == 4, ids
@@ -62,20 +58,17 @@ def test_a_second_restore_finds_the_same_old_offsets_and_schemas():
 
 
 def test_open_transactions_end_as_they_did():
-    broker = BackedUpBroker("transactions").start()
+    broker = BackedUpBroker("transactions", KEEP_ROUNDS).start()
     create(broker.client(), "cut", SMALL_SEGMENTS)
     create(broker.client(), "open")
-    broker.remember_bucket()
+    committing, aborting, undecided = (Producer(broker.client(), name) for name in "abc")
+    for index in range(3):
+        assert committing.send("cut", [value_at(index)])[0] == aborting.send("cut", [value_at(index, b"no")])[0] == 0
+    assert committing.end() == aborting.end(commit=False) == undecided.send("open", [b"undecided"])[0] == 0
+    behind = broker.fill("open", 1)
+    broker.wait_for_offset("cut", EARLIEST_PENDING, 4)
     broker.stop()
-    with broker.running_without_rolls():
-        committing, aborting, undecided = (Producer(broker.client(), name) for name in "abc")
-        for index in range(3):
-            assert committing.send("cut", [value_at(index)])[0] == aborting.send("cut", [value_at(index, b"no")])[0] == 0
-        assert committing.end() == aborting.end(commit=False) == undecided.send("open", [b"undecided"])[0] == 0
-        behind = broker.fill("open", 1)
-    broker.turn_back()
-    for path in broker.objects("cut")[1:]:
-        os.unlink(path)
+    broker.edit_last_round("object", "cut")
     summary = broker.come_back().lines[-1]
     assert (summary["committedTransactions"], summary["abortedTransactions"]) == (1, 2), summary
     undecided.client = client = broker.client()
@@ -90,16 +83,14 @@ def test_open_transactions_end_as_they_did():
 
 def process(broker, offset, *more):
     producer = Producer(broker.groups(), "job")
-    request = {**producer.who(), "groupId": "job", "topics": [
-        {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]} for topic in ("input", "purged", *more)]}
     assert producer.send("output", [b"result"])[0] == 0
-    assert patient(lambda: (ask(producer.client, "TxnOffsetCommit", 5, request)["topics"][0]["partitions"][0]["errorCode"],), "a commit")[0] == 0
+    commit_in_transaction(producer, "job", offset, "input", "purged", *more)
     assert producer.end() == 0
     wait_for(lambda: broker.positions("job").get(("input", 0)) == offset, "the marker")
 
 
 def test_input_is_read_again_if_its_output_may_be_lost():
-    broker = BackedUpBroker("pipeline").start()
+    broker = BackedUpBroker("pipeline", KEEP_ROUNDS).start()
     for topic in "input", "purged", "new", "output":
         create(broker.client(), topic)
         broker.fill(topic, 9)
@@ -114,41 +105,36 @@ def test_input_is_read_again_if_its_output_may_be_lost():
     process(broker, 9, "new")
     assert broker.groups().commit("plain", {("input", 0): 9}) == broker.client().delete_records("purged", 5)[0] == 0
     broker.stop()
-    broker.turn_back("topics/output")
+    broker.turn_back("output")
     assert len(broker.come_back().of("position")) == 3
     assert broker.positions("job") == {("input", 0): 3, ("purged", 0): 5, ("new", 0): 0} and broker.positions("plain") == {("input", 0): 9}
     broker.kill()
 
 
-def test_the_metadata_is_older_than_the_topics():
-    broker = BackedUpBroker("topics").start()
-    for topic in "grown", "deleted":
-        create(broker.client(), topic)
-        broker.fill(topic, 1)
-    broker.groups()
+def test_the_metadata_is_older_than_a_topic():
+    broker = BackedUpBroker("topics", KEEP_ROUNDS).start()
+    create(broker.client(), "deleted", SMALL_SEGMENTS)
+    broker.fill("deleted", 5)
+    broker.wait_for_offset("deleted", EARLIEST_PENDING, 4)
+    assert broker.groups().delete_topic("deleted") == 0
     broker.remember_bucket()
-    client = broker.client()
-    create(client, "young")
-    ask(client, "CreatePartitions", 1, {"timeoutMs": 30000, "topics": [{"name": "grown", "count": 3, "assignments": None}]})
-    assert client.delete_topic("deleted") == 0
-    wait_for(lambda: broker.in_bucket("deleted/*"), "the mark")
-    broker.fill("young", 2)
-    broker.fill("grown", 2, partition=2)
+    create(broker.client(), "young", SMALL_SEGMENTS)
+    broker.fill("young", 5)
+    broker.wait_for_offset("young", EARLIEST_PENDING, 4)
     assert broker.groups().commit("billing", {("young", 0): 2}) == 0
     broker.stop()
-    broker.turn_back("metadata")
-    outcome = broker.come_back()
+    broker.edit_last_round("metadata")
+    broker.come_back("--rehearse")
+    assert broker.positions("billing") == {}
+    outcome = broker.come_back("--rehearse", "--head", broker.remembered_round)
     assert {line["topic"]: line["reason"] for line in outcome.of("omitted")} == {"young": "unknown", "deleted": "deleted"}
-    assert len(broker.batches("grown", 2)) == 2 and broker.positions("billing") == {}
-    assert broker.client().create_topic("deleted")[0] == 0
-    broker.stop()
-    broker.come_back("--unknown-topics")
-    assert len(broker.batches("young")) == 2
+    broker.come_back("--unknown-topics", "--head", broker.remembered_round)
+    assert len(broker.batches("young")) == 4
     broker.kill()
 
 
 def test_a_share_group_without_its_state_and_a_waiting_record_go_on():
-    broker = BackedUpBroker("stateless", faults=True).start()
+    broker = BackedUpBroker("stateless", KEEP_ROUNDS, faults=True).start()
     create(broker.client(), "jobs")
     create(broker.client(), "later", {"penstock.deliver.to": "jobs"})
     broker.cli("configs", "set", "-G", "workers", "share.auto.offset.reset=earliest")
@@ -163,7 +149,7 @@ def test_a_share_group_without_its_state_and_a_waiting_record_go_on():
 
     wait_for(first_job, "a job")
     broker.stop()
-    broker.turn_back("topics/__share_group_state")
+    broker.turn_back("__share_group_state")
     broker.shift_clock(3600000)
     broker.come_back()
     assert offsets(wait_for(first_job, "the job again"))[0] == 0
@@ -172,7 +158,7 @@ def test_a_share_group_without_its_state_and_a_waiting_record_go_on():
 
 
 def test_a_delivery_that_the_target_lacks_is_repeated_once():
-    broker = BackedUpBroker("delivered", http=True).start()
+    broker = BackedUpBroker("delivered", KEEP_ROUNDS, http=True).start()
     create(broker.client(), "jobs", SMALL_SEGMENTS)
     create(broker.client(), "later", {"penstock.deliver.to": "jobs"})
     broker.remember_bucket()
@@ -181,10 +167,9 @@ def test_a_delivery_that_the_target_lacks_is_repeated_once():
         send(broker.client(), "later", [(named if value == b"id" else at)(value, now_ms())])
         read_until(broker.client(), "jobs", value)
     waiting = send(broker.client(), "later", [named(b"id", now_ms() + 3600000)])
+    broker.wait_for_offset("jobs", EARLIEST_PENDING, 4)
     broker.stop()
-    broker.turn_back()
-    for path in broker.objects("jobs")[1:]:
-        os.unlink(path)
+    broker.edit_last_round("object", "jobs")
     for marker in b"first", b"second":
         broker.come_back()
         broker.batches("jobs")  # downloads them
@@ -212,55 +197,45 @@ def test_offsets_do_not_expire_before_the_cleanup_resumes():
 
 
 def test_records_in_the_bucket_are_not_scheduled():
-    broker, link = BackedUpBroker("scheduled").start(), {"penstock.deliver.to": "jobs"}
+    broker, link = BackedUpBroker("scheduled", KEEP_ROUNDS).start(), {"penstock.deliver.to": "jobs"}
     create(broker.client(), "jobs")
-    create(broker.client(), "plain", {}, 2)
-    broker.fill("plain", 1, partition=1)
-    create(broker.client(), "later", link)
+    create(broker.client(), "plain", SMALL_SEGMENTS, 2)
+    broker.fill("plain", 5, partition=1)
+    broker.wait_for_offset("plain", EARLIEST_PENDING, 4, partition=1)
+    create(broker.client(), "later", {**SMALL_SEGMENTS, **link})
     broker.remember_bucket()
     assert alter(broker.client(), TOPIC, "later", dict.fromkeys(link))[0] == 0
     broker.stop()
-    broker.start().fill("later", 1)
+    broker.start().fill("later", 5)
+    broker.wait_for_offset("later", EARLIEST_PENDING, 4)
     broker.stop()
-    broker.turn_back("metadata")
+    broker.edit_last_round("metadata")
     broker.come_back()
     error, text = alter(broker.client(), TOPIC, "plain", link)
     assert error != 0 and "only in the object store" in text
     assert "only in the object store" in broker.logged_lines(" relay.blocked ")[0]
     send(broker.client(), "later", [at(b"new", now_ms())])
-    assert broker.client().delete_records("later", 1)[0] == 0
+    assert broker.client().delete_records("later", 5)[0] == 0
     read_until(broker.client(), "jobs", b"new")
     broker.kill()
 
 
 def test_a_first_backup_has_not_finished():
-    store = S3Mock()
-    broker = BackedUpBroker("unfinished", [*store.settings(), "penstock.tier.backup.interval.ms=100", "penstock.tier.backup=false"])
-    broker.environment, broker.url = store.environment(), store.url
-    broker.start()
+    broker = BackedUpBroker("unfinished", KEEP_ROUNDS).start()
     for topic in "input", "purged", "output":
         create(broker.client(), topic)
         broker.fill(topic, 9)
     process(broker, 9)
     assert broker.groups().commit("reader", {("output", 0): 9}) == 0
     broker.stop()
-    broker.settings.pop()
-    store.fail(SILENCE, "PUT", "/output")
-    broker.start()
-    wait_for(lambda: store.count("PUT", "/report-"), "a report")
-    wait_for(lambda: all(line["completeUpTo"] for line in broker.look("show").of("partition") if line["topic"] != "output"), "the other topics")
-    broker.kill()
+    broker.edit_last_round("nothing", "output")
     assert [line["topic"] for line in broker.look("verify", "-q", code=1).of("partition")] == ["output"]
-    store.choose_fault = None
     assert broker.come_back().partition("output")["isUnfinished"]
     assert broker.positions("job") == {("input", 0): 0, ("purged", 0): 0} and broker.positions("reader") == {("output", 0): 0}
     broker.kill()
 
 
-run(test_a_delivery_that_the_target_lacks_is_repeated_once, test_input_is_read_again_if_its_output_may_be_lost,
-    test_readers_that_were_ahead_skip_no_new_record, test_a_second_restore_finds_the_same_old_offsets_and_schemas,
-    test_open_transactions_end_as_they_did, test_the_metadata_is_older_than_the_topics,
-    test_a_share_group_without_its_state_and_a_waiting_record_go_on,
-    test_offsets_do_not_expire_before_the_cleanup_resumes,
-    test_records_in_the_bucket_are_not_scheduled,
-    test_a_first_backup_has_not_finished)
+run(test_readers_that_were_ahead_skip_no_new_record, test_each_restore_of_one_round_gives_new_schema_ids, test_open_transactions_end_as_they_did,
+    test_input_is_read_again_if_its_output_may_be_lost, test_the_metadata_is_older_than_a_topic,
+    test_a_share_group_without_its_state_and_a_waiting_record_go_on, test_a_delivery_that_the_target_lacks_is_repeated_once,
+    test_offsets_do_not_expire_before_the_cleanup_resumes, test_records_in_the_bucket_are_not_scheduled, test_a_first_backup_has_not_finished)

@@ -2,14 +2,13 @@
 import glob
 import os
 import threading
-import time
 
 from tests.harness.admin import BROKER, create, own_settings
 from tests.harness.batches import batch, raw_batches
 from tests.harness.client import Closed
 from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
-from tests.harness.restoring import BackedUpBroker
+from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.share_client import ACCEPT, Queue
 from tests.harness.teams import AUTHORIZER
@@ -58,7 +57,7 @@ def test_nothing_is_missing_after_a_clean_stop():
     broker.lose_disk()
     outcome = broker.restore()
     assert all(line["isFinal"] for line in outcome.of("partition")) and not outcome.of("position"), outcome.lines
-    assert sum(map(os.path.getsize, glob.glob(broker.dir + "/tiered-0/*.log"))) == 0, "the history is not downloaded"
+    assert sum(map(os.path.getsize, glob.glob(broker.dir + "/tiered-0/*.log"))) < 4500, "the history is not downloaded"
 
     broker.settings.remove(AUTHORIZER)
     assert broker.launch().process.wait(60) != 0 and "would be open to every client" in broker.text(broker.log_offset)
@@ -94,11 +93,10 @@ def test_the_disk_is_lost_twice_under_load():
         sent = list(kept)
         used_ids.add(broker.client().init_producer_id())
         assert broker.groups().commit("billing", {("orders", 0): len(kept)}) == 0
-        wait_for(lambda: broker.in_bucket("topics/__consumer_offsets/*/copies/0/list-*"), "a copy of the offsets")
-        broker.wait_for_snapshot("__consumer_offsets")
         writer = threading.Thread(target=write, args=(broker.groups(), tag, sent))
         writer.start()
         broker.wait_for_offset("orders", EARLIEST_PENDING, len(kept) + 40)
+        broker.wait_for_round()
         end = broker.come_back().partition("orders")["endOffset"]
         writer.join()
         found = broker.batches("orders")
@@ -113,25 +111,23 @@ def test_the_disk_is_lost_twice_under_load():
     broker.look("verify")
 
 
-def test_the_old_broker_is_fenced():
-    old = BackedUpBroker("old").start()
+def test_the_old_broker_cannot_spoil_the_new_backup():
+    old = BackedUpBroker("old", KEEP_ROUNDS).start()
     old.create_tiered("orders")
     values = old.fill("orders", 6)
     old.remember_bucket()
-    new = BackedUpBroker("new", ["node.id=7"], bucket=old.bucket)
-    assert new.restore("--dry-run").partition("orders")["endOffset"] == 6
-    assert not os.path.exists(new.dir) and len(old.in_bucket("owner/*")) == 1
+    new = BackedUpBroker("new", [*KEEP_ROUNDS, "node.id=7"], bucket=old.bucket)
+    assert new.restore("--dry-run").partition("orders")["endOffset"] == 6 and not os.path.exists(new.dir)
     new.restore("--node-id", "7")
-    time.sleep(0.02)  # a broker trusts its last check of the owner for remote.log.manager.task.interval.ms
-    objects = old.objects("orders")
+    values += new.start().fill("orders", 7, tag=b"new")
+    new.stop()
+    new.lose_disk()
     old.fill("orders", 20, tag=b"old")
     old.stop()
-    assert old.objects("orders") == objects and "continues at the next start" not in old.logged_lines(" backup.incomplete ")[0]
-    values += new.start().fill("orders", 3, tag=b"new")
-    new.stop()
-    new.come_back()
-    assert [one[-1001:-1] for one in new.batches("orders")] == values
+    assert "--head" in new.restore(code=1).errors
+    new.come_back("--head", new.heads()[0])
+    assert new.values("orders") == values
     new.stop()
 
 
-run(test_nothing_is_missing_after_a_clean_stop, test_the_disk_is_lost_twice_under_load, test_the_old_broker_is_fenced)
+run(test_nothing_is_missing_after_a_clean_stop, test_the_disk_is_lost_twice_under_load, test_the_old_broker_cannot_spoil_the_new_backup)

@@ -1,0 +1,100 @@
+"""A deleted topic comes back into a running broker, unless it was erased."""
+import json
+import os
+
+from tests.harness.admin import TOPIC, create, own_settings
+from tests.harness.penstock import run
+from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
+from tests.harness.tiering import EARLIEST_LOCAL, LATEST, value_at
+from tests.harness.transactions import Producer
+
+broker = BackedUpBroker("running", FREQUENT).start()
+
+
+def delete(topic):
+    broker.wait_for_round()
+    assert broker.client().delete_topic(topic) == 0
+    broker.wait_for_round()
+
+
+def records(topic, partition):
+    lines = broker.cli("consume", topic, "-p", str(partition), "-o", "beginning", "-e", "-J", "-q", "-X", "isolation.level=read_committed")
+    return [(one["ts"], one["key"], one["payload"], one.get("headers")) for one in map(json.loads, lines.splitlines())]
+
+
+def test_records_settings_and_groups_come_back():
+    broker.create_tiered("orders", {"retention.ms": "86400000", "message.timestamp.type": "LogAppendTime", "penstock.share.priority": "3"}, 2)
+    producer = Producer(broker.client(), "shop")
+    for index in range(11):
+        assert producer.send("orders", [value_at(index)])[0] == producer.end(commit=index % 3 != 0) == 0
+    assert producer.send("orders", [b"aborted"])[0] == producer.end(commit=False) == producer.send("orders", [b"open"])[0] == 0
+    broker.cli("produce", "-t", "orders", "-J", "-z", "gzip",
+               stdin='{"partition":1,"key":"k","payload":null,"headers":["a","b","c",null]}\n{"partition":1,"key":null,"payload":""}\n')
+    broker.wait_for_offset("orders", EARLIEST_LOCAL, 12)
+    assert broker.client().delete_records("orders", 3)[0] == broker.groups().commit("billing", {("orders", 0): 10, ("orders", 1): 2}) == 0
+    before, settings = [records("orders", index) for index in (0, 1)], own_settings(broker.client(), TOPIC, "orders")
+    assert "no round has a deleted topic" in broker.undelete("orders", code=1).errors
+    delete("orders")
+    assert broker.undelete("orders", "--dry-run").partition("orders", 1)["endOffset"] == 2 and "orders" not in broker.cli("topics", "list")
+    outcome = broker.undelete("orders")
+    assert [records("orders", index) for index in (0, 1)] == before
+    assert [(line["records"], line["keepsOffsets"]) for line in outcome.of("undeleted")] == [(6, False), (2, True)]
+    assert broker.positions("billing") == {("orders", 0): 2, ("orders", 1): 2} and before[0][2][2] == value_at(5).decode()
+    assert own_settings(broker.client(), TOPIC, "orders") == {**settings, "retention.ms": "-1"}
+    assert [(line["name"], line["value"]) for line in outcome.of("withheld")] == [("retention.ms", "86400000")]
+
+
+def test_a_second_run_continues_the_first():
+    broker.create_tiered("long")
+    wanted = broker.fill("long", 14)
+    broker.wait_for_offset("long", EARLIEST_LOCAL, 12)
+    delete("long")
+    with changed(broker.objects("long")[1], flipped(100)):
+        assert "damaged" in broker.undelete("long", code=1).errors and broker.offset("long", LATEST) == 4
+    for _ in range(2):
+        broker.undelete("long")
+        assert broker.values("long") == wanted
+
+
+def test_a_new_topic_of_that_name_is_left_alone():
+    broker.create_tiered("reused")
+    old = broker.fill("reused", 10)
+    broker.wait_for_offset("reused", EARLIEST_LOCAL, 8)
+    delete("reused")
+    create(broker.client(), "reused")
+    new = broker.fill("reused", 1, tag=b"new")
+    broker.wait_for_round()
+    assert "--as" in broker.undelete("reused", code=1).errors and not own_settings(broker.client(), TOPIC, "reused")
+    os.unlink(broker.objects("reused")[1])
+    assert "--accept-loss" in broker.undelete("reused", "--as", "old", code=1).errors
+    broker.undelete("reused", "--as", "old", "--accept-loss")
+    assert (broker.values("old"), broker.values("reused")) == (old[:4] + old[8:], new)
+
+
+def test_an_erased_topic_is_gone_from_every_round():
+    def is_stored():
+        return any(b"private" in content for content in broker.bucket_files().values())
+
+    create(broker.client(), "public")
+    for count in 1, 6:  # the first has no segment object
+        broker.create_tiered("people")
+        broker.fill("people", count, tag=b"private")
+        broker.fill("public", 1)
+        before = broker.wait_for_round()
+        delete("people")
+    create(broker.client(), "people")
+    broker.fill("people", 1)
+    broker.wait_for_round()
+    assert "no deleted topic" in broker.look("erase", "public", "--execute", code=1).errors
+    assert len(broker.look("erase", "people").lines) == 2 and is_stored()
+    broker.look("erase", "people", "--execute")
+    assert not is_stored() and "erased" in broker.undelete("people", "--as", "again", code=1).errors
+    assert broker.look("verify", "--at", before).partition("public")["endOffset"] == 2
+    assert broker.look("verify").partition("people")["endOffset"] == 1
+
+
+try:
+    run(test_records_settings_and_groups_come_back, test_a_second_run_continues_the_first, test_a_new_topic_of_that_name_is_left_alone,
+        test_an_erased_topic_is_gone_from_every_round)
+finally:
+    broker.stop()
