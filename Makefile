@@ -295,7 +295,7 @@ $(BUILD)/penstockd-faults: $(BUILD)/broker/main.o $(FAULTS_OBJ) $(BROKER_LIB) $(
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
 # Python tests call the object stores through this program.
-$(BUILD)/store-driver: $(call objects,tests/faults/store_driver.c tests/faults/manifest_edits.c) $(BROKER_LIB)
+$(BUILD)/store-driver: $(call objects,tests/faults/store_driver.c tests/faults/manifest_edits.c) $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(BASE_LIBS)
 
