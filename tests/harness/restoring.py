@@ -78,7 +78,7 @@ class BackedUpBroker(TieredBroker):
         return Outcome(self.offline("bucket", verb, "-J", self.url, *flags, code=code))
 
     def undelete(self, topic: str, *flags: str, code: int = 0) -> Outcome:
-        return Outcome(self.offline("undelete", "-J", "-b", "127.0.0.1:%d" % self.port, self.url, topic, *flags, code=code))
+        return Outcome(self.offline("undelete", "-J", "-b", "127.0.0.1:%d" % self.port, "-X", "compression.type=none", self.url, topic, *flags, code=code))
 
     def heads(self) -> list[str]:
         """Returns their ids, the latest one last."""

@@ -61,7 +61,7 @@ def test_an_archived_object_is_noticed():
     store.archived.clear()
 
 
-def test_a_download_continues_where_it_has failed():
+def test_a_download_continues_where_it_has_failed():
     broker = broker_named("resumed")
     store.requests.clear()
     store.fail((403, "AccessDenied"), "GET", OBJECTS[0])  # is among the last ones
@@ -96,6 +96,6 @@ def test_two_restores_share_a_bucket_but_no_directory():
 
 try:
     run(test_a_failed_transfer_is_not_taken_for_damage, test_verify_runs_in_parallel_and_outlasts_a_busy_store, test_an_archived_object_is_noticed,
-        test_a_download_continues_where_it_has, test_two_restores_share_a_bucket_but_no_directory)
+        test_a_download_continues_where_it_has_failed, test_two_restores_share_a_bucket_but_no_directory)
 finally:
     store.stop()
