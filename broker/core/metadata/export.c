@@ -264,6 +264,8 @@ enum pst_status metadata_export_restored(const struct metadata_image *image,
                                            .directories = &directory};
 
     begin_export(&export, image);
+    if (export.status == PST_OK)
+        export.status = local_replace_lost_features(&export.change);
     ret_id->offset = unused_offset(&export, metadata_image_offset(image));
     ret_id->epoch = unused_epoch(&export, restoration->highest_epoch, BUCKET_EPOCH_MARGIN);
     partition.leader_epoch = partition.partition_epoch = ret_id->epoch;

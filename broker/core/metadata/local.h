@@ -33,6 +33,8 @@ extern const struct local_feature {
     const char *name;
     int16_t level;
 } local_features[LOCAL_FEATURE_COUNT];
+/* Sets them if the image has no metadata.version. */
+MUST_CHECK enum pst_status local_replace_lost_features(struct image_change *change);
 
 struct local_loading {
     struct local_scan *scan;

@@ -78,7 +78,7 @@ static enum pst_status replay_scanned(struct replay *replay, const struct local_
     return status == PST_OK && replay->in_transaction ? replay_from(replay, replay->change.base) : status;
 }
 
-static enum pst_status replace_lost_features(struct image_change *change)
+enum pst_status local_replace_lost_features(struct image_change *change)
 {
     enum pst_status status = PST_OK;
 
@@ -132,7 +132,7 @@ enum pst_status local_load(struct local_metadata *local, struct local_loading *l
         if (status == PST_OK)
             status = salvage_finish(&replay.change, node_id);
         if (status == PST_OK)
-            status = replace_lost_features(&replay.change);
+            status = local_replace_lost_features(&replay.change);
         if (status == PST_OK)
             status = skip_lost_producer_ids(&replay.change, loading->now_ms);
     }

@@ -212,8 +212,12 @@ static bool erase_deleted_topics(const struct bucket_command *command, const cha
     for (size_t i = 0; i < ids->count; i++) {
         const struct bucket_topic *topic = bucket_find_topic(bucket, &ids->at[i]);
 
-        if (topic != NULL && !topic->is_deleted)
+        if (topic != NULL && !topic->is_deleted && topic->is_in_metadata)
             continue;
+        if (topic != NULL && !topic->is_deleted) {
+            cli_error(bucket->cli, "the bucket does not show yet whether %s is deleted; run the command again after the next round", name);
+            return false;
+        }
         if (command->executes &&
             bucket_erase_topic(&bucket->index, str_of(name), &ids->at[i], &error) != PST_OK)
             return bucket_fail(bucket, &error);

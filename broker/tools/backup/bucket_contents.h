@@ -95,7 +95,7 @@ void bucket_close(struct bucket_contents *bucket); /* accepts a zeroed one */
 
 struct bucket_topic *bucket_find_topic(const struct bucket_contents *bucket,
                                        const struct uuid *id); /* or NULL */
-/* Returns the topic of this name that is not deleted, or NULL after printing an error. */
+/* Returns the topic of this name that is not deleted, or NULL after printing an error. It may be unknown to the metadata. */
 const struct bucket_topic *bucket_require_topic(const struct bucket_contents *bucket, const char *name);
 /* Whether all logs and the metadata are from one moment. */
 bool bucket_is_one_moment(const struct bucket_contents *bucket);

@@ -115,6 +115,19 @@ static enum pst_status take_manifest_entry(struct partition_history *history,
     return manifest_log_set_copy(&history->log, &entry->copy) ? status : PST_NOMEM;
 }
 
+/* A partition without an entry is new, unless no broker with a replica has a manifest. */
+static bool has_replica_with_round(const struct partition_history *history)
+{
+    const struct bucket_contents *bucket = history->bucket;
+    const struct metadata_partition *partition = metadata_topic_find_by_id(bucket->metadata.image, &history->topic->id)->partitions[history->index];
+
+    for (size_t i = 0; i < bucket->round_count; i++)
+        for (int64_t k = 0; k < partition->replica_count; k++)
+            if (partition->replicas[k] == bucket->rounds[i].header.node_id)
+                return true;
+    return false;
+}
+
 static enum pst_status describe_by_manifests(struct partition_history *history)
 {
     const struct bucket_manifest *best_round = NULL;
@@ -129,7 +142,10 @@ static enum pst_status describe_by_manifests(struct partition_history *history)
             best_round = round;
         }
     }
-    return best == NULL ? PST_OK : take_manifest_entry(history, best_round, best);
+    if (best != NULL)
+        return take_manifest_entry(history, best_round, best);
+    history->is_unfinished = history->bucket->metadata.has_backup && !has_replica_with_round(history);
+    return PST_OK;
 }
 
 /* During an upgrade, a leader of the earlier release may have written after the last copy in any manifest. */

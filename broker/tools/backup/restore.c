@@ -116,9 +116,14 @@ static bool require_requested_topics(const struct restore *restore)
 {
     struct str rest = buf_view(&restore->topics), name;
 
-    while (!restore->files.has_all_topics && str_next_item(&rest, &name))
+    while (!restore->files.has_all_topics && str_next_item(&rest, &name)) {
         if (bucket_require_topic(&restore->bucket, tier_key_of("%.*s", STR_FORMAT(name)).text) == NULL)
             return false;
+        if (metadata_topic_find(restore->bucket.metadata.image, name) == NULL && !restore->takes_unknown_topics) {
+            cli_error(&restore->cli, "the metadata of this round lacks the topic %.*s; choose another round with --at, or add --unknown-topics", STR_FORMAT(name));
+            return false;
+        }
+    }
     return true;
 }
 
