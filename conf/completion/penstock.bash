@@ -45,7 +45,7 @@ _penstock()
     case "$command ${COMP_WORDS[2]}" in
         "produce "*) [ "$COMP_CWORD" -gt 2 ] || [[ $word == */* ]] || names=topics ;;
         "topics create" | "configs "* | "cluster "* | "perf "* | "dump "* | "recover "* | "certs "* | "restore "* | "bucket "* | \
-            "acls "* | "quotas "* | "profiles "* | "transactions "* | "users add") ;;
+            "acls "* | "quotas "* | "profiles "* | "transactions "* | "undelete "* | "users add") ;;
         "groups "*) names=groups ;;
         "users "*) names=users ;;
         "schemas import" | "schemas next-id") ;;

@@ -152,7 +152,7 @@ def every_disk_is_lost_under_load() -> None:
     writer.end()
     for folder in bed.cluster.folder, *(folder for daemon in bed.daemons.values() for folder in daemon.dir.split(",")):
         shutil.rmtree(folder)
-    assert not viewer.in_bucket("topics/*/*/copies/*/keep-*")
+    assert [line["state"] for line in viewer.look("show").of("head")] == ["current"] * 3
     restore_and_compare("lost", due_ms)
 
 
@@ -160,7 +160,7 @@ if __name__ == "__main__":
     os.makedirs(BUCKET)
     bed = Testbed(0 if "--combined" in sys.argv else 1, 120)
     bed.settings = ["penstock.tier.url=file://" + BUCKET, "penstock.tier.backup=true", "remote.log.manager.task.interval.ms=200",
-                    "log.retention.check.interval.ms=200", "penstock.tier.delete.delay.ms=0"]
+                    "log.retention.check.interval.ms=200"]
     try:
         for controller in bed.cluster.controllers:
             controller.configure(["remote.log.storage.system.enable=true"])

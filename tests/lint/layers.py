@@ -115,7 +115,7 @@ LAYERS = {
     "broker/tools": "what the tools share: data directories and their logs",
     "broker/tools/recover": "examines and repairs the data of a stopped broker",
     "broker/tools/dump": "`penstock dump`",
-    "broker/tools/backup": "`penstock bucket` and `penstock restore`",
+    "broker/tools/backup": "`penstock bucket`, `restore` and `undelete`",
     "broker/tools/cluster": "prepares a stopped node's directories to found a cluster or a quorum",
     "broker/tools/users": "changes SCRAM credentials in a data directory",
     "broker": "starts and stops the daemon",

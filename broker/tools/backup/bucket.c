@@ -53,7 +53,7 @@ static const struct cli_flag bucket_flags[] = {
      "also list every round that can be restored"},
     {0, "execute", NULL, CLI_SWITCH(struct bucket_command, executes), "forget,erase",
      "make the change, instead of only showing it"},
-    STORE_FLAGS(struct bucket_command, flags, "show,verify"),
+    STORE_FLAGS(struct bucket_command, flags, "show,verify", "show,verify,erase"),
 };
 
 static bool is_examined_topic(const void *arg, const struct bucket_topic *topic)
@@ -215,7 +215,10 @@ static bool erase_deleted_topics(const struct bucket_command *command, const cha
         if (topic != NULL && !topic->is_deleted && topic->is_in_metadata)
             continue;
         if (topic != NULL && !topic->is_deleted) {
-            cli_error(bucket->cli, "the bucket does not show yet whether %s is deleted; run the command again after the next round", name);
+            cli_error(bucket->cli,
+                      "the bucket does not show yet whether %s is deleted; run the command again after the "
+                      "next round",
+                      name);
             return false;
         }
         if (command->executes &&

@@ -2,14 +2,13 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/backup/bucket_reads.h"
+#include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/legacy_backup.h"
 #include "common/array.h"
 #include "common/minmax.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-#define SEARCHED_AT_ONCE 256 /* manifests */
 
 static const struct manifest_header *header_of_round(const struct bucket_contents *bucket, struct run_id id)
 {
@@ -217,8 +216,7 @@ struct topic_search {
     const char *topic;
     struct manifest_name *names;
     size_t count;
-    size_t first;                      /* the index of the manifest that ids[0] is from */
-    struct uuid ids[SEARCHED_AT_ONCE]; /* zero: the manifest has no such topic */
+    struct uuid *ids; /* of the topic in each of them, or zero */
 };
 
 static enum pst_status search_one_round(void *arg, size_t index, struct store_error *error)
@@ -228,7 +226,7 @@ static enum pst_status search_one_round(void *arg, size_t index, struct store_er
     const struct metadata_image *image;
     struct bucket_manifest manifest;
     enum pst_status status =
-        download_round(search->bucket, search->names[search->first + index].id, &manifest, &image, error);
+        download_round(search->bucket, search->names[index].id, &manifest, &image, error);
 
     if (status == PST_OK)
         topic = metadata_topic_find(image, str_of(search->topic));
@@ -240,16 +238,27 @@ static enum pst_status search_one_round(void *arg, size_t index, struct store_er
     return bucket_is_damage(status) ? PST_OK : status; /* a missing one has just expired */
 }
 
-/* Takes the indexes in turn. Returns the topic's id in that manifest, or NULL after printing an error. */
-static const struct uuid *topic_id_in_round(struct topic_search *search, size_t index)
+/* All manifests of a series have the same topics, so this reads only the last one that is in the history. The
+ * caller frees both arrays. */
+static bool search_rounds(struct topic_search *search, const struct run_ids *heads)
 {
-    if (index % SEARCHED_AT_ONCE == 0) {
-        search->first = index;
-        if (!bucket_run_parallel(search->bucket, "rounds", min_size(SEARCHED_AT_ONCE, search->count - index),
-                                 search_one_round, search))
-            return NULL;
+    const struct manifest_index *index = &search->bucket->index;
+    bool *is_seen = calloc(index->series_count + 1, sizeof *is_seen), has_memory;
+    size_t count;
+
+    search->names = bucket_list_rounds(search->bucket, heads, &count);
+    search->ids = calloc(index->series_count + 1, sizeof *search->ids);
+    has_memory = is_seen != NULL && search->names != NULL && search->ids != NULL;
+    for (size_t i = 0; has_memory && i < count; i++) {
+        ptrdiff_t series = manifest_index_series_of(index, search->names[i].id) - index->series;
+
+        if (!is_seen[series])
+            search->names[search->count++] = search->names[i];
+        is_seen[series] = true;
     }
-    return &search->ids[index - search->first];
+    free(is_seen);
+    return has_memory ? bucket_run_parallel(search->bucket, "rounds", search->count, search_one_round, search)
+                      : bucket_lacks_memory(search->bucket);
 }
 
 static bool add_topic_id(struct topic_ids *ids, const struct uuid *id)
@@ -273,15 +282,12 @@ static enum pst_status add_listed_topic_id(void *context, const struct store_ent
 bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *name, struct topic_ids *ret)
 {
     struct topic_search search = {.bucket = bucket, .topic = name};
-    bool is_read;
+    bool is_read = search_rounds(&search, NULL);
 
-    search.names = bucket_list_rounds(bucket, NULL, &search.count);
-    is_read = search.names != NULL || bucket_lacks_memory(bucket);
-    for (size_t i = 0; i < search.count && is_read; i++) {
-        const struct uuid *id = topic_id_in_round(&search, i);
-
-        is_read = id != NULL && (uuid_is_zero(id) || add_topic_id(ret, id) || bucket_lacks_memory(bucket));
-    }
+    for (size_t i = 0; i < search.count && is_read; i++)
+        is_read =
+            uuid_is_zero(&search.ids[i]) || add_topic_id(ret, &search.ids[i]) || bucket_lacks_memory(bucket);
+    free(search.ids);
     free(search.names);
     return is_read && bucket_list(bucket, tier_key_of("topics/%s/", name).text, add_listed_topic_id, ret);
 }
@@ -304,27 +310,28 @@ static bool is_further_broker(const struct bucket_contents *bucket, const struct
 static bool find_rounds_before_deletion(const struct bucket_contents *bucket, struct run_ids *rounds)
 {
     struct topic_search search = {.bucket = bucket, .topic = bucket->flags->deleted_topic};
-    struct uuid deleted = {0};
-    size_t broker_count = 1;
-    bool is_read;
+    bool is_read = search_rounds(&search, &bucket->heads);
+    struct topic_ids deleted = {0};
+    char when[ROUND_TIME_BYTES];
 
-    search.names = bucket_list_rounds(bucket, &bucket->heads, &search.count);
-    is_read = search.names != NULL || bucket_lacks_memory(bucket);
-    for (size_t i = 0; i < search.count && is_read && rounds->count < broker_count; i++) {
-        const struct manifest_header *header = header_of_round(bucket, search.names[i].id);
-        const struct uuid *id = topic_id_in_round(&search, i);
+    for (size_t i = 0; i < search.count && is_read; i++) {
+        const struct manifest_name *name = &search.names[i];
+        const struct uuid *id = &search.ids[i];
+        size_t known_count = deleted.count;
 
-        is_read = id != NULL;
-        if (!is_read || uuid_is_zero(id) || uuid_equal(id, &bucket->flags->existing_id))
+        if (uuid_is_zero(id) || uuid_equal(id, &bucket->flags->existing_id))
             continue;
-        if (rounds->count == 0) {
-            deleted = *id;
-            broker_count =
-                header->is_standalone ? 1 : max_size(bucket->heads.count, header->registered.count + 1);
-        }
-        if (uuid_equal(id, &deleted) && is_further_broker(bucket, rounds, header))
-            is_read = run_ids_add(rounds, search.names[i].id) || bucket_lacks_memory(bucket);
+        if (!add_topic_id(&deleted, id))
+            is_read = bucket_lacks_memory(bucket);
+        else if (uuid_equal(id, &deleted.at[0]) &&
+                 is_further_broker(bucket, rounds, header_of_round(bucket, name->id)))
+            is_read = run_ids_add(rounds, name->id) || bucket_lacks_memory(bucket);
+        else if (deleted.count > known_count)
+            cli_error(bucket->cli, "an earlier topic %s was deleted too; --at %s chooses that one",
+                      search.topic, bucket_report_time(name->time_ms, when));
     }
+    free(deleted.at);
+    free(search.ids);
     free(search.names);
     return is_read;
 }

@@ -83,7 +83,7 @@ static const struct cli_flag restore_flags[] = {
      "also restore the topics that the backup's metadata lacks, with default settings"},
     {0, "timeline", "N", CLI_NUMBER(struct restore, flags.timeline, 0, INT32_MAX), NULL,
      "choose the metadata from before or after a start from an empty or old disk"},
-    STORE_FLAGS(struct restore, flags, NULL),
+    STORE_FLAGS(struct restore, flags, NULL, NULL),
 };
 
 /* ---- choosing the topics ---- */
@@ -119,8 +119,12 @@ static bool require_requested_topics(const struct restore *restore)
     while (!restore->files.has_all_topics && str_next_item(&rest, &name)) {
         if (bucket_require_topic(&restore->bucket, tier_key_of("%.*s", STR_FORMAT(name)).text) == NULL)
             return false;
-        if (metadata_topic_find(restore->bucket.metadata.image, name) == NULL && !restore->takes_unknown_topics) {
-            cli_error(&restore->cli, "the metadata of this round lacks the topic %.*s; choose another round with --at, or add --unknown-topics", STR_FORMAT(name));
+        if (metadata_topic_find(restore->bucket.metadata.image, name) == NULL &&
+            !restore->takes_unknown_topics) {
+            cli_error(&restore->cli,
+                      "the metadata of this round lacks the topic %.*s; choose another round with --at, or "
+                      "add --unknown-topics",
+                      STR_FORMAT(name));
             return false;
         }
     }

@@ -30,11 +30,11 @@ struct store_flags {
 #define STORE_FLAGS_INIT \
     {.settings = {.is_read_only = true, .patience_ms = 300000}, .request_count = 16, .timeline = BACKUP_LAST_TIMELINE}
 
-/* Rows of a table of flags. `field` is a struct store_flags in `owner`. Only `verbs` take --at. */
-#define STORE_FLAGS(owner, field, verbs) \
-    {0, "at", "TIME", CLI_TEXT(owner, field.at), verbs, \
+/* Rows of a table of flags. `field` is a struct store_flags in `owner`. */
+#define STORE_FLAGS(owner, field, at_verbs, head_verbs) \
+    {0, "at", "TIME", CLI_TEXT(owner, field.at), at_verbs, \
      "use the last round up to this time, such as 2024-05-01T13:00 (UTC) or -2h"}, \
-    {0, "head", "ID[,ID]", CLI_TEXT(owner, field.heads), NULL, \
+    {0, "head", "ID[,ID]", CLI_TEXT(owner, field.heads), head_verbs, \
      "choose one of several histories, by an id that penstock bucket show prints"}, \
     {0, "cluster", "ID", CLI_TEXT(owner, field.cluster_id), NULL, "choose one of several clusters in the bucket"}, \
     {0, "endpoint", "URL", CLI_TEXT(owner, field.settings.endpoint), NULL, \

@@ -44,7 +44,7 @@ static const struct cli_flag undelete_flags[] = {
     {0, "as", "TOPIC", CLI_TEXT(struct undelete, import.name), NULL, "give the topic another name"},
     {0, "accept-loss", NULL, CLI_SWITCH(struct undelete, accepts_loss), NULL,
      "leave out the records of missing and damaged objects"},
-    STORE_FLAGS(struct undelete, flags, NULL),
+    STORE_FLAGS(struct undelete, flags, NULL, NULL),
 };
 
 struct existing_topic {

@@ -85,6 +85,8 @@ def test_an_erased_topic_is_gone_from_every_round():
     create(broker.client(), "people")
     broker.fill("people", 1)
     broker.wait_for_round()
+    earlier = broker.undelete("people", "--as", "again", "--dry-run").errors.split("--at ")[1].split()[0]
+    assert broker.undelete("people", "--as", "again", "--dry-run", "--at", earlier).partition("people")["endOffset"] == 1
     assert "no deleted topic" in broker.look("erase", "public", "--execute", code=1).errors
     assert len(broker.look("erase", "people").lines) == 2 and is_stored()
     broker.look("erase", "people", "--execute")
