@@ -4,6 +4,7 @@ Nothing here hides an error: tests/run runs the tests, and they fail by raising 
 import base64, http.client, json, mmap, os, signal, socket, subprocess, sys, tempfile, time
 from pathlib import Path
 
+from tests.harness.assertions import explain_assertions
 from tests.harness.client import Client
 
 BUILD = os.environ.get("PENSTOCK_BUILD", "build/release")
@@ -237,6 +238,7 @@ class Broker:
 
 def run(*tests):
     """If $PENSTOCK_CASE is set, only the test function of that name runs."""
+    explain_assertions(sys.modules["__main__"])
     for test in tests:
         if os.environ.get("PENSTOCK_CASE", test.__name__) != test.__name__:
             continue
