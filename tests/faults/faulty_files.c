@@ -54,6 +54,14 @@ static int error_of_name(const char *name)
     return EIO;
 }
 
+static bool is_current_order(const char *line)
+{
+    for (int i = 0; order[i] == line[i]; i++)
+        if (line[i] == '\0')
+            return true;
+    return false;
+}
+
 /* Returns 0 if the call should proceed. Otherwise sets and returns errno. */
 static int fault(const char *operation, const char *path)
 {
@@ -77,7 +85,7 @@ static int fault(const char *operation, const char *path)
         atomic_fetch_add(&passed, 1) < pass)
         return 0;
     if (strcmp(error, "HOLD") == 0) {
-        while (order[0] != '\0')
+        while (is_current_order(line))
             usleep(1000);
         return 0;
     }

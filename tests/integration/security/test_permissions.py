@@ -26,6 +26,15 @@ def every_api_is_in_the_table():
     assert not missing, "add a row to permissions.py for " + ", ".join(sorted(missing))
 
 
+def the_controller_checks_the_apis_that_only_a_cluster_serves():
+    """A single node does not list these rows of the dispatch table, so the other cases miss them."""
+    with open(os.path.join(ROOT, "broker/core/api/dispatch.c")) as source:
+        rows = [re.split(r",\s*", row) for row in re.findall(r"\{(API_\w+, \d.*?)\}", source.read(), re.S)]
+    without_handler = {row[0]: row[4:7] for row in rows if row[7] == "NULL"}
+    assert without_handler == dict.fromkeys(["API_ADD_RAFT_VOTER", "API_REMOVE_RAFT_VOTER"], ["API_FORWARDED", "ACL_ALTER", "ACL_CLUSTER"])
+    assert len(rows) == len(broker.client().api_versions()) + len(without_handler)
+
+
 def responses_match_apache_kafka():
     lines = ["%s%s: Kafka %.200s, Penstock %.200s" % (title, *place) for title, response in ours.items()
              for place in differences(kafka.get(title, "was not asked"), response) if not re.match(KNOWN_DIFFERENCES, title)]
@@ -51,7 +60,7 @@ with gzip.open(RECORD) as f:
     kafka = json.load(f)
 broker = Broker(settings=permissions.SETTINGS).start()
 ours = permissions.responses([broker.port])
-run(every_api_is_in_the_table)
+run(every_api_is_in_the_table, the_controller_checks_the_apis_that_only_a_cluster_serves)
 run(responses_match_apache_kafka)
 run(the_table_names_exactly_the_required_permissions)
 broker.stop()
