@@ -1,8 +1,8 @@
-"""Plants small bugs in a copy of the broker, one at a time, and reports those that no test catches.
+"""Plants small bugs in a copy of the broker and the library, one at a time, and reports those that no test catches.
 
   make mutants                                                   10 random mutants of each area
   make mutants MUTANTS="--seed 2 --count 50 relay share"         another, larger sample of two areas
-  make mutants MUTANTS="--count 999 broker/core/partition/isr.c"      every mutant of a file
+  make mutants MUTANTS="--count 999 broker/core/partition/isr.c" every mutant of a file
   make mutants MUTANTS="--match time_to_save relay"              mutants of one function
   make mutants MUTANTS="--listed sim:"                           the listed bugs that the simulations must catch"""
 import argparse
@@ -23,6 +23,7 @@ def parse_options():
     parser.add_argument("--match", default="", help="only the mutants whose description contains this")
     parser.add_argument("--budget", type=float, default=10, help="CPU seconds of tests after which a mutant has survived (default: 10)")
     parser.add_argument("--tests", action="append", help="a pattern below tests/ that replaces the usual tests; may be repeated")
+    parser.add_argument("--likeliest", type=int, metavar="N", help="measure only the N likeliest tests for each mutant (default: all of its area)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="tests that run at once")
     parser.add_argument("--folder", type=Path, default=ROOT / "build/mutants", help="holds the copies of the tree and the results")
     parser.add_argument("--listed", action="store_true", help="plant the bugs of bugs.py, and fail unless each is caught")

@@ -167,6 +167,9 @@ NODE_BUGS = {
     "an ordered acquisition does not wait for its write": Bug(
         "tests/unit/sim/node/test_queue.c", "broker/core/share/share_request.c",
         "is_clustered || part->share->group->records.is_ordered", "is_clustered"),
+    "a user worker's batch is acknowledged before its sync": Bug(
+        "tests/integration/storage/test_produce_syncs.py", "broker/core/api/data/produce.c",
+        "&& pending_ack_must_wait(&wanted)", "&& append->budget != NULL && pending_ack_must_wait(&wanted)"),
 }
 
 BUGS = {

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from tests.mutants.tree import command_of
 
 CPU_SECONDS_MAX = 8  # a case that needs more in one process is left out
-SECONDS_MAX = 240
+SECONDS_MAX = 120
 SIMULATION = {"PENSTOCK_SEED": "1", "PENSTOCK_CRASHES": "300"}
 
 
@@ -33,7 +33,7 @@ class Case(NamedTuple):
     def run(self, tree, **variables):
         variables.update({"PENSTOCK_CASE": self.name} if self.name else {})
         variables.update(SIMULATION if "/sim/" in self.test else {})
-        return tree.run(command_of(self.test), variables, min(20 + 5 * self.seconds, SECONDS_MAX),
+        return tree.run(command_of(self.test), variables, min(25 + 5 * self.seconds, SECONDS_MAX),
                         min(2 + 3 * self.cpu_seconds, self.cpu_seconds + CPU_SECONDS_MAX) if self.reached else CPU_SECONDS_MAX, self.in_memory)
 
 
@@ -67,10 +67,17 @@ def measure(tree, case, mutant_count):
     return None
 
 
+def version_of(tree, test):
+    return digest((tree.folder / test).read_bytes())
+
+
+def file_of_cases(tree, test, store):
+    return store / ("%s-%s.json" % (os.path.basename(test), version_of(tree, test)))
+
+
 def cases_of(tree, test, mutant_count, store):
     """The result is kept in the folder `store` until the test's source changes."""
-    version = digest((tree.folder / test).read_bytes())
-    saved = store / ("%s-%s.json" % (os.path.basename(test), version))
+    version, saved = version_of(tree, test), file_of_cases(tree, test, store)
     if not saved.exists():
         cases = [measure(tree, Case(test, name, version), mutant_count) for name in case_names(tree, test)]
         if not cases or None in cases and test.endswith(".py"):  # a case may need what earlier ones left in the broker

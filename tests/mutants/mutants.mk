@@ -1,5 +1,6 @@
 # Read after the Makefile, in the copy of the tree. MUTATED lists the source files that contain mutants.
-$(call objects,$(MUTATED)): private ALL_CFLAGS += -w -O1 -include tests/mutants/switch.h
-$(BROKER_LIB) $(BUILD)/store-driver: $(BUILD)/tests/mutants/switch.o
+INCLUDERS := $(shell grep -l 'include ".*\.c"' $(UNIT_SRC) $(FUZZ_SRC))
+$(call objects,$(MUTATED) $(INCLUDERS)): private ALL_CFLAGS += -w -include tests/mutants/switch.h
+$(BASE_LIB) $(CLIENT_LIB): $(BUILD)/tests/mutants/switch.o
 $(UNIT_BIN): $(BUILD)/tests/mutants/one_case.o
 $(UNIT_BIN): private ALL_LDFLAGS += $(BUILD)/tests/mutants/one_case.o -Wl,--wrap=_cmocka_run_group_tests

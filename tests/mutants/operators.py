@@ -20,7 +20,7 @@ KEYWORDS = set("if else for while do switch case default return break continue g
 # Nothing in the arguments of these is mutated.
 UNTOUCHED = re.compile(r"LOG_[A-Z]+|BUG_ON|_Static_assert|static_assert|sizeof|v?snprintf")
 # Calls that are never removed. Leaks and races are for the sanitizers to find.
-KEPT_CALLS = re.compile(r"(\w+_)?(free|unref|destroy)|free_\w+|pthread_(mutex|rwlock)_\w+|close|closedir|va_\w+|[A-Z_]+")
+KEPT_CALLS = re.compile(r"(\w+_)?(free|unref|destroy)|free_\w+|pthread_(mutex|rwlock)_\w+|close|closedir|va_\w+|timer(add|sub)|[A-Z_]+")
 
 
 class Mutant(NamedTuple):

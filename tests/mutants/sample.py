@@ -1,33 +1,50 @@
 """Draws a sample of mutants, and runs against each the cases that reach it."""
 import compileall
 import json
+import os
 import random
+import re
 import sys
+import threading
 from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.mutants.areas import AREAS, TESTS, find_tests, mutants_of
-from tests.mutants.cases import cases_of, digest
+from tests.mutants.areas import AREAS, find_tests, mutants_of, sources_of, tests_of
+from tests.mutants.cases import cases_of, digest, file_of_cases
+from tests.mutants.likeness import likeliest_first
 from tests.mutants.operators import with_mutants
 from tests.mutants.tree import PROGRAMS, ROOT, Tree, files_below, program_of
 
 VERDICTS = CAUGHT, SURVIVED, NOT_REACHED = "caught", "survived", "not reached"
-WAITING_WEIGHT = 0.01  # a second of waiting costs as much as this many seconds of CPU time
+CASES_PER_TURN = 3
+WAITING_WEIGHT = 0.1  # a second of waiting costs as much as this many seconds of CPU time
 
 
 def cost_of(case):
     return 0.01 + case.cpu_seconds + WAITING_WEIGHT * case.seconds
 
 
-def is_caught(run):
-    """run(is_mutated) returns whether a case passes. A failure counts only if the mutant is shown to be its cause."""
-    return not run(True) and run(False) and not run(True)
+def failure_of(outcome):
+    """Returns where a run failed, or an empty text if it passed."""
+    if outcome.timed_out:
+        return "no end"
+    places = re.findall(r'(test_\w+\.(?:py|c))(?:", line |:)(\d+)', outcome.output)
+    return "" if outcome.status == 0 else "%s:%s" % places[-1] if places else "status %d" % outcome.status
+
+
+def confirmed_failure(run):
+    """run(is_mutated) returns a failure or an empty text. A failure counts only if it goes and comes back with the mutant, which a
+    failure from load is unlikely to do. If it comes back in another place, it has to go and come back twice more."""
+    first = run(True)
+    second = first and not run(False) and run(True)
+    is_confirmed = second and (second == first or all(not run(False) and run(True) for _ in range(2)))
+    return first if is_confirmed else ""
 
 
 class Experiment:
     """One build with all mutants. Its results are kept until the product's code changes."""
 
-    def __init__(self, folder, mutants, tests, pool):
+    def __init__(self, folder, mutants, tests):
         self.tree = Tree(folder / "sample")
         self.numbers = {mutant: number for number, mutant in enumerate(sorted(set(mutants)))}
         self.neighbors = defaultdict(set)  # the mutants of each file and of each function
@@ -38,8 +55,10 @@ class Experiment:
         code = sorted(name for name in files_below(ROOT) if name.endswith((".c", ".h", ".def", ".msg")) and not name.startswith("tests/"))
         self.store = folder / "results" / digest(b"".join((self.tree.folder / name).read_bytes() for name in code))
         self.store.mkdir(parents=True, exist_ok=True)
-        measured = pool.map(lambda test: cases_of(self.tree, test, len(self.numbers), self.store), tests)
-        self.cases = [case for cases in measured for case in cases]
+        self.locks, self.cases = {test: threading.Lock() for test in tests}, {}
+        for test in tests:
+            if file_of_cases(self.tree, test, self.store).exists():
+                self.measured_cases(test)
 
     def build(self, tests):
         by_path = defaultdict(list)
@@ -50,32 +69,42 @@ class Experiment:
                        *(program_of(test) for test in tests if test.endswith(".c")))
         compileall.compile_dir(self.tree.folder / "tests", quiet=2)  # the tests' user may be unable to write there
 
-    def cases_for(self, mutant):
-        """The file's own unit test comes first, and then the cheap cases that reach most of the mutant's function and file. The tests take turns."""
+    def measured_cases(self, test):
+        with self.locks[test]:
+            if test not in self.cases:
+                self.cases[test] = cases_of(self.tree, test, len(self.numbers), self.store)
+        return self.cases[test]
+
+    def cases_for(self, mutant, tests):
+        """Yields the cases that reach the mutant, and measures a test only when its turn comes. Each test first offers its best cases:
+        the cheap ones that reach most of the mutant's function and file. All other measured cases follow, also those of other areas."""
         def rank(case):
             in_file, in_function = (len(case.reached & self.neighbors[key]) for key in (mutant.path, (mutant.path, mutant.function)))
             return cost_of(case) / (in_file * in_function) ** 3
 
-        ranked, turns, number = [], Counter(), self.numbers[mutant]
-        for case in sorted((case for case in self.cases if number in case.reached), key=rank):
-            turns[case.test] += 1
-            is_own = case.test.endswith("/test_" + mutant.path.rpartition("/")[2])
-            ranked.append((not is_own, rank(case) * turns[case.test], case))
-        return [case for *_, case in sorted(ranked)]
+        def ranked(cases):
+            return sorted((case for case in cases if self.numbers[mutant] in case.reached), key=rank)
 
-    def judge(self, mutant, budget):
+        for test in tests:
+            yield from ranked(self.measured_cases(test))[:CASES_PER_TURN]
+        yield from ranked(case for cases in list(self.cases.values()) for case in cases)
+
+    def judge(self, mutant, tests, budget):
         """Returns the verdict and its explanation."""
-        number, cases = self.numbers[mutant], self.cases_for(mutant)
+        number, tried = self.numbers[mutant], set()
         saved = self.store / ("%d.json" % number)
         results = json.loads(saved.read_text()) if saved.exists() else {}
-        for case in sorted(cases, key=lambda case: not results.get(case.key)):
-            if case.key not in results and budget > 0:
-                results[case.key] = is_caught(lambda is_on: case.run(self.tree, PENSTOCK_MUTANT=str(number if is_on else -1)).status == 0)
+        catchers = [case for cases in list(self.cases.values()) for case in cases if results.get(case.key)]
+        for case in catchers or self.cases_for(mutant, tests):
+            if case.key not in results:
+                results[case.key] = confirmed_failure(lambda is_on: failure_of(case.run(self.tree, PENSTOCK_MUTANT=str(number if is_on else -1))))
                 saved.write_text(json.dumps(results))
-            if results.get(case.key):
-                return CAUGHT, str(case)
-            budget -= cost_of(case)
-        return (SURVIVED, "%d of %d cases ran" % (sum(case.key in results for case in cases), len(cases))) if cases else (NOT_REACHED, "")
+            if results[case.key]:
+                return CAUGHT, "%s: %s" % (case, results[case.key])
+            tried.add(case)
+            if sum(map(cost_of, tried)) > budget:
+                return SURVIVED, "%d cases used up the budget" % len(tried)
+        return (SURVIVED, "%d cases" % len(tried)) if tried else (NOT_REACHED, "")
 
 
 def draw(name, mutants, seed, count):
@@ -92,18 +121,25 @@ def print_table(counts):
 def run_sample(options):
     names = options.names or list(AREAS)
     for name in names:
-        if name not in AREAS and not (name.startswith("broker/") and (ROOT / name).exists()):
-            sys.exit("%s is unknown: name a file or folder below broker/, or one of %s" % (name, ", ".join(AREAS)))
-    found = {name: mutants_of(name) for name in {*AREAS, *names}}
+        if os.path.isabs(name) or not sources_of(name):
+            sys.exit("%s is unknown: name a C file or a folder by its path in the repository, or one of %s" % (name, ", ".join(AREAS)))
+    found = {name: mutants_of(name) for name in names}
+    tests = {name: find_tests(options.tests) if options.tests else tests_of(name) for name in names}
     chosen = [(name, mutant) for name in names
               for mutant in sorted(draw(name, [mutant for mutant in found[name] if options.match in str(mutant)], options.seed, options.count))]
     counts = {name: Counter() for name in names}
+    experiment = Experiment(options.folder, sum(found.values(), []), sorted(set(sum(tests.values(), []))))
+    trial = experiment.tree.run([PROGRAMS[0], "--version"], {}, seconds=60, cpu_seconds=5)
+    if trial.status != 0:
+        sys.exit("the tests need namespaces, and an ordinary user must be able to read %s:\n%s" % (options.folder, trial.output))
+    print("%d of %d mutants" % (len(chosen), len(experiment.numbers)), flush=True)
+
+    def judge(item):
+        name, mutant = item
+        return experiment.judge(mutant, likeliest_first(mutant, tests[name])[:options.likeliest], options.budget)
+
     with ThreadPoolExecutor(options.jobs) as pool:
-        experiment = Experiment(options.folder, sum(found.values(), []), find_tests(options.tests or TESTS), pool)
-        if not experiment.cases:
-            sys.exit("no test passes without a mutant: check --tests, and that an ordinary user can read " + str(options.folder))
-        print("%d of %d mutants, %d cases" % (len(chosen), len(experiment.numbers), len(experiment.cases)), flush=True)
-        for (name, mutant), (verdict, reason) in zip(chosen, pool.map(lambda item: experiment.judge(item[1], options.budget), chosen)):
+        for (name, mutant), (verdict, reason) in zip(chosen, pool.map(judge, chosen)):
             counts[name][verdict] += 1
             print("%-11s %s%s" % (verdict, mutant, reason and " (%s)" % reason), flush=True)
     print_table(counts)

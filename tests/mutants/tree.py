@@ -2,6 +2,7 @@
 import contextlib
 import os
 import select
+import shutil
 import signal
 import subprocess
 import sys
@@ -17,6 +18,10 @@ PROGRAMS = [BUILD + "/penstockd", BUILD + "/penstockd-faults", BUILD + "/penstoc
 MEMORY_DISK = "/dev/shm"
 NOBODY = 65534
 BYTES_MAX = 4 << 30  # of one file, and of one process's memory
+QUICK_CFLAGS = "-Og -g1 -DXXH_NO_INLINE_HINTS=1 -Wno-maybe-uninitialized -Wno-format-truncation"
+# A mutant may connect to the wrong address or signal the wrong process. The shell stays as process 1, which ignores most signals.
+ISOLATED = ["tests/isolated", "unshare", "--pid", "--fork", "--mount-proc", "sh", "-c", '"$@"; exit', "-"]
+AS_NOBODY = ["setpriv", "--reuid=%d" % NOBODY, "--regid=%d" % NOBODY, "--clear-groups"]
 
 
 class Outcome(NamedTuple):
@@ -72,16 +77,17 @@ class Tree:
                 copy.chmod((ROOT / name).stat().st_mode)
 
     def make(self, *arguments):
-        command = [os.environ.get("MAKE", "make"), "-s", "V=1", "CONFIG=release", "BUILD=" + BUILD, *arguments]
+        command = [os.environ.get("MAKE", "make"), "-sk", "V=1", "CONFIG=release", "BUILD=" + BUILD, "CFLAGS=" + QUICK_CFLAGS, *arguments]
+        command += ["CC=ccache cc"] if shutil.which("ccache") and "CC" not in os.environ else []
+        command += ["LDFLAGS=-fuse-ld=mold"] if shutil.which("mold") else []
         if subprocess.run(command, cwd=self.folder, close_fds=False).returncode != 0:  # make's job server needs its descriptors
             sys.exit("the copy of the tree in %s does not build" % self.folder)
 
     def run(self, command, variables, seconds, cpu_seconds=None, in_memory=False):
-        """With `cpu_seconds`, which applies to each process, the command also gets limits on space, and does not run as root."""
-        user = {}
+        """With `cpu_seconds`, which applies to each process, the command also gets limits on space and its own namespaces, and does not run as root."""
+        user = AS_NOBODY if cpu_seconds is not None and os.geteuid() == 0 else []
         if cpu_seconds is not None:
-            command = ["prlimit", "--core=0", "--cpu=%d" % cpu_seconds, "--fsize=%d" % BYTES_MAX, "--data=%d" % BYTES_MAX, *command]
-            user = dict(user=NOBODY, group=NOBODY, extra_groups=[]) if os.geteuid() == 0 else {}
+            command = [*ISOLATED, *user, "prlimit", "--core=0", "--cpu=%d" % cpu_seconds, "--fsize=%d" % BYTES_MAX, "--data=%d" % BYTES_MAX, *command]
         parent = MEMORY_DISK if in_memory and os.path.isdir(MEMORY_DISK) else None
         with tempfile.TemporaryDirectory(prefix="penstock-mutant-", dir=parent, ignore_cleanup_errors=True) as scratch, \
                 tempfile.TemporaryFile(dir=parent) as log:
@@ -92,7 +98,7 @@ class Tree:
                                PYTHONPATH=str(self.folder), **variables)
             started = time.monotonic()
             process = subprocess.Popen(command, cwd=self.folder, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                       start_new_session=True, **user)
+                                       start_new_session=True)
             used, timed_out = finish(process, seconds)
             log.seek(max(0, log.seek(0, os.SEEK_END) - (1 << 20)))
             return Outcome(process.returncode, log.read().decode(errors="replace"), used, time.monotonic() - started, timed_out)

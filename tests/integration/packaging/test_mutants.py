@@ -4,10 +4,11 @@ import subprocess
 
 from tests import ROOT
 from tests.harness.penstock import TMP, run
+from tests.mutants.areas import AREAS, find_sources, find_tests, sources_of
 from tests.mutants.bugs import BUGS
 from tests.mutants.listed import text_with
 from tests.mutants.operators import find_mutants, with_mutants
-from tests.mutants.sample import is_caught
+from tests.mutants.sample import confirmed_failure
 
 SOURCE = """int main(void)
 {
@@ -32,8 +33,23 @@ def each_mutant_acts_only_when_it_is_switched_on():
 
 
 def a_broken_or_flaky_test_catches_nothing():
-    passes = iter([False, True, True])
-    assert is_caught(lambda is_on: not is_on) and not is_caught(lambda is_on: False) and not is_caught(lambda is_on: next(passes))
+    def verdict(*failures):
+        remaining = iter(failures)
+        return confirmed_failure(lambda is_on: next(remaining))
+
+    assert confirmed_failure(lambda is_on: "a" if is_on else "") == verdict("a", "", "b", "", "c", "", "d") == "a"
+    assert not verdict("") and not verdict("a", "a") and not verdict("a", "", "") and not verdict("a", "", "b", "", "")
+
+
+def every_service_and_the_library_have_an_area():
+    wanted = set(find_sources(["broker/services/*/**/*.c", "client"])) - set(find_sources(["client/cli", "client/examples"]))
+    assert wanted and not wanted.difference(*map(sources_of, AREAS)), "add the folder to tests/mutants/areas.py"
+
+
+def every_pattern_of_an_area_matches():
+    for area in AREAS.values():
+        assert not [pattern for pattern in area.sources.split() if not find_sources([pattern])]
+        assert not [pattern for pattern in area.tests.split() if not find_tests([pattern])]
 
 
 def the_listed_bugs_fit_the_code():
@@ -41,4 +57,5 @@ def the_listed_bugs_fit_the_code():
         text_with(bug)
 
 
-run(each_mutant_acts_only_when_it_is_switched_on, a_broken_or_flaky_test_catches_nothing, the_listed_bugs_fit_the_code)
+run(each_mutant_acts_only_when_it_is_switched_on, a_broken_or_flaky_test_catches_nothing, every_service_and_the_library_have_an_area,
+    every_pattern_of_an_area_matches, the_listed_bugs_fit_the_code)
