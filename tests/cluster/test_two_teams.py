@@ -1,15 +1,14 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Two teams on three combined nodes with SASL and ACLs: alice does the worst that the limits allow, and bob must not notice.
+"""Two teams on three combined nodes with SASL and ACLs: alice does the worst that the limits allow, and bob's work must go on.
 
-Everything that bob does has to end within PATIENCE_SECONDS, which suits a busy machine. On an idle one, set TEAMS_START_MS=100 to
-assert that limit for his due records, share fetches and searches. As root, the nodes believe that they have 256 MB."""
+Everything that bob does has to end within PATIENCE_SECONDS, which suits a busy machine. tests/bench/two_teams.py reports how
+long he waits. As root, the nodes believe that they have 256 MB."""
 import collections
 import contextlib
 import functools
 import http.client
 import itertools
 import json
-import os
 import statistics
 import threading
 import time
@@ -52,6 +51,7 @@ SETTINGS = [
 
 numbers = itertools.count()
 held: list[object] = []  # alice's connections, which stay open
+waits_ms: dict[str, list[float]] = {}  # bob's, for the benchmark
 
 
 class Node(CombinedNode):
@@ -282,7 +282,7 @@ def bob_does_not_notice_what_alice_does() -> None:
         watch = bob_works()
     assert nodes[1].get("/topics/" + copies[0])["copy"]["lag"] != 0, "her copies have ended before his work"
     for name in ("due record", "due record on another broker", "share fetch", "search"):
-        assert max(watch.ms[name]) <= float(os.environ.get("TEAMS_START_MS", "inf")), (name, watch.ms[name])
+        waits_ms[name] = watch.ms[name]
 
 
 def bob_does_not_wait_for_her_large_batches() -> None:
@@ -306,7 +306,7 @@ def bob_does_not_wait_for_her_large_batches() -> None:
                 assert bob[1].list_offset("b.orders", 0)[2] == 0
         stop.set()
     watch.show()
-    assert max(map(max, watch.ms.values())) <= float(os.environ.get("TEAMS_START_MS", "inf")), watch.ms
+    waits_ms.update(watch.ms)
 
 
 def her_access_ends_at_once_although_she_deletes_a_topic_under_a_search() -> None:
@@ -339,7 +339,18 @@ def no_broker_has_fallen_behind_or_exceeded_its_memory() -> None:
     assert not [node.log for node in nodes.values() if " control.behind " in node.text()]
 
 
-if __name__ == "__main__":
+def bob_sees_only_his_own_partitions_with_problems() -> None:
+    def topics(login: str) -> set[str]:
+        return {one["topic"] for one in nodes[1].get("/cluster/partitions?find=.offline", login=login)["partitions"]}
+
+    create(admin, 3, ["a.offline", "b.offline"])
+    nodes[3].stop()
+    eventually(lambda: topics(Node.login) == {"a.offline", "b.offline"}, SETUP_SECONDS)
+    assert topics(BOB) == {"b.offline"}
+
+
+def run_scenario() -> None:
+    global HEAVY, admin, alice, bob, cluster, jobs, memory_mb, nodes
     try:
         limit_memory(256 * MB)
         memory_mb = 256
@@ -351,4 +362,9 @@ if __name__ == "__main__":
     with cluster:
         admin, alice, bob, jobs = {node_id: log_in(node.port, "admin") for node_id, node in nodes.items()}, {}, {}, []
         run(the_teams_move_in, bob_does_not_notice_what_alice_does, bob_does_not_wait_for_her_large_batches,
-            her_access_ends_at_once_although_she_deletes_a_topic_under_a_search, no_broker_has_fallen_behind_or_exceeded_its_memory)
+            her_access_ends_at_once_although_she_deletes_a_topic_under_a_search, no_broker_has_fallen_behind_or_exceeded_its_memory,
+            bob_sees_only_his_own_partitions_with_problems)
+
+
+if __name__ == "__main__":
+    run_scenario()
