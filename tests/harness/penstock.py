@@ -71,6 +71,7 @@ class Broker:
         if faults:
             self.program = "penstockd-faults"
             self.order = self.share_page("PENSTOCK_FAULTS", self.dir + ".faults")
+            self.memory_order = self.share_page("PENSTOCK_MEMORY", self.dir + ".memory")
             self.shift = memoryview(self.share_page("PENSTOCK_CLOCK", self.dir + ".clock")).cast("q")
 
     def command(self, port=0):
@@ -231,6 +232,14 @@ class Broker:
     def work(self):
         self.order[0:1] = b"\0"
         self.order[1:] = bytes(len(self.order) - 1)
+
+    def failing_allocations(self, threads: str):
+        """In each pass of a loop over this, another allocation fails on the threads that match. In the last pass, none does."""
+        self.memory_order[1:256] = threads.encode().ljust(255, b"\0")
+        while not self.memory_order[0]:
+            self.memory_order[0] = 1
+            yield
+        self.memory_order[0] = 0
 
     def shift_clock(self, ms: int) -> None:
         self.shift[0] = ms

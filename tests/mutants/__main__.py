@@ -23,7 +23,7 @@ def parse_options():
     parser.add_argument("--match", default="", help="only the mutants whose description contains this")
     parser.add_argument("--budget", type=float, default=10, help="CPU seconds of tests after which a mutant has survived (default: 10)")
     parser.add_argument("--tests", action="append", help="a pattern below tests/ that replaces the usual tests; may be repeated")
-    parser.add_argument("--likeliest", type=int, metavar="N", help="measure only the N likeliest tests for each mutant (default: all of its area)")
+    parser.add_argument("--likeliest", type=int, default=sys.maxsize, metavar="N", help="measure only N integration tests for each mutant (default: all)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="tests that run at once")
     parser.add_argument("--folder", type=Path, default=ROOT / "build/mutants", help="holds the copies of the tree and the results")
     parser.add_argument("--listed", action="store_true", help="plant the bugs of bugs.py, and fail unless each is caught")

@@ -1,5 +1,4 @@
 """Splits tests into cases, and learns which mutants each case reaches and what it costs."""
-import ast
 import hashlib
 import json
 import os
@@ -34,7 +33,7 @@ class Case(NamedTuple):
         variables.update({"PENSTOCK_CASE": self.name} if self.name else {})
         variables.update(SIMULATION if "/sim/" in self.test else {})
         return tree.run(command_of(self.test), variables, min(25 + 5 * self.seconds, SECONDS_MAX),
-                        min(2 + 3 * self.cpu_seconds, self.cpu_seconds + CPU_SECONDS_MAX) if self.reached else CPU_SECONDS_MAX, self.in_memory)
+                        CPU_SECONDS_MAX + (self.cpu_seconds if self.reached else 0), self.in_memory)
 
 
 def digest(data):
@@ -42,10 +41,6 @@ def digest(data):
 
 
 def case_names(tree, test):
-    if test.endswith(".py"):
-        calls = [node.value for node in ast.walk(ast.parse((tree.folder / test).read_text())) if isinstance(node, ast.Expr)]
-        listed = [item for call in calls if isinstance(call, ast.Call) and ast.unparse(call.func) == "run" for item in call.args]
-        return [item.id for item in listed] if all(isinstance(item, ast.Name) for item in listed) else []
     if test.startswith("tests/fuzz/"):
         return []
     return list(dict.fromkeys(re.findall(r"^case: (.*)", Case(test, "?", "").run(tree).output, re.M)))
@@ -67,6 +62,30 @@ def measure(tree, case, mutant_count):
     return None
 
 
+def measure_script(tree, whole, mutant_count):
+    """One run measures all cases, because Python and a broker are slow to start. Returns those before the first failure."""
+    with tempfile.NamedTemporaryFile() as marks, tempfile.NamedTemporaryFile() as notes:
+        marks.truncate(mutant_count)
+        for file in marks, notes:
+            os.chmod(file.name, 0o666)
+        outcome = tree.run(["python3", "-m", "tests.mutants.each_case", whole.test, notes.name], {"PENSTOCK_MUTANTS_REACHED": marks.name},
+                           2 * SECONDS_MAX, 4 * CPU_SECONDS_MAX, whole.in_memory)
+        parts = [json.loads(line) for line in notes]
+        if outcome.status == 0:
+            parts.append(["", outcome.seconds - sum(part[1] for part in parts), [match.start() for match in re.finditer(b"\1", marks.read())]])
+        elif whole.in_memory and not outcome.timed_out:
+            return measure_script(tree, whole._replace(in_memory=False), mutant_count)
+        else:
+            print("%-11s the rest of %s (%.200s)" % ("left out", whole, outcome.output.strip().rpartition("\n")[2]), flush=True)
+
+    def case_of(name):
+        own = [part for part in parts if part[0] in ("", name) or not name]
+        return whole._replace(name=name, cpu_seconds=outcome.cpu_seconds * sum(part[1] for part in own) / outcome.seconds,
+                              seconds=sum(part[1] for part in own), reached=sorted({number for part in own for number in part[2]}))
+
+    return [case_of(name) for name in dict.fromkeys(part[0] for part in parts) if name or outcome.status == 0]
+
+
 def version_of(tree, test):
     return digest((tree.folder / test).read_bytes())
 
@@ -79,8 +98,9 @@ def cases_of(tree, test, mutant_count, store):
     """The result is kept in the folder `store` until the test's source changes."""
     version, saved = version_of(tree, test), file_of_cases(tree, test, store)
     if not saved.exists():
-        cases = [measure(tree, Case(test, name, version), mutant_count) for name in case_names(tree, test)]
-        if not cases or None in cases and test.endswith(".py"):  # a case may need what earlier ones left in the broker
-            cases.append(measure(tree, Case(test, "", version), mutant_count))
+        if test.endswith(".py"):
+            cases = measure_script(tree, Case(test, "", version), mutant_count)
+        else:
+            cases = [measure(tree, Case(test, name, version), mutant_count) for name in case_names(tree, test) or [""]]
         saved.write_text(json.dumps([case for case in cases if case is not None]))
     return [Case(*row[:-1], frozenset(row[-1])) for row in json.loads(saved.read_text())]

@@ -75,26 +75,32 @@ class Experiment:
                 self.cases[test] = cases_of(self.tree, test, len(self.numbers), self.store)
         return self.cases[test]
 
+    def known_cases(self):
+        return [case for cases in list(self.cases.values()) for case in cases]
+
     def cases_for(self, mutant, tests):
-        """Yields the cases that reach the mutant, and measures a test only when its turn comes. Each test first offers its best cases:
-        the cheap ones that reach most of the mutant's function and file. All other measured cases follow, also those of other areas."""
+        """Yields the cases that reach the mutant. The best are the cheap ones that reach most of the mutant's function and file.
+
+        The best of all measured cases come first. Then each test offers its best, and is measured when its turn comes. The rest follow."""
         def rank(case):
             in_file, in_function = (len(case.reached & self.neighbors[key]) for key in (mutant.path, (mutant.path, mutant.function)))
-            return cost_of(case) / (in_file * in_function) ** 3
+            is_whole_script = case.test.endswith(".py") and not case.name  # for the cases that do not pass alone
+            return is_whole_script, cost_of(case) / (in_file * in_function) ** 3
 
         def ranked(cases):
             return sorted((case for case in cases if self.numbers[mutant] in case.reached), key=rank)
 
+        yield from ranked(self.known_cases())[:CASES_PER_TURN]
         for test in tests:
             yield from ranked(self.measured_cases(test))[:CASES_PER_TURN]
-        yield from ranked(case for cases in list(self.cases.values()) for case in cases)
+        yield from ranked(self.known_cases())
 
     def judge(self, mutant, tests, budget):
         """Returns the verdict and its explanation."""
         number, tried = self.numbers[mutant], set()
         saved = self.store / ("%d.json" % number)
         results = json.loads(saved.read_text()) if saved.exists() else {}
-        catchers = [case for cases in list(self.cases.values()) for case in cases if results.get(case.key)]
+        catchers = [case for case in self.known_cases() if results.get(case.key)]
         for case in catchers or self.cases_for(mutant, tests):
             if case.key not in results:
                 results[case.key] = confirmed_failure(lambda is_on: failure_of(case.run(self.tree, PENSTOCK_MUTANT=str(number if is_on else -1))))
@@ -136,7 +142,9 @@ def run_sample(options):
 
     def judge(item):
         name, mutant = item
-        return experiment.judge(mutant, likeliest_first(mutant, tests[name])[:options.likeliest], options.budget)
+        ordered = likeliest_first(mutant, tests[name])
+        unlikely = [test for test in ordered if "/integration/" in test][options.likeliest:]
+        return experiment.judge(mutant, [test for test in ordered if test not in unlikely], options.budget)
 
     with ThreadPoolExecutor(options.jobs) as pool:
         for (name, mutant), (verdict, reason) in zip(chosen, pool.map(judge, chosen)):
