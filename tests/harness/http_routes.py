@@ -43,7 +43,7 @@ def planned_reset(broker):
     return reset | {"execute": True, "digest": broker.ask("POST", "/groups/readers/offsets", reset)[1]["digest"]}
 
 
-ACLS = {"acls": [{"principal": "User:eve", "permission": "ALLOW", "operation": "READ", "resource": "TOPIC", "name": "t", "pattern": "LITERAL", "host": "*"}]}
+ACLS = {"acls": [{"principal": "User:eve", "permission": "ALLOW", "operation": "READ", "resource": "TOPIC", "name": "t"}]}
 OUTSIDE_THE_API = [
     *(Row("GET " + path, PUBLIC) for path in ("/", "/console/{index.html}", "/health", "/health/live", "/health/ready")),
     *(Row("GET " + path, "DESCRIBE Cluster") for path in ("/metrics", "/metrics/partitions"))]

@@ -9,7 +9,7 @@ from tests.harness.http_api import AUTHORIZER
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import BackedUpBroker
 
-DENY = {"acls": [{"principal": "User:bob", "permission": "DENY", "operation": "READ", "resource": "TOPIC", "name": "t", "pattern": "LITERAL", "host": "*"}]}
+DENY = {"acls": [{"principal": "User:bob", "permission": "DENY", "operation": "READ", "resource": "TOPIC", "name": "t"}]}
 numbers = itertools.count()
 
 
