@@ -80,7 +80,8 @@ SIMULATION_BUGS = {
     **{name: ("test_replication", "broker/core/partition/isr.c", *change) for name, change in ISR_BUGS.items()},
     **{name: ("test_replication", *change) for name, change in ELECTION_BUGS.items()},
     "a flush skips a leader's mapped segment": (
-        "test_crash_log", "broker/core/log/flusher.c", "fd >= 0 && log->env.files->fdatasync", "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
+        "test_crash_log", "broker/core/log/flusher.c", "fd >= 0 && log->env.files->fdatasync",
+        "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
     "a flush skips a follower's mapped segment": (
         "test_crash_follower", "broker/core/log/flusher.c", "fd >= 0 && log->env.files->fdatasync",
         "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
@@ -149,7 +150,8 @@ CLUSTER_BUGS = {
     "share: dead letters are dropped": of_share_rules(
         "broker/core/share/dead_letters.c", "internal_produce(&producer, &batch->produce);", "end_dead_letters(mail);", "is no dead letter"),
     "share: a new leader starts again": of_share_rules(
-        "broker/core/share/persister.c", "item->start_offset, sorted.at, sorted.count, share->log_end);", "0, NULL, 0, share->log_end);", "delivered again"),
+        "broker/core/share/persister.c", "item->start_offset, sorted.at, sorted.count, share->log_end);",
+        "0, NULL, 0, share->log_end);", "delivered again"),
     "share: a lookup misses records": of_share_rules(
         "broker/core/log/lookup/lookup.c", "if (record.offset >= lookup->offset &&", "if (record.offset % 5 && record.offset >= lookup->offset &&",
         "the lookup of"),
