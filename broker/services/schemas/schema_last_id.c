@@ -1,14 +1,14 @@
 #include "broker/services/schemas/schema_last_id.h"
 
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/services/schemas/schema_log.h"
 #include "broker/services/schemas/schema_state.h"
-#include "broker/services/schemas/schema_wait.h"
 #include "broker/services/tier/remote/keys.h"
 #include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_service.h"
 #include "common/minmax.h"
+#include "common/os/completion.h"
 #include "common/os/logger.h"
-#include "protocol/error_codes.h"
 
 #include <limits.h>
 #include <stdatomic.h>
@@ -51,7 +51,7 @@ static void write_last_id_file(const struct log_dir *dir, int32_t id)
 
     snprintf(path, sizeof path, "%s/" LAST_ID_FILE, log_dir_path(dir));
     snprintf(text, sizeof text, "%d\n", id);
-    status = file_replace(&posix_files, path, str_of(text));
+    status = file_replace(log_dir_files(dir), path, str_of(text));
     if (status != PST_OK)
         report_last_id_file(path, status);
 }
@@ -92,13 +92,13 @@ void schema_last_id_raise(struct schema_last_id *last, int32_t id)
 
 /* Runs after the writes, because it has their ordering key. */
 struct last_id_barrier {
-    struct schema_wait wait;
+    struct completion reached;
     struct worker_job job;
 };
 
 static void end_last_id_barrier(struct worker_job *job)
 {
-    schema_wait_end(&CONTAINER_OF(job, struct last_id_barrier, job)->wait, KAFKA_NONE, 0);
+    completion_signal(&CONTAINER_OF(job, struct last_id_barrier, job)->reached);
 }
 
 static bool has_stalled_log_dir(const struct log_manager *logs)
@@ -115,12 +115,14 @@ void schema_last_id_await_files(const struct schema_last_id *last)
 
     if (has_stalled_log_dir(last->api->logs)) /* an earlier write may hang there */
         return;
-    barrier = schema_wait_new(sizeof *barrier);
+    barrier = malloc(sizeof *barrier);
     if (barrier == NULL)
         return;
+    completion_init(&barrier->reached);
     barrier->job = (struct worker_job){.run = end_last_id_barrier, .ordering_key = (uintptr_t)last};
     workers_submit(last->api->syncers, &barrier->job);
-    (void)schema_wait_for(&barrier->wait, last->api, NULL);
+    if (completion_wait_or_abandon(&barrier->reached, schema_stall_deadline_us(last->api), barrier))
+        free(barrier);
 }
 
 /* A restore skips ids with a record in the topic, but the topic may have been newer than the backup. */

@@ -1,6 +1,7 @@
 #include "broker/services/schemas/schema_log.h"
 
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/options/options.h"
 #include "broker/core/partition/append_error.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
@@ -8,7 +9,7 @@
 #include "broker/core/request/leader_offsets.h"
 #include "broker/core/server/broker_client.h"
 #include "broker/services/schemas/schema_replay.h"
-#include "broker/services/schemas/schema_wait.h"
+#include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -27,6 +28,13 @@
 static bool leads_schemas_here(const struct api_env *api, const struct schema_leader *leader)
 {
     return leader->broker_id == api->node_id;
+}
+
+int64_t schema_stall_deadline_us(const struct api_env *api)
+{
+    int64_t stall_ms = OPTION_NOW(api->options, log_dirs_stall_ms);
+
+    return stall_ms == 0 ? INT64_MAX : clock_monotonic_us(&real_clock) + stall_ms * 1000;
 }
 
 /* ---- appending ---- */
@@ -91,7 +99,8 @@ struct conditional_batch {
 
 /* A worker appends, because a write to a stalled disk cannot be given up. */
 struct local_commit {
-    struct schema_wait wait;
+    struct completion ended;
+    enum kafka_error error;
     struct worker_job job;
     struct schema_log *log;
     struct partition *partition; /* a reference */
@@ -106,7 +115,8 @@ static void end_local_commit(struct pending_ack *ack, enum kafka_error error)
     struct local_commit *commit = CONTAINER_OF(ack, struct local_commit, ack);
 
     partition_unref(commit->partition);
-    schema_wait_end(&commit->wait, error, commit->append.base_offset);
+    commit->error = error;
+    completion_signal(&commit->ended);
 }
 
 static void run_local_commit(struct worker_job *job)
@@ -131,10 +141,12 @@ static void run_local_commit(struct worker_job *job)
 static enum kafka_error commit_to_partition(struct schema_log *log, struct partition *partition,
                                             struct conditional_batch *batch)
 {
-    struct local_commit *commit = schema_wait_new(sizeof *commit + batch->size_bytes);
+    struct local_commit *commit = calloc(1, sizeof *commit + batch->size_bytes);
+    enum kafka_error error;
 
     if (commit == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
+    completion_init(&commit->ended);
     memcpy(commit->bytes, batch->bytes, batch->size_bytes);
     commit->job = (struct worker_job){.run = run_local_commit, .ordering_key = (uintptr_t)log};
     commit->log = log;
@@ -143,7 +155,12 @@ static enum kafka_error commit_to_partition(struct schema_log *log, struct parti
     commit->append = (struct log_append){
         .bytes = commit->bytes, .size_bytes = batch->size_bytes, .origin = APPEND_FROM_CLIENT};
     workers_submit(log->api->workers, &commit->job);
-    return schema_wait_for(&commit->wait, log->api, &batch->found_end);
+    if (!completion_wait_or_abandon(&commit->ended, schema_stall_deadline_us(log->api), commit))
+        return KAFKA_REQUEST_TIMED_OUT;
+    error = commit->error;
+    batch->found_end = commit->append.base_offset;
+    free(commit);
+    return error;
 }
 
 static enum kafka_error commit_schemas_here(struct schema_log *log, struct conditional_batch *batch)

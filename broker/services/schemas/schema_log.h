@@ -22,6 +22,9 @@ struct schema_log_range {
     int64_t end; /* of the committed records */
 };
 
+/* Returns the deadline, for completion.h, of a wait for a thread that a stalled disk may hold. */
+int64_t schema_stall_deadline_us(const struct api_env *api);
+
 /* Asks the leader. If the topic does not exist, the range is all zero. */
 enum kafka_error schema_log_find_range(const struct schema_log *log, struct schema_log_range *ret);
 /* Replays the records from state->end_offset to `end`, and waits until state->leader has synced them.

@@ -7,37 +7,44 @@
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/options/options.h"
 #include "broker/core/server/broker_client.h"
+#include "broker/services/schemas/schema_log.h"
 #include "broker/services/schemas/schema_state.h"
-#include "broker/services/schemas/schema_wait.h"
+#include "common/os/completion.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
 #include "broker/core/peers/in_cluster.h"
 #include "msg/describe_groups.h"
 
+#include <stdlib.h>
+
 #define DESCRIBE_GROUPS_VERSION 5 /* the last in which an unknown group is no error */
 
-static void end_schema_topic_creation(void *wait)
+static void end_schema_topic_creation(void *ended)
 {
-    schema_wait_end(wait, KAFKA_NONE, 0);
+    completion_signal(ended);
 }
 
 enum kafka_error schema_topic_create(const struct api_env *api)
 {
-    struct schema_wait *wait = schema_wait_new(sizeof *wait);
+    struct completion *ended = malloc(sizeof *ended);
     const struct own_topic wanted = {.kind = OWN_TOPIC_SCHEMAS,
                                      .name = STR_LITERAL(SCHEMAS_TOPIC),
                                      .metadata = api->metadata,
                                      .options = api->options,
                                      .control = api->control,
                                      .done = end_schema_topic_creation,
-                                     .arg = wait};
+                                     .arg = ended};
+    bool has_begun;
 
-    if (wait == NULL)
+    if (ended == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
-    if (!own_topic_create(&wanted))
-        schema_wait_end(wait, KAFKA_UNKNOWN_SERVER_ERROR, 0);
-    return schema_wait_for(wait, api, NULL);
+    completion_init(ended);
+    has_begun = own_topic_create(&wanted);
+    if (has_begun && !completion_wait_or_abandon(ended, schema_stall_deadline_us(api), ended))
+        return KAFKA_REQUEST_TIMED_OUT;
+    free(ended);
+    return has_begun ? KAFKA_NONE : KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
 bool schema_topic_exists(const struct api_env *api)
@@ -91,7 +98,8 @@ bool schema_topic_is_foreign(const struct api_env *api)
 }
 
 struct owner_query {
-    struct schema_wait wait;
+    struct completion ended;
+    enum kafka_error error;
     struct shard_request request;
     struct str group; /* points into the options */
     bool has_members;
@@ -110,25 +118,29 @@ static void end_owner_query(struct shard_request *request, enum kafka_error erro
 {
     struct owner_query *query = CONTAINER_OF(request, struct owner_query, request);
 
-    schema_wait_end(&query->wait, error, query->has_members);
+    query->error = error;
+    completion_signal(&query->ended);
 }
 
 /* group_snapshot_named would take a partition that is still loading for an empty one. */
 static enum kafka_error find_registry_owner_here(const struct api_env *api, struct str group, bool *ret)
 {
-    struct owner_query *query = schema_wait_new(sizeof *query);
-    int64_t has_members;
+    struct owner_query *query = calloc(1, sizeof *query);
     enum kafka_error error;
 
     if (query == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
+    completion_init(&query->ended);
     query->request = (struct shard_request){.run = run_owner_query, .sent = end_owner_query};
     query->group = group;
     error = coordinator_submit(api->groups, coordinator_partition_of(api->groups, group), &query->request);
     if (error != KAFKA_NONE)
         end_owner_query(&query->request, error);
-    error = schema_wait_for(&query->wait, api, &has_members);
-    *ret = has_members != 0;
+    if (!completion_wait_or_abandon(&query->ended, schema_stall_deadline_us(api), query))
+        return KAFKA_REQUEST_TIMED_OUT;
+    error = query->error;
+    *ret = query->has_members;
+    free(query);
     return error;
 }
 

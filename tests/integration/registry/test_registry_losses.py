@@ -45,6 +45,21 @@ def a_damaged_file_is_written_again():
         assert file.read_text() == "2\n"
 
 
+def a_failed_write_of_the_file_is_reported_and_keeps_the_old_id() -> None:
+    broker = Broker("unwritten", http=True, faults=True).start()
+    api, file = Schemas(broker), Path(broker.dir, "penstock-last-schema-id")
+    assert api.register("first", '"int"') == 1
+    for schema_id, (schema, error) in enumerate([('"long"', "ENOSPC"), ('"float"', "EIO")], 2):
+        broker.fail("*", file.name, error)
+        assert api.register(error, schema) == schema_id
+        assert file.read_text() == "1\n"
+    assert broker.has_logged("registry.last_id")
+    broker.work()
+    assert api.register("last", '"double"') == 4
+    assert file.read_text() == "4\n"
+    broker.stop()
+
+
 def the_registry_works_after_its_last_batch_was_given_up():
     broker, api, segment = start_with_two_schemas("accepted")
     broker.stop()
@@ -74,4 +89,4 @@ def a_bucket_that_is_older_than_the_topic_skips_ids_too():
 
 
 run(lost_ids_are_reported_and_skipped, a_damaged_file_is_written_again, the_registry_works_after_its_last_batch_was_given_up,
-    a_bucket_that_is_older_than_the_topic_skips_ids_too)
+    a_failed_write_of_the_file_is_reported_and_keeps_the_old_id, a_bucket_that_is_older_than_the_topic_skips_ids_too)

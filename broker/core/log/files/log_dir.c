@@ -273,6 +273,11 @@ enum pst_status log_dir_adopt(struct log_dir *dir, const char *cluster_id, int32
     return PST_OK;
 }
 
+const struct file_ops *log_dir_files(const struct log_dir *dir)
+{
+    return dir->files;
+}
+
 const char *log_dir_path(const struct log_dir *dir)
 {
     return dir->path;

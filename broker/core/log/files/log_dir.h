@@ -39,6 +39,7 @@ MUST_CHECK enum pst_status log_dir_adopt(struct log_dir *dir, const char *cluste
                                          char **ret_text);
 
 const char *log_dir_path(const struct log_dir *dir);
+const struct file_ops *log_dir_files(const struct log_dir *dir); /* for all writes to the directory */
 /* Returns a descriptor of a file in the directory, open since log_dir_open; -1 for a placeholder. */
 int log_dir_descriptor(const struct log_dir *dir);
 struct uuid log_dir_id(const struct log_dir *dir); /* zero before log_dir_adopt */
