@@ -251,7 +251,7 @@ def a_broker_whose_acls_may_be_outdated_does_not_act_at_other_brokers() -> None:
     assert delivery["waiting"] is None and "ACLs may be outdated" in delivery["problem"], delivery
     status, refusal = first.ask("GET", "/topics/guarded.later/scheduled")[:2]
     assert (status, refusal["code"]) == (503, "NETWORK_EXCEPTION"), refusal  # nothing was sent, so nothing has timed out
-    assert first.get("/topics/guarded/find?key=k")["error"] == "NETWORK_EXCEPTION"
+    assert first.get("/topics/open/find?key=key1")["error"] == "NETWORK_EXCEPTION"
     cluster.controllers[0].signal(signal.SIGCONT)
     eventually(lambda: all("offset" in broker.ask("POST", "/topics/guarded/records", record)[1] for broker in brokers()), 120)
 
