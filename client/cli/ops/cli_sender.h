@@ -1,6 +1,6 @@
 /* Sends the requests of protocol/ops through a command's client. Thread: the command's. */
-#ifndef PENSTOCK_CLIENT_CLI_CORE_CLI_SENDER_H
-#define PENSTOCK_CLIENT_CLI_CORE_CLI_SENDER_H
+#ifndef PENSTOCK_CLIENT_CLI_OPS_CLI_SENDER_H
+#define PENSTOCK_CLIENT_CLI_OPS_CLI_SENDER_H
 
 #include "client/cli/core/cli.h"
 #include "protocol/ops/sender.h"

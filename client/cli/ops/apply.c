@@ -1,8 +1,8 @@
 /* penstock apply and penstock export: topics, ACLs and quotas as a file. */
 #include "client/cli/core/cli.h"
-#include "client/cli/core/cli_sender.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/ops/cli_sender.h"
 #include "common/list.h"
 #include "protocol/ops/apply/file.h"
 #include "protocol/ops/apply/target.h"

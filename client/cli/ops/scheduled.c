@@ -1,9 +1,9 @@
 /* penstock scheduled: lists, finds, cancels and reschedules the records of a waiting topic. */
 #include "client/cli/core/cli.h"
-#include "client/cli/core/cli_sender.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
+#include "client/cli/ops/cli_sender.h"
 #include "client/core/leaders.h"
 #include "common/os/clock.h"
 #include "common/os/output.h"

@@ -1,4 +1,4 @@
-#include "client/cli/core/cli_sender.h"
+#include "client/cli/ops/cli_sender.h"
 
 #include "client/core/call.h"
 #include "common/list.h"

@@ -2,9 +2,9 @@
 #include "protocol/ops/redrive/redrive.h"
 
 #include "client/cli/core/cli.h"
-#include "client/cli/core/cli_sender.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/ops/cli_sender.h"
 #include "client/core/client.h"
 #include "protocol/error_codes.h"
 
