@@ -295,6 +295,37 @@ $(BUILD)/penstockd-faults: $(BUILD)/broker/main.o $(FAULTS_OBJ) $(BROKER_LIB) $(
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
+# The broker without services. Only the table is compiled again. The core's objects are linked directly, and not from an archive, so
+# the link fails if any of them uses a service.
+CORE     := $(BUILD)/core
+CORE_OBJ := $(BUILD)/broker/main.o $(BUILD)/broker/startup.o $(CORE)/services.o $(filter $(BUILD)/broker/core/%,$(BROKER_OBJ))
+CORE_BIN := $(addprefix $(CORE)/,penstockd penstockd-faults penstock flags)
+
+$(CORE)/services.o: broker/services.c $(BUILD)/flags | $(GEN_HEADERS)
+	@mkdir -p $(@D)
+	$(call say,CC)
+	$(Q)$(CC) $(ALL_CFLAGS) -DPENSTOCK_NO_SERVICES -MMD -MP -c -o $@ $<
+
+$(CORE)/penstockd: $(BUILD)/broker/broker.o
+$(CORE)/penstockd-faults: $(FAULTS_OBJ)
+$(CORE)/penstockd $(CORE)/penstockd-faults: $(CORE_OBJ) $(BASE_LIB)
+	$(call say,LINK)
+	$(Q)$(CC) -o $@ $(filter %.o,$^) $(BASE_LIB) $(ALL_LDFLAGS) -Wl,--as-needed $(DAEMON_LIBS) $(BASE_LIBS)
+
+# With these two, tests/run can use the folder as a build directory.
+$(CORE)/penstock $(CORE)/flags: $(CORE)/%: $(BUILD)/%
+	@mkdir -p $(@D)
+	$(Q)ln -sf ../$* $@
+
+# `make SERVICES=no` builds only $(CORE)/penstockd.
+SERVICES := yes
+ifeq ($(SERVICES),no)
+.DEFAULT_GOAL := $(CORE)/penstockd
+$(if $(MAKECMDGOALS),$(error SERVICES=no takes no target: it builds $(CORE)/penstockd, and make check-core tests that))
+else ifneq ($(SERVICES),yes)
+$(error SERVICES=$(SERVICES) is neither yes nor no)
+endif
+
 # Python tests call the object stores through this program.
 $(BUILD)/store-driver: $(call objects,tests/faults/store_driver.c) $(BASE_LIB)
 	$(call say,LINK)
@@ -314,7 +345,7 @@ $(EXAMPLE_BIN): $(BUILD)/%: client/%.c $(CLIENT_SO)
 
 .PHONY: examples unit-bins fuzz-bins
 examples: $(EXAMPLE_BIN) ## build the library's examples in client/examples
-unit-bins: examples $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(BUILD)/store-driver
+unit-bins: $(CORE)/penstockd examples $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(BUILD)/store-driver
 fuzz-bins: $(FUZZ_BIN)
 
 # --- checks ---
@@ -337,6 +368,13 @@ check-unit: unit-bins ## run only the unit tests
 
 check-integration: all unit-bins $(STATIC) $(IMAGE_PROGRAMS) ## run only the integration tests
 	tests/run --jobs $(JOBS) --build $(BUILD) --only integration
+
+# These tests of the storage read metrics or use another service.
+NEED_SERVICES := append_modes full_disk kill lookup mapped_bounds mapped_faults mapped_file_systems memory_limit node_health stalled_disk
+.PHONY: check-core
+check-core: JOBS = $(shell echo $$((2 * $$(nproc))))
+check-core: $(CORE_BIN) ## run the protocol and storage tests on the broker without services, which make SERVICES=no builds
+	tests/run --jobs $(JOBS) --build $(CORE) --only integration --speed quick protocol/ storage/ --except $(NEED_SERVICES:%=storage/test_%)
 
 check-sanitize: ## run the unit and integration tests under ASan+UBSan, and the threaded tests under TSan
 	$(MAKE) CONFIG=asan all unit-bins
@@ -375,7 +413,7 @@ check-cluster: all $(BUILD)/penstockd-faults ## inject faults under load into th
 	tests/cluster/run --build $(BUILD) $(CLUSTER_ARGS)
 
 SCENARIOS ?=
-check-scenarios: all $(BUILD)/penstockd-faults $(BUILD)/store-driver $(STATIC) ## run the cluster scenarios tests/cluster/test_*.py, or those named in SCENARIOS
+check-scenarios: all $(CORE)/penstockd $(BUILD)/penstockd-faults $(BUILD)/store-driver $(STATIC) ## run the cluster scenarios tests/cluster/test_*.py, or those named in SCENARIOS
 	tests/run --jobs 1 --timeout 1800 --build $(BUILD) --only cluster $(SCENARIOS)
 
 .PHONY: check-deploy

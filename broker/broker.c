@@ -22,6 +22,7 @@
 #include "broker/core/security/certificates.h"
 #include "broker/core/server/kafka_remote_logs.h"
 #include "broker/core/server/readiness.h"
+#include "broker/core/server/stalled_stop.h"
 #include "broker/core/share/shares.h"
 #include "broker/core/txn/add_partitions.h"
 #include "broker/services.h"
@@ -407,76 +408,81 @@ static int64_t tick_during_shutdown(void *partition_table)
 
 #define LEAVE_MS 60000 /* for the controlled shutdown; service managers wait 90 s */
 
-/* The order follows one rule: a part stops before the parts to which it submits work, and is freed only when
- * no thread can reach it any more.  This function also cleans up after a failed start, so any part may be
- * missing. */
-enum pst_status broker_stop(struct broker *broker)
+/* Hands over the leaderships while everything still runs, so that clients are served until then. Returns
+ * false if a disk does not respond. */
+static bool begin_broker_stop(struct broker *broker, bool served)
 {
-    enum pst_status status = PST_OK;
-    bool served = broker->health.state == HEALTH_SERVING;
-    struct ticker ticker = {.tick = tick_during_shutdown, .arg = broker->api.partition_table};
-
-    /* 1. Hand over the leaderships while everything still runs, so that clients are served until then. */
-    broker->health.state = HEALTH_STOPPING;
+    broker->shutdown_ticker =
+        (struct ticker){.tick = tick_during_shutdown, .arg = broker->api.partition_table};
     if (in_cluster(broker->api.peers) && broker->api.partition_table != NULL)
-        (void)ticker_start(&ticker, "shutdown"); /* the shutdown goes on without it */
+        (void)ticker_start(&broker->shutdown_ticker, "shutdown"); /* the shutdown goes on without it */
     if (in_cluster(broker->api.peers) && broker->api.metadata != NULL) {
         services_stop(&broker->services, SERVICE_LEAVE);
-        broker_leave(broker, served ? LEAVE_MS : 0);
+        if (!broker_leave(broker, served ? LEAVE_MS : 0))
+            return false;
     }
-
-    /* 2. Cut long work on the logs short, and stop the sources of requests.  The services come first, because
-     * they use the other parts and send requests to the loops. */
     if (broker->api.logs != NULL)
-        log_manager_begin_shutdown(broker->api.logs);
-    disk_watch_stop(broker->disk_watch);
-    services_stop(&broker->services, SERVICE_STOP);
+        log_manager_begin_shutdown(broker->api.logs); /* cuts long work on the logs short */
+    return disk_watch_stop(broker->disk_watch);
+}
+
+static void stop_request_sources(struct broker *broker)
+{
     unused_settings_stop(&broker->unused_settings);
     user_files_stop(&broker->user_files);
     shares_begin_stop(broker->api.shares);
     socket_server_stop(&broker->network);
     user_workers_stop(broker->api.user_workers);
+}
 
-    /* 3. Stop the parts that submit work to the control thread: directory moves, share groups, the
-     * transaction coordinator (for producer ids) and the peers thread.  The add-partitions manager sends
-     * through the peers thread, so it stops before that thread.  Then the control thread can finish. */
+/* Stops the parts of the core that submit work to the control thread: directory moves, share groups, the
+ * transaction coordinator (for producer ids) and the peers thread. The add-partitions manager sends through
+ * the peers thread, so it stops before that thread. */
+static void end_metadata_changes(struct broker *broker)
+{
     txn_watch_stop(&broker->txn_watch);
     dir_moves_stop(broker->api.moves);
     shares_stop(broker->api.shares);
     coordinator_stop(broker->api.txns);
     add_partitions_stop(broker->api.add_partitions_manager);
-    ticker_stop(&ticker);
+    ticker_stop(&broker->shutdown_ticker);
     cluster_stop(&broker->cluster);
     finish_metadata_ops(broker);
+}
 
-    /* 4. Stop the group coordinator, which got its images from the control thread, and let the remaining
-     * writes finish.  No follower fetches any more, so acks that wait for the ISR must fail.  This takes two
-     * rounds, because an ack that was waiting for a sync begins to wait for the ISR during finish_work. */
+/* No follower fetches any more, so acks that wait for the ISR must fail. This takes two rounds, because an
+ * ack that was waiting for a sync begins to wait for the ISR during finish_work. */
+static void end_log_writes(struct broker *broker)
+{
     coordinator_stop(broker->api.groups);
     if (broker->api.partition_table != NULL)
         partition_table_each(broker->api.partition_table, fail_pending_acks, NULL);
     finish_work(&broker->api);
     if (broker->api.partition_table != NULL)
         partition_table_each(broker->api.partition_table, fail_pending_acks, NULL);
+}
 
-    /* Nothing writes to the logs any more. The reads that waited for the store may continue on workers. */
-    if (served)
-        services_stop(&broker->services, SERVICE_FLUSH);
-    services_stop(&broker->services, SERVICE_CLOSE);
+/* Ends the parts that still hold requests, whose threads have ended. The group coordinator returns requests
+ * to the transaction coordinator, so it goes first. All of them post their last responses to the loops, which
+ * go last. */
+static void end_held_requests(struct broker *broker)
+{
     workers_close(broker->api.control);
-    finish_work(&broker->api);
-
-    /* 5. Free the parts that still hold requests.  The group coordinator returns requests to the transaction
-     * coordinator, so it goes first.  All of them post their last responses to the loops, which go last. */
+    finish_work(&broker->api); /* the reads that waited for a service have continued on workers */
     dir_moves_free(broker->api.moves);
     shares_drain(broker->api.shares);
     coordinator_free(broker->api.groups);
     coordinator_free(broker->api.txns);
     add_partitions_free(broker->api.add_partitions_manager);
     socket_server_close(&broker->network);
+}
 
-    /* 6. No request can use a log now.  Close the logs, which writes the clean shutdown markers, and then
-     * the metadata, which uses the peers' reactor until it is closed. */
+/* Closing the logs writes the clean shutdown markers, and is the last work of the pools. The metadata uses
+ * the peers' reactor until it is closed. */
+static enum pst_status close_broker_data(struct broker *broker)
+{
+    enum pst_status status = PST_OK;
+
     if (broker->api.partition_table != NULL)
         partition_table_each(broker->api.partition_table, forget_partition, NULL);
     if (broker->api.logs != NULL)
@@ -484,14 +490,17 @@ enum pst_status broker_stop(struct broker *broker)
     metadata_close(broker->api.metadata);
     metadata_home_close(&broker->metadata_home);
     cluster_close(&broker->cluster);
-
-    /* 7. End the last threads, and free the rest. */
-    services_stop(&broker->services, SERVICE_EXIT);
+    user_workers_free(broker->api.user_workers);
     workers_close(broker->api.workers);
     workers_close(broker->api.syncers);
+    return status;
+}
+
+static void free_broker(struct broker *broker)
+{
+    logins_free(broker->api.logins); /* first, because it ends the threads that refresh OAuth keys */
     disk_watch_free(broker->disk_watch);
     workers_free(broker->api.control);
-    user_workers_free(broker->api.user_workers);
     workers_free(broker->api.workers);
     workers_free(broker->api.syncers);
     partition_table_free(broker->api.partition_table);
@@ -499,12 +508,36 @@ enum pst_status broker_stop(struct broker *broker)
     fetch_sessions_free(broker->api.fetch_sessions);
     acl_authorizer_free(broker->authorizer);
     quotas_free(broker->api.quotas);
-    logins_free(broker->api.logins);
     logged_producers_free(broker->logged_producers);
     producer_ids_free(broker->api.producer_ids);
     services_stop(&broker->services, SERVICE_FREE);
     options_free(&broker->file_options);
     free(broker);
+}
+
+/* A part stops before the parts to which it submits work. This function also cleans up after a failed start,
+ * so any part may be missing. */
+enum pst_status broker_stop(struct broker *broker)
+{
+    bool served = broker->health.state == HEALTH_SERVING;
+    enum pst_status status;
+
+    broker->health.state = HEALTH_STOPPING;
+    if (!begin_broker_stop(broker, served)) {
+        stop_beside_stalled_disk(&broker->network);
+        return PST_TIMEOUT;
+    }
+    services_stop(&broker->services, SERVICE_STOP);
+    stop_request_sources(broker);
+    end_metadata_changes(broker);
+    end_log_writes(broker);
+    if (served)
+        services_stop(&broker->services, SERVICE_FLUSH);
+    services_stop(&broker->services, SERVICE_CLOSE);
+    end_held_requests(broker);
+    status = close_broker_data(broker);
+    services_stop(&broker->services, SERVICE_EXIT);
+    free_broker(broker);
     return status;
 }
 

@@ -17,6 +17,7 @@
 #include "broker/core/server/txn_watch.h"
 #include "broker/core/service/service.h"
 #include "broker/core/txn/marker_router.h"
+#include "common/os/ticker.h"
 
 struct broker {
     struct broker_options *options;     /* the effective options */
@@ -37,6 +38,7 @@ struct broker {
     struct user_files user_files;
     struct health health;
     struct disk_watch *disk_watch;
+    struct ticker shutdown_ticker;
     struct services services;
     bool has_unreported_loss; /* the logs have lost records, and the controllers may not know */
     uint64_t failed_dirs;     /* a bit for each failed log directory that was reported */
@@ -56,7 +58,8 @@ void broker_note_failed_dirs(struct broker *broker);
 /* Applies cordoned.log.dirs and reports those directories to the metadata. Thread: control. */
 void broker_cordon_dirs(struct broker *broker);
 /* The controlled shutdown of a broker with controllers. Blocks, while clients are still served, until
- * other brokers have taken over the leaderships or the timeout has passed. */
-void broker_leave(struct broker *broker, int64_t timeout_ms);
+ * other brokers have taken over the leaderships or the timeout has passed. Returns false if a stalled disk
+ * keeps the control thread from ending it. */
+MUST_CHECK bool broker_leave(struct broker *broker, int64_t timeout_ms);
 
 #endif

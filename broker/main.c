@@ -250,6 +250,8 @@ static int run_daemon(struct broker_options *options, const struct broker_option
         status = broker_stop(broker);
     services_stop_node(); /* last: the broker needs the quorum to hand over its partitions */
     LOG_INFO("daemon.stopped", status == PST_OK ? "clean=true" : "clean=false");
+    if (status == PST_TIMEOUT) /* threads hang on a stalled disk */
+        _exit(EXIT_FAILURE);
     close(signals);
     return status == PST_OK && served ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -4,6 +4,7 @@
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/reconfig/option_rules.h"
+#include "broker/core/service/missing_services.h"
 #include "broker/services/admin/admin_service.h"
 #include "broker/services/apply/apply_service.h"
 #include "broker/services/backup/backup_service.h"
@@ -48,6 +49,8 @@ enum pst_status node_check_options(const struct broker_options *options, struct 
     enum pst_status status = options_check(options, messages);
     struct buf reason;
 
+    if (missing_services_check_options(service_table, options, messages) != PST_OK)
+        status = PST_INVALID;
     buf_init(&reason, REASON_BYTES_MAX);
     FOR_EACH_SERVICE (row, service_table) {
         buf_reset(&reason);

@@ -14,6 +14,7 @@
 #include "broker/core/sasl/logins.h"
 #include "broker/core/server/leader_epochs.h"
 #include "broker/core/server/power_loss.h"
+#include "broker/core/service/missing_services.h"
 #include "broker/core/share/shares.h"
 #include "broker/core/txn/add_partitions.h"
 #include "broker/core/txn/kind.h"
@@ -378,6 +379,8 @@ static void broker_registered(struct metadata_op *op)
     }
     status = check_stored_settings(broker, start->messages);
     if (status == PST_OK)
+        status = missing_services_check_topics(&broker->api, start->messages);
+    if (status == PST_OK)
         status = broker_start_services(broker, SERVICE_OPEN, start->messages);
     if (status != PST_OK) {
         end_metadata_start(start, status);
@@ -389,6 +392,8 @@ static void broker_registered(struct metadata_op *op)
         status = replica_manager_load(&broker->replicas);
         broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
     }
+    if (status == PST_OK)
+        status = missing_services_check_logs(&broker->api, start->messages);
     if (status == PST_OK)
         status = logged_producers_read(broker->api.partition_table, &broker->logged_producers);
     if (status == PST_OK)
@@ -526,6 +531,8 @@ void broker_cordon_dirs(struct broker *broker)
 
 /* ---- controlled shutdown ---- */
 
+#define HANDOVER_CHECK_US 1000000
+
 struct leaving {
     struct worker_job job;
     struct metadata_op op;
@@ -546,21 +553,34 @@ static void run_leaving(struct worker_job *job)
     metadata_leave(leaving->broker->api.metadata, leaving->timeout_ms, &leaving->op);
 }
 
-void broker_leave(struct broker *broker, int64_t timeout_ms)
+/* The operation has a timeout, but that needs the control thread, which may hang on a stalled disk. */
+static bool await_handover(struct broker *broker, int64_t timeout_ms)
 {
-    struct leaving leaving = {
+    static struct leaving leaving; /* the control thread may still use it after a failure */
+    int64_t wait_us = timeout_ms * 1000 + HANDOVER_CHECK_US;
+
+    leaving = (struct leaving){
         .job.run = run_leaving, .op.done = broker_left, .broker = broker, .timeout_ms = timeout_ms};
+    completion_init(&leaving.left);
+    workers_submit(broker->api.control, &leaving.job);
+    for (; !completion_wait_for(&leaving.left, wait_us); wait_us = HANDOVER_CHECK_US) {
+        if (broker->health.has_stalled_dir)
+            return false;
+    }
+    return true;
+}
+
+bool broker_leave(struct broker *broker, int64_t timeout_ms)
+{
     int64_t epoch;
 
-    if (broker->options->controlled_shutdown_enable) {
-        completion_init(&leaving.left);
-        workers_submit(broker->api.control, &leaving.job);
-        completion_wait(&leaving.left);
-    }
+    if (broker->options->controlled_shutdown_enable && !await_handover(broker, timeout_ms))
+        return false;
     /* A broker that has not registered has changed nothing since its last shutdown, so it keeps that
      * epoch. */
     epoch = metadata_broker_epoch(broker->api.metadata);
     if (epoch < 0)
         epoch = log_manager_last_broker_epoch(broker->api.logs);
     log_manager_set_broker_epoch(broker->api.logs, broker->has_unreported_loss ? -1 : epoch);
+    return true;
 }

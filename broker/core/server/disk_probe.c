@@ -81,7 +81,7 @@ void disk_probe_tick(struct disk_probe *probe, struct workers *pool, int64_t tic
         return;
     }
     probe->waited_ms = probe->silent_ms = 0;
-    if (!is_online)
+    if (!is_online || pool == NULL)
         return;
     atomic_store(&probe->is_writing, true);
     workers_submit(pool, &probe->job);

@@ -36,7 +36,8 @@ struct disk_probe {
 void disk_probe_open(struct disk_probe *probe, struct log_dir *dir, const struct file_ops *files);
 /* Call it once the pool has finished the write. */
 void disk_probe_close(struct disk_probe *probe);
-/* Starts the next write, or adds tick_ms to the times if the last one has not ended. */
+/* Starts the next write, or adds tick_ms to the times if the last one has not ended. With a NULL pool it
+ * starts no write. */
 void disk_probe_tick(struct disk_probe *probe, struct workers *pool, int64_t tick_ms);
 bool disk_probe_is_stalled(const struct disk_probe *probe, int64_t threshold_ms);
 

@@ -22,6 +22,7 @@
 #define HUNG_LOOP_RESCUES    2      /* in a row; fewer than it takes to reset the loop's connections */
 #define SILENT_DISK_MS       1000   /* then the pools replace threads */
 #define CONTROL_STUCK_MS     3000   /* while a disk is stalled */
+#define STALLED_STOP_MS      10000  /* how long a stop waits for a stalled disk */
 #define CONTROL_BUSY_MS      120000 /* the longest job that may delay the metadata */
 
 /* What the probes say about the worst disk. */
@@ -43,6 +44,7 @@ struct disk_watch {
     struct disk_watch_settings settings;
     struct workers *probers; /* a thread for each directory, and one for `rescue` */
     struct ticker ticker;
+    _Atomic bool is_stopping; /* no further probe begins */
 
     struct worker_job control_ping;
     unsigned pings; /* control thread */
@@ -275,7 +277,7 @@ static struct disks_state probe_disks(struct disk_watch *watch)
         bool is_stalled = false;
 
         if (threshold_ms > 0) {
-            disk_probe_tick(probe, watch->probers, WATCH_TICK_MS);
+            disk_probe_tick(probe, watch->is_stopping ? NULL : watch->probers, WATCH_TICK_MS);
             is_stalled = disk_probe_is_stalled(probe, threshold_ms);
             state.is_late |= probe->waited_ms > 0;
             state.is_silent |= is_stalled || probe->silent_ms >= SILENT_DISK_MS;
@@ -369,14 +371,30 @@ static void resume_after_stop(void *arg)
     partition_table_each(watch->settings.api->partition_table, resume_partition, NULL);
 }
 
-void disk_watch_stop(struct disk_watch *watch)
+/* The watch goes on meanwhile, so it also notices a stall that has only just begun. */
+static bool await_last_probes(struct disk_watch *watch)
+{
+    int64_t stalled_ms = 0;
+
+    watch->is_stopping = true;
+    while (!workers_drain_until(watch->probers, next_watch_tick_us())) {
+        stalled_ms = watch->settings.api->health->has_stalled_dir ? stalled_ms + WATCH_TICK_MS : 0;
+        if (stalled_ms >= STALLED_STOP_MS)
+            return false;
+    }
+    return true;
+}
+
+bool disk_watch_stop(struct disk_watch *watch)
 {
     bool was_stalled = false;
 
     if (watch == NULL)
-        return;
+        return true;
+    if (!await_last_probes(watch))
+        return false;
     ticker_stop(&watch->ticker);
-    workers_drain(watch->probers);
+    workers_close(watch->probers);
     for (unsigned i = 0; i < watch->dir_count; i++) {
         was_stalled |= log_dir_is_stalled(watch->dirs[i].probe.dir);
         log_dir_set_stalled(watch->dirs[i].probe.dir, false);
@@ -386,6 +404,7 @@ void disk_watch_stop(struct disk_watch *watch)
     /* The key puts the call after the last follow-up. */
     if (was_stalled || watch->has_changed || watch->is_following_up)
         workers_call(watch->settings.api->workers, watch->follow_up.ordering_key, resume_after_stop, watch);
+    return true;
 }
 
 void disk_watch_free(struct disk_watch *watch)

@@ -38,9 +38,9 @@ struct disk_watch_settings {
 /* Fails with PST_NOMEM or PST_IO. */
 MUST_CHECK enum pst_status disk_watch_start(const struct disk_watch_settings *settings,
                                             struct disk_watch **ret);
-/* Waits until every disk responds, and releases all that waits for one. Call it before the loops stop.
- * Accepts NULL. */
-void disk_watch_stop(struct disk_watch *watch);
+/* Waits until every disk responds, and releases all that waits for one. Returns false, and leaves the watch
+ * running, if a directory stays stalled for ten more seconds. Call it before the loops stop. Accepts NULL. */
+MUST_CHECK bool disk_watch_stop(struct disk_watch *watch);
 /* Call it after the control thread has ended. Accepts NULL. */
 void disk_watch_free(struct disk_watch *watch);
 

@@ -101,12 +101,13 @@ static struct bufferevent *open_http_connection(struct event_base *base, void *a
 static void on_tls_watch(evutil_socket_t fd, short what, void *arg)
 {
     struct http_server *server = arg;
+    enum http_executor executor = server->settings.is_registry_only ? HTTP_ON_REGISTRY : HTTP_ON_SCRAPER;
 
     (void)fd;
     (void)what;
     pthread_mutex_lock(&server->lock);
-    if (!server->shut)
-        certificates_watch(server->certificates, server->pools[HTTP_ON_SCRAPER].workers, &real_clock);
+    if (!server->shut && http_start_pool(server, executor) == PST_OK)
+        certificates_watch(server->certificates, server->pools[executor].workers, &real_clock);
     pthread_mutex_unlock(&server->lock);
 }
 
@@ -228,18 +229,11 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
 
 static enum pst_status prepare_http(struct http_server *server)
 {
-    static const char *const names[HTTP_POOLS] = {[HTTP_ON_WORKER] = "http-worker",
-                                                  [HTTP_ON_SCRAPER] = "http-metrics",
-                                                  [HTTP_ON_SEARCHER] = "search",
-                                                  [HTTP_ON_FOLLOWER] = "follow",
-                                                  [HTTP_ON_QUEUE] = "http-queue"};
     enum pst_status status = mailbox_new(&server->box);
 
-    /* the registry's pool, which is the last, starts with its first request */
-    for (unsigned i = 0; i < HTTP_ON_REGISTRY && status == PST_OK; i++) {
-        server->pools[i].threads = 1;
-        status = workers_new(names[i], 1, &server->pools[i].workers);
-    }
+    /* The pools of the queue and the registry start with their first request. */
+    for (unsigned i = 0; i < HTTP_ON_QUEUE && status == PST_OK && !server->settings.is_registry_only; i++)
+        status = http_start_pool(server, (enum http_executor)i);
     if (status != PST_OK)
         return status;
     server->base = event_base_new();
@@ -334,15 +328,21 @@ struct event_base *http_server_base(const struct http_server *server)
     return server->base;
 }
 
+static void drain_http_pools(struct http_server *server)
+{
+    for (unsigned i = 0; i < HTTP_POOLS; i++) {
+        if (server->pools[i].workers != NULL)
+            workers_drain(server->pools[i].workers);
+    }
+}
+
 static void await_suspended_calls(struct http_server *server)
 {
     pthread_mutex_lock(&server->queue_lock);
     while (server->queue_requests > 0)
         pthread_cond_wait(&server->queue_idle, &server->queue_lock);
     pthread_mutex_unlock(&server->queue_lock);
-    workers_drain(server->pools[HTTP_ON_QUEUE].workers);
-    if (server->pools[HTTP_ON_REGISTRY].workers != NULL)
-        workers_drain(server->pools[HTTP_ON_REGISTRY].workers);
+    drain_http_pools(server);
 }
 
 void http_server_shut(struct http_server *server)
@@ -354,8 +354,7 @@ void http_server_shut(struct http_server *server)
     server->shut = true;
     pthread_cond_broadcast(&server->moved);
     pthread_mutex_unlock(&server->lock);
-    for (unsigned i = 0; i < HTTP_POOLS && server->pools[i].workers != NULL; i++)
-        workers_drain(server->pools[i].workers);
+    drain_http_pools(server);
     if (server->running)
         await_suspended_calls(server);
 }

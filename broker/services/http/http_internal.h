@@ -125,6 +125,8 @@ void http_on_request(struct evhttp_request *request, void *arg);
 void http_exchange_handled(struct http_exchange *exchange);
 /* Sets each pool's requests_max, from connections_max. */
 void http_limit_pools(struct http_server *server);
+/* Does nothing if the pool runs already. Once the server's thread runs, the caller holds server->lock. */
+MUST_CHECK enum pst_status http_start_pool(struct http_server *server, enum http_executor executor);
 /* Counts an HTTP_ON_QUEUE request toward its user's share. Returns false, and ends the call, if that is used
  * up. Thread: the handler's. */
 bool http_queue_request_begin(struct http_exchange *exchange);

@@ -64,6 +64,20 @@ static bool is_pool_full(const struct http_pool *pools, enum http_executor execu
     return pools[executor].requests >= pools[executor].requests_max;
 }
 
+enum pst_status http_start_pool(struct http_server *server, enum http_executor executor)
+{
+    static const char *const names[HTTP_POOLS] = {
+        [HTTP_ON_WORKER] = "http-worker", [HTTP_ON_SCRAPER] = "http-metrics",
+        [HTTP_ON_SEARCHER] = "search",    [HTTP_ON_FOLLOWER] = "follow",
+        [HTTP_ON_QUEUE] = "http-queue",   [HTTP_ON_REGISTRY] = "http-registry"};
+    struct http_pool *pool = &server->pools[executor];
+
+    if (pool->workers != NULL)
+        return PST_OK;
+    pool->threads = 1;
+    return workers_new(names[executor], 1, &pool->workers);
+}
+
 void http_limit_pools(struct http_server *server)
 {
     for (unsigned i = 0; i < HTTP_POOLS; i++)
@@ -273,11 +287,7 @@ static bool submit(struct http_exchange *exchange, enum http_executor executor)
     bool serves;
 
     pthread_mutex_lock(&server->lock);
-    serves = server->admin != NULL;
-    if (serves && pool->workers == NULL) {
-        pool->threads = 1;
-        serves = workers_new("http-registry", 1, &pool->workers) == PST_OK;
-    }
+    serves = server->admin != NULL && http_start_pool(server, executor) == PST_OK;
     if (serves) {
         exchange->call.admin = server->admin;
         exchange->call.series = server->admin->series;

@@ -168,8 +168,8 @@ void tier_stop(struct tier *tier)
     tier->is_stopping = true;
     pthread_mutex_unlock(&tier->lock);
     store_cancel(tier->env.store);
-    workers_drain(tier->uploads);
-    workers_drain(tier->rounds);
+    workers_close(tier->uploads);
+    workers_close(tier->rounds);
     tier_save_deleted_topics(tier);
 }
 

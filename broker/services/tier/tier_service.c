@@ -178,6 +178,14 @@ static void close_tier_service(void *state)
     tier_stop(parts->tier);
 }
 
+/* A download may wait for the disk of the cache, which must not delay the closing of the logs. */
+static void end_tier_downloads(void *state)
+{
+    const struct tier_parts *parts = state;
+
+    chunk_cache_close(parts->cache);
+}
+
 static void free_tier_service(void *state)
 {
     struct tier_parts *parts = state;
@@ -201,6 +209,7 @@ const struct service tier_service = {
     .start[SERVICE_OPEN] = open_tier_service,
     .start[SERVICE_START] = start_tier_service,
     .stop[SERVICE_CLOSE] = close_tier_service,
+    .stop[SERVICE_EXIT] = end_tier_downloads,
     .stop[SERVICE_FREE] = free_tier_service,
     .on_options = apply_store_rates,
     .store_health = read_tier_health,

@@ -8,6 +8,7 @@
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/change_log.h"
 #include "broker/core/request/lookup.h"
+#include "broker/core/service/missing_services.h"
 #include "broker/core/share/dead_letter_topic.h"
 #include "common/text/properties.h"
 #include "protocol/error_codes.h"
@@ -581,6 +582,8 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
         refuse_reserved_keys(changes->call->arena, resource);
     if (resource->error == KAFKA_NONE && resource->type == METADATA_RESOURCE_TOPIC)
         refuse_internal_tiering(resource);
+    if (resource->error == KAFKA_NONE && resource->type == METADATA_RESOURCE_TOPIC)
+        missing_services_check_change(changes->call->env, changes->call->arena, resource);
     if (resource->error != KAFKA_NONE)
         return NULL;
     if (changes->image == NULL)

@@ -673,6 +673,12 @@ void chunk_cache_stop(struct chunk_cache *cache)
     pthread_mutex_unlock(&cache->lock);
 }
 
+void chunk_cache_close(struct chunk_cache *cache)
+{
+    if (cache != NULL)
+        workers_close(cache->workers);
+}
+
 void chunk_cache_free(struct chunk_cache *cache)
 {
     size_t cursor = 0;

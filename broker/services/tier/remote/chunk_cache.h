@@ -28,6 +28,8 @@ void chunk_cache_set_waker(struct chunk_cache *cache, chunk_waker wake, void *co
 void chunk_cache_tick(struct chunk_cache *cache);
 /* Makes all later reads fail. */
 void chunk_cache_stop(struct chunk_cache *cache);
+/* Ends the threads. Call it after chunk_cache_stop, once the store's calls are cancelled. Accepts NULL. */
+void chunk_cache_close(struct chunk_cache *cache);
 /* Call store_cancel first. Slices may outlive the cache. This and chunk_cache_stop accept NULL. */
 void chunk_cache_free(struct chunk_cache *cache);
 
