@@ -219,7 +219,9 @@ enum pst_status log_open(const struct log_env *env, struct log_dir *dir, const s
 void log_set_config(struct log *log, const struct log_config *config)
 {
     pthread_mutex_lock(&log->append_lock);
+    pthread_mutex_lock(&log->state_lock);
     log->config = *config;
+    pthread_mutex_unlock(&log->state_lock);
     if (atomic_exchange(&log->ttl_ms, config->ttl_ms) != config->ttl_ms)
         atomic_store(&log->unexpired_until_us, 0);
     producer_state_set_expiration(log->producers, config->producer_id_expiration_ms);
@@ -227,13 +229,15 @@ void log_set_config(struct log *log, const struct log_config *config)
     pthread_mutex_unlock(&log->append_lock);
 }
 
+/* An append that hangs on a stalled disk holds append_lock, and must not stop the threads that visit all
+ * logs. */
 struct log_config log_config_of(struct log *log)
 {
     struct log_config config;
 
-    pthread_mutex_lock(&log->append_lock);
+    pthread_mutex_lock(&log->state_lock);
     config = log->config;
-    pthread_mutex_unlock(&log->append_lock);
+    pthread_mutex_unlock(&log->state_lock);
     return config;
 }
 

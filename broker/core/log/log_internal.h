@@ -79,7 +79,7 @@ struct log {
     uint64_t ordering_key; /* of its worker jobs, which run one at a time and in order */
 
     pthread_mutex_t append_lock;
-    struct log_config config;                /* append_lock */
+    struct log_config config;                /* read under either lock, changed under both */
     struct producer_state *producers;        /* append_lock */
     struct producer_checkpoints checkpoints; /* append_lock */
     struct epoch_cache *epochs;              /* read under state_lock, changed under both locks */

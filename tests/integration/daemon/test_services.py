@@ -145,7 +145,7 @@ def a_service_changes_the_metadata_during_its_flush() -> None:
 
 
 def a_stalled_directory_does_not_block_the_stop() -> None:
-    broker = TieredBroker("good", ["penstock.tier.backup=true", "penstock.tier.stop.timeout.ms=10000", "penstock.log.dirs.stall.ms=3000",
+    broker = TieredBroker("good", ["penstock.tier.backup=true", "penstock.tier.stop.timeout.ms=10000", "penstock.log.dirs.stall.ms=1000",
                                    "penstock.log.append.mode=write"], http=True, faults=True)
     good, slow = broker.dir, os.path.join(TMP, "slow")
     broker.dir = good + "," + slow
