@@ -209,6 +209,15 @@ static void report_round(struct backup *backup, struct backup_pass *pass, int64_
     backup_task_submit(task, backup->pool, backup->timeline);
 }
 
+/* The copies normally follow the final uploads. Those never begin if the roll of an earlier round hangs on a
+ * stalled disk, so the other logs are then copied once a quarter of the time is over. */
+static bool may_copy_tails(const struct backup *backup, int64_t left_us)
+{
+    if (backup->uploads_round == FINAL_ROUND)
+        return !backup->uploads.is_busy;
+    return backup->uploads.is_busy && left_us / 1000 < backup->settings.options->tier_stop_timeout_ms / 4 * 3;
+}
+
 /* deadline_us is 0 unless the broker stops. */
 static struct backup_pass run_backup_pass(struct backup *backup, int64_t deadline_us)
 {
@@ -230,7 +239,7 @@ static struct backup_pass run_backup_pass(struct backup *backup, int64_t deadlin
     }
     backup_task_collect(&backup->uploads);
     pass.round = backup->round;
-    pass.copies_tails = backup->uploads_round == FINAL_ROUND && !backup->uploads.is_busy;
+    pass.copies_tails = pass.is_final && may_copy_tails(backup, deadline_us - now_us);
     back_up_metadata(backup, &pass, now_us);
     backup_logs_pass(backup->logs, &pass);
     start_round_uploads(backup, &pass, pass.is_final ? deadline_us : now_us);
