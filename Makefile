@@ -284,7 +284,7 @@ $(BUILD)/client.objs: $(CLIENT_OBJ) $(CLI_TEST_OBJ)
 # A daemon with injectable file errors: broker.c is compiled again, with faulty_files and shifted_clock.
 FAULTS_OBJ := $(BUILD)/tests/faults/broker.o $(BUILD)/tests/faults/faulty_files.o $(BUILD)/tests/faults/delays.o \
               $(BUILD)/tests/faults/shifted_clock.o $(BUILD)/tests/faults/faulty_memory.o
-$(BUILD)/penstockd-faults: private ALL_LDFLAGS += $(shell sed -n 's/^MAY_FAIL.\([a-z_]*\),.*/-Wl,--wrap=\1/p' tests/faults/faulty_memory.c)
+%/penstockd-faults: private ALL_LDFLAGS += $(shell sed -n 's/^MAY_FAIL.\([a-z_]*\),.*/-Wl,--wrap=\1/p' tests/faults/faulty_memory.c)
 
 $(BUILD)/tests/faults/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADERS)
 	@mkdir -p $(@D)
