@@ -4,9 +4,9 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 
+#include "client/cli/access/issuer.h"
 #include "client/cli/core/broker_file.h"
 #include "client/cli/core/client_files.h"
-#include "client/cli/core/issuer.h"
 #include "client/cli/core/node_files.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"

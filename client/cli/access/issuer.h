@@ -1,8 +1,8 @@
 /* A small CA built on OpenSSL. Keys use the curve P-256, and certificates are signed with SHA-256.
  *
  * The functions return false when OpenSSL fails, and issuer_failure gives the reason. */
-#ifndef PENSTOCK_CLIENT_CLI_CORE_ISSUER_H
-#define PENSTOCK_CLIENT_CLI_CORE_ISSUER_H
+#ifndef PENSTOCK_CLIENT_CLI_ACCESS_ISSUER_H
+#define PENSTOCK_CLIENT_CLI_ACCESS_ISSUER_H
 
 #include "common/buf.h"
 

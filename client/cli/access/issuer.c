@@ -1,4 +1,4 @@
-#include "client/cli/core/issuer.h"
+#include "client/cli/access/issuer.h"
 
 #include "common/str.h"
 
