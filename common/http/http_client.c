@@ -318,9 +318,9 @@ static enum pst_status open_tunnel(struct http_client_connection connection, int
 
 /* Connects and completes the TLS handshake. `proxy` is NULL for a direct connection. After PST_OK the caller
  * closes the transport. */
-static enum pst_status open_http_connection(struct http_client_connection *connection,
-                                            const struct http_client_request *request,
-                                            const struct http_url *proxy, struct str proxy_login)
+static enum pst_status connect_http_client(struct http_client_connection *connection,
+                                           const struct http_client_request *request,
+                                           const struct http_url *proxy, struct str proxy_login)
 {
     int fd = -1;
     enum pst_status status = connect_to_any(connection, proxy != NULL ? proxy : request->url, &fd);
@@ -354,7 +354,7 @@ static bool open_through_proxy(struct http_client_connection *connection,
 
     connection->until_us -= half_us;
     if (http_proxy_url_parse(setting, &proxy, &login)) {
-        is_open = open_http_connection(connection, request, &proxy, login) == PST_OK;
+        is_open = connect_http_client(connection, request, &proxy, login) == PST_OK;
         if (is_open)
             buf_printf(note, "via %s", proxy.authority);
         else
@@ -395,7 +395,7 @@ enum pst_status http_client_send(const struct http_client_request *request,
     else if (setting != NULL && is_http_request_cancelled(&connection))
         buf_append_text(reason, "the request was cancelled");
     else
-        status = open_http_connection(&connection, request, NULL, str_null());
+        status = connect_http_client(&connection, request, NULL, str_null());
     if (status == PST_OK) {
         status = exchange_http_request(&connection, request, response, ret);
         transport_close(&connection.transport);

@@ -56,7 +56,7 @@ static struct str broker_key(const int32_t *id)
     return str_of_bytes(id, sizeof *id);
 }
 
-static void free_broker(struct peer_broker *broker, link_err_t error, const char *text)
+static void free_peer_broker(struct peer_broker *broker, link_err_t error, const char *text)
 {
     for (struct api_connections *api = broker->apis; api < broker->apis + API_COUNT; api++) {
         for (unsigned i = 0; i <= OWNER_CONNECTIONS; i++) {
@@ -111,7 +111,7 @@ static void deliver_broker(struct mail *mail)
         broker = find_or_add_broker(peers, notice->id);
     if (broker == NULL || notice->gone) {
         if (broker != NULL)
-            free_broker(broker, LINK_ERR_TRANSPORT, "the broker has left the cluster");
+            free_peer_broker(broker, LINK_ERR_TRANSPORT, "the broker has left the cluster");
         free(notice);
         return;
     }
@@ -281,7 +281,7 @@ static void close_peers(void *arg)
     peers->closed = true;
     peers_controller_close(peers);
     while (hashmap_next(peers->brokers, &cursor, &key, &broker))
-        free_broker(broker, LINK_ERR_CLOSED, "closed");
+        free_peer_broker(broker, LINK_ERR_CLOSED, "closed");
     peer_connections_close(peers);
 }
 
