@@ -58,7 +58,7 @@ static void note_remote_part(struct partition *partition, void *arg)
 }
 
 /* A wrong URL or an empty mount point looks like a new store, and records must not move there. A store that
- * has manifests, or the backup of an earlier release, has only lost its flag to a lifecycle rule. */
+ * has manifests, or the objects of an earlier release, has only lost its flag to a lifecycle rule. */
 static enum pst_status flag_store(struct tier *tier, bool was_flagged, struct store_error *error)
 {
     struct tier_key flag = tier_owner_key(tier->env.cluster_id, TIER_FIRST_GENERATION);
@@ -69,9 +69,13 @@ static enum pst_status flag_store(struct tier *tier, bool was_flagged, struct st
     if (status == PST_OK && !is_known)
         status = bucket_list(tier, tier_key_of("%s/metadata/", tier->env.cluster_id).text, "", note_any_key,
                              &is_known, error);
+    partition_table_each(tier->env.partition_table, note_remote_part, &has_remote_part);
+    if (status == PST_OK && !is_known && has_remote_part &&
+        !was_flagged) /* so this run has uploaded nothing */
+        status = bucket_list(tier, tier_key_of("%s/topics/", tier->env.cluster_id).text, "", note_any_key,
+                             &is_known, error);
     if (status != PST_OK)
         return status;
-    partition_table_each(tier->env.partition_table, note_remote_part, &has_remote_part);
     if (is_known || (!has_remote_part && !was_flagged))
         return tier->env.is_rehearsal ? PST_OK
                                       : store_put_bytes(tier->env.store, flag.text, STR_LITERAL(""), error);

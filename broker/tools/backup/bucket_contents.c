@@ -27,8 +27,9 @@ bool bucket_lacks_memory(const struct bucket_contents *bucket)
     return false;
 }
 
-bool bucket_list(const struct bucket_contents *bucket, const char *folder,
-                 enum pst_status (*visit)(void *context, const struct store_entry *entry), void *context)
+bool bucket_list_folder(const struct bucket_contents *bucket, const char *folder,
+                        enum pst_status (*visit)(void *context, const struct store_entry *entry),
+                        void *context)
 {
     struct tier_key prefix = tier_key_of("%s/%s", bucket->cluster_id, folder);
     struct store_listing listing = {.prefix = prefix.text, .visit = visit, .context = context};
@@ -391,7 +392,7 @@ static bool check_backup_was_off(const struct bucket_contents *bucket)
     bool has_packs = false;
 
     if (bucket->flags->deleted_topic == NULL &&
-        !bucket_list(bucket, PACKS_FOLDER, stop_at_first_key, &has_packs))
+        !bucket_list_folder(bucket, PACKS_FOLDER, stop_at_first_key, &has_packs))
         return false;
     if (has_packs)
         cli_error(bucket->cli,
@@ -411,10 +412,10 @@ bool bucket_contents_read(struct bucket_contents *bucket)
         return bucket_lacks_memory(bucket);
     if (!bucket_rounds_read(bucket) || !legacy_read(bucket) ||
         !(bucket->metadata.image != NULL ? add_backed_up_topics(bucket) : check_backup_was_off(bucket)) ||
-        !bucket_list(bucket, "topics/", note_topic_object, bucket) ||
-        !bucket_list(bucket, PACKS_FOLDER, note_listed_key, bucket) ||
-        !bucket_list(bucket, "deleted/", note_legacy_deletion, bucket) ||
-        !bucket_list(bucket, ERASED_FOLDER, note_erased_bucket_topic, bucket))
+        !bucket_list_folder(bucket, "topics/", note_topic_object, bucket) ||
+        !bucket_list_folder(bucket, PACKS_FOLDER, note_listed_key, bucket) ||
+        !bucket_list_folder(bucket, "deleted/", note_legacy_deletion, bucket) ||
+        !bucket_list_folder(bucket, ERASED_FOLDER, note_erased_bucket_topic, bucket))
         return false;
     for (size_t i = 0; i < bucket->legacy.restore_count; i++)
         note_used_epoch(bucket, bucket->legacy.restores[i].first_epoch);

@@ -95,7 +95,8 @@ void bucket_close(struct bucket_contents *bucket); /* accepts a zeroed one */
 
 struct bucket_topic *bucket_find_topic(const struct bucket_contents *bucket,
                                        const struct uuid *id); /* or NULL */
-/* Returns the topic of this name that is not deleted, or NULL after printing an error. It may be unknown to the metadata. */
+/* Returns the topic of this name that is not deleted, or NULL after printing an error. It may be unknown to
+ * the metadata. */
 const struct bucket_topic *bucket_require_topic(const struct bucket_contents *bucket, const char *name);
 /* Whether all logs and the metadata are from one moment. */
 bool bucket_is_one_moment(const struct bucket_contents *bucket);
@@ -106,8 +107,9 @@ bool bucket_is_one_moment(const struct bucket_contents *bucket);
 bool bucket_fail(const struct bucket_contents *bucket, const struct store_error *error);
 bool bucket_lacks_memory(const struct bucket_contents *bucket);
 /* Lists a folder of the cluster. */
-bool bucket_list(const struct bucket_contents *bucket, const char *folder,
-                 enum pst_status (*visit)(void *context, const struct store_entry *entry), void *context);
+bool bucket_list_folder(const struct bucket_contents *bucket, const char *folder,
+                        enum pst_status (*visit)(void *context, const struct store_entry *entry),
+                        void *context);
 void bucket_note_epochs(struct bucket_contents *bucket, const struct metadata_image *image);
 /* Whether the metadata has the topic that flags->deleted_topic asks for. */
 bool bucket_wants_image(const struct bucket_contents *bucket, const struct metadata_image *image);

@@ -289,7 +289,8 @@ bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *nam
             uuid_is_zero(&search.ids[i]) || add_topic_id(ret, &search.ids[i]) || bucket_lacks_memory(bucket);
     free(search.ids);
     free(search.names);
-    return is_read && bucket_list(bucket, tier_key_of("topics/%s/", name).text, add_listed_topic_id, ret);
+    return is_read &&
+           bucket_list_folder(bucket, tier_key_of("topics/%s/", name).text, add_listed_topic_id, ret);
 }
 
 /* Whether a manifest is from another broker of the cluster that has written these. */

@@ -62,13 +62,13 @@ bool legacy_list(struct bucket_contents *bucket)
     struct legacy_backup *legacy = &bucket->legacy;
 
     legacy->count = legacy->restore_count = 0;
-    if (!bucket_list(bucket, "progress/", note_legacy_object, bucket) ||
-        !bucket_list(bucket, "metadata/", note_legacy_object, bucket))
+    if (!bucket_list_folder(bucket, "progress/", note_legacy_object, bucket) ||
+        !bucket_list_folder(bucket, "metadata/", note_legacy_object, bucket))
         return false;
     if (legacy->count > 0)
         qsort(legacy->objects, legacy->count, sizeof *legacy->objects, compare_legacy_objects);
-    return bucket_list(bucket, "owner/", note_legacy_owner, bucket) &&
-           bucket_list(bucket, "restores/", note_past_restore, legacy);
+    return bucket_list_folder(bucket, "owner/", note_legacy_owner, bucket) &&
+           bucket_list_folder(bucket, "restores/", note_past_restore, legacy);
 }
 
 enum pst_status legacy_download(struct store *store, const char *key, struct buf *ret,

@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 from tests.harness.penstock import BUILD, Broker, run
-from tests.harness.restoring import BackedUpBroker
+from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker
 from tests.harness.schemas import Schemas
 
 
@@ -74,13 +74,12 @@ def the_registry_works_after_its_last_batch_was_given_up():
 
 
 def a_bucket_that_is_older_than_the_topic_skips_ids_too():
-    broker = BackedUpBroker("bucket", http=True).start()
+    broker = BackedUpBroker("bucket", KEEP_ROUNDS, http=True).start()
     api = Schemas(broker)
     broker.remember_bucket()
     assert api.register("first", '"int"') == 1
     broker.stop()
-    broker.turn_back("topics/_schemas", "metadata")
-    broker.come_back()
+    broker.come_back("--head", broker.remembered_round)
     api.do("PUT", "/config", {"compatibility": "FULL"})
     broker.stop()
     broker.start()
