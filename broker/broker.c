@@ -496,7 +496,7 @@ static enum pst_status close_broker_data(struct broker *broker)
     return status;
 }
 
-static void free_broker(struct broker *broker)
+static void free_broker_parts(struct broker *broker)
 {
     logins_free(broker->api.logins); /* first, because it ends the threads that refresh OAuth keys */
     disk_watch_free(broker->disk_watch);
@@ -537,7 +537,7 @@ enum pst_status broker_stop(struct broker *broker)
     end_held_requests(broker);
     status = close_broker_data(broker);
     services_stop(&broker->services, SERVICE_EXIT);
-    free_broker(broker);
+    free_broker_parts(broker);
     return status;
 }
 

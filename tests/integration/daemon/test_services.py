@@ -9,6 +9,7 @@ from pathlib import Path
 from tests.harness.admin import BROKER, TOPIC, alter, create, own_settings
 from tests.harness.batches import batch
 from tests.harness.client import produce_request
+from tests.harness.messages import ask
 from tests.harness.penstock import TMP, Broker, run, wait_for
 from tests.harness.stores import HELD, S3Mock
 from tests.harness.tiering import EARLIEST_LOCAL, TieredBroker
@@ -91,6 +92,10 @@ def the_core_refuses_requests() -> None:
         assert error == INVALID_CONFIG and needs(key, service) in text, (key, error, text)
     assert own_settings(client, TOPIC, "t") == {}
     create(client, "new")
+    topics = [{"name": "t", "partitions": [{"partitionIndex": 0, "currentLeaderEpoch": -1, "timestamp": -1}]}]
+    for tag, error in ({"findField": "key"}, INVALID_CONFIG), ({"scheduledMode": 1}, INVALID_CONFIG), ({"wantsDelivery": True}, 0):
+        response = ask(client, "ListOffsets", 11, {"replicaId": -1, "timeoutMs": 30000, "topics": topics, **tag})
+        assert response["topics"][0]["partitions"][0]["errorCode"] == error, (tag, response)
     broker.restart().stop()
 
 
@@ -118,6 +123,11 @@ def the_core_refuses_data_and_leaves_it_whole() -> None:
     assert needs("remote.storage.enable", "tier") in refusal(CoreBroker("tiered"), 1)
     assert tiered.start().values("t") == values
     tiered.stop()
+
+    without_store = Broker("tiered", http=True).start()  # it changes the setting, but leaves the start of the log
+    assert alter(without_store.client(), TOPIC, "t", {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})[0] == 0
+    without_store.stop()
+    assert "only in an object store" in refusal(CoreBroker("tiered"), 1)
 
 
 def a_service_changes_the_metadata_during_its_flush() -> None:

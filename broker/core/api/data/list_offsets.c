@@ -133,6 +133,9 @@ static void fill_partition_offset(struct call *call, const struct list_offsets_r
     ret->error_code = partition_check_leader(partition, want->current_leader_epoch);
     if (ret->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER && request->replica_id == DEBUGGER)
         ret->error_code = KAFKA_NONE;
+    /* These come here only if the service is missing. The error is that of a topic without its setting. */
+    if (ret->error_code == KAFKA_NONE && (request->scheduled_mode != 0 || request->find_field.length > 0))
+        ret->error_code = KAFKA_INVALID_CONFIG;
     if (ret->error_code == KAFKA_NONE)
         ret->error_code = find_partition_offset(partition, want->timestamp, request, ret);
     if (ret->error_code == KAFKA_NONE && request->wants_delivery &&
@@ -304,23 +307,14 @@ static bool begin_offset_listing(struct call *call)
     return listing->response.topics != NULL;
 }
 
-/* Without the service no topic has the setting that the request needs, so the error is the same. */
-static void pass_to_service(struct call *call, void (*hook)(struct call *call))
-{
-    if (hook == NULL)
-        call_refuse(call, KAFKA_INVALID_CONFIG);
-    else
-        call_on_user_worker(call, hook);
-}
-
 void api_handle_list_offsets(struct call *call)
 {
     const struct list_offsets_request *request = call->request;
 
-    if (request->scheduled_mode != 0)
-        pass_to_service(call, call->env->hooks.list_scheduled);
-    else if (request->find_field.length > 0)
-        pass_to_service(call, call->env->hooks.find_offsets);
+    if (request->scheduled_mode != 0 && call->env->hooks.list_scheduled != NULL)
+        call_on_user_worker(call, call->env->hooks.list_scheduled);
+    else if (request->find_field.length > 0 && call->env->hooks.find_offsets != NULL)
+        call_on_user_worker(call, call->env->hooks.find_offsets);
     else if (!begin_offset_listing(call))
         call_fail(call, "out of memory");
     else if (needs_disk(request) || request->wants_delivery)
