@@ -1,11 +1,12 @@
 """The clients of a run with --accidents. Unlike those of load.py, they go on after the cluster has lost acknowledged records."""
 import dataclasses
+import time
 
 from tests.cluster.load import TRANSIENT, Fault, Transactions, Worker
 from tests.cluster.nodes import Cluster
 from tests.cluster.routes import GROUP, RETRIABLE, RoamingRoutes
 from tests.harness.batches import batch
-from tests.harness.client import Client, produce_request
+from tests.harness.client import Client, Closed, produce_request
 
 PARTITIONS = 3
 IN_FLIGHT = 5
@@ -46,6 +47,15 @@ class AbandonableRoutes(RoamingRoutes):
             self.forget()
             raise Abandoned()
         return super().to(node_id)
+
+    def ask_any(self, name: str, version: int, body: dict) -> dict:
+        """Backs off while a whole cluster is down. On a busy machine, the retries would take the CPU from the starting controllers."""
+        try:
+            return super().ask_any(name, version, body)
+        except Closed:
+            if len(self.cluster.brokers) > 1:
+                time.sleep(1)
+            raise
 
 
 def abandon(worker: Worker) -> None:

@@ -63,7 +63,7 @@ class Daemon(nodes.Broker):
 
 
 class Testbed:
-    """Starts, stops and observes the nodes. Every wait ends with a Violation after `patience` seconds.
+    """Starts, stops and observes the nodes. Every wait ends with a Violation after `patience` seconds, or start_patience().
 
     Without separate controllers, the nodes are combined: each daemon runs its own controller."""
 
@@ -171,6 +171,10 @@ class Testbed:
         except AssertionError as error:
             raise Violation("waited %d s for %s" % (seconds, str(error).replace("AssertionError", ""))) from None
 
+    def start_patience(self) -> float:
+        """A combined node starts a JVM, which can take minutes beside the load on a busy machine."""
+        return self.patience * (3 if self.is_combined else 1)
+
     def wait_for_progress(self, workers: Iterable, when: str, excused: Callable[[], bool] = lambda: False) -> None:
         """Waits until each worker has completed an operation that it began after this call, or until excused() is true."""
         goals = {worker: worker.successes + 2 for worker in workers}
@@ -211,7 +215,8 @@ class Testbed:
     def wait_for_voters(self) -> None:
         """Waits until the controller of each combined node is a voter that has caught up."""
         self.wait(lambda: combined.has_whole_quorum(self.routes, {
-            node_id: combined.directory_id(daemon.disks[0]) for node_id, daemon in self.daemons.items()}), "all nodes to be voters")
+            node_id: combined.directory_id(daemon.disks[0]) for node_id, daemon in self.daemons.items()}), "all nodes to be voters",
+            self.start_patience())
 
     # ---- leaders ----
 
@@ -263,7 +268,7 @@ class Testbed:
             events = [event for event, _ in itertools.groupby(re.findall(r"^\S+ +\w+ +([a-z_.]+)", daemon.text(daemon.log_offset), re.M))]
             assert "daemon.ready" in events, "its last events are " + ", ".join(events[-12:])
             return True
-        self.wait(is_ready, "broker %d to start" % node_id, seconds)
+        self.wait(is_ready, "broker %d to start" % node_id, seconds or self.start_patience())
 
     def kill(self, node_id: int) -> None:
         """A broker that was allowed to exit before must still not have crashed."""

@@ -45,6 +45,8 @@ class Trial:
     def set_up(self) -> None:
         bed, options = self.bed, self.options
         bed.build(options.disks, options.secured, options.apache, options.clocks, options.upgrade_from)
+        if bed.is_combined:  # until then, the loss of one node can end the quorum
+            bed.wait_for_voters()
         for topic in ("plain", "txn"):
             bed.wait(lambda: bed.routes.create_topic(topic, PARTITIONS, 3, {"segment.ms": "60000"}) or True, "the topic " + topic)
         # An old daemon may lose the marker of a transaction in a new topic, so that load begins after the upgrade.
