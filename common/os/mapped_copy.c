@@ -24,6 +24,7 @@ struct guard {
 };
 
 static _Thread_local struct guard *volatile innermost;
+static _Thread_local bool has_unblocked_sigbus;
 static pthread_mutex_t install_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct sigaction previous;
 
@@ -55,10 +56,24 @@ void mapped_guard_install(void)
     pthread_mutex_unlock(&install_lock);
 }
 
+/* The kernel ends the process if a thread that blocks SIGBUS causes a fault, and some threads start with all
+ * signals blocked. */
+static void unblock_sigbus(void)
+{
+    sigset_t set;
+
+    sigemptyset(&set);
+    sigaddset(&set, SIGBUS);
+    pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+    has_unblocked_sigbus = true;
+}
+
 bool mapped_access(const void *mapped, size_t bytes, void (*access)(void *context), void *context)
 {
     struct guard guard; /* no initializer, which would clear the jump buffer on every call */
 
+    if (!has_unblocked_sigbus)
+        unblock_sigbus();
     guard.start = (uintptr_t)mapped;
     guard.bytes = bytes;
     guard.outer = innermost;

@@ -4,7 +4,7 @@
  * read from the device or cannot be given a block. The functions below turn that signal into a result,
  * with no system call unless the fault happens. A SIGBUS at any other address or moment goes to the
  * previous handler, and so ends the process by default.
- * Thread: any thread that does not block SIGBUS. */
+ * Thread: any. A thread's first access unblocks SIGBUS for it, which takes one system call. */
 #ifndef PENSTOCK_COMMON_OS_MAPPED_COPY_H
 #define PENSTOCK_COMMON_OS_MAPPED_COPY_H
 

@@ -2,6 +2,7 @@
 the batch is not acknowledged, and the other directory keeps working.  The cases with a failing device need root."""
 import ctypes, fcntl, mmap, os, resource, signal, struct, time
 
+from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import batch
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace, libc
 from tests.harness.mapping import HTTP, active_segment, produce_until_mapped, segment_mappings, skip_unless_tmp_is_mapped
@@ -81,6 +82,21 @@ def a_segment_is_truncated_from_outside():
                "last-batch": lambda end: end, "inside-next-batch": lambda end: end + 30}
     for name, length in lengths.items():
         assert any(truncate("%s-%d" % (name, attempt), length) for attempt in range(ATTEMPTS)), name
+
+
+def a_store_faults_on_a_user_worker():
+    """Compressing the batch would take the event loop too long."""
+    def attempt(name):
+        scene = Scene(name)
+        assert alter(scene.client, TOPIC, "t", {"compression.type": "gzip"})[0] == 0
+        os.truncate(scene.segment, 0)
+        is_refused = scene.refuses(bytes(300000))
+        if is_refused:
+            assert alter(scene.client, TOPIC, "t", {"compression.type": None})[0] == 0
+            scene.expect_offline()
+        return is_refused
+
+    assert any(attempt("user-worker-%d" % number) for number in range(ATTEMPTS))
 
 
 def is_cached(path, position):
@@ -163,5 +179,5 @@ def any_other_bus_error_still_ends_the_daemon():
 
 
 skip_unless_tmp_is_mapped()
-run(a_segment_is_truncated_from_outside, an_evicted_page_cannot_be_read_back,
+run(a_segment_is_truncated_from_outside, a_store_faults_on_a_user_worker, an_evicted_page_cannot_be_read_back,
     a_failed_file_system_is_noticed_although_no_store_faults, any_other_bus_error_still_ends_the_daemon)

@@ -1,5 +1,6 @@
 #include "common/os/file_ops.h"
 #include "common/os/mapped_copy.h"
+#include "common/os/thread.h"
 #include "tests/support/temp_dir.h"
 
 #include <fcntl.h>
@@ -84,7 +85,7 @@ static void every_thread_survives_repeated_faults(void **state)
     (void)state;
     assert_int_equal(ftruncate(file.fd, FILE_BYTES / 2), 0);
     for (int i = 0; i < THREADS; i++)
-        assert_int_equal(pthread_create(&threads[i], NULL, fault_repeatedly, end + i * 32768), 0);
+        assert_true(thread_start_without_signals(&threads[i], fault_repeatedly, end + i * 32768));
     for (int i = 0; i < THREADS; i++) {
         assert_int_equal(pthread_join(threads[i], &wrong), 0);
         assert_null(wrong);
