@@ -385,7 +385,8 @@ check-sanitize: ## run the unit and integration tests under ASan+UBSan, and the 
 THREADED_SRC = $(shell grep -lE 'pthread_create|workers_new|stage_open|daemon_start|log_fixture|http_server_start' $(filter-out tests/unit/sim/%,$(UNIT_SRC)))
 # Scripts whose requests pass between many threads of the daemon.
 THREADED_SCRIPTS := http/test_http_queue http/test_http_queue_access relay/test_scheduled security/test_heavy_requests \
-                    tier/test_tiered_logs tier/test_remote_readers tier/test_restore_s3
+                    tier/test_tiered_logs tier/test_remote_readers tier/test_restore_s3 \
+                    registry/test_registry_stalls storage/test_stalled_disk daemon/test_stop daemon/test_random_stops
 check-threads: ## run the threaded tests under TSan
 	$(MAKE) CONFIG=tsan build/tsan/penstockd build/tsan/penstockd-faults build/tsan/penstock $(THREADED_SRC:%.c=build/tsan/%)
 	tests/run --jobs $(JOBS) --build build/tsan --exact $(THREADED_SCRIPTS) $(basename $(patsubst tests/integration/%,%,$(THREADED_SRC:tests/unit/%=%)))
@@ -394,7 +395,7 @@ KILLS   ?= 200
 CRASHES ?= 1000000
 soak: all unit-bins ## run the randomized tests for an hour: KILLS=200 kills under load, CRASHES=1000000 simulated log crashes, other simulations in proportion
 	PENSTOCK_KILLS=$(KILLS) PENSTOCK_STOPS=$(KILLS) PENSTOCK_CRASHES=$(CRASHES) tests/run --jobs $(JOBS) --timeout 86400 --build $(BUILD) \
-	    test_kill test_stop test_share_state sim/
+	    test_kill test_stop test_random_stops test_share_state sim/
 
 MUTANTS ?=
 .PHONY: mutants
@@ -438,6 +439,7 @@ lint-quick: conf/penstock.properties.check
 	tests/lint/layers.py
 	tests/lint/modules.py
 	tests/lint/names.py
+	tests/lint/threads.py
 
 .PHONY: conf/penstock.properties.check
 conf/penstock.properties.check: $(BUILD)/penstockd $(BUILD)/penstock

@@ -19,6 +19,7 @@
 #include "broker/core/txn/add_partitions.h"
 #include "broker/core/txn/kind.h"
 #include "broker/core/txn/table.h"
+#include "common/os/assertions.h"
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -471,8 +472,10 @@ static void run_metadata_start(struct worker_job *job)
     enum pst_status status = open_broker_metadata(broker, start->messages);
     const struct metadata_image *image;
 
-    if (status == PST_OK)
+    if (status == PST_OK) {
+        THREAD_OWNS(broker->api.metadata);
         status = initial_users_create(broker->options, broker->api.metadata, start->messages);
+    }
     if (status != PST_OK) {
         end_metadata_start(start, status);
         return;

@@ -24,8 +24,8 @@
             bug_stop(__FILE__, __LINE__, "expected " #condition);                                            \
     } while (0)
 
-/* A thread declares the one object that it owns, such as its loop, and declares NULL before it ends. All
- * threads of a pool own their struct workers. */
+/* A thread declares each object that it owns, such as its loop. Before it ends, it declares NULL, which gives
+ * them all up. All threads of a pool own their struct workers. */
 #define THREAD_OWNS(object)  (ASSERTIONS_ENABLED ? thread_set_owned(object) : (void)0)
 /* Fails if other threads own the object and the caller does not. An object has no owner before its thread
  * starts and after it ends, so any thread may then set it up or free it. */

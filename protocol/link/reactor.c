@@ -4,6 +4,8 @@
 
 #include "common/bug.h"
 #include "common/list.h"
+#include "common/os/assertions.h"
+#include "common/os/completion.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -51,6 +53,7 @@ static void *reactor_main(void *arg)
     struct reactor *reactor = arg;
 
     reactor_here = reactor;
+    THREAD_OWNS(reactor);
     pthread_setname_np(pthread_self(), reactor->thread_name);
     while (!reactor->stop) {
         int count = epoll_wait(reactor->epoll_fd, events, EVENTS_PER_TURN, turn_timeout_ms(reactor));
@@ -68,6 +71,7 @@ static void *reactor_main(void *arg)
             mailbox_deliver(reactor->box);
         fire_timers(reactor);
     }
+    THREAD_OWNS(NULL);
     return NULL;
 }
 
@@ -134,9 +138,7 @@ struct remote_run {
     struct mail mail;
     void (*function)(void *arg);
     void *arg;
-    pthread_mutex_t lock;
-    pthread_cond_t ended;
-    bool done;
+    struct completion ended;
 };
 
 static void deliver_run(struct mail *mail)
@@ -144,10 +146,7 @@ static void deliver_run(struct mail *mail)
     struct remote_run *run = CONTAINER_OF(mail, struct remote_run, mail);
 
     run->function(run->arg);
-    pthread_mutex_lock(&run->lock);
-    run->done = true;
-    pthread_cond_signal(&run->ended);
-    pthread_mutex_unlock(&run->lock);
+    completion_signal(&run->ended);
 }
 
 void reactor_run(struct reactor *reactor, void (*function)(void *arg), void *arg)
@@ -158,15 +157,9 @@ void reactor_run(struct reactor *reactor, void (*function)(void *arg), void *arg
         function(arg);
         return;
     }
-    pthread_mutex_init(&run.lock, NULL);
-    pthread_cond_init(&run.ended, NULL);
+    completion_init(&run.ended);
     reactor_post(reactor, &run.mail);
-    pthread_mutex_lock(&run.lock);
-    while (!run.done)
-        pthread_cond_wait(&run.ended, &run.lock);
-    pthread_mutex_unlock(&run.lock);
-    pthread_cond_destroy(&run.ended);
-    pthread_mutex_destroy(&run.lock);
+    completion_wait(&run.ended);
 }
 
 void timer_init(struct timer *timer, void (*fire)(struct timer *timer))
@@ -182,6 +175,7 @@ bool timer_is_armed(const struct timer *timer)
 
 void reactor_arm(struct reactor *reactor, struct timer *timer, int64_t due_us)
 {
+    ASSERT_OWNER(reactor);
     heap_remove(&reactor->timers, &timer->node);
     while (heap_add(&reactor->timers, &timer->node, due_us) != PST_OK)
         usleep(1000); /* without its timer a request might never end */
@@ -189,6 +183,7 @@ void reactor_arm(struct reactor *reactor, struct timer *timer, int64_t due_us)
 
 void reactor_disarm(struct reactor *reactor, struct timer *timer)
 {
+    ASSERT_OWNER(reactor);
     heap_remove(&reactor->timers, &timer->node);
 }
 
@@ -197,6 +192,7 @@ enum pst_status reactor_watch(struct reactor *reactor, struct watch *watch, uint
     struct epoll_event event = {.events = events, .data.ptr = watch};
     int op = watch->events == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
 
+    ASSERT_OWNER(reactor);
     if (watch->events == events)
         return PST_OK;
     if (epoll_ctl(reactor->epoll_fd, op, watch->fd, &event) != 0)
@@ -207,6 +203,7 @@ enum pst_status reactor_watch(struct reactor *reactor, struct watch *watch, uint
 
 void reactor_unwatch(struct reactor *reactor, struct watch *watch)
 {
+    ASSERT_OWNER(reactor);
     if (watch->fd >= 0 && watch->events != 0)
         epoll_ctl(reactor->epoll_fd, EPOLL_CTL_DEL, watch->fd, NULL);
     watch->events = 0;

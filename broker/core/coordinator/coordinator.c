@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -316,6 +317,10 @@ static void *thread_main(void *arg)
     struct coordinator *coordinator = thread->coordinator;
     const struct coordinator_hooks *hooks = coordinator->settings.hooks;
 
+    THREAD_OWNS(thread);
+    /* The hooks and the shards know only these two, which all threads of the coordinator own. */
+    THREAD_OWNS(coordinator);
+    THREAD_OWNS(&coordinator->env);
     while (!atomic_load(&coordinator->stopping)) {
         int64_t now_ms = coordinator_time_ms(coordinator);
         int64_t due_ms = now_ms + WAIT_MS_MAX;
@@ -333,6 +338,7 @@ static void *thread_main(void *arg)
         mailbox_wait(thread->box, due_ms <= now_ms ? 0 : (int)(due_ms - now_ms));
         mailbox_deliver(thread->box);
     }
+    THREAD_OWNS(NULL);
     return NULL;
 }
 
@@ -418,6 +424,13 @@ void coordinator_stop(struct coordinator *coordinator)
         thread->stop = (struct mail){.deliver = wake_shard_thread};
         mailbox_post(thread->box, &thread->stop);
         pthread_join(thread->id, NULL);
+    }
+    /* This thread takes the shards over once all their owners have ended. */
+    for (unsigned i = 0; i < coordinator->settings.thread_count; i++) {
+        struct shard_thread *thread = &coordinator->threads[i];
+
+        if (!thread->started)
+            continue;
         for (uint32_t k = 0; k < thread->slot_count; k++) {
             slot_unload(thread->slots[k]);
             slot_cancel_commit(thread->slots[k]);

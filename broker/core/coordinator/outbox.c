@@ -2,6 +2,7 @@
 #include "broker/core/coordinator/shard_internal.h"
 
 #include "common/bug.h"
+#include "common/os/assertions.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
 
@@ -40,6 +41,7 @@ void shard_write(struct shard *shard, int16_t type, const struct message_schema 
     size_t lengths_at;
     size_t value_at;
 
+    ASSERT_OWNER(shard->env);
     if (shard->operation_at == OPERATION_NONE) {
         shard->operation_at = records->length;
         buf_put_be32(records, 0);
@@ -234,6 +236,7 @@ enum kafka_error shard_write_marker(struct shard *shard, const struct txn_marker
 
 void shard_respond(struct shard *shard, struct shard_request *request, const void *response)
 {
+    ASSERT_OWNER(shard->env);
     request->on_response(request, response);
     shard_done(shard, request);
 }

@@ -1,6 +1,7 @@
 #include "broker/core/coordinator/shard.h"
 
 #include "broker/core/coordinator/shard_internal.h"
+#include "common/os/assertions.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
 
@@ -67,6 +68,7 @@ void shard_loaded(struct shard *shard)
 
 void shard_run(struct shard *shard, struct shard_request *request)
 {
+    ASSERT_OWNER(shard->env);
     request->error = KAFKA_NONE;
     request->run(shard, request);
     shard_end_operation(shard);
@@ -74,6 +76,7 @@ void shard_run(struct shard *shard, struct shard_request *request)
 
 void shard_end_task(struct shard *shard, struct shard_task *task)
 {
+    ASSERT_OWNER(shard->env);
     task->done(shard, task);
     shard_end_operation(shard);
 }
@@ -111,6 +114,7 @@ void shard_await(struct shard *shard, int64_t end_offset)
 
 void shard_committed(struct shard *shard, int64_t end_offset, uint64_t turn)
 {
+    ASSERT_OWNER(shard->env);
     if (shard->awaited_end <= end_offset) { /* later turns wrote nothing */
         shard->awaited_end = NOTHING_AWAITED;
         turn = shard_flushed_turn(shard);

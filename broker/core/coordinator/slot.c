@@ -6,6 +6,7 @@
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
+#include "common/os/assertions.h"
 #include "common/os/delay_point.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -107,6 +108,7 @@ void slot_unload(struct slot *slot)
 {
     struct shard *shard = slot->shard;
 
+    ASSERT_OWNER(slot->thread);
     atomic_store(&slot->stop_loading, true);
     slot->shard = NULL;
     slot->touched = false;
@@ -117,6 +119,7 @@ void slot_unload(struct slot *slot)
 
 void slot_resign(struct slot *slot, const struct metadata_partition *assigned)
 {
+    ASSERT_OWNER(slot->thread);
     if (!slot->is_led || assigned->leader_epoch <= slot->leader_epoch)
         return;
     slot_unload(slot);
@@ -129,6 +132,7 @@ void slot_assign(struct slot *slot, const struct metadata_partition *assigned)
     int32_t node_id = (int32_t)settings->options->node_id;
     bool is_led = !settings->is_clustered || assigned->leader == node_id;
 
+    ASSERT_OWNER(slot->thread);
     slot->has_followed |= !is_led && assigned->leader != METADATA_NO_LEADER &&
                           metadata_ids_have(assigned->isr, assigned->isr_count, node_id);
     if (assigned->leader_epoch <= slot->leader_epoch)
@@ -174,6 +178,7 @@ void slot_flush(struct slot *slot)
 {
     enum kafka_error error = shard_flush(slot->shard);
 
+    ASSERT_OWNER(slot->thread);
     slot->touched = false;
     if (error == KAFKA_NONE)
         slot_await_commit(slot);
@@ -183,6 +188,7 @@ void slot_flush(struct slot *slot)
 
 int64_t slot_serve(struct slot *slot, int64_t now_ms)
 {
+    ASSERT_OWNER(slot->thread);
     if (slot->shard != NULL && shard_next_due_ms(slot->shard) <= now_ms) {
         shard_tick(slot->shard);
         slot->touched = true;

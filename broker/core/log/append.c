@@ -6,6 +6,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/write.h"
 #include "common/bug.h"
+#include "common/os/assertions.h"
 
 #include <stdlib.h>
 
@@ -159,6 +160,11 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
                           int64_t position)
 {
     pthread_mutex_lock(&log->state_lock);
+    if (ASSERTIONS_ENABLED)
+        log_assert_offsets(log);
+    /* Neither published bytes (invariant 1) nor their offsets are used again. */
+    ASSERT(segment == log_active(log) && position == segment->size_bytes);
+    ASSERT(batch->info.base_offset >= log->end_offset);
     segment_note_append(segment, batch->info.last_offset, position, batch->info.size_bytes,
                         batch->info.max_timestamp_ms, log->config.index_interval_bytes);
     log->tail[log->tail_next++ % LOG_TAIL_BATCHES] =

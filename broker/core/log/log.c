@@ -10,6 +10,7 @@
 #include "broker/core/log/sizing/window_budget.h"
 #include "common/array.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "common/os/monotonic_cond.h"
 #include "protocol/record_batch.h"
@@ -856,4 +857,20 @@ void log_inherit_role(struct log *log, struct log *before)
 int64_t log_last_high_watermark(const struct log *log)
 {
     return log->last_high_watermark;
+}
+
+void log_assert_offsets(const struct log *log)
+{
+    ASSERT(log->start_offset <= log->end_offset);
+    ASSERT(log->high_watermark <= log->end_offset);
+    ASSERT(log->recovery_point <= log->end_offset);
+}
+
+void log_assert_segments(const struct log *log)
+{
+    log_assert_offsets(log);
+    ASSERT(log->segment_count > 0);
+    ASSERT(log->segments[log->segment_count - 1]->base_offset <= log->end_offset);
+    for (unsigned i = 1; i < log->segment_count; i++)
+        ASSERT(log->segments[i - 1]->base_offset < log->segments[i]->base_offset);
 }

@@ -282,4 +282,9 @@ unsigned log_close_files(struct log *log, uint64_t used_until, unsigned count_ma
  * shared. */
 MUST_CHECK enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text);
 
+/* Call these only if ASSERTIONS_ENABLED, with append_lock and state_lock held or during
+ * recovery. The second includes the first, and is for changes to the list of segments. */
+void log_assert_offsets(const struct log *log);
+void log_assert_segments(const struct log *log);
+
 #endif

@@ -14,6 +14,7 @@
 #include "broker/core/log/verify.h"
 #include "common/array.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
@@ -755,6 +756,8 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
 
     if (status != PST_OK)
         return status;
+    if (ASSERTIONS_ENABLED)
+        log_assert_segments(log);
     atomic_store(&log->recent_from, log->end_offset);
     log_verify_suspects(log);
     /* The manifest must not name offsets that the log will now use again. */

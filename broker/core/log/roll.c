@@ -4,6 +4,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 
 #include <limits.h>
@@ -180,6 +181,8 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
         if (log->unsealed_from == INT64_MAX)
             atomic_store(&log->unsealed_from, old->base_offset);
         list_push_back(&log->seals, &job->link);
+        if (ASSERTIONS_ENABLED)
+            log_assert_segments(log);
     }
     pthread_mutex_unlock(&log->state_lock);
     if (status != PST_OK)

@@ -10,6 +10,7 @@
 #include "broker/core/log/truncation_plan.h"
 #include "broker/core/log/truncation_save.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -130,6 +131,8 @@ static bool switch_tail(struct truncation_plan *plan, bool restart, struct remov
         plan->producers = producers;
         if (plan->prefix != NULL)
             exchange_with_prefix(log, plan->prefix);
+        if (ASSERTIONS_ENABLED)
+            log_assert_segments(log);
     }
     pthread_mutex_unlock(&log->state_lock);
     if (untouched)

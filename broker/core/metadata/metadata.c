@@ -3,6 +3,7 @@
 #include "broker/core/metadata/files/local_source.h"
 #include "broker/core/peers/in_cluster.h"
 #include "common/bug.h"
+#include "common/os/assertions.h"
 #include "common/os/delay_point.h"
 #include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
@@ -121,6 +122,7 @@ void metadata_publish(struct metadata *md, struct image_change *change)
 {
     const struct metadata_image *old = md->image;
 
+    ASSERT_OWNER(md);
     for (unsigned i = 0; i < md->subscription_count; i++)
         if (md->subscriptions[i].is_early)
             md->subscriptions[i].subscriber(md->subscriptions[i].arg, change->next, &change->delta);
@@ -153,6 +155,7 @@ int64_t metadata_seen_offset(const struct metadata *md)
 
 void metadata_complete(struct metadata *md, struct metadata_op *op)
 {
+    ASSERT_OWNER(md);
     list_push_back(&md->completed, &op->link);
     if (md->is_completing)
         return;

@@ -84,7 +84,6 @@ static void run_tick(struct worker_job *job)
 {
     struct quorum_metadata *quorum = CONTAINER_OF(job, struct quorum_metadata, events.tick);
 
-    atomic_store(&quorum->events.tick_is_queued, false);
     quorum_check_waits(quorum);
 }
 
@@ -93,8 +92,8 @@ static void on_quorum_timer(struct timer *timer)
     struct quorum_metadata *quorum = CONTAINER_OF(timer, struct quorum_metadata, timer);
     struct reactor *reactor = peers_reactor(quorum->md.settings.peers);
 
-    if (atomic_load(&quorum->waiting_count) > 0 && !atomic_exchange(&quorum->events.tick_is_queued, true))
-        workers_submit(quorum->md.settings.control, &quorum->events.tick);
+    if (atomic_load(&quorum->waiting_count) > 0)
+        workers_submit_unless_queued(quorum->md.settings.control, &quorum->events.tick);
     reactor_arm(reactor, &quorum->timer, reactor_now_us(reactor) + TICK_US);
 }
 

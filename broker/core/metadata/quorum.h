@@ -51,7 +51,6 @@ struct quorum_events {
     _Atomic bool is_faulty;
     char fault[TAIL_TEXT_BYTES];
     struct worker_job tick;
-    _Atomic bool tick_is_queued;
 };
 
 struct quorum_metadata {

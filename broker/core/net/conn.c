@@ -1,6 +1,7 @@
 /* The lifecycle of connections: opening, serving at the end of each turn, and closing. */
 #include "broker/core/net/conn_internal.h"
 #include "broker/core/net/loop_internal.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 
 #include <stdatomic.h>
@@ -17,6 +18,7 @@ void conn_open(struct loop *loop, struct transport transport, const struct socka
 {
     struct conn *conn = calloc(1, sizeof *conn);
 
+    ASSERT_OWNER(loop);
     if (conn == NULL) {
         transport_close(&transport);
         gate_leave(context->gate, peer, CONN_CAUSE_ERROR);
@@ -68,6 +70,7 @@ void conn_set_close_cause(struct conn *conn, enum conn_close_cause cause)
 
 void conn_close(struct conn *conn, const char *why)
 {
+    ASSERT_OWNER(conn->loop);
     if (conn->closing)
         return;
     conn_set_close_cause(conn, why == NULL ? CONN_CAUSE_CLIENT : CONN_CAUSE_ERROR);
@@ -249,6 +252,7 @@ struct conn_stats conn_stats(const struct conn *conn)
 
 void loop_each_conn(struct loop *loop, uint64_t after, bool (*fn)(struct conn *conn, void *arg), void *arg)
 {
+    ASSERT_OWNER(loop);
     LIST_FOR_EACH (link, &loop->by_age) {
         struct conn *conn = CONTAINER_OF(link, struct conn, age_link);
 

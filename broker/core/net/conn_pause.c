@@ -1,6 +1,7 @@
 /* Paused connections: muted ones, and those that close after a delay. */
 #include "broker/core/net/conn_internal.h"
 #include "broker/core/net/loop_internal.h"
+#include "common/os/assertions.h"
 
 #include <errno.h>
 
@@ -18,6 +19,7 @@ void conn_mute(struct conn *conn, int64_t mute_ms)
 {
     int64_t end_us;
 
+    ASSERT_OWNER(conn->loop);
     if (mute_ms > INT32_MAX)
         mute_ms = INT32_MAX;
     end_us = clock_monotonic_us(conn->loop->clock) + mute_ms * 1000;
@@ -29,6 +31,7 @@ void conn_mute(struct conn *conn, int64_t mute_ms)
 
 void conn_end(struct conn *conn, int64_t delay_ms, const char *why)
 {
+    ASSERT_OWNER(conn->loop);
     if (conn->closing || conn->pause > CONN_MUTED)
         return;
     conn->close_reason = why;

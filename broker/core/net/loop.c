@@ -1,6 +1,7 @@
 #include "broker/core/net/loop_internal.h"
 
 #include "common/bug.h"
+#include "common/os/assertions.h"
 #include "common/os/time_slice.h"
 
 #include <stdio.h>
@@ -105,10 +106,12 @@ static void *loop_main(void *arg)
     bool more = false;
 
     current_loop = loop;
+    THREAD_OWNS(loop);
     time_slice_set_short(true);
     while (!loop->stopping)
         run_turn(loop, &more);
     loop_conns_close_all(loop);
+    THREAD_OWNS(NULL);
     return NULL;
 }
 
@@ -213,6 +216,7 @@ void loop_timer_init(struct loop_timer *timer, void (*expired)(struct loop_timer
 
 void loop_timer_start(struct loop *loop, struct loop_timer *timer, int64_t delay_ms)
 {
+    ASSERT_OWNER(loop);
     heap_remove(&loop->timers, &timer->node);
     timer->due_us = clock_monotonic_us(loop->clock) + delay_ms * 1000;
     BUG_ON(heap_add(&loop->timers, &timer->node, timer->due_us) != PST_OK);
@@ -222,6 +226,7 @@ void loop_timer_start(struct loop *loop, struct loop_timer *timer, int64_t delay
 
 void loop_timer_stop(struct loop *loop, struct loop_timer *timer)
 {
+    ASSERT_OWNER(loop);
     heap_remove(&loop->timers, &timer->node); /* the event stays armed and may find nothing to do */
 }
 

@@ -3,6 +3,7 @@
 #include "broker/core/net/loop_internal.h"
 #include "common/bug.h"
 #include "common/bytes.h"
+#include "common/os/assertions.h"
 #include "common/os/page_cache.h"
 
 #include <errno.h>
@@ -71,6 +72,7 @@ struct response_slot *conn_slot_open(struct conn *conn)
 {
     struct response_slot *slot = slot_new(conn->loop);
 
+    ASSERT_OWNER(conn->loop);
     if (slot == NULL)
         return NULL;
     *slot = (struct response_slot){.conn = conn};
@@ -96,6 +98,7 @@ static void want_flush_first(struct conn *conn)
 
 void conn_resume(struct conn *conn)
 {
+    ASSERT_OWNER(conn->loop);
     if (conn->waiting && list_is_empty(&conn->resume_link) && !conn->closing)
         list_push_back(&conn->loop->to_resume, &conn->resume_link);
 }
@@ -140,6 +143,7 @@ void conn_slot_send(struct response_slot *slot, struct buf *bytes, const struct 
     bool has_data = slice_count > 0;
     uint64_t length;
 
+    ASSERT_OWNER(conn->loop);
     BUG_ON(slot->filled);
     if (slice_count > 0 && inline_slices(bytes, slices, slice_count))
         slice_count = 0;
@@ -179,6 +183,7 @@ void conn_slot_skip(struct response_slot *slot)
 {
     struct conn *conn = slot->conn;
 
+    ASSERT_OWNER(conn->loop);
     slot_free(conn, slot);
     want_flush(conn); /* later responses may be sent now */
     conn_resume(conn);
@@ -458,6 +463,7 @@ void conn_flush(struct conn *conn)
 {
     int64_t begun_us = conn->measured ? clock_monotonic_us(conn->loop->clock) : 0;
 
+    ASSERT_OWNER(conn->loop);
     flush_slots(conn);
     if (conn->measured)
         conn->context->owner->on_sent(conn, clock_monotonic_us(conn->loop->clock) - begun_us);

@@ -44,10 +44,9 @@ struct dir_moves {
     struct workers *workers;
     _Atomic bool stopping;
     struct worker_job checkpointing;
-    _Atomic bool checkpoint_due; /* `checkpointing` is queued */
-    pthread_mutex_t mutex;       /* guards `list`; taken before the partition table's lock */
-    struct list list;            /* struct move */
-    struct pace pace;            /* limits all copies together; guarded by the mutex */
+    pthread_mutex_t mutex; /* guards `list`; taken before the partition table's lock */
+    struct list list;      /* struct move */
+    struct pace pace;      /* limits all copies together; guarded by the mutex */
 };
 
 /* ---- switching to the copy ---- */
@@ -98,18 +97,8 @@ static void run_checkpoint(struct worker_job *job)
 {
     struct dir_moves *moves = CONTAINER_OF(job, struct dir_moves, checkpointing);
 
-    atomic_store(&moves->checkpoint_due, false);
     if (!moves->stopping)
         log_manager_forget_deleted(moves->settings.logs);
-}
-
-/* One checkpoint job covers all moves that finish before it runs. */
-static void checkpoint_soon(struct dir_moves *moves)
-{
-    if (atomic_exchange(&moves->checkpoint_due, true))
-        return;
-    moves->checkpointing = (struct worker_job){.run = run_checkpoint};
-    workers_submit(moves->workers, &moves->checkpointing);
 }
 
 static void end_move(struct move *move)
@@ -120,8 +109,8 @@ static void end_move(struct move *move)
     list_remove(&move->link);
     pthread_mutex_unlock(&moves->mutex);
     log_move_free(move->copy, moves->stopping && !move->is_cancelled);
-    if (move->moved)
-        checkpoint_soon(moves);
+    if (move->moved) /* one checkpoint covers all moves that finish before it runs */
+        workers_submit_unless_queued(moves->workers, &moves->checkpointing);
     free(move->topic);
     free(move);
 }
@@ -403,6 +392,7 @@ enum pst_status dir_moves_start(const struct dir_moves_settings *settings, struc
     if (moves == NULL)
         return PST_NOMEM;
     moves->settings = *settings;
+    moves->checkpointing.run = run_checkpoint;
     status = workers_new("mover", log_manager_dir_count(settings->logs), &moves->workers);
     if (status != PST_OK) {
         free(moves);

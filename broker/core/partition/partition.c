@@ -4,8 +4,8 @@
 #include "broker/core/log/upload/remote_source.h"
 #include "broker/core/metadata/image/image.h"
 #include "common/bug.h"
+#include "common/os/completion.h"
 #include "common/os/delay_point.h"
-#include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 
@@ -203,19 +203,12 @@ void partition_append_blocking(struct partition *partition, struct log_append *a
 
 struct move_wait {
     struct partition_waiter waiter;
-    pthread_mutex_t lock;
-    pthread_cond_t woken;
-    bool is_woken;
+    struct completion woken;
 };
 
 static void end_move_wait(struct partition_waiter *waiter)
 {
-    struct move_wait *wait = CONTAINER_OF(waiter, struct move_wait, waiter);
-
-    pthread_mutex_lock(&wait->lock);
-    wait->is_woken = true;
-    pthread_cond_signal(&wait->woken);
-    pthread_mutex_unlock(&wait->lock);
+    completion_signal(&CONTAINER_OF(waiter, struct move_wait, waiter)->woken);
 }
 
 /* Tries once more, and if the log still refuses, waits until another try may succeed. */
@@ -223,17 +216,12 @@ static void append_or_await_move(struct partition *partition, struct log_append 
 {
     struct move_wait wait = {.waiter = {.view = VIEW_END, .wake = end_move_wait}};
 
-    pthread_mutex_init(&wait.lock, NULL);
-    monotonic_cond_init(&wait.woken);
+    completion_init(&wait.woken);
     partition_wait(partition, &wait.waiter);
     append_to_log(partition, append, 1, true);
-    pthread_mutex_lock(&wait.lock);
-    if (append->outcome == APPEND_MOVING && !wait.is_woken)
-        monotonic_cond_wait_for(&wait.woken, &wait.lock, MOVE_WAIT_US);
-    pthread_mutex_unlock(&wait.lock);
+    if (append->outcome == APPEND_MOVING)
+        completion_wait_for(&wait.woken, MOVE_WAIT_US);
     partition_wait_end(partition, &wait.waiter);
-    pthread_cond_destroy(&wait.woken);
-    pthread_mutex_destroy(&wait.lock);
 }
 
 void partition_append_across_move(struct partition *partition, struct log_append *append)

@@ -1,5 +1,6 @@
 /* Acknowledgements that wait for fsync or for the ISR. */
 #include "broker/core/partition/partition_internal.h"
+#include "common/os/assertions.h"
 #include "protocol/error_codes.h"
 
 /* Moves the ack to `ended`. The caller holds `lock`. */
@@ -50,6 +51,23 @@ void partition_cancel_all_acks(struct partition *partition)
     partition_run_ack_callbacks(&ended);
 }
 
+void partition_assert_invariants(const struct partition *partition)
+{
+    const struct replication *replication = &partition->replication;
+    int64_t previous_end = 0;
+
+    ASSERT(partition->env == NULL || !partition->is_led || replication->role == REPLICA_LEADER);
+    LIST_FOR_EACH (link, &partition->pending_acks) {
+        const struct pending_ack *ack = CONTAINER_OF(link, struct pending_ack, link);
+
+        /* Another leader may have replaced the records of an ack from an earlier leadership. */
+        ASSERT(replication->role == REPLICA_LEADER && ack->leader_epoch >= replication->led_since);
+        ASSERT(ack->end_offset > replication->high_watermark);
+        ASSERT(ack->end_offset >= previous_end);
+        previous_end = ack->end_offset;
+    }
+}
+
 static void insert_pending_ack(struct partition *partition, struct pending_ack *ack)
 {
     struct list *after = partition->pending_acks.previous;
@@ -74,6 +92,8 @@ static void wait_for_replicas(struct partition *partition, struct pending_ack *a
         waits = true;
     if (waits)
         insert_pending_ack(partition, ack);
+    if (ASSERTIONS_ENABLED)
+        partition_assert_invariants(partition);
     pthread_mutex_unlock(&partition->lock);
     if (!waits)
         ack->done(ack, error);

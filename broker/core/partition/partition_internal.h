@@ -57,4 +57,7 @@ MUST_CHECK enum pst_status partition_search_time(struct partition *partition, st
                                                  int64_t timestamp, int64_t end_offset,
                                                  struct listed_offset *ret);
 
+/* Call it only if ASSERTIONS_ENABLED, with `lock` held, after a change of the role or of the pending acks. */
+void partition_assert_invariants(const struct partition *partition);
+
 #endif

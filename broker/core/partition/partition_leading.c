@@ -3,6 +3,7 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/partition/isr_counts.h"
 #include "broker/core/partition/partition_internal.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -53,6 +54,8 @@ void partition_advance_high_watermark(struct partition *partition)
     list_init(&ended);
     pthread_mutex_lock(&partition->lock);
     moved = advance_high_watermark_locked(partition, log, &ended);
+    if (ASSERTIONS_ENABLED)
+        partition_assert_invariants(partition);
     pthread_mutex_unlock(&partition->lock);
     partition_unpin_log(partition, pin);
     partition_run_ack_callbacks(&ended);
@@ -215,6 +218,8 @@ static enum partition_event assign_role(struct partition *partition,
                  replication->role == REPLICA_LEADER && replication->follower_count > 0);
     atomic_store(&partition->is_led, replication->role == REPLICA_LEADER);
     publish_replication(partition);
+    if (ASSERTIONS_ENABLED)
+        partition_assert_invariants(partition);
     return role_change == ROLE_UNCHANGED ? EVENT_FOR_CONSUMERS : EVENT_FOR_ALL;
 }
 

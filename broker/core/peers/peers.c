@@ -1,4 +1,5 @@
 #include "broker/core/peers/peers_internal.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "protocol/link/versions.h"
 
@@ -78,6 +79,7 @@ void peers_fill_api_versions(struct api_versions_request *body)
 
 struct peer_broker *peers_find_broker(const struct peers *peers, int32_t id)
 {
+    ASSERT_OWNER(&peers->reactor);
     return hashmap_get(peers->brokers, broker_key(&id));
 }
 

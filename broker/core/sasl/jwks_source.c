@@ -5,8 +5,8 @@
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "common/os/ticker.h"
 
-#include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,13 +37,14 @@ struct jwks_source {
     pthread_mutex_t lock; /* a leaf lock; guards the next two fields */
     struct jwks *keys;    /* NULL if the file cannot be read */
     struct jwks_miss misses[MISSES_MAX];
-    int miss_fd;  /* readable when a token has named an unknown key */
-    int stop_fd;  /* readable when the thread must stop */
-    bool running; /* the thread has been started */
-    pthread_t thread;
+    int stop_fd;  /* becomes readable to cut a fetch short */
+    bool running; /* the ticker has been started */
+    struct ticker ticker;
+    _Atomic bool has_miss; /* a token has named an unknown key since the last fetch began */
     /* Owned by the thread, or by jwks_source_start before the thread runs. */
     struct buf document; /* the source of `keys` */
     int64_t pause_ms;    /* the delay after the last failure; 0 after a success */
+    int64_t fetched_us;  /* when the last fetch ended */
 };
 
 /* ---- keys ---- */
@@ -97,8 +98,10 @@ void jwks_source_miss(struct jwks_source *source, struct str key_id)
     pthread_mutex_lock(&source->lock);
     wanted = note_miss(source, key_id);
     pthread_mutex_unlock(&source->lock);
-    if (wanted)
-        eventfd_write(source->miss_fd, 1);
+    if (wanted) {
+        source->has_miss = true;
+        ticker_advance(&source->ticker, 0);
+    }
 }
 
 /* ---- fetching.  Thread: the source's ---- */
@@ -147,45 +150,32 @@ static void note_failure(struct jwks_source *source, struct str problem)
         source->pause_ms = source->retry_ms_max;
 }
 
-/* Sleeps until the next fetch is due; an unknown key brings that forward. Returns false if the thread must
- * stop. */
-static bool await_refresh(const struct jwks_source *source)
+/* An unknown key brings the next fetch forward. */
+static int64_t next_refresh_us(const struct jwks_source *source)
 {
-    int64_t since_us = clock_monotonic_us(&real_clock);
     int64_t pause_us = (source->pause_ms != 0 ? source->pause_ms : source->refresh_ms) * 1000;
 
-    for (;;) {
-        struct pollfd fds[] = {{.fd = source->stop_fd, .events = POLLIN},
-                               {.fd = source->miss_fd, .events = POLLIN}};
-        int64_t left_ms = (pause_us - (clock_monotonic_us(&real_clock) - since_us)) / 1000;
-        eventfd_t count;
-
-        poll(fds, 2, (int)clamp_i64(left_ms, 0, INT32_MAX));
-        if (fds[0].revents != 0 || left_ms <= 0)
-            return fds[0].revents == 0;
-        if (eventfd_read(source->miss_fd, &count) == 0 && pause_us > FETCH_INTERVAL_US)
-            pause_us = FETCH_INTERVAL_US;
-    }
+    return source->fetched_us + (source->has_miss ? min_i64(pause_us, FETCH_INTERVAL_US) : pause_us);
 }
 
-static void *run_source(void *arg)
+static int64_t refresh_keys_if_due(void *arg)
 {
     struct jwks_source *source = arg;
+    enum pst_status status;
     struct buf reason;
 
+    if (clock_monotonic_us(&real_clock) < next_refresh_us(source))
+        return next_refresh_us(source);
+    source->has_miss = false;
     buf_init(&reason, PROBLEM_BYTES_MAX);
-    while (await_refresh(source)) {
-        enum pst_status status;
-
-        buf_reset(&reason);
-        status = refresh_keys(source, &reason);
-        if (status == PST_OK)
-            source->pause_ms = 0;
-        else
-            note_failure(source, reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status)));
-    }
+    status = refresh_keys(source, &reason);
+    if (status == PST_OK)
+        source->pause_ms = 0;
+    else
+        note_failure(source, reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status)));
     buf_free(&reason);
-    return NULL;
+    source->fetched_us = clock_monotonic_us(&real_clock);
+    return next_refresh_us(source);
 }
 
 /* ---- lifecycle ---- */
@@ -194,9 +184,8 @@ enum pst_status jwks_source_start(struct jwks_source *source, struct buf *reason
 {
     enum pst_status status;
 
-    source->miss_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     source->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (source->miss_fd < 0 || source->stop_fd < 0)
+    if (source->stop_fd < 0)
         return PST_NOMEM;
     status = refresh_keys(source, reason);
     if (status != PST_OK)
@@ -206,11 +195,10 @@ enum pst_status jwks_source_start(struct jwks_source *source, struct buf *reason
                         "none of its keys can be used; expected RSA of 2048 bits or more, EC or EdDSA");
         return PST_INVALID;
     }
-    source->running = pthread_create(&source->thread, NULL, run_source, source) == 0;
-    if (!source->running)
-        return PST_NOMEM;
-    pthread_setname_np(source->thread, "jwks");
-    return PST_OK;
+    source->fetched_us = clock_monotonic_us(&real_clock);
+    source->ticker = (struct ticker){.tick = refresh_keys_if_due, .arg = source};
+    source->running = ticker_start(&source->ticker, "jwks");
+    return source->running ? PST_OK : PST_NOMEM;
 }
 
 const char *jwks_source_url(const struct jwks_source *source)
@@ -255,7 +243,7 @@ enum pst_status jwks_source_new(const struct jwks_source_settings *settings, str
         return PST_NOMEM;
     pthread_mutex_init(&source->lock, NULL);
     buf_init(&source->document, JWKS_BYTES_MAX);
-    source->miss_fd = source->stop_fd = -1;
+    source->stop_fd = -1;
     source->texts = arena_new(SETTINGS_BYTES_MAX);
     source->url = source->texts == NULL ? NULL : without_userinfo(source->texts, settings->url);
     source->trust = settings->trust;
@@ -282,10 +270,8 @@ void jwks_source_free(struct jwks_source *source)
         return;
     if (source->running) {
         eventfd_write(source->stop_fd, 1);
-        pthread_join(source->thread, NULL);
+        ticker_stop(&source->ticker);
     }
-    if (source->miss_fd >= 0)
-        close(source->miss_fd);
     if (source->stop_fd >= 0)
         close(source->stop_fd);
     jwks_unref(source->keys);

@@ -7,6 +7,7 @@
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/reconfig/option_rules.h"
 #include "broker/core/request/health.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -205,6 +206,7 @@ static void run_dirs_pass(struct replica_dirs *dirs)
     const struct api_env *env = dirs->env;
     struct dirs_pass pass = {.dirs = dirs, .is_clustered = in_cluster(env->peers)};
 
+    ASSERT_OWNER(dirs->env->metadata);
     if (dirs->is_in_flight || env->health->state == HEALTH_STOPPING)
         return;
     pass.checks_all = atomic_exchange(&dirs->is_due, false);
@@ -231,14 +233,13 @@ static void run_dirs_job(struct worker_job *job)
 {
     struct replica_dirs *dirs = CONTAINER_OF(job, struct replica_dirs, job);
 
-    atomic_store(&dirs->is_queued, false);
     run_dirs_pass(dirs);
 }
 
 static void queue_dirs_pass(struct replica_dirs *dirs)
 {
-    if (dirs->env->health->state != HEALTH_STOPPING && !atomic_exchange(&dirs->is_queued, true))
-        workers_submit(dirs->env->control, &dirs->job);
+    if (dirs->env->health->state != HEALTH_STOPPING)
+        workers_submit_unless_queued(dirs->env->control, &dirs->job);
 }
 
 /* Whatever the response says, the next pass checks the result in the image. */

@@ -21,10 +21,9 @@
 struct replica_dirs {
     const struct api_env *env;
     struct worker_job job;
-    _Atomic bool is_queued; /* `job` is queued */
-    _Atomic bool is_due;    /* the next pass must check every replica */
-    bool is_in_flight;      /* the metadata operation is pending */
-    bool is_settling;       /* a caller already waited in replica_dirs_settle when that operation began */
+    _Atomic bool is_due; /* the next pass must check every replica */
+    bool is_in_flight;   /* the metadata operation is pending */
+    bool is_settling;    /* a caller already waited in replica_dirs_settle when that operation began */
     enum kafka_error last_error; /* of the last request */
     struct metadata_op op;
     struct metadata_directory_assignment batch[REPLICA_DIRS_BATCH];

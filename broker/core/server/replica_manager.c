@@ -17,6 +17,7 @@
 #include "broker/core/service/remote_storage.h"
 #include "common/bug.h"
 #include "common/hashmap.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "common/os/notify.h"
 #include "common/os/workers.h"
@@ -236,6 +237,7 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
     struct str name = metadata_topic_name(topic);
     struct partition *partition = partition_new(replicas->partitions, name, &topic->id, index, log);
 
+    ASSERT_OWNER(replicas->env->metadata);
     if (partition == NULL || (replicas->env->hooks.remote != NULL &&
                               !replicas->env->hooks.remote->attach(replicas->env, partition)))
         goto fail;
@@ -612,6 +614,7 @@ static void begin_drop(struct replica_manager *replicas, struct partition *parti
 {
     struct dropped_partition *dropped = malloc(sizeof *dropped);
 
+    ASSERT_OWNER(replicas->env->metadata);
     BUG_ON(dropped == NULL); /* a new topic must not get the old log; the next start renames its folder */
     partition_set_deleted(partition);
     *dropped = (struct dropped_partition){.replicas = replicas,

@@ -1,5 +1,7 @@
 #include "broker/core/share/share_thread.h"
 
+#include "common/os/assertions.h"
+
 bool shares_post(struct shares *shares, struct mail *mail)
 {
     if (atomic_load(&shares->is_closed) || !coordinator_run(shares->coordinator))
@@ -17,6 +19,7 @@ void shares_post_result(struct shares *shares, struct mail *mail)
 
 const struct metadata_image *shares_image(struct shares *shares)
 {
+    ASSERT_OWNER(shares->coordinator);
     if (shares->image == NULL)
         shares->image = metadata_acquire(shares->settings.metadata);
     return shares->image;
@@ -34,12 +37,14 @@ void share_timer_init(struct share_timer *timer, void (*expired)(struct share_ti
 
 bool share_timer_set(struct shares *shares, struct share_timer *timer, int64_t due_ms)
 {
+    ASSERT_OWNER(shares->coordinator);
     heap_remove(&shares->timers, &timer->node);
     return heap_add(&shares->timers, &timer->node, due_ms) == PST_OK;
 }
 
 void share_timer_stop(struct shares *shares, struct share_timer *timer)
 {
+    ASSERT_OWNER(shares->coordinator);
     heap_remove(&shares->timers, &timer->node);
 }
 

@@ -7,6 +7,7 @@
 #include "broker/services/http/http_tls.h"
 #include "common/auth/tls.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "common/os/memory.h"
 #include "common/os/monotonic_cond.h"
@@ -140,7 +141,9 @@ static void *serve_http(void *arg)
 {
     const struct http_server *server = arg;
 
+    THREAD_OWNS(server);
     event_base_dispatch(server->base);
+    THREAD_OWNS(NULL);
     return NULL;
 }
 

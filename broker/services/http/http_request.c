@@ -5,6 +5,7 @@
 #include "broker/services/http/http_internal.h"
 #include "broker/services/http/http_quota.h"
 #include "broker/services/http/http_tls.h"
+#include "common/os/assertions.h"
 #include "common/os/clock.h"
 
 #include <event2/buffer.h>
@@ -96,6 +97,7 @@ static void free_request_body(struct http_call *call)
 
 void http_exchange_free(struct http_exchange *exchange)
 {
+    ASSERT_OWNER(exchange->server);
     free_request_body(&exchange->call);
     if (exchange->delay_event != NULL) {
         event_free(exchange->delay_event);

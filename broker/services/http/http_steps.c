@@ -1,6 +1,7 @@
 /* Handlers that run in steps, and wait without a thread between them. */
 #include "broker/services/http/http_internal.h"
 #include "broker/services/http/http_quota.h"
+#include "common/os/assertions.h"
 
 #include <event2/bufferevent.h>
 #include <event2/event.h>
@@ -126,6 +127,7 @@ bool http_client_has_left(struct http_call *call)
     const struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
     struct pollfd client = {.events = POLLRDHUP};
 
+    ASSERT_OWNER(exchange->server);
     if (exchange->request == NULL)
         return true;
     client.fd = client_fd_of(exchange);
@@ -151,6 +153,7 @@ bool http_watch_client(struct http_call *call, http_step on_input)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
 
+    ASSERT_OWNER(exchange->server);
     if (exchange->request == NULL)
         return false;
     exchange->on_input = on_input;
@@ -169,6 +172,7 @@ void http_unwatch_client(struct http_call *call)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
 
+    ASSERT_OWNER(exchange->server);
     if (exchange->input_event == NULL)
         return;
     exchange->server->watched_clients--;

@@ -3,9 +3,6 @@
 #include "broker/services/queue/queue_member.h"
 
 #include <stdlib.h>
-#include <unistd.h>
-
-#define STOP_CHECK_US 500
 
 struct http_queues *http_queues_new(struct http_server *server, const struct admin *admin)
 {
@@ -13,7 +10,9 @@ struct http_queues *http_queues_new(struct http_server *server, const struct adm
 
     if (queues == NULL)
         return NULL;
-    *queues = (struct http_queues){.server = server, .admin = admin, .members = hashmap_new()};
+    *queues =
+        (struct http_queues){.server = server, .admin = admin, .under_way = 1, .members = hashmap_new()};
+    completion_init(&queues->drained);
     list_init(&queues->all_members);
     if (queues->members != NULL)
         return queues;
@@ -27,18 +26,16 @@ static void begin_queues_stop(struct mail *mail)
 
     queues->stopped_ms = queue_time_ms();
     queue_members_wake(queues);
-    queues->under_way--;
+    queues_note_ended(queues);
 }
 
 void http_queues_stop(struct http_queues *queues)
 {
     if (queues == NULL)
         return;
-    queues->under_way++;
     queues->stop.deliver = begin_queues_stop;
     http_server_post(queues->server, &queues->stop);
-    while (queues->under_way > 0)
-        usleep(STOP_CHECK_US);
+    completion_wait(&queues->drained);
     workers_free(queues->heartbeats);
     queues->heartbeats = NULL;
 }

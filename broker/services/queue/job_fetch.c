@@ -19,7 +19,7 @@ static void destroy_job_fetch(struct job_fetch *fetch)
     quota_client_unref(fetch->query.quota);
     memory_claim_drop(&fetch->claim, &fetch->claimed_bytes);
     arena_free(fetch->arena);
-    queues->under_way--;
+    queues_note_ended(queues);
 }
 
 /* After an error, the locks expire. */

@@ -6,6 +6,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
+#include "common/os/assertions.h"
 #include "msg/find_coordinator.h"
 #include "msg/share_group_heartbeat.h"
 
@@ -138,7 +139,7 @@ static void free_queue_member(struct queue_member *member)
     if (member->tick != NULL)
         event_free(member->tick);
     principal_unref(member->user);
-    member->queues->under_way--;
+    queues_note_ended(member->queues);
     free(member);
 }
 
@@ -319,6 +320,7 @@ enum kafka_error queue_member_get(struct http_queues *queues, const struct membe
     enum kafka_error error = QUEUE_NO_MEMORY;
     struct buf key;
 
+    ASSERT_OWNER(queues->server);
     buf_init(&key, MEMBER_KEY_BYTES_MAX);
     put_member_key(name, &key);
     if (key.status == PST_OK)
@@ -342,6 +344,7 @@ void queue_member_unref(struct queue_member *member)
 
 void queue_members_wake(struct http_queues *queues)
 {
+    ASSERT_OWNER(queues->server);
     LIST_FOR_EACH (link, &queues->all_members)
         event_active(CONTAINER_OF(link, struct queue_member, link)->tick, EV_READ, 0);
 }

@@ -6,6 +6,7 @@
 #include "broker/core/share/share_request.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http.h"
+#include "common/os/completion.h"
 #include "protocol/error_codes.h"
 
 #define QUEUE_SHARE_VERSION 2 /* of ShareFetch and ShareAcknowledge */
@@ -17,7 +18,8 @@ struct http_queues {
     /* any thread */
     struct http_server *server;
     const struct admin *admin;
-    _Atomic unsigned under_way; /* members and fetches, for which a stop waits */
+    _Atomic unsigned under_way; /* members and fetches, and one more until the stop begins */
+    struct completion drained;  /* under_way has reached 0, so the stop can go on */
     _Atomic int64_t stopped_ms; /* when the stop began; 0 before */
 
     /* the HTTP server's thread */
@@ -39,5 +41,12 @@ enum kafka_error queue_find_partition(struct share_request *request, const struc
                                       struct partition **ret);
 /* Returns a static text that tells a worker what an error of a leader or a coordinator means. */
 const char *queue_error_text(enum kafka_error error);
+
+/* Counts under_way down. */
+static inline void queues_note_ended(struct http_queues *queues)
+{
+    if (--queues->under_way == 0)
+        completion_signal(&queues->drained);
+}
 
 #endif

@@ -12,6 +12,7 @@
 #include "broker/services/relay/room.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "common/os/memory.h"
 #include "common/os/thread.h"
@@ -468,6 +469,7 @@ static void *run_relay(void *arg)
     struct relay_context *context = &relay->context;
 
     pthread_setname_np(pthread_self(), "relay");
+    THREAD_OWNS(context);
     while (!atomic_load(&relay->is_stopping)) {
         int64_t now_us = clock_monotonic_us(context->env.clock);
         int64_t wait_ms;
@@ -500,6 +502,7 @@ static void *run_relay(void *arg)
     }
     if (context->packer != NULL)
         workers_free(context->packer);
+    THREAD_OWNS(NULL);
     return NULL;
 }
 

@@ -4,6 +4,7 @@
 #include "broker/services/relay/problems.h"
 #include "common/bug.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -24,6 +25,7 @@ static int64_t task_clock_us(const struct relay_task *task)
 
 static void unschedule_relay_task(struct relay_task *task)
 {
+    ASSERT_OWNER(task->context);
     heap_remove(&task->context->timers, &task->timer);
     list_remove(&task->ready);
     if (task->account != NULL && list_is_empty(&task->account->ready))
@@ -176,6 +178,7 @@ bool relay_task_set_account(struct relay_task *task, struct str name, const stru
 
 void relay_task_release(struct relay_task *task)
 {
+    ASSERT_OWNER(task->context);
     if (task->kind->finish != NULL && !task->has_ended && !task->is_busy)
         task->kind->finish(task);
     end_relay_task(task);
@@ -307,6 +310,7 @@ int64_t relay_tasks_run(struct relay_context *context)
 
 void relay_task_begin(struct relay_task *task)
 {
+    ASSERT_OWNER(task->context);
     task->is_busy = true;
 }
 

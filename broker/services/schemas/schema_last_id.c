@@ -60,7 +60,6 @@ static void write_last_id_files(struct worker_job *job)
 {
     struct schema_last_id *last = CONTAINER_OF(job, struct schema_last_id, job);
 
-    last->is_queued = false;
     for (unsigned i = 0; i < log_manager_dir_count(last->api->logs); i++) {
         const struct log_dir *dir = log_manager_dir(last->api->logs, i);
 
@@ -86,8 +85,7 @@ void schema_last_id_raise(struct schema_last_id *last, int32_t id)
     if (id <= last->id)
         return;
     last->id = id;
-    if (!atomic_exchange(&last->is_queued, true))
-        workers_submit(last->api->syncers, &last->job);
+    workers_submit_unless_queued(last->api->syncers, &last->job);
 }
 
 /* Runs after the writes, because it has their ordering key. */

@@ -14,7 +14,6 @@ struct schema_last_id {
     /* private */
     bool was_read;
     _Atomic int32_t id;
-    _Atomic bool is_queued;
     struct worker_job job;
 };
 

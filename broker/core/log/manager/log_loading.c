@@ -9,8 +9,8 @@
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "broker/core/log/repair/lost_start.h"
 #include "common/minmax.h"
+#include "common/os/completion.h"
 #include "common/os/logger.h"
-#include "common/os/monotonic_cond.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -23,7 +23,7 @@
 #define OPENING_MAX 4u
 /* The most logs opened at once at startup, if there are that many workers. */
 #define LOADERS_MAX 64u
-#define PROGRESS_S  1
+#define PROGRESS_US 1000000
 
 /* One log to be opened. */
 struct load_job {
@@ -268,9 +268,8 @@ struct load {
     _Atomic unsigned done;
     _Atomic int64_t verified_bytes;
     _Atomic int64_t bytes; /* total to be verified */
-    pthread_mutex_t mutex;
-    pthread_cond_t idle;
-    unsigned runners; /* mutex */
+    _Atomic unsigned runners;
+    struct completion finished; /* signaled by the last runner */
 };
 
 struct load_runner {
@@ -288,10 +287,8 @@ static void run_steps(struct worker_job *job)
         load->step(load, load->jobs[at]);
         atomic_fetch_add(&load->done, 1);
     }
-    pthread_mutex_lock(&load->mutex);
     if (--load->runners == 0)
-        pthread_cond_signal(&load->idle);
-    pthread_mutex_unlock(&load->mutex);
+        completion_signal(&load->finished);
 }
 
 static void report_load_progress(const struct load *load, const struct log_resolver *resolver)
@@ -313,6 +310,7 @@ static void run_all(struct load *load, void (*step)(struct load *load, struct lo
     struct load_runner runners[LOADERS_MAX];
 
     load->step = step;
+    completion_init(&load->finished);
     atomic_store(&load->next, 0);
     atomic_store(&load->done, 0);
     load->runners = load->count < LOADERS_MAX ? load->count : LOADERS_MAX;
@@ -320,16 +318,8 @@ static void run_all(struct load *load, void (*step)(struct load *load, struct lo
         runners[i] = (struct load_runner){{.run = run_steps}, load};
         workers_submit(load->manager->env.workers, &runners[i].job);
     }
-    pthread_mutex_lock(&load->mutex);
-    while (load->runners > 0) {
-        struct timespec until;
-
-        clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_sec += PROGRESS_S;
-        if (pthread_cond_timedwait(&load->idle, &load->mutex, &until) == ETIMEDOUT)
-            report_load_progress(load, resolver);
-    }
-    pthread_mutex_unlock(&load->mutex);
+    while (load->count > 0 && !completion_wait_for(&load->finished, PROGRESS_US))
+        report_load_progress(load, resolver);
 }
 
 /* Adds up the bytes to verify after an unclean shutdown. */
@@ -460,10 +450,9 @@ static void report_load_failure(struct log_manager *manager, const struct log_re
 
 enum pst_status log_manager_load(struct log_manager *manager, const struct log_resolver *resolver)
 {
-    struct load load = {.manager = manager, .mutex = PTHREAD_MUTEX_INITIALIZER};
+    struct load load = {.manager = manager};
     enum pst_status status = list_jobs(&load);
 
-    monotonic_cond_init(&load.idle);
     if (status == PST_OK) {
         log_manager_begin(manager);
         note_empty_dirs(&load);
@@ -491,7 +480,6 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     if (status == PST_OK) /* now that the strays have their names */
         log_manager_sweep_set_aside(manager, true);
     free(load.jobs);
-    pthread_cond_destroy(&load.idle);
     return status;
 }
 

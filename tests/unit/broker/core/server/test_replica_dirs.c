@@ -131,7 +131,7 @@ static void refuse_request(struct worker_job *job)
     starting.op.error = KAFKA_STALE_BROKER_EPOCH;
     starting.op.error_text = "the broker epoch has changed";
     starting.op.done(&starting.op);
-    has_next_pass = starting.is_queued;
+    has_next_pass = starting.job.state == WORKER_JOB_QUEUED;
     starting_health.state = HEALTH_STOPPING; /* that pass would need metadata */
 }
 
