@@ -1,6 +1,7 @@
 """A broker that tiers within milliseconds, and waits for what it does."""
 import glob
 import os
+import time
 
 from tests.harness.admin import BROKER, alter, create
 from tests.harness.batches import batch, parse_batches
@@ -86,6 +87,15 @@ class TieredBroker(Broker):
     def objects(self, topic: str, partition: int = 0, pattern: str = "[0-9]*.seg") -> list[str]:
         """Returns the paths in `bucket`, oldest first."""
         return sorted(glob.glob(os.path.join(self.bucket, "*", "topics", topic, "*", str(partition), pattern)))
+
+    def manifests(self) -> list[str]:
+        """Returns their names, oldest first."""
+        return sorted(map(os.path.basename, glob.glob(self.bucket + "/*/manifests/*")))
+
+    def wait_for_round(self) -> None:
+        """Waits for a manifest that was begun after the call. The first one of a run is empty, and does not count."""
+        now_ms = time.time() * 1000
+        wait_for(lambda: any(int(name[:13]) > now_ms and not name.endswith("-1") for name in self.manifests()), "a round")
 
     def resume_cleanup(self) -> None:
         self.wait_for_event(" log.cleanup.paused ")

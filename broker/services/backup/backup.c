@@ -60,6 +60,7 @@ struct backup {
     int64_t saved_offset;       /* the bucket has the metadata up to here */
     int64_t saved_ms;           /* and so all changes before this time; -1: unknown */
     size_t saved_logs;
+    unsigned gaps; /* as in the writer */
     struct backup_pass last_pass;
     int64_t known_ms;            /* the time of the last pass that knew the age, or of the start */
     struct backup_status status; /* only its texts */
@@ -257,6 +258,7 @@ static enum pst_status publish_round(struct backup *backup, bool is_final)
     backup->saved_offset = last->metadata_offset;
     backup->saved_ms = last->name.time_ms;
     backup->saved_logs = last->log_count;
+    backup->gaps = backup->writer.gaps;
     pthread_mutex_unlock(&backup->lock);
     watch_backup(backup);
     backup->needs_sweep = true;
@@ -421,7 +423,7 @@ static void log_final_round(const struct backup *backup, bool has_finished, int6
         LOG_ERROR("backup.incomplete",
                   "partitions=%u reason=\"%s\" help=\"keep the data directory: the backup continues at the "
                   "next start\"",
-                  backup->last_pass.incomplete, reason);
+                  backup->last_pass.incomplete + backup->gaps, reason);
 }
 
 void backup_finish(struct backup *backup)

@@ -20,25 +20,28 @@ struct backup_writer {
     struct run_ids lost_packs;
     bool is_loaded;
     int64_t registered_offset; /* of this run's first metadata record */
-    int64_t audited_ms; /* this and the next two: on the wall clock */
+    int64_t audited_ms;        /* this and the next two: on the wall clock */
     int64_t surveyed_ms;
-    int64_t indexed_ms;  /* when the whole index was read */
+    int64_t indexed_ms; /* when the whole index was read */
     /* of the last survey; each may be empty */
     char rival[TIER_ERROR_BYTES];
     char kept[TIER_ERROR_BYTES];
     /* of the last round */
     char problem[TIER_ERROR_BYTES]; /* why some log could not be saved; waiting does not help; or empty */
+    unsigned gaps;                  /* logs of which the store has lost records */
     unsigned unfinished;            /* logs that a later round will complete */
 };
 
 /* ---- survey.c ---- */
 
-void backup_writer_init(struct backup_writer *writer, const struct backup_settings *settings, struct backup_logs *logs);
+void backup_writer_init(struct backup_writer *writer, const struct backup_settings *settings,
+                        struct backup_logs *logs);
 void backup_writer_free(struct backup_writer *writer);
 /* Fills a zeroed manifest's time, header and topics. Returns false if out of memory. */
-MUST_CHECK bool backup_describe_broker(const struct backup_settings *settings, const struct metadata_image *image, struct bucket_manifest *ret);
-/* Reads what is new among the manifests, and offers their objects to the tier. The first survey also loads what this
- * broker has inherited, and must succeed before anything else is called. */
+MUST_CHECK bool backup_describe_broker(const struct backup_settings *settings,
+                                       const struct metadata_image *image, struct bucket_manifest *ret);
+/* Reads what is new among the manifests, and offers their objects to the tier. The first survey also loads
+ * what this broker has inherited, and must succeed before anything else is called. */
 MUST_CHECK enum pst_status backup_survey(struct backup_writer *writer);
 
 /* ---- backup_round.c ---- */
@@ -48,8 +51,8 @@ MUST_CHECK enum pst_status backup_run_round(struct backup_writer *writer, bool i
 
 /* ---- audit.c ---- */
 
-/* Lists the bucket, because a lifecycle rule or an operator may have removed something that the last manifest names.
- * The next round uploads that again, if the disk has it. */
+/* Lists the bucket, because a lifecycle rule or an operator may have removed something that the last manifest
+ * names. The next round uploads that again, if the disk has it. */
 MUST_CHECK enum pst_status backup_audit(struct backup_writer *writer, bool *ret_is_intact);
 
 #endif

@@ -1,5 +1,5 @@
-/* Writes each replica's entry in a manifest. An entry gives up records only if they have expired, if a peer has
- * published them, or if the manifest that has them is kept. */
+/* Writes each replica's entry in a manifest. An entry gives up records only if they have expired, if a peer
+ * has published them, or if the manifest that has them is kept. */
 #include "broker/services/backup/backup_round.h"
 
 #include "broker/core/log/files/segment_gap.h"
@@ -15,7 +15,8 @@
 
 /* ---- losses ---- */
 
-/* Whether the log has the history that the entry has saved. A log that has just gone offline has lost nothing. */
+/* Whether the log has the history that the entry has saved. A log that has just gone offline has lost
+ * nothing. */
 static bool continues_entry(struct partition *partition, const struct manifest_log *entry)
 {
     int64_t end = manifest_log_saved_end(entry), epoch_end;
@@ -24,10 +25,13 @@ static bool continues_entry(struct partition *partition, const struct manifest_l
 
     if (end <= entry->start_offset || !partition_offsets(partition, &offsets) || end <= offsets.start)
         return true;
-    last_epoch = entry->has_copy && entry->copy.end_offset == end ? entry->copy.last_epoch : entry->objects[entry->object_count - 1].last_epoch;
+    last_epoch = entry->has_copy && entry->copy.end_offset == end
+                     ? entry->copy.last_epoch
+                     : entry->objects[entry->object_count - 1].last_epoch;
     if (end > offsets.end)
         return false;
-    return last_epoch < 0 || !partition_epoch_end(partition, last_epoch, -1, &epoch, &epoch_end) || (epoch == last_epoch && epoch_end >= end);
+    return last_epoch < 0 || !partition_epoch_end(partition, last_epoch, -1, &epoch, &epoch_end) ||
+           (epoch == last_epoch && epoch_end >= end);
 }
 
 /* Whether the operator has accepted a loss in a file from which the copy was made. */
@@ -49,18 +53,24 @@ static bool was_source_given_up(struct partition *partition, const struct copy_l
     return is_found;
 }
 
-static void keep_manifest(struct backup_round *round, const struct partition *partition, const struct manifest_log *entry, struct run_id id)
+static void keep_manifest(struct backup_round *round, const struct partition *partition,
+                          const struct manifest_log *entry, struct run_id id)
 {
     struct run_ids *kept = &round->writer->publisher.kept;
 
     if (id.run == 0)
         return;
     round->lacks_memory |= !run_ids_add(kept, id);
-    LOG_WARN("backup.copy.kept", "topic=%s partition=%d end_offset=%" PRId64 " reason=\"the bucket may have records that the log lacks\" help=\"they stay there until you run penstock bucket forget for %s\"", partition->topic, partition->index, manifest_log_saved_end(entry), run_id_text(id).text);
+    LOG_WARN("backup.copy.kept",
+             "topic=%s partition=%d end_offset=%" PRId64
+             " reason=\"the bucket may have records that the log lacks\" help=\"they stay there until you "
+             "run penstock bucket forget for %s\"",
+             partition->topic, partition->index, manifest_log_saved_end(entry), run_id_text(id).text);
 }
 
 /* A leader has all that was committed, unless a disk was lost or the election was unclean. */
-static void keep_what_leader_lacks(struct backup_round *round, struct round_log *log, const struct manifest_log *entry)
+static void keep_what_leader_lacks(struct backup_round *round, struct round_log *log,
+                                   const struct manifest_log *entry)
 {
     struct backup_writer *writer = round->writer;
     const struct peer_manifest *peer;
@@ -73,21 +83,23 @@ static void keep_what_leader_lacks(struct backup_round *round, struct round_log 
     if (log->earlier != NULL && log->earlier->compared_epoch == entry->compared_epoch)
         return;
     /* A leader that is deposed and does not know it sees its successor's records here. */
-    if (best != NULL && manifest_log_saved_epoch(best) < entry->compared_epoch && !continues_entry(log->partition, best))
+    if (best != NULL && manifest_log_saved_epoch(best) < entry->compared_epoch &&
+        !continues_entry(log->partition, best))
         keep_manifest(round, log->partition, best, peer->manifest.name.id);
 }
 
 /* ---- entries that stay ---- */
 
-
-static void enter_objects(struct backup_round *round, struct manifest_log *entry, const struct tier_object *objects, size_t count, int64_t up_to)
+static void enter_objects(struct backup_round *round, struct manifest_log *entry,
+                          const struct tier_object *objects, size_t count, int64_t up_to)
 {
     for (size_t i = 0; i < count && objects[i].next_offset <= up_to; i++)
         round->lacks_memory |= !manifest_log_add_object(entry, &objects[i]);
 }
 
 /* Takes the earlier copy, and the earlier objects up to this offset. */
-static void carry_entry(struct backup_round *round, struct manifest_log *entry, const struct manifest_log *earlier, int64_t objects_end)
+static void carry_entry(struct backup_round *round, struct manifest_log *entry,
+                        const struct manifest_log *earlier, int64_t objects_end)
 {
     entry->start_offset = earlier->start_offset;
     entry->needed_from = earlier->needed_from;
@@ -109,8 +121,10 @@ static bool has_peer_taken_over(const struct backup_round *round, const struct m
         return true;
     /* Of two equal copies both stay, or each broker might give up its own for the other's. */
     if (best == NULL || needs_copy)
-        return best != NULL && manifest_log_outranks(best, earlier) && best->leader_epoch > earlier->leader_epoch;
-    return !manifest_log_outranks(earlier, best) || manifest_log_saved_end(best) >= manifest_log_saved_end(earlier);
+        return best != NULL && manifest_log_outranks(best, earlier) &&
+               best->leader_epoch > earlier->leader_epoch;
+    return !manifest_log_outranks(earlier, best) ||
+           manifest_log_saved_end(best) >= manifest_log_saved_end(earlier);
 }
 
 static void enter_catalog(struct backup_round *round, struct round_log *log, struct manifest_log *entry)
@@ -119,30 +133,36 @@ static void enter_catalog(struct backup_round *round, struct round_log *log, str
     log->names_catalog = true;
 }
 
-static void enter_without_new_copy(struct backup_round *round, struct round_log *log, struct manifest_log *entry)
+static void enter_without_new_copy(struct backup_round *round, struct round_log *log,
+                                   struct manifest_log *entry)
 {
     const struct manifest_log *earlier = log->earlier;
     const struct catalog_view *catalog = &log->catalog;
 
     if (earlier != NULL && !has_peer_taken_over(round, earlier)) {
         /* A restarted replica does not know its high watermark yet, and a follower may be catching up. */
-        if (manifest_log_saved_end(earlier) > entry->end_offset || !continues_entry(log->partition, earlier)) {
+        if (manifest_log_saved_end(earlier) > entry->end_offset ||
+            !continues_entry(log->partition, earlier)) {
             carry_entry(round, entry, earlier, INT64_MAX);
             return;
         }
-        if (earlier->has_copy && round->manifest.header.has_backup && earlier->copy.end_offset > max_i64(entry->start_offset, catalog->uploaded_end - 1))
-            carry_entry(round, entry, earlier, catalog->count == 0 ? INT64_MAX : catalog->objects[0].next_offset - 1);
+        if (earlier->has_copy && round->manifest.header.has_backup &&
+            earlier->copy.end_offset > max_i64(entry->start_offset, catalog->uploaded_end - 1))
+            carry_entry(round, entry, earlier,
+                        catalog->count == 0 ? INT64_MAX : catalog->objects[0].next_offset - 1);
     }
     enter_catalog(round, log, entry);
 }
 
 /* ---- new copies ---- */
 
-static const struct copy_list *previous_copy_of(struct backup_round *round, const struct round_log *log, const struct manifest_log *entry)
+static const struct copy_list *previous_copy_of(struct backup_round *round, const struct round_log *log,
+                                                const struct manifest_log *entry)
 {
     static const struct copy_list none;
     struct backup_writer *writer = round->writer;
-    const struct manifest_log *own = bucket_manifest_find(&writer->attempt, &entry->topic_id, entry->partition);
+    const struct manifest_log *own =
+        bucket_manifest_find(&writer->attempt, &entry->topic_id, entry->partition);
     const struct peer_manifest *peer;
     const struct manifest_log *best = peer_manifests_best(&writer->peers, entry, true, &peer);
 
@@ -154,21 +174,29 @@ static const struct copy_list *previous_copy_of(struct backup_round *round, cons
 }
 
 /* After a power cut, the log must not be shorter than its backup. */
-static enum pst_status copy_round_log(struct backup_round *round, struct round_log *log, struct manifest_log *entry)
+static enum pst_status copy_round_log(struct backup_round *round, struct round_log *log,
+                                      struct manifest_log *entry)
 {
     struct backup_writer *writer = round->writer;
     struct partition *partition = log->partition;
-    struct copy_upload upload = {.packer = &round->packer, .previous = previous_copy_of(round, log, entry), .capture = &log->capture, .node_id = round->settings->node_id};
+    struct copy_upload upload = {.packer = &round->packer,
+                                 .previous = previous_copy_of(round, log, entry),
+                                 .capture = &log->capture,
+                                 .node_id = round->settings->node_id};
     enum pst_status status = partition_sync_below(partition, log->capture.offsets.high_watermark);
 
     if (status == PST_OK)
         status = copy_upload_parts(&upload);
-    if (status == PST_OK && log->earlier != NULL && upload.current_count < upload.previous->part_count && was_source_given_up(partition, &log->earlier->copy))
+    if (status == PST_OK && log->earlier != NULL && upload.current_count < upload.previous->part_count &&
+        was_source_given_up(partition, &log->earlier->copy))
         keep_manifest(round, partition, log->earlier, writer->publisher.last.name.id);
     if (status == PST_OK || round->packer.status != PST_OK) /* the next attempt uses what has arrived */
         round->lacks_memory |= !manifest_log_set_copy(entry, &upload.list);
     else if (!partition->deleted)
-        snprintf(writer->problem, sizeof writer->problem, "cannot read %s-%d at offset %" PRId64 ": %s; the bucket keeps the last good copy; check the partition's files with penstock dump", partition->topic, partition->index, upload.failed_offset, pst_status_text(status));
+        snprintf(writer->problem, sizeof writer->problem,
+                 "cannot read %s-%d at offset %" PRId64
+                 ": %s; the bucket keeps the last good copy; check the partition's files with penstock dump",
+                 partition->topic, partition->index, upload.failed_offset, pst_status_text(status));
     round->lacks_memory |= status == PST_NOMEM;
     copy_list_free(&upload.list);
     return status;
@@ -180,7 +208,8 @@ static void enter_with_copy(struct backup_round *round, struct round_log *log, s
     entry->end_offset = max_i64(entry->end_offset, entry->copy.end_offset);
     entry->copy.time_ms = min_i64(round->manifest.name.time_ms, log->duty.led_ms);
     entry->leader_epoch = (int32_t)max_i64(log->duty.led_epoch, entry->copy.last_epoch);
-    entry->is_final = round->is_final && log->duty.is_last_leader && !quorum_may_be_stale(round->settings->metadata);
+    entry->is_final =
+        round->is_final && log->duty.is_last_leader && !quorum_may_be_stale(round->settings->metadata);
     entry->local_bytes = log->summary.size_bytes;
     entry->copied_from = log->copied_from;
     enter_catalog(round, log, entry);
@@ -194,7 +223,8 @@ static void enter_usable_log(struct backup_round *round, struct round_log *log, 
     if (log->plan == PLAN_UNCHANGED)
         round->lacks_memory |= !manifest_log_set_copy(entry, &log->earlier->copy);
     if (partition_is_led(log->partition) || log->plan == PLAN_CAPTURED) {
-        entry->compared_epoch = log->plan == PLAN_CAPTURED ? log->duty.led_epoch : partition_leader_epoch(log->partition);
+        entry->compared_epoch =
+            log->plan == PLAN_CAPTURED ? log->duty.led_epoch : partition_leader_epoch(log->partition);
         keep_what_leader_lacks(round, log, entry);
     }
     if (log->plan == PLAN_CAPTURED && copy_round_log(round, log, entry) != PST_OK)
@@ -208,7 +238,8 @@ static void enter_usable_log(struct backup_round *round, struct round_log *log, 
 static void enter_round_log(struct backup_round *round, struct round_log *log)
 {
     struct backup_writer *writer = round->writer;
-    struct manifest_log *entry = bucket_manifest_add_log(&round->manifest, &log->partition->topic_id, log->partition->index);
+    struct manifest_log *entry =
+        bucket_manifest_add_log(&round->manifest, &log->partition->topic_id, log->partition->index);
 
     if (entry == NULL)
         round->lacks_memory = true;
@@ -222,10 +253,13 @@ static void enter_round_log(struct backup_round *round, struct round_log *log)
     round->manifest.is_one_moment &= log->plan == PLAN_CAPTURED || log->plan == PLAN_UNCHANGED;
     if (!log->duty.is_responsible || log->partition->deleted)
         return;
+    writer->gaps += log->catalog.has_gap;
     if (log->plan == PLAN_UNUSABLE)
-        snprintf(writer->problem, sizeof writer->problem, "a partition's log cannot be read; check the broker's log directories");
+        snprintf(writer->problem, sizeof writer->problem,
+                 "a partition's log cannot be read; check the broker's log directories");
     else if (log->catalog.has_gap)
-        snprintf(writer->problem, sizeof writer->problem, "the store has lost records that are not on this disk either; run penstock bucket verify");
+        snprintf(writer->problem, sizeof writer->problem,
+                 "the store has lost records that are not on this disk either; run penstock bucket verify");
 }
 
 /* The replica has moved to another broker, or its directory is offline. */
@@ -240,7 +274,9 @@ static void carry_absent_logs(struct backup_round *round)
         const struct manifest_log *earlier = &last->logs[i];
         struct manifest_log *entry;
 
-        if (!bucket_manifest_has_topic(manifest, &earlier->topic_id) || bucket_manifest_find(&sorted, &earlier->topic_id, earlier->partition) != NULL || has_peer_taken_over(round, earlier))
+        if (!bucket_manifest_has_topic(manifest, &earlier->topic_id) ||
+            bucket_manifest_find(&sorted, &earlier->topic_id, earlier->partition) != NULL ||
+            has_peer_taken_over(round, earlier))
             continue;
         manifest->is_one_moment = false;
         entry = bucket_manifest_add_log(manifest, &earlier->topic_id, earlier->partition);
@@ -256,7 +292,7 @@ enum pst_status backup_enter_logs(struct backup_round *round)
     enum pst_status status;
 
     round->writer->problem[0] = '\0';
-    round->writer->unfinished = 0;
+    round->writer->unfinished = round->writer->gaps = 0;
     for (size_t i = 0; i < round->count && round->packer.status == PST_OK && !round->lacks_memory; i++)
         enter_round_log(round, &round->logs[i]);
     status = packer_finish(&round->packer, &round->manifest);

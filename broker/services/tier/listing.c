@@ -87,6 +87,12 @@ static bool has_history_changed(const struct tier_round *round)
 
 /* ---- listing ---- */
 
+/* A partition whose listing has failed misses the first manifest after an upgrade. */
+static bool trusts_listing(const struct tier_round *round)
+{
+    return round->tier->trusts_listings || round->task->owes_listing;
+}
+
 static void add_listed_object(struct object_listing *listing, const struct tier_object *object)
 {
     struct catalog_entries *found = &listing->found;
@@ -155,9 +161,9 @@ static bool may_adopt_object(const struct tier_round *round, const struct tier_o
     if (object->next_offset <= from || round->task->is_discarded ||
         catalog_find_object(round->objects, object) != NULL)
         return false;
-    return round->tier->trusts_listings || (catalog_named_end(round->objects, from) <
-                                                min_i64(object->next_offset, round->offsets.local_start) &&
-                                            partition_object_fits(round->partition, object, true));
+    return trusts_listing(round) || (catalog_named_end(round->objects, from) <
+                                         min_i64(object->next_offset, round->offsets.local_start) &&
+                                     partition_object_fits(round->partition, object, true));
 }
 
 static enum pst_status adopt_listing(struct tier_round *round, const struct object_listing *listing)
@@ -185,7 +191,7 @@ static enum pst_status adopt_listing(struct tier_round *round, const struct obje
         if (!remote_log_add(&task->remote, &entry->object, state))
             return tier_lack_memory(&round->error);
     }
-    if (shows_later_run && !task->is_compared && round->tier->trusts_listings)
+    if (shows_later_run && !task->is_compared && trusts_listing(round))
         tier_pause_cleanup(
             round->tier,
             tier_key_of("topic=%s partition=%d", round->partition->topic, round->partition->index).text);
@@ -214,6 +220,7 @@ static enum pst_status list_all_objects(struct tier_round *round)
 
     if (status == PST_OK)
         task->listed_us = tier_now_us();
+    task->owes_listing = status != PST_OK && trusts_listing(round);
     remote_log_end_listing(&task->remote, status == PST_OK);
     return status;
 }
@@ -229,7 +236,7 @@ static bool needs_whole_listing(const struct tier_round *round, bool is_ready)
         tier_now_us() - task->listed_us >= GAP_LISTING_TICKS * round->tier->interval_us)
         return true;
     /* In a later epoch, a log may be empty because its disk or folder was lost. */
-    if (!round->tier->trusts_listings || (round->leader_epoch <= 0 && round->offsets.end == 0))
+    if (!trusts_listing(round) || (round->leader_epoch <= 0 && round->offsets.end == 0))
         return false;
     return !is_ready || (round->leader_epoch >= 0 && task->listed_epoch != round->leader_epoch);
 }

@@ -63,6 +63,7 @@ struct tier_task {
     int64_t deletable_end; /* local retention may delete below it */
     int64_t confirm_us;    /* of the next listing for local retention */
     unsigned futile_listings;
+    bool owes_listing;     /* one that would have been trusted has failed */
     int64_t flagged_start; /* the start that an earlier release has published */
 
     /* Owner: the upload while it is UPLOAD_BUSY, and otherwise the round. */

@@ -1,10 +1,9 @@
 """The copies of compacted logs in a backup."""
 import os
-import shutil
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch, parse_batches
-from tests.harness.copying import COMPACTED, NEVER_CLEANED, SELDOM, CopyingBroker, end_of_copy
+from tests.harness.copying import COMPACTED, NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.penstock import run, wait_for
 from tests.harness.relaying import now_ms
 from tests.harness.schemas import Schemas, avro_record
@@ -26,22 +25,20 @@ def comes_back_unchanged(broker):
 
 
 def test_unchanged_segments_are_uploaded_once():
-    broker = CopyingBroker("once").start_with_table(NEVER_CLEANED, 13)
-    broker.stop_completely()
+    broker = CopyingBroker("once", [SELDOM, WEEK, "penstock.tier.backup=false"]).start()
+    create(broker.client(), "table", NEVER_CLEANED)
+    broker.update(13)
+    broker.stop()
+    broker.settings.pop()
+    for _ in range(2):
+        broker.start()
+        wait_for(lambda: broker.backup_age() == 0, "the first round")
+        broker.update(6)
+        broker.stop_completely()
+    assert [broker.packed().count(value_at(offset)) for offset in range(12)] == [1] * 12
+    os.unlink(max(broker.in_bucket("packs/*"), key=os.path.getsize))
     broker.start()
     wait_for(lambda: broker.backup_age() == 0, "the first round")
-    sealed = {key for key in broker.copied("part") if int(key.split("-")[-3]) < 12}
-    assert sum(map(os.path.getsize, sealed)) == sum(map(os.path.getsize, broker.segments()[:3]))
-    broker.update(6)
-    broker.wait_for_copy()
-    comes_back_unchanged(broker)
-    broker.update(1)
-    broker.wait_for_copy()
-    assert {key for key in broker.copied("part") if int(key.split("-")[-3]) < 12} == sealed and not broker.copied("keep")
-
-    os.unlink(min(sealed))
-    broker.update(1)
-    broker.wait_for_copy()
     comes_back_unchanged(broker)
     broker.stop()
 
@@ -50,8 +47,8 @@ def test_small_parts_are_merged():
     broker = CopyingBroker("merged").start_with_table({"cleanup.policy": "compact"}, 1)
     for _ in range(8):
         broker.update(1)
-        broker.wait_for_copy()
-    wait_for(lambda: len(broker.copied("part")) <= 4, "few parts")
+        broker.wait_for_round()
+    wait_for(lambda: len(broker.in_bucket("packs/*")) <= 4, "few parts")
     comes_back_unchanged(broker)
     broker.stop()
 
@@ -59,7 +56,9 @@ def test_small_parts_are_merged():
 def test_a_crash_during_compaction_leaves_a_consistent_copy():
     broker = CopyingBroker("compacting").start_with_table(COMPACTED, 30)
     wait_for(lambda: len(broker.batches("table")) < 20, "compaction")
-    while max(map(end_of_copy, broker.copied("list")), default=0) < 90:
+    broker.update(60)
+    since = now_ms()
+    while all(int(name[:13]) <= since for name in broker.manifests()):
         broker.update(7)
     broker.come_back()
     end = broker.offset("table", LATEST)
@@ -87,7 +86,6 @@ def test_a_stop_saves_what_lies_behind_an_open_transaction():
     for topic, values in expected.items():
         broker.batches(topic)  # waits for the downloads
         assert read_committed(broker.client(), topic) == values, topic
-    wait_for(lambda: not broker.copied("*", "plain"), "objects to replace the copy")
     broker.stop()
 
 
@@ -95,13 +93,15 @@ def test_damage_does_not_replace_a_good_copy():
     broker = CopyingBroker("damaged").start_with_table(NEVER_CLEANED, 6)
     good = broker.batches("table")
     broker.stop_completely()
+    os.rename(broker.bucket, broker.bucket + ".away")
     broker.settings.append("penstock.tier.backup=false")
     broker.start().update(9)
     broker.stop()
+    os.rename(broker.bucket + ".away", broker.bucket)
     damage(broker.segments()[2])
     broker.settings.pop()
     assert "table-0 at offset 8" in broker.start().logged_lines(" backup.failed ")[0]
-    assert broker.backup_age() is None and broker.copied("keep")
+    assert broker.backup_age() is None
     broker.stop()
     assert broker.has_logged("backup.incomplete") and not broker.has_logged("backup.complete")
     assert not broker.come_back().partition("table")["isFinal"]
@@ -116,39 +116,10 @@ def test_an_accepted_loss_keeps_the_good_copy():
     damage(broker.segments()[1])
     broker.offline("recover", "--accept-loss", broker.dir + "/table-0")
     broker.start().update(1)
-    broker.wait_for_copy()
-    broker.stop_completely()
-    os.unlink(broker.copied("list")[-1])
-    shutil.rmtree(*broker.in_bucket("progress"))
-    broker.come_back()
+    kept = broker.manifest_in("stray_objects")
+    broker.restart().let_rounds_pass()
+    broker.come_back("--head", kept)
     assert broker.batches("table") == good
-    broker.stop()
-
-
-def test_an_old_data_directory_destroys_nothing():
-    broker = CopyingBroker("old").start_with_table(NEVER_CLEANED, 3)
-    broker.stop_completely()
-    shutil.copytree(broker.dir, broker.dir + ".old")
-    broker.start().update(9)
-    create(broker.client(), "later", {}, 12)
-    newer = broker.batches("table")
-    broker.stop_completely()
-    snapshot = broker.in_bucket("metadata/*")[-1]
-    broker.lose_disk()
-    os.rename(broker.dir + ".old", broker.dir)
-    broker.start().wait_for_event(" backup.copy.kept ")
-    create(broker.client(), "other")
-    for _ in range(2):
-        broker.update(2, b"other")
-        broker.wait_for_copy()
-    broker.stop_completely()
-    shown = broker.look("show")
-    assert shown.partition("table")["endOffset"] == 7 and shown.partition("other") and os.path.exists(snapshot)
-
-    for key in broker.copied("list")[1:] + [key for key in broker.in_bucket("metadata/*") if key > snapshot]:
-        os.unlink(key)
-    shutil.rmtree(*broker.in_bucket("progress"))
-    assert broker.come_back().partition("later") and broker.batches("table") == newer
     broker.stop()
 
 
@@ -156,13 +127,13 @@ def test_the_cleanup_policy_changes():
     broker = CopyingBroker("policy").start_with_table(NEVER_CLEANED, 6)
     assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "delete"})[0] == 0
     broker.update(6)
-    broker.wait_for_offset("table", EARLIEST_PENDING, 12)
-    wait_for(lambda: not broker.copied("*"), "objects to replace the copy")
+    broker.wait_for_offset("table", EARLIEST_PENDING, 8)
+    wait_for(lambda: value_at(0) not in broker.packed(), "objects to replace the copy")
     broker.stop_completely()
     comes_back_unchanged(broker.start())
     assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "compact"})[0] == 0
     broker.update(6)
-    broker.wait_for_copy()
+    broker.wait_for_round()
     comes_back_unchanged(broker)
     broker.stop()
 
@@ -172,7 +143,8 @@ def test_removed_keys_stay_removed_after_the_compaction_has_ended():
     create(broker.client(), "table", {**COMPACTED, "cleanup.policy": "delete"})
     for keys in [b"gone"], [b"gone", b"stays"]:  # compaction drops one batch, and rewrites the other
         assert broker.client().produce("table", batch(keys, keys=keys))[0] == 0
-        broker.wait_for_offset("table", EARLIEST_PENDING, broker.offset("table", LATEST))
+    broker.update(5)
+    broker.wait_for_offset("table", EARLIEST_PENDING, 3)
     assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "compact"})[0] == 0
     assert broker.client().produce("table", batch([None], keys=[b"gone"]))[0] == 0
     wait_for(lambda: broker.update(5) or b"gone" not in b"".join(broker.batches("table")), "the end of the tombstone")
@@ -190,37 +162,39 @@ def test_removed_keys_stay_removed_after_the_compaction_has_ended():
     broker.update(1)
     end = broker.offset("table", LATEST)
     assert broker.client().delete_records("table", end - 1)[0] == 0
+    broker.update(5)
     broker.wait_for_offset("table", EARLIEST_PENDING, end)
     broker.kill()
 
 
 def test_idle_partitions_are_reported_as_complete():
-    broker = CopyingBroker("idle").start_with_table(NEVER_CLEANED, 1)
+    broker = CopyingBroker("idle", [WEEK]).start_with_table(NEVER_CLEANED, 1)
     create(broker.client(), "plain", {}, 2)
     assert broker.client().produce("plain", batch([b"x"]))[0] == 0
-    broker.wait_for_offset("plain", EARLIEST_PENDING, 1)
-    objects, since = broker.copied("*") + broker.objects("plain"), now_ms()
-    wait_for(lambda: [(line["completeUpTo"] or 0) > since for line in broker.look("show").of("partition")] == [True] * 3, "a later report")
-    wait_for(lambda: len(broker.in_bucket("metadata/*")) == len(broker.in_bucket("progress/*/*")) == 1, "old objects to go")
-    assert broker.copied("*") + broker.objects("plain") == objects
+    broker.wait_for_round()
+    objects, since = broker.in_bucket("packs/*"), now_ms()
+    wait_for(lambda: [(line["completeUpTo"] or 0) > since for line in broker.look("show").of("partition")] == [True] * 3, "a later round")
+    assert broker.in_bucket("packs/*") == objects
     broker.stop()
 
 
 def test_metadata_and_schemas_do_not_wait_for_a_round():
-    broker = CopyingBroker("metadata", [SELDOM]).start()
-    first = wait_for(lambda: broker.in_bucket("progress/*/report-*") and broker.in_bucket("metadata/snapshot-*"), "the first round")
+    broker = CopyingBroker("metadata", [SELDOM, WEEK]).start()
+    wait_for(lambda: broker.backup_age() == 0, "the first round")
+
+    def ends():
+        return {line["topic"]: line["endOffset"] for line in broker.look("show").of("partition")}
+
     create(broker.client(), "new")
+    wait_for(lambda: "new" in ends(), "the topic")
     for name in "A", "B":
         Schemas(broker).register(name, avro_record(name, "x"))
-        wait_for(lambda: broker.offset("_schemas", LATEST) in map(end_of_copy, broker.copied("list", "_schemas")), "a copy of the schemas")
-    wait_for(lambda: broker.in_bucket("metadata/snapshot-*")[-1] != first[-1], "a snapshot")
+        wait_for(lambda: ends().get("_schemas") == broker.offset("_schemas", LATEST), "a copy of the schemas")
     broker.kill()
-    assert broker.look("show").partition("new")
 
 
 if __name__ == "__main__":
     run(test_unchanged_segments_are_uploaded_once, test_small_parts_are_merged, test_a_crash_during_compaction_leaves_a_consistent_copy,
-        test_a_stop_saves_what_lies_behind_an_open_transaction, test_damage_does_not_replace_a_good_copy,
-        test_an_old_data_directory_destroys_nothing, test_the_cleanup_policy_changes, test_idle_partitions_are_reported_as_complete,
-        test_an_accepted_loss_keeps_the_good_copy, test_metadata_and_schemas_do_not_wait_for_a_round,
+        test_a_stop_saves_what_lies_behind_an_open_transaction, test_damage_does_not_replace_a_good_copy, test_the_cleanup_policy_changes,
+        test_idle_partitions_are_reported_as_complete, test_an_accepted_loss_keeps_the_good_copy, test_metadata_and_schemas_do_not_wait_for_a_round,
         test_removed_keys_stay_removed_after_the_compaction_has_ended)

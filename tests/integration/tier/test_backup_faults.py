@@ -5,12 +5,12 @@ import re
 import time
 
 from tests.harness.admin import TOPIC, alter, create
-from tests.harness.copying import NEVER_CLEANED, SELDOM, CopyingBroker, end_of_copy
+from tests.harness.copying import NEVER_CLEANED, SELDOM, CopyingBroker
 from tests.harness.client import Closed
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import Outcome
 from tests.harness.stores import FAULTS, HELD, SILENCE, S3Mock
-from tests.harness.tiering import SMALL_SEGMENTS
+from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS
 
 DENIED = 403, "AccessDenied"
 
@@ -21,11 +21,8 @@ class MockedBroker(CopyingBroker):
         super().__init__(name, [*self.store.settings(), *settings])
         self.environment = self.store.environment()
 
-    def copied(self, kind, topic="table"):
-        return sorted(key for key in list(self.store.objects) if "/%s/" % topic in key and "/%s-" % kind in key)
-
-    def snapshots(self):
-        return [content for key, content in self.store.objects.copy().items() if "/snapshot-" in key]
+    def manifests(self):
+        return sorted(key.rsplit("/", 1)[1] for key in list(self.store.objects) if "/manifests/" in key)
 
     def restore(self):
         return Outcome(self.offline("restore", "-J", self.store.url, self.dir))
@@ -50,7 +47,7 @@ class MockedBroker(CopyingBroker):
 
 def test_a_kill_at_each_step_leaves_a_whole_copy():
     broker = MockedBroker("killed").start_with_table(NEVER_CLEANED, 5)
-    for method, containing in ("PUT", "/part-"), ("PUT", "/list-"), ("DELETE", "/list-"):
+    for method, containing in ("PUT", "/packs/"), ("PUT", "/manifests/"), ("DELETE", "/manifests/"):
         saved = len(broker.batches("table"))
         broker.update_until(HELD, method, containing)
         written = broker.batches("table")
@@ -60,7 +57,7 @@ def test_a_kill_at_each_step_leaves_a_whole_copy():
         restored = broker.batches("table")
         assert len(restored) >= saved and restored == written[:len(restored)]
         broker.update(1, b"new")
-        broker.wait_for_copy()
+        broker.wait_for_round()
     written = broker.batches("table")
     broker.store.release()  # the requests of the dead brokers arrive now
     broker.stop_completely()
@@ -69,28 +66,22 @@ def test_a_kill_at_each_step_leaves_a_whole_copy():
     broker.stop()
 
 
-def test_an_interrupted_copy_continues():
-    broker = MockedBroker("interrupted")
-    broker.write_without_backup(10)
-    broker.store.fail(DENIED, "PUT", "/list-")
-    broker.start().wait_for_event(" backup.failed ").kill()
-    broker.store.release()
-    broker.start().wait_for_copy()
-    assert broker.store.count("PUT", "/part-") == len(broker.segments()) == 3
-    broker.stop()
-
-
 def test_compaction_during_an_upload_does_not_change_the_copy():
     broker = MockedBroker("compacted", [SELDOM])
     written = broker.write_without_backup(22)
-    broker.store.fail(HELD, "PUT", "/part-")
+    broker.store.fail(HELD, "PUT", "/packs/")
     broker.start()
-    wait_for(lambda: broker.store.count("PUT", "/part-"), "the first part")
+    wait_for(lambda: broker.store.count("PUT", "/packs/"), "the first part")
     broker.update(10)
     assert alter(broker.client(), TOPIC, "table", {"min.compaction.lag.ms": "0"})[0] == 0
     wait_for(lambda: written[-1] not in broker.batches("table"), "compaction")
+    earlier = set(broker.manifests())
+    with broker.store.lock:
+        broker.store.release()
+        broker.store.fail(DENIED, "PUT", "/packs/")
+    wait_for(lambda: set(broker.manifests()) - earlier, "the copy")
+    broker.kill()
     broker.store.release()
-    wait_for(lambda: broker.copied("list"), "the copy")
     broker.come_back()
     assert broker.batches("table") == written
     broker.stop()
@@ -99,10 +90,10 @@ def test_compaction_during_an_upload_does_not_change_the_copy():
 def test_an_unreliable_store_gets_everything():
     broker = MockedBroker("unreliable", ["penstock.tier.request.timeout.ms=300"]).start_with_table(NEVER_CLEANED, 3)
     faults, chance = itertools.cycle(FAULTS), random.Random(1)
-    broker.store.choose_fault = lambda method, key: next(faults) if "owner" not in key and chance.random() < 0.2 else None
-    while {request.fault for request in list(broker.store.requests) if "/copies/" in request.key} < {None, *FAULTS}:
+    broker.store.choose_fault = lambda method, key: next(faults) if "owner" not in key and chance.random() < 0.1 else None
+    while {request.fault for request in list(broker.store.requests) if request.method == "PUT"} < {None, *FAULTS}:
         broker.update(3)
-        broker.wait_for_copy()
+        broker.wait_for_round()
     broker.update(3)
     written = broker.batches("table")
     broker.stop_completely()
@@ -116,7 +107,7 @@ def test_the_age_grows_while_the_store_is_silent():
     broker = MockedBroker("silent", ["penstock.tier.stop.timeout.ms=200", "penstock.tier.request.timeout.ms=600000"])
     broker.start_with_table(NEVER_CLEANED, 1)
     wait_for(lambda: broker.backup_age() == 0, "a complete backup")
-    broker.update_until(SILENCE, "PUT", "/part-")
+    broker.update_until(SILENCE, "PUT", "/packs/")
     since = time.time()
     wait_for(lambda: broker.backup_age() > 0.5, "the age")
     assert time.time() - since - 0.01 < broker.backup_age()
@@ -127,7 +118,7 @@ def test_the_age_grows_while_the_store_is_silent():
     assert "AccessDenied" in broker.start().logged_lines(" backup.failed ")[0] and broker.backup_age() is None
     broker.store.release()
     wait_for(lambda: broker.backup_age() == 0, "a complete backup")
-    assert end_of_copy(broker.copied("list")[-1]) == 6
+    assert broker.come_back().partition("table")["endOffset"] == 6
     broker.stop()
 
 
@@ -136,7 +127,8 @@ def test_a_store_that_refuses_deletions_still_gets_copies():
     broker.update_until(DENIED, "DELETE", "")
     broker.wait_for_event(" backup.cleanup.failed ").update(1)
     broker.stop_completely()
-    assert end_of_copy(broker.copied("list")[-1]) == 7
+    broker.lose_disk()
+    assert broker.restore().partition("table")["endOffset"] == 7
 
 
 def test_unsynced_records_are_not_copied():
@@ -147,15 +139,15 @@ def test_unsynced_records_are_not_copied():
     except (Closed, ConnectionError):
         pass  # the failed sync may end the broker before it responds
     broker.process.wait(60)
-    assert not broker.has_logged("backup.complete") and list(map(end_of_copy, broker.copied("list"))) == [1]
+    assert not broker.has_logged("backup.complete") and broker.look("show").partition("table")["endOffset"] == 1
 
 
 def test_a_full_disk_does_not_hold_back_the_last_records():
     broker = CopyingBroker("full", [SELDOM], faults=True).start()
-    wait_for(lambda: broker.in_bucket("progress/*/report-*"), "the first round")
+    wait_for(lambda: broker.backup_age() == 0, "the first round")
     create(broker.client(), "plain")
     values = broker.fill("plain", 3)
-    broker.fail("open", "plain-0/%020d" % 3, "ENOSPC")
+    broker.fail("open", "penstock-bucket.tmp", "ENOSPC")
     broker.process.terminate()
     broker.process.wait(60)
     assert broker.has_logged("backup.complete"), broker.text()
@@ -168,28 +160,32 @@ def test_a_full_disk_does_not_hold_back_the_last_records():
 def test_a_stop_notices_vanished_objects():
     broker = MockedBroker("vanished", [SELDOM]).start()
 
-    def lose_first(*patterns):
+    def lose(*patterns):
         wait_for(lambda: broker.backup_age() == 0, "the first round")
         for pattern in patterns:
-            del broker.store.objects[min(key for key in list(broker.store.objects) if re.search(pattern, key))]
+            for key in filter(re.compile(pattern).search, list(broker.store.objects)):
+                broker.store.objects.pop(key, None)
 
     create(broker.client(), "table", NEVER_CLEANED)
     for topic in "plain", "other":
         create(broker.client(), topic, SMALL_SEGMENTS)
     wanted = {topic: broker.fill(topic, 9) for topic in ("table", "plain", "other")}
+    for topic in "plain", "other":
+        broker.wait_for_offset(topic, EARLIEST_PENDING, 8)
     broker.stop_completely()
-    broker.start()
-    lose_first("/part-", "/plain/.*seg$", "/snapshot-")
-    broker.stop_completely()
+    for patterns in ["/manifests/"], ["/packs/", "/plain/.*seg$"]:
+        broker.start()
+        lose(*patterns)
+        broker.stop_completely()
     broker.come_back()
     assert {topic: broker.values(topic) for topic in wanted} == wanted
-    lose_first("/other/.*seg$")
+    lose("/other/.*seg$")
     broker.stop()
     assert broker.has_logged("backup.incomplete partitions=1") and not broker.has_logged("backup.complete")
 
 
 if __name__ == "__main__":
-    run(test_a_kill_at_each_step_leaves_a_whole_copy, test_an_interrupted_copy_continues, test_an_unreliable_store_gets_everything,
-        test_the_age_grows_while_the_store_is_silent, test_a_store_that_refuses_deletions_still_gets_copies,
-        test_unsynced_records_are_not_copied, test_a_full_disk_does_not_hold_back_the_last_records,
-        test_compaction_during_an_upload_does_not_change_the_copy, test_a_stop_notices_vanished_objects)
+    run(test_a_kill_at_each_step_leaves_a_whole_copy, test_an_unreliable_store_gets_everything, test_the_age_grows_while_the_store_is_silent,
+        test_a_store_that_refuses_deletions_still_gets_copies, test_unsynced_records_are_not_copied,
+        test_a_full_disk_does_not_hold_back_the_last_records, test_compaction_during_an_upload_does_not_change_the_copy,
+        test_a_stop_notices_vanished_objects)

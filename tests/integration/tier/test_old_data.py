@@ -53,7 +53,7 @@ def an_emptied_folder_deletes_no_object():
     for _ in range(2):
         broker.restart().let_rounds_pass()
         assert len(broker.objects("t")) == 3
-        broker.wait_for_event(" tier.objects.stray ")
+    assert " backup.copy.kept " in broker.text()
     broker.stop()
 
 
@@ -82,23 +82,20 @@ def an_outdated_retention_waits_for_the_operator():
     broker.shift_clock(2 * HOUR_MS)
     broker.start().let_rounds_pass()
     assert broker.offset("t", EARLIEST) == 0
-    broker.fill("busy", 1)
-    wait_for(lambda: broker.objects("busy", pattern="stray-*"), "the marker")
     broker.restart().wait_for_event(" log.cleanup.paused ").let_rounds_pass()
     assert broker.values("t") == values
     exported = subprocess.check_output([BUILD + "/penstock", "dump", "--export", broker.objects("busy")[0]])
     assert [json.loads(line)["payload"].encode() for line in exported.splitlines()] == lost[:4]
     broker.resume_cleanup()
-    broker.restart()
-    wait_for(lambda: not broker.objects("t"), "the expiry")
+    broker.restart().wait_for_offset("t", EARLIEST, 12)
     broker.stop()
 
 
-def a_later_start_marker_pauses_retention():
-    broker, _ = with_history("marker")
+def a_later_manifest_pauses_retention():
+    broker, _ = with_history("later")
     take_copy(broker)
     assert broker.start().client().delete_records("t", 1) == (0, 1)
-    wait_for(lambda: broker.objects("t", pattern="start-*"), "the marker")
+    broker.wait_for_round()
     broker.stop()
     put_copy_back(broker)
     broker.start().wait_for_event(" log.cleanup.paused ").stop()
@@ -106,8 +103,9 @@ def a_later_start_marker_pauses_retention():
 
 def a_restored_log_that_is_not_tiered_keeps_its_start():
     broker = BackedUpBroker("restored").start()
-    create(broker.client(), "t", {})
-    values = broker.fill("t", 3)
+    create(broker.client(), "t", SMALL_SEGMENTS)
+    values = broker.fill("t", 5)
+    broker.wait_for_offset("t", EARLIEST_PENDING, 4)
     broker.stop()
     broker.come_back()
     for backs_up in "true", "false":
@@ -122,6 +120,7 @@ def a_backup_outlives_the_first_segment_and_the_manifest():
     broker = BackedUpBroker("front").start()
     create(broker.client(), "t", SMALL_SEGMENTS)
     values = broker.fill("t", 5)
+    broker.wait_for_offset("t", EARLIEST_PENDING, 4)
     broker.stop()
     lose_saved_starts(broker)
     os.remove(broker.dir + "/t-0/%020d.log" % 0)
@@ -143,29 +142,6 @@ def a_pause_also_holds_back_delete_on_disable():
     broker.stop()
 
 
-def deleted_topics_that_an_old_copy_brings_back_are_restored():
-    broker = BackedUpBroker("undeleted", faults=True).start()
-    for topic in "t", "u":
-        create(broker.client(), topic, {})
-    values = broker.fill("t", 3)
-    broker.stop()
-    take_copy(broker)
-    create(broker.start().client(), "gone", {})
-    for topic in "t", "u", "gone":
-        assert broker.client().delete_topic(topic) == 0
-    wait_for(lambda: len(broker.in_bucket("deleted/*")) == 3, "the markers")
-    broker.stop()
-    put_copy_back(broker)
-    broker.shift_clock(60000)
-    values += broker.start().fill("t", 2)
-    wait_for(lambda: len(broker.in_bucket("deleted/*")) == 1, "the removal of two markers")
-    broker.stop()
-    broker.come_back()
-    assert broker.values("t") == values
-    broker.stop()
-
-
 run(a_log_without_checkpoint_and_manifest_keeps_its_start, an_emptied_folder_deletes_no_object, a_lost_folder_is_reported_and_changes_nothing,
-    an_outdated_retention_waits_for_the_operator, a_later_start_marker_pauses_retention, a_restored_log_that_is_not_tiered_keeps_its_start,
-    a_backup_outlives_the_first_segment_and_the_manifest, a_pause_also_holds_back_delete_on_disable,
-    deleted_topics_that_an_old_copy_brings_back_are_restored)
+    an_outdated_retention_waits_for_the_operator, a_later_manifest_pauses_retention, a_restored_log_that_is_not_tiered_keeps_its_start,
+    a_backup_outlives_the_first_segment_and_the_manifest, a_pause_also_holds_back_delete_on_disable)

@@ -1,10 +1,8 @@
 """What health, metrics, the JSON API and the command line say about the object store."""
-import glob
 import json
 import os
 import shutil
 import subprocess
-from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
@@ -109,7 +107,7 @@ def missing_objects_and_a_missing_store_are_reported():
     broker.stop()
 
 
-def stray_objects_and_a_new_owner_are_reported():
+def stray_objects_and_a_rival_are_reported():
     broker = with_history("stray", faults=True)
     broker.stop()
     shutil.copytree(broker.dir, broker.dir + ".old")
@@ -118,11 +116,10 @@ def stray_objects_and_a_new_owner_are_reported():
     broker.stop()
     broker.dir += ".old"
     broker.shift_clock(60000)  # leader epochs come from the clock
-    assert "t-0" in await_problem(broker.start(), "stray_objects")
-    (owner,) = glob.glob(broker.bucket + "/*/owner/*")
-    Path(owner[:-1] + "2").touch()
-    broker.restart().fill("t", 4)
-    await_problem(broker, "bucket_taken")
+    assert "another copy of the data" in await_problem(broker.start(), "bucket_taken")
+    broker.stop()
+    shutil.rmtree(broker.dir + "/t-0")
+    await_problem(broker.start(), "stray_objects")
     broker.stop()
 
 
@@ -169,5 +166,5 @@ def a_first_backup_that_does_not_end_is_behind():
 
 
 run(an_outage_shows_everywhere_and_leaves_the_node_ready, failing_downloads_are_reported, missing_objects_and_a_missing_store_are_reported,
-    stray_objects_and_a_new_owner_are_reported, the_age_of_the_backup_grows_while_the_store_fails, permissions_apply_and_a_plan_warns_of_deletions,
+    stray_objects_and_a_rival_are_reported, the_age_of_the_backup_grows_while_the_store_fails, permissions_apply_and_a_plan_warns_of_deletions,
     a_first_backup_that_does_not_end_is_behind)

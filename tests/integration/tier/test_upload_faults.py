@@ -99,15 +99,12 @@ def an_upload_that_outlives_its_topic_is_deleted():
     broker.stop()
 
 
-def a_deletion_is_remembered_once_the_disk_has_room():
-    mock, broker = with_mock("duty", faults=True)
+def a_topic_that_is_deleted_during_an_outage_leaves_the_store():
+    mock, broker = with_mock("duty")
     broker.fill("t", 5)
     broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
     mock.fail(DENIED)
-    broker.fail("*", "tier-deleted-topics", "ENOSPC")
     assert broker.client().delete_topic("t") == 0
-    broker.wait_for_event(" tier.deleted.unsaved ").work()
-    wait_for(lambda: os.path.exists(broker.dir + "/penstock-tier-deleted-topics"), "the file")
     broker.kill()
     mock.release()
     broker.start()
@@ -122,7 +119,7 @@ def a_full_disk_is_freed_when_the_store_returns():
     mock.fail(DENIED)
     values += broker.fill("t", 8)
     broker.stop()
-    broker.start().fail("pwritev", "/t-0/", "ENOSPC")
+    broker.start().fail("pwritev", "/t-0/|penstock-bucket.tmp", "ENOSPC")
     mock.release()
     wait_for(lambda: sum(name.endswith(".log") for name in os.listdir(broker.dir + "/t-0")) == 1, "the deletion of the segments")
     broker.kill()
@@ -175,5 +172,6 @@ def a_kill_at_any_step_loses_no_record():
 
 
 run(no_fault_of_a_request_loses_a_record, a_silent_store_delays_neither_a_start_nor_a_stop, idle_partitions_send_no_request,
-    a_backlog_does_not_hold_up_another_partition, an_upload_that_outlives_its_topic_is_deleted, a_deletion_is_remembered_once_the_disk_has_room,
-    a_full_disk_is_freed_when_the_store_returns, a_damaged_segment_is_neither_uploaded_nor_deleted, a_kill_at_any_step_loses_no_record)
+    a_backlog_does_not_hold_up_another_partition, an_upload_that_outlives_its_topic_is_deleted,
+    a_topic_that_is_deleted_during_an_outage_leaves_the_store, a_full_disk_is_freed_when_the_store_returns,
+    a_damaged_segment_is_neither_uploaded_nor_deleted, a_kill_at_any_step_loses_no_record)

@@ -2,10 +2,11 @@
 import glob
 import os
 import shutil
+import subprocess
 from pathlib import Path
 
 from tests.harness.admin import BROKER, TOPIC, alter, create
-from tests.harness.penstock import run, wait_for
+from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker
 
 HOUR_MS = 3600000
@@ -51,7 +52,6 @@ def objects_expire_by_request_size_and_time():
     wait_for_objects(broker, 2)
     broker.let_rounds_pass()
     assert broker.offset("t", EARLIEST) == 12
-    assert [int(path[-20:]) for path in broker.objects("t", pattern="start-*")] == [12]
     assert broker.restart().offset("t", EARLIEST) == 12
     assert alter(broker.client(), BROKER, "", {"penstock.log.cleanup.paused": "true"})[0] == 0
     change(broker, {"retention.ms": HOUR_MS})
@@ -71,7 +71,6 @@ def expired_objects_stay_for_the_delay():
     broker.fill("t", 9)
     broker.wait_for_offset("t", EARLIEST_LOCAL, 8)
     assert broker.client().delete_records("t", 8) == (0, 8)
-    wait_for(lambda: broker.objects("t", pattern="start-*8"), "the start marker")
     broker.let_rounds_pass()
     assert len(broker.objects("t")) == 2
     broker.stop()
@@ -96,15 +95,15 @@ def tiering_is_paused_turned_off_and_turned_on():
 
 def a_deleted_topic_leaves_the_store_after_a_kill():
     broker = tiered("deleted")
-    broker.settings.append("penstock.tier.delete.delay.ms=%d" % HOUR_MS)
+    assert alter(broker.client(), BROKER, "", {"penstock.log.cleanup.paused": "true"})[0] == 0
     assert broker.restart().client().delete_topic("t") == 0
     broker.restart().create_tiered("t")
     values = broker.fill("t", 5, tag=b"new")
     wait_for_objects(broker, 4)
-    broker.settings.pop()
-    wait_for_objects(broker.restart(), 1)
+    broker.restart().resume_cleanup()
+    wait_for_objects(broker, 1)
     broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
-    assert broker.values("t") == values and len(glob.glob(broker.bucket + "/*/deleted/*")) == 1
+    assert broker.values("t") == values
     broker.stop()
 
 
@@ -121,10 +120,12 @@ def a_vanished_object_is_uploaded_again_before_its_segment_goes():
 
 
 def a_vanished_object_of_a_backup_is_uploaded_again():
-    broker = TieredBroker("relisted", ["penstock.tier.backup=true"], faults=True).start()
+    broker = TieredBroker("relisted", ["penstock.tier.backup=true", "penstock.tier.backup.interval.ms=500"], faults=True).start()
     create(broker.client(), "t", SMALL_SEGMENTS)
     broker.fill("t", 9)
     first = wait_for(lambda: len(broker.objects("t")) >= 2 and broker.objects("t")[0], "two objects")
+    broker.wait_for_offset("t", EARLIEST_PENDING, 8)
+    broker.wait_for_round()
     os.remove(first)
     broker.shift_clock(7 * HOUR_MS)
     wait_for(lambda: os.path.exists(first), "the second upload")
@@ -166,7 +167,7 @@ def another_store_gets_nothing():
     broker.stop()
     wrong = TieredBroker("moved", bucket=broker.bucket + "2").start()
     wrong.fill("t", 8)
-    wrong.wait_for_event(" tier.objects.missing ").wait_for_event("is not the store that holds")
+    wrong.wait_for_event("is not the store that holds")
     assert (wrong.offset("t", EARLIEST), wrong.offset("t", EARLIEST_LOCAL)) == (0, 12)
     wrong.stop()
     assert not os.listdir(wrong.bucket)
@@ -194,14 +195,13 @@ def an_old_copy_of_the_data_deletes_and_serves_no_later_object():
     values = broker.start().fill("t", 12, tag=b"new")
     broker.wait_for_offset("t", EARLIEST_LOCAL, 20)
     assert broker.offset("t", EARLIEST) == 4 and broker.values("t", offset=9) == values
-    assert broker.has_logged("tier.objects.stray")
+    head = broker.logged_lines(" tier.data.old ")[0].split("head=")[1].split()[0]
     broker.resume_cleanup()
     assert broker.client().delete_records("t", 20) == (0, 20)
-    wait_for_objects(broker, 2)
     broker.restart().let_rounds_pass()
-    assert broker.objects("t") == later and len(broker.objects("unknown")) == 1
-    broker.shift_clock(200 * HOUR_MS)
-    wait_for(lambda: not broker.objects("t", pattern="*.seg"), "retention.ms applies to them")
+    assert set(broker.objects("t")) >= set(later) and len(broker.objects("unknown")) == 1
+    subprocess.run([BUILD + "/penstock", "bucket", "forget", "file://" + broker.bucket, head, "--execute"], check=True, capture_output=True)
+    wait_for(lambda: not broker.objects("t") and not broker.objects("unknown"), "the sweep")
     broker.stop()
 
 
@@ -214,33 +214,8 @@ def an_object_with_another_last_batch_never_counts():
     real, = broker.objects("t")
     Path(real.rsplit("-", 1)[0] + "-0000000000.seg").write_bytes(bytes(os.path.getsize(real)))
     change(broker.start(), {"local.retention.bytes": 1})
-    wait_for(lambda: broker.objects("t", pattern="stray-*"), "the marker")
     broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
     assert broker.restart().values("t") == values
-    broker.stop()
-
-
-def a_superseded_broker_changes_nothing():
-    broker = tiered("owner")
-    Path(glob.glob(broker.bucket + "/*/owner")[0], "0000000002").touch()
-    broker.restart().wait_for_event(" tier.superseded ")
-    before = sorted(Path(broker.bucket).rglob("*"))
-    assert broker.client().delete_records("t", 4) == (0, 4)
-    broker.fill("t", 200)
-    assert len(broker.values("t", offset=4)) == 209 and broker.offset("t", EARLIEST_LOCAL) == 12
-    assert broker.client().delete_topic("t") == 0
-    broker.restart().wait_for_event(" tier.superseded ").stop()
-    assert sorted(Path(broker.bucket).rglob("*")) == before
-
-
-def a_backup_rolls_and_keeps_the_local_segments():
-    broker = TieredBroker("backup", ["penstock.tier.backup=true", "penstock.tier.backup.interval.ms=50"]).start()
-    create(broker.client(), "t", {"local.retention.bytes": "1"})
-    for count in (1, 2):
-        broker.fill("t", 1)
-        wait_for_objects(broker, count)
-    broker.let_rounds_pass()
-    assert len(broker.objects("t")) == 2 and broker.offset("t", EARLIEST_LOCAL) == 0
     broker.stop()
 
 
@@ -248,5 +223,4 @@ run(an_object_begins_with_its_segment, objects_expire_by_request_size_and_time, 
     tiering_is_paused_turned_off_and_turned_on, a_deleted_topic_leaves_the_store_after_a_kill,
     a_vanished_object_is_uploaded_again_before_its_segment_goes, a_lost_object_stops_local_deletion_until_its_records_are_given_up,
     another_store_gets_nothing, a_vanished_object_of_a_backup_is_uploaded_again, an_unsynced_object_releases_no_segment,
-    an_old_copy_of_the_data_deletes_and_serves_no_later_object, an_object_with_another_last_batch_never_counts,
-    a_superseded_broker_changes_nothing, a_backup_rolls_and_keeps_the_local_segments)
+    an_old_copy_of_the_data_deletes_and_serves_no_later_object, an_object_with_another_last_batch_never_counts)

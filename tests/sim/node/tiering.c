@@ -1,15 +1,19 @@
 #include "tests/sim/node/tiering.h"
 
+#include "broker/core/log/files/text_file.h"
+#include "broker/core/log/upload/log_capture.h"
+#include "broker/services/backup/sweep.h"
 #include "broker/services/tier/remote/chunk_cache.h"
 #include "common/store/store_internal.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/lockstep.h"
 #include "tests/support/temp_dir.h"
 
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
 #define TEXT_BYTES_MAX (1 << 20)
 
@@ -20,8 +24,11 @@ static struct tiering_parts {
     struct store *view; /* the test's own access to the bucket */
     struct store_driver driver;
     struct tier_settings settings;
+    struct backup_settings backup;
+    struct backup_writer writer;
     struct tier_key prefix;
     struct buf requests; /* one on each line */
+    uint64_t runs;
     const char *awaited;
     void (*act)(void);
 } parts;
@@ -30,7 +37,6 @@ static struct tiering_parts {
 
 /* The service takes its monotonic time from the system. */
 REDIRECTED(clock_gettime);
-REDIRECTED(usleep);
 
 int __wrap_clock_gettime(clockid_t id, struct timespec *ret)
 {
@@ -41,12 +47,17 @@ int __wrap_clock_gettime(clockid_t id, struct timespec *ret)
     return 0;
 }
 
-int __wrap_usleep(useconds_t duration_us)
+REDIRECTED(log_begin_cut);
+
+uint64_t __wrap_log_begin_cut(void)
 {
-    if (parts.bucket == NULL)
-        return __real_usleep(duration_us);
-    node_pass_ms(duration_us / 1000);
-    return 0;
+    void (*act)(void) = tiering.after_cut;
+    uint64_t cut = __real_log_begin_cut();
+
+    tiering.after_cut = NULL;
+    if (act != NULL)
+        act();
+    return cut;
 }
 
 bool metadata_is_standalone(const struct metadata *md)
@@ -92,10 +103,20 @@ static bool admit_request(const char *verb, const char *key, struct store_error 
     return false;
 }
 
+/* The store's clock is the node's. */
+static enum pst_status stamp_object(const char *key, enum pst_status status)
+{
+    struct timespec now = {node_wall_ms() / 1000, node_wall_ms() % 1000 * 1000000};
+
+    utimensat(AT_FDCWD, tier_key_of("%s/%s", parts.bucket, key).text, (struct timespec[]){now, now}, 0);
+    return status;
+}
+
 static enum pst_status put_if_admitted(struct store *store, const char *key, const struct store_body *body,
                                        struct store_error *error)
 {
-    return admit_request("PUT", key, error) ? directory_driver.put(store, key, body, error) : PST_IO;
+    return admit_request("PUT", key, error) ? stamp_object(key, directory_driver.put(store, key, body, error))
+                                            : PST_IO;
 }
 
 static enum pst_status list_if_admitted(struct store *store, const struct store_listing *listing,
@@ -176,26 +197,30 @@ static void start_tier_service(void)
         PST_OK);
     assert_int_equal(tier_new(settings, &tiering.tier), PST_OK);
     partition_table_each(node.env.partition_table, attach_anew, NULL);
+    parts.backup = (struct backup_settings){.options = &node.options,
+                                            .clock = node.env.clock,
+                                            .tier = tiering.tier,
+                                            .partition_table = node.env.partition_table,
+                                            .metadata = node.env.metadata,
+                                            .files = settings->files,
+                                            .dir = settings->dir,
+                                            .urgent_topic = "",
+                                            .node_id = 1};
+    backup_writer_init(&parts.writer, &parts.backup, backup_logs_new(&parts.backup));
+    assert_non_null(parts.writer.logs);
+    parts.writer.publisher.run = parts.runs += 2; /* those of the peers are odd */
+    tiering.writer = &parts.writer;
 }
 
 static void stop_tier_service(void)
 {
+    backup_logs_free(parts.writer.logs);
+    backup_writer_free(&parts.writer);
     chunk_cache_stop(parts.settings.cache);
     tier_stop(tiering.tier);
     tier_free(tiering.tier);
     chunk_cache_free(parts.settings.cache);
     store_close(parts.settings.store);
-}
-
-static void note_deleted_topics(void *arg, const struct metadata_image *image,
-                                const struct metadata_delta *delta)
-{
-    (void)arg;
-    (void)image;
-    for (size_t i = 0; i < delta->topic_count; i++) {
-        if (delta->topics[i].after == NULL)
-            tier_delete_topic(tiering.tier, delta->topics[i].before);
-    }
 }
 
 int tiering_set_up(void **state)
@@ -216,7 +241,6 @@ int tiering_set_up(void **state)
     node.options.remote_log_manager_task_interval_ms = TICK_MS;
     node.options.tier_delete_delay_ms = DELAY_TICKS * TICK_MS;
     parts.view = open_bucket();
-    assert_int_equal(metadata_subscribe(node.env.metadata, note_deleted_topics, NULL), PST_OK);
     node_add_topic("t", "1");
     node_set_topic("t", "remote.storage.enable", "true");
     id = node_topic_id("t");
@@ -246,9 +270,15 @@ void tiering_restart(void)
     start_tier_service();
 }
 
+void tiering_upgrade(void)
+{
+    tiering_remove("c/manifests/*");
+    assert_int_equal(text_file_remove(&posix_files, node.disk.root, BUCKET_NOTE_FILE), PST_OK);
+    tiering_restart();
+}
+
 void tiering_restore(void)
 {
-    tiering_put_key(tier_owner_key("c", 2).text, 0);
     node_set_default(TIER_GENERATION_CONFIG, "2");
     tiering_restart();
 }
@@ -259,12 +289,40 @@ static void retain_replica(struct partition *partition, void *arg)
     log_retain(partition_log(partition));
 }
 
+static bool note_writing(enum pst_status status)
+{
+    if (status != PST_AGAIN)
+        tier_note_outside_work(tiering.tier, TIER_PUBLISHING, status, &parts.writer.error);
+    node_settle();
+    return status == PST_OK;
+}
+
+/* Does what the backup's jobs would do, if they had no pauses. */
+void tiering_run(void)
+{
+    struct manifest_index index = {parts.settings.store, "c"};
+    struct store_error error;
+    bool has_published = false;
+
+    tier_tick(tiering.tier);
+    node_settle();
+    faults_allow(tiering.has_faulty_writer);
+    for (int i = 0; i < 3 && (tier_take_wishes(tiering.tier) != 0 || i == 0); i++)
+        has_published = note_writing(backup_survey(&parts.writer)) &&
+                        note_writing(backup_run_round(&parts.writer, false));
+    if (has_published && tier_may_expire(tiering.tier))
+        tier_note_outside_work(tiering.tier, TIER_SWEEPING,
+                               bucket_sweep(&index, parts.runs, node.options.tier_delete_delay_ms, &error),
+                               &error);
+    faults_allow(false);
+    manifest_index_free(&index);
+}
+
 void tiering_tick(unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
         node_pass_ms(TICK_MS);
-        tier_tick(tiering.tier);
-        node_settle();
+        tiering_run();
         partition_table_each(node.env.partition_table, retain_replica, NULL);
     }
 }
@@ -361,12 +419,40 @@ void tiering_put_key(const char *key, int64_t size_bytes)
     struct str zeros = str_of_bytes(arena_alloc_zero(node.arena, (size_t)size_bytes + 1), (size_t)size_bytes);
     struct store_error error;
 
-    assert_int_equal(store_put_bytes(parts.view, key, zeros, &error), PST_OK);
+    assert_int_equal(stamp_object(key, store_put_bytes(parts.view, key, zeros, &error)), PST_OK);
 }
 
 void tiering_put(struct tier_object object)
 {
     tiering_put_key(tiering_key(object), object.size_bytes);
+}
+
+void tiering_publish_peers(const struct tier_object *objects, size_t count)
+{
+    const struct run_ids *peers = &parts.writer.publisher.last.header.registered;
+    struct uuid topic_id = node_topic_id("t");
+    static int64_t number;
+
+    assert_true(peers->count > 0);
+    for (size_t i = 0; i < peers->count; i++) {
+        struct bucket_manifest manifest = {
+            .name = {{peers->at[i].run, ++number}, .time_ms = node_wall_ms()},
+            .header = {.node_id = (int32_t)peers->at[i].number, .generation = 1, .period_ms = HOUR_MS}};
+        struct manifest_log *log = bucket_manifest_add_log(&manifest, &topic_id, 0);
+        struct store_error error;
+        struct tier_key key;
+        struct buf stored;
+
+        manifest.name.base = number;
+        key = bucket_manifest_key("c", &manifest.name);
+        for (size_t k = 0; k < count; k++)
+            assert_true(manifest_log_add_object(log, &objects[k]));
+        assert_int_equal(bucket_manifest_store(&manifest, &stored), PST_OK);
+        assert_int_equal(
+            stamp_object(key.text, store_put_bytes(parts.view, key.text, buf_view(&stored), &error)), PST_OK);
+        buf_free(&stored);
+        bucket_manifest_free(&manifest);
+    }
 }
 
 void tiering_put_start(int64_t generation, int64_t leader_epoch, int64_t offset)

@@ -1,11 +1,13 @@
 /* The node with the tier service, a directory as its store, and the tiered topic "t". The node leads its one
- * partition in epoch 0, and keeps all segments on its disk until the test calls tiering_release. */
+ * partition in epoch 0, and keeps all segments on its disk until the test calls tiering_release. Its peers
+ * publish no manifests, as in a rolling upgrade, until the test calls tiering_publish_peers. */
 #ifndef PENSTOCK_TESTS_SIM_NODE_TIERING_H
 #define PENSTOCK_TESTS_SIM_NODE_TIERING_H
 
 #include "broker/core/log/log_tier.h"
+#include "broker/services/backup/backup_writer.h"
 #include "broker/services/tier/remote/catalog.h"
-#include "broker/services/tier/tier.h"
+#include "broker/services/tier/tier_catalogs.h"
 #include "tests/sim/node/records.h"
 
 #define TICK_MS     1000
@@ -17,8 +19,11 @@
  * listing is the one after which it begins. Patterns are those of fnmatch. */
 extern struct tiering {
     struct tier *tier;
+    struct backup_writer *writer;
     const char *failing; /* the requests that match fail; may be NULL */
     bool is_standalone;
+    bool has_faulty_writer;    /* faults_sweep also strikes the manifests and the sweep */
+    void (*after_cut)(void);   /* runs once, before the logs are captured */
     struct metadata_op *pause; /* the last attempt to store penstock.log.cleanup.paused */
 } tiering;
 
@@ -28,9 +33,13 @@ int tiering_tear_down(void **state);
 #define TIERING_CASE(name) cmocka_unit_test_setup_teardown(name, tiering_set_up, tiering_tear_down)
 /* The service forgets all that it has in memory, and takes on new topics. The logs stay open. */
 void tiering_restart(void);
+/* Restarts as if an earlier release had written the bucket and the disk. */
+void tiering_upgrade(void);
 /* Restarts as the broker of the second generation. */
 void tiering_restore(void);
-/* Each tick lets TICK_MS pass, runs the service until it rests, and applies the logs' retention. */
+/* Runs the tier, publishes a manifest, and sweeps. */
+void tiering_run(void);
+/* Each tick lets TICK_MS pass, does that, and applies the logs' retention. */
 void tiering_tick(unsigned count);
 
 /* ---- the partition ---- */
@@ -57,6 +66,7 @@ struct tier_object tiering_object(int64_t first_offset, int64_t next_offset);
 const char *tiering_key(struct tier_object object);
 void tiering_put_key(const char *key, int64_t size_bytes);
 void tiering_put(struct tier_object object);
+void tiering_publish_peers(const struct tier_object *objects, size_t count);
 void tiering_put_start(int64_t generation, int64_t leader_epoch, int64_t offset);
 unsigned tiering_count(const char *pattern); /* of keys */
 void tiering_remove(const char *pattern);

@@ -1,4 +1,5 @@
 /* Which objects a broker deletes from the store, when it does so, and what must stop it. */
+#include "broker/services/backup/bucket_edits.h"
 #include "tests/sim/node/tiering.h"
 
 #include <inttypes.h>
@@ -25,9 +26,9 @@ static void an_object_expires_after_retention_ms_and_goes_after_the_delay(void *
     assert_starts(2, 4);
     assert_int_equal(tiering_status().objects, 1);
     tiering_tick(DELAY_TICKS - 1);
-    assert_objects("0-2 2-4 start-2");
+    assert_objects("0-2 2-4");
     tiering_tick(1);
-    assert_objects("2-4 start-2");
+    assert_objects("2-4");
     assert_int_equal(node_logged("tier.expired"), 1);
 }
 
@@ -94,7 +95,7 @@ static void retention_bytes_counts_each_offset_once(void **state)
         assert_starts(steps[i].start, 6);
     }
     tiering_tick(MANY_TICKS);
-    assert_objects("0-1 4-8 start-6 stray-0-1");
+    assert_objects("4-8");
 }
 
 static void one_round_expires_all_the_excess_and_no_more(void **state)
@@ -129,24 +130,31 @@ static void a_change_during_a_listing_stops_the_expiry(void **state)
     assert_starts(2, 2);
 }
 
-static void a_leader_that_is_behind_its_controllers_takes_no_step(void **state)
+static void a_leader_that_is_behind_its_controllers_expires_nothing(void **state)
 {
     (void)state;
     tiering_move(3);
-    node_delete_records("t", 0, 2);
-    tiering_tick(1);
     node.is_behind = true;
-    node_delete_records("t", 0, 4);
     set_number("retention.ms", 1);
     tiering_tick(MANY_TICKS);
-    assert_starts(4, 6);
-    assert_objects("0-2 2-4 4-6 start-2");
+    assert_starts(0, 6);
     node.is_behind = false;
-    tiering_tick(DELAY_TICKS);
-    assert_objects("2-4 4-6 start-6");
-    tiering_before("DELETE *.seg", tiering_follow);
     tiering_tick(MANY_TICKS);
-    assert_objects("4-6 start-6");
+    assert_objects("");
+}
+
+static void retention_goes_on_while_the_store_is_down(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    tiering_fill(1);
+    tiering_tick(1);
+    tiering.failing = "*";
+    tiering_fill(1);
+    tiering_release();
+    set_number("retention.ms", 1);
+    tiering_tick(3);
+    assert_starts(6, 6);
 }
 
 static void a_pause_keeps_the_objects_below_the_start(void **state)
@@ -156,7 +164,7 @@ static void a_pause_keeps_the_objects_below_the_start(void **state)
     node_delete_records("t", 0, 2);
     node.options.log_cleanup_paused = true;
     tiering_tick(MANY_TICKS);
-    assert_objects("0-2 start-2");
+    assert_objects("0-2");
 }
 
 static void many_objects_go_within_one_tick(void **state)
@@ -165,47 +173,40 @@ static void many_objects_go_within_one_tick(void **state)
     tiering_move(70);
     node_delete_records("t", 0, 139);
     tiering_tick(DELAY_TICKS + 1);
-    assert_objects("138-140 start-139");
+    assert_objects("138-140");
 }
 
-/* ---- start markers ---- */
+/* ---- the start ---- */
 
-static void the_marker_comes_first_and_failed_steps_are_repeated(void **state)
+static void the_manifests_come_first_and_failed_steps_are_repeated(void **state)
 {
+    static const char *const steps[] = {"PUT *", "DELETE c/manifests/*", "LIST c/", "DELETE *.seg"};
+
     (void)state;
     tiering_move(3);
-    node_delete_records("t", 0, 1);
-    tiering_tick(1);
     node_delete_records("t", 0, 4);
-    tiering.failing = "PUT *";
-    tiering_tick(MANY_TICKS);
-    assert_objects("0-2 2-4 4-6 start-1");
-    tiering.failing = "DELETE *";
-    tiering_tick(1);
-    tiering_restart();
-    tiering_tick(1);
-    tiering.failing = "DELETE *.seg";
-    tiering_tick(MANY_TICKS);
-    assert_objects("0-2 2-4 4-6 start-4");
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        tiering.failing = steps[i];
+        tiering_tick(MANY_TICKS);
+        assert_objects("0-2 2-4 4-6");
+        tiering_restart();
+    }
     tiering.failing = NULL;
-    tiering_requests("*");
-    tiering_tick(2);
-    assert_objects("4-6 start-4");
-    assert_int_equal(tiering_requests("* c/topics/*"), 2);
+    tiering_tick(1);
+    assert_objects("4-6");
 }
 
-static void a_leader_deletes_nothing_that_its_successor_needs(void **state)
+static void a_leader_deletes_nothing_that_a_peer_needs(void **state)
 {
     (void)state;
-    tiering_move(3);
-    tiering_put_start(1, 9, 2);
-    tiering_restart();
-    node_delete_records("t", 0, 6);
+    tiering_move(1);
+    tiering_publish_peers(NULL, 0);
+    node_delete_records("t", 0, 2);
     tiering_tick(MANY_TICKS);
-    assert_objects("2-4 4-6 start-2");
+    assert_objects("0-2");
 }
 
-static void a_higher_marker_raises_the_start_only_over_missing_objects(void **state)
+static void a_higher_flag_raises_the_start_only_over_missing_objects(void **state)
 {
     (void)state;
     tiering_move(2);
@@ -214,7 +215,7 @@ static void a_higher_marker_raises_the_start_only_over_missing_objects(void **st
     tiering_follow();
     tiering_lead();
     tiering_tick(MANY_TICKS);
-    assert_objects("0-2 2-4 4-6 start-0");
+    assert_objects("0-2 2-4 4-6");
     tiering_follow();
     tiering_put_start(1, 3, 6);
     tiering_lose(2);
@@ -224,7 +225,7 @@ static void a_higher_marker_raises_the_start_only_over_missing_objects(void **st
     assert_int_equal(node_logged("tier.objects.missing"), 0);
 }
 
-static void the_marker_of_another_generation_hides_no_loss(void **state)
+static void the_flag_of_another_generation_hides_no_loss(void **state)
 {
     (void)state;
     tiering_move(2);
@@ -236,71 +237,43 @@ static void the_marker_of_another_generation_hides_no_loss(void **state)
     assert_true(tiering_status().has_gap);
     tiering_tick(MANY_TICKS);
     assert_starts(0, 4);
-    assert_objects("2-4 start-0 start-3");
+    assert_objects("2-4");
 }
 
 /* ---- strays ---- */
 
-static void only_retention_ms_removes_what_an_election_has_cut_off(void **state)
+/* As releases without manifests did. */
+static void flag_stray(struct tier_object object)
 {
+    const char *key = tiering_key(object), *name = strrchr(key, '/') + 1;
+
+    tiering_put_key(arena_printf(node.arena, "%.*s" TIER_STRAY_PREFIX "%s", (int)(name - key), key, name), 0);
+}
+
+static void what_an_election_has_cut_off_stays_until_it_is_forgotten(void **state)
+{
+    const struct publisher *publisher = &tiering.writer->publisher;
+    struct store_error error;
+
     (void)state;
     tiering_fill(3);
     tiering_tick(1);
     tiering_cut(2);
     tiering_fill(1);
-    tiering.failing = "PUT */stray-*";
-    tiering_tick(1);
-    tiering.failing = NULL;
-    tiering_tick(1);
-    assert_objects("0-2 2-4 2-4 4-6 stray-2-4 stray-4-6");
+    tiering_tick(2);
+    assert_objects("0-2 2-4 2-4 4-6");
     assert_int_equal(node_logged("tier.objects.stray"), 1);
+    assert_int_equal(node_logged("backup.copy.kept"), 1);
     tiering_fill(1);
     node_delete_records("t", 0, 6);
     tiering_restart();
     tiering_tick(MANY_TICKS);
-    assert_objects("2-4 4-6 start-6 stray-2-4 stray-4-6");
-    set_number("retention.ms", 1);
-    tiering_restart();
-    tiering_tick(DELAY_TICKS);
-    assert_int_equal(tiering_count("*.seg"), 4);
-    tiering_tick(1);
-    assert_objects("start-6");
-}
-
-static void an_unmarked_stray_is_remembered_below_the_start(void **state)
-{
-    (void)state;
-    tiering_fill(1);
-    tiering_tick(1);
-    tiering_cut(0);
-    tiering_tick(1);
-    assert_objects("0-2"); /* an empty log marks nothing */
-    assert_true(tiering_status().stray_bytes > 0);
-    tiering_fill(1);
-    node_delete_records("t", 0, 2);
-    remote_log_note_missing(node_partition("t", 0)->remote);
-    tiering_tick(MANY_TICKS);
-    assert_objects("0-2 start-2 stray-0-2");
-    tiering_lose(2);
-    tiering_restart();
-    tiering_tick(1);
-    assert_int_equal(tiering_status().stray_bytes, 0);
-}
-
-static void a_stray_of_this_or_a_later_leader_never_expires(void **state)
-{
-    struct tier_object later;
-
-    (void)state;
-    tiering_move(1);
-    tiering_put(tiering_object(2, 4));
-    later = tiering_object(4, 6);
-    later.uploader_epoch = 1;
-    tiering_put(later);
-    set_number("retention.ms", 1);
-    tiering_restart();
-    tiering_tick(MANY_TICKS);
-    assert_objects("2-4 4-6 start-2 stray-2-4");
+    assert_objects("0-2 2-4 2-4 4-6");
+    assert_string_not_equal(tiering.writer->kept, "");
+    assert_int_equal(bucket_forget(&publisher->index, publisher->kept.at[0], node_wall_ms(), &error), PST_OK);
+    tiering_tick(2);
+    assert_objects("");
+    assert_string_equal(tiering.writer->kept, "");
 }
 
 static void a_stray_counts_again_if_it_fits_and_nothing_replaces_it(void **state)
@@ -313,7 +286,8 @@ static void a_stray_counts_again_if_it_fits_and_nothing_replaces_it(void **state
     twin.last_crc++;
     tiering_put(twin);
     tiering_move(0);
-    tiering_restart();
+    flag_stray(twin);
+    tiering_upgrade();
     tiering_tick(1);
     assert_int_equal(tiering_status().stray_bytes, twin.log_bytes);
     tiering_lose(2);
@@ -340,9 +314,9 @@ static void turning_tiering_on_again_calls_off_the_deletion(void **state)
     turn_off();
     tiering_tick(DELAY_TICKS);
     node_set_topic("t", "remote.storage.enable", "true");
-    tiering.failing = "PUT *";
+    tiering.failing = "PUT *.seg";
     tiering_tick(MANY_TICKS);
-    assert_objects("2-4 start-2");
+    assert_objects("2-4");
 }
 
 static void a_follower_forgets_the_objects_when_tiering_is_turned_off(void **state)
@@ -355,9 +329,6 @@ static void a_follower_forgets_the_objects_when_tiering_is_turned_off(void **sta
     tiering_tick(MANY_TICKS);
     assert_int_equal(log_tiered_end(tiering_log()), -1);
     assert_int_equal(tiering_status().objects, 0);
-    assert_objects("0-2");
-    tiering_lead();
-    tiering_tick(MANY_TICKS);
     assert_objects("");
 }
 
@@ -369,8 +340,8 @@ static void a_backup_keeps_the_objects_of_local_segments(void **state)
     node.options.tier_backup = true;
     turn_off();
     tiering_tick(MANY_TICKS);
-    assert_objects("2-4 start-2");
-    assert_int_equal(tiering_requests("DELETE *"), 1);
+    assert_objects("2-4");
+    assert_int_equal(tiering_requests("DELETE *.seg"), 1);
 }
 
 static void objects_stay_without_consent(void **state)
@@ -384,7 +355,7 @@ static void objects_stay_without_consent(void **state)
     assert_objects("0-2");
     node_delete_records("t", 0, 2);
     tiering_tick(MANY_TICKS);
-    assert_objects("start-2");
+    assert_objects("");
 }
 
 static void a_restored_broker_must_see_tiering_being_turned_off(void **state)
@@ -394,23 +365,15 @@ static void a_restored_broker_must_see_tiering_being_turned_off(void **state)
     turn_off();
     tiering_restore();
     tiering_tick(MANY_TICKS);
-    assert_objects("0-2 start-0");
+    assert_objects("0-2");
     node_set_topic("t", "remote.storage.enable", "true");
     tiering_tick(1);
     turn_off();
     tiering_tick(MANY_TICKS);
-    assert_objects("start-2");
+    assert_objects("");
 }
 
 /* ---- deleted topics ---- */
-
-static unsigned topics_to_purge(void)
-{
-    struct tier_status status;
-
-    tier_status(tiering.tier, &status);
-    return status.deleted_topics;
-}
 
 static void a_deleted_topic_waits_for_the_delay_across_a_restart(void **state)
 {
@@ -420,17 +383,14 @@ static void a_deleted_topic_waits_for_the_delay_across_a_restart(void **state)
     tiering_restart();
     tiering_tick(DELAY_TICKS - 1);
     assert_objects("0-2 2-4");
-    assert_int_equal(tiering_requests("PUT c/deleted/*"), 1);
     tiering_tick(2);
     assert_objects("");
-    assert_int_equal(topics_to_purge(), 0);
     tiering_restart();
-    assert_int_equal(topics_to_purge(), 0);
 }
 
 static void a_deleted_topic_is_remembered_while_a_step_fails(void **state)
 {
-    static const char *const steps[] = {"PUT c/deleted/*", LISTING, "DELETE */00000000000000000002-*"};
+    static const char *const steps[] = {"PUT c/dropped/*", "LIST c/", "DELETE */00000000000000000002-*"};
 
     (void)state;
     tiering_move(2);
@@ -439,9 +399,8 @@ static void a_deleted_topic_is_remembered_while_a_step_fails(void **state)
         tiering.failing = steps[i];
         tiering_tick(MANY_TICKS);
         assert_objects("0-2 2-4");
-        assert_int_equal(topics_to_purge(), 1);
     }
-    assert_int_equal(node_logged("tier.failed"), 3 * MANY_TICKS);
+    assert_true(node_logged("tier.failed") > 2 * MANY_TICKS);
     tiering.failing = NULL;
     tiering_tick(1);
     assert_objects("");
@@ -457,43 +416,12 @@ static void a_topic_with_the_longest_name_is_deleted_alone(void **state)
     tiering_move(1);
     node_delete_topic(name);
     tiering_restart();
-    assert_int_equal(topics_to_purge(), 1);
     tiering_tick(MANY_TICKS);
-    assert_int_equal(tiering_count("c/deleted/*"), 1);
     assert_int_equal(node_logged("tier."), 0);
     assert_objects("0-2");
 }
 
-static void a_topic_that_is_back_keeps_its_objects_and_loses_its_marker(void **state)
-{
-    const struct metadata_image *image = metadata_acquire(node.env.metadata);
-    struct uuid id = node_topic_id("t");
-
-    (void)state;
-    tiering_move(1);
-    tier_delete_topic(tiering.tier, metadata_topic_find_by_id(image, &id));
-    metadata_release(image);
-    tiering_put_key(tier_deleted_key("c", 1, &id).text, 0);
-    tiering_put_key(tier_deleted_key("c", 2, &id).text, 0);
-    tiering_restart();
-    node.is_behind = true;
-    tiering_tick(MANY_TICKS);
-    node.is_behind = false;
-    tiering.failing = "DELETE *";
-    tiering_tick(1);
-    assert_int_equal(tiering_count("c/deleted/*"), 2);
-    tiering.failing = NULL;
-    tiering_tick(1);
-    assert_int_equal(tiering_count("c/deleted/*"), 1);
-    assert_objects("0-2");
-}
-
-/* ---- the owner of the bucket ---- */
-
-static void restore_elsewhere(void)
-{
-    tiering_put_key(tier_owner_key("c", 2).text, 0);
-}
+/* ---- the wrong store ---- */
 
 static void expect_no_change(void)
 {
@@ -502,48 +430,7 @@ static void expect_no_change(void)
     assert_int_equal(tiering_requests("[PD]*"), 0);
 }
 
-static void a_restore_stops_the_next_upload(void **state)
-{
-    (void)state;
-    tiering_move(1);
-    restore_elsewhere();
-    tiering_fill(1);
-    expect_no_change();
-    set_number("retention.ms", 1);
-    expect_no_change();
-    assert_starts(0, 2);
-    assert_int_equal(node_logged("tier.superseded"), 1);
-    assert_int_equal(node_logged("tier.failed"), 0);
-}
-
-static void a_restore_stops_the_next_marker(void **state)
-{
-    (void)state;
-    tiering_move(1);
-    restore_elsewhere();
-    node_delete_records("t", 0, 2);
-    expect_no_change();
-}
-
-static void restore_during_slow_request(void)
-{
-    restore_elsewhere();
-    node_pass_ms(1000);
-}
-
-static void a_restore_stops_deletions_within_a_second(void **state)
-{
-    (void)state;
-    tiering_move(3);
-    node.options.remote_log_manager_task_interval_ms = 30000;
-    tiering_restart();
-    node_delete_records("t", 0, 6);
-    tiering_before("DELETE *", restore_during_slow_request);
-    tiering_tick(MANY_TICKS);
-    assert_objects("2-4 4-6 start-6");
-}
-
-static void nothing_changes_while_the_owner_is_unknown(void **state)
+static void nothing_changes_while_the_store_is_unknown(void **state)
 {
     (void)state;
     tiering.failing = "LIST c/owner/";
@@ -552,21 +439,14 @@ static void nothing_changes_while_the_owner_is_unknown(void **state)
     tiering.failing = NULL;
     tiering_tick(1);
     tiering_remove("c/owner/*");
+    tiering_tick(1);
+    tiering_remove("c/owner/*"); /* the manifests have brought it back */
+    tiering_remove("c/manifests/*");
     tiering_fill(1);
     expect_no_change();
     tiering_restart();
     tiering_tick(1);
     assert_objects("0-2 2-4");
-}
-
-static void a_restored_broker_claims_no_copy_of_its_bucket(void **state)
-{
-    (void)state;
-    tiering_tick(1);
-    tiering_restore();
-    tiering_remove("c/owner/*2");
-    tiering_fill(1);
-    expect_no_change();
 }
 
 /* ---- an old copy of a single node's data ---- */
@@ -582,21 +462,21 @@ static void end_pause_attempt(enum kafka_error error)
     op->done(op);
 }
 
-static void nothing_expires_or_is_marked_before_the_pause_is_stored(void **state)
+static void nothing_expires_or_is_published_before_the_pause_is_stored(void **state)
 {
     (void)state;
     tiering.is_standalone = true;
     tiering_move(1);
     tiering_put(tiering_object(2, 4));
     set_number("retention.ms", 1);
-    tiering_restart();
+    tiering_upgrade();
     expect_no_change();
     end_pause_attempt(KAFKA_REQUEST_TIMED_OUT);
     tier_note_election(node_partition("t", 0));
     expect_no_change();
     end_pause_attempt(KAFKA_NONE);
     tiering_tick(1);
-    assert_objects("0-2 2-4 stray-2-4");
+    assert_objects("0-2 2-4");
     node.options.log_cleanup_paused = false;
     tiering_restart();
     tiering_tick(2);
@@ -620,7 +500,7 @@ static void a_fitting_object_of_a_later_run_pauses_too(void **state)
     end_pause_attempt(KAFKA_NONE);
 }
 
-static void the_markers_of_the_last_run_and_of_a_predecessor_cause_no_pause(void **state)
+static void the_flags_of_the_last_run_and_of_a_predecessor_cause_no_pause(void **state)
 {
     (void)state;
     tiering.is_standalone = true;
@@ -628,11 +508,11 @@ static void the_markers_of_the_last_run_and_of_a_predecessor_cause_no_pause(void
     tiering_put_start(1, 9, 0);
     tiering_restore();
     tiering_tick(1);
-    tiering_restart();
+    tiering_upgrade();
     tiering_tick(1);
     assert_null(tiering.pause);
     tiering_put_start(2, 1, 0);
-    tiering_restart();
+    tiering_upgrade();
     tiering_tick(1);
     end_pause_attempt(KAFKA_NONE);
 }
@@ -645,7 +525,7 @@ static void fail_listing_of_other_topic(void)
     node_set_topic("u", "remote.storage.enable", "true");
     node_produce("u", 1, "a");
     set_number("retention.ms", 1);
-    tiering_restart();
+    tiering_upgrade();
     tiering.failing = "LIST c/topics/u/*";
 }
 
@@ -654,7 +534,8 @@ static void nothing_expires_until_all_partitions_are_listed(void **state)
     (void)state;
     tiering.is_standalone = true;
     fail_listing_of_other_topic();
-    expect_no_change();
+    tiering_tick(MANY_TICKS);
+    assert_starts(0, 2);
     tiering.failing = NULL;
     tiering_tick(2);
     assert_starts(2, 2);
@@ -677,16 +558,15 @@ int main(void)
         TIERING_CASE(retention_bytes_counts_each_offset_once),
         TIERING_CASE(one_round_expires_all_the_excess_and_no_more),
         TIERING_CASE(a_change_during_a_listing_stops_the_expiry),
-        TIERING_CASE(a_leader_that_is_behind_its_controllers_takes_no_step),
+        TIERING_CASE(a_leader_that_is_behind_its_controllers_expires_nothing),
+        TIERING_CASE(retention_goes_on_while_the_store_is_down),
         TIERING_CASE(a_pause_keeps_the_objects_below_the_start),
         TIERING_CASE(many_objects_go_within_one_tick),
-        TIERING_CASE(the_marker_comes_first_and_failed_steps_are_repeated),
-        TIERING_CASE(a_leader_deletes_nothing_that_its_successor_needs),
-        TIERING_CASE(a_higher_marker_raises_the_start_only_over_missing_objects),
-        TIERING_CASE(the_marker_of_another_generation_hides_no_loss),
-        TIERING_CASE(only_retention_ms_removes_what_an_election_has_cut_off),
-        TIERING_CASE(an_unmarked_stray_is_remembered_below_the_start),
-        TIERING_CASE(a_stray_of_this_or_a_later_leader_never_expires),
+        TIERING_CASE(the_manifests_come_first_and_failed_steps_are_repeated),
+        TIERING_CASE(a_leader_deletes_nothing_that_a_peer_needs),
+        TIERING_CASE(a_higher_flag_raises_the_start_only_over_missing_objects),
+        TIERING_CASE(the_flag_of_another_generation_hides_no_loss),
+        TIERING_CASE(what_an_election_has_cut_off_stays_until_it_is_forgotten),
         TIERING_CASE(a_stray_counts_again_if_it_fits_and_nothing_replaces_it),
         TIERING_CASE(turning_tiering_on_again_calls_off_the_deletion),
         TIERING_CASE(a_follower_forgets_the_objects_when_tiering_is_turned_off),
@@ -696,15 +576,10 @@ int main(void)
         TIERING_CASE(a_deleted_topic_waits_for_the_delay_across_a_restart),
         TIERING_CASE(a_deleted_topic_is_remembered_while_a_step_fails),
         TIERING_CASE(a_topic_with_the_longest_name_is_deleted_alone),
-        TIERING_CASE(a_topic_that_is_back_keeps_its_objects_and_loses_its_marker),
-        TIERING_CASE(a_restore_stops_the_next_upload),
-        TIERING_CASE(a_restore_stops_the_next_marker),
-        TIERING_CASE(a_restore_stops_deletions_within_a_second),
-        TIERING_CASE(nothing_changes_while_the_owner_is_unknown),
-        TIERING_CASE(a_restored_broker_claims_no_copy_of_its_bucket),
-        TIERING_CASE(nothing_expires_or_is_marked_before_the_pause_is_stored),
+        TIERING_CASE(nothing_changes_while_the_store_is_unknown),
+        TIERING_CASE(nothing_expires_or_is_published_before_the_pause_is_stored),
         TIERING_CASE(a_fitting_object_of_a_later_run_pauses_too),
-        TIERING_CASE(the_markers_of_the_last_run_and_of_a_predecessor_cause_no_pause),
+        TIERING_CASE(the_flags_of_the_last_run_and_of_a_predecessor_cause_no_pause),
         TIERING_CASE(nothing_expires_until_all_partitions_are_listed),
         TIERING_CASE(a_broker_of_a_cluster_waits_for_no_other_partition),
     };

@@ -45,7 +45,7 @@ static void one_tick_uploads_each_closed_segment_once(void **state)
     assert_int_equal(tiering_status().objects, 3);
     assert_int_equal(tiering_status().backlog_bytes, 0);
     tiering_tick(30);
-    assert_int_equal(tiering_requests("*"), 0);
+    assert_int_equal(tiering_requests("* c/topics/*"), 0);
     assert_starts(0, 0);
 }
 
@@ -79,10 +79,9 @@ static void a_new_leader_continues_after_objects_with_other_bounds(void **state)
     tiering_follow();
     tiering_put(tiering_object(0, 2));
     tiering_tick(2);
-    assert_int_equal(tiering_requests("* c/topics/*"), 0);
+    assert_int_equal(tiering_requests(UPLOAD), 0);
     tiering_lead();
-    tier_note_election(node_partition("t", 0));
-    node_settle();
+    tiering_tick(1);
     assert_objects("0-2 0-4 4-6");
 }
 
@@ -110,7 +109,8 @@ static void an_upload_that_a_truncation_overtakes_does_not_count(void **state)
     tiering_tick(1);
     assert_starts(0, 0);
     tiering_tick(1);
-    assert_objects("0-2 0-2 stray-0-2");
+    assert_objects("0-2 0-2");
+    assert_true(tiering_status().stray_bytes > 0);
     assert_starts(0, 2);
 }
 
@@ -188,80 +188,6 @@ static void a_failing_upload_is_reported_while_it_is_needed(void **state)
     assert_int_equal(service_status().failing_ms, 0);
 }
 
-/* ---- uploading everything ---- */
-
-/* Expects this result, after a wait up to the deadline or well before it. */
-static void expect_upload_of_all(bool is_complete, bool times_out)
-{
-    int64_t deadline_us = node.disk.clock.now_us + 500000;
-
-    assert_int_equal(tier_upload_all(tiering.tier, deadline_us), is_complete);
-    assert_int_equal(node.disk.clock.now_us >= deadline_us, times_out);
-}
-
-static void all_is_uploaded_only_with_the_last_record_and_the_start(void **state)
-{
-    (void)state;
-    tiering_tick(1);
-    expect_upload_of_all(true, false);
-    tiering.failing = LISTING;
-    node_produce("t", 0, "a b");
-    expect_upload_of_all(false, true);
-    tiering.failing = UPLOAD;
-    expect_upload_of_all(false, true);
-    tiering.failing = NULL;
-    node_pass_ms(TICK_MS);
-    expect_upload_of_all(true, false);
-    node_delete_records("t", 0, 1);
-    tiering.failing = "PUT *";
-    expect_upload_of_all(false, true);
-    tiering.failing = NULL;
-    expect_upload_of_all(true, false);
-    assert_objects("0-2 start-1");
-}
-
-static void nothing_waits_for_uploads_that_cannot_come(void **state)
-{
-    (void)state;
-    tiering_tick(1);
-    tiering_fill(2);
-    open_transaction();
-    expect_upload_of_all(false, false);
-    assert_objects("0-2 2-4");
-    node_end_txn("t", 0, PRODUCER, true);
-    tiering_before(UPLOAD, tiering_follow);
-    expect_upload_of_all(false, false);
-    expect_upload_of_all(true, false);
-    tiering_lead();
-    tiering_put_key(tier_owner_key("c", 2).text, 0);
-    node_pass_ms(TICK_MS);
-    node_produce("t", 0, "a");
-    for (int i = 0; i < 2; i++)
-        expect_upload_of_all(false, false);
-}
-
-static void a_partition_is_complete_up_to_its_last_uploaded_roll(void **state)
-{
-    int64_t empty_ms, roll_ms;
-
-    (void)state;
-    tiering_tick(1);
-    empty_ms = node_wall_ms();
-    node_produce("t", 0, "a");
-    tiering_tick(1);
-    roll_ms = node_wall_ms();
-    tiering.failing = UPLOAD;
-    expect_upload_of_all(false, true);
-    open_transaction();
-    expect_upload_of_all(false, true);
-    assert_int_equal(tiering_status().complete_ms, empty_ms);
-    tiering.failing = NULL;
-    tiering_tick(2);
-    assert_int_equal(tiering_status().complete_ms, roll_ms);
-    tiering_restart();
-    assert_int_equal(tiering_status().complete_ms, -1);
-}
-
 /* ---- local retention ---- */
 
 static void a_segment_stays_until_each_check_has_succeeded(void **state)
@@ -285,7 +211,7 @@ static void a_segment_stays_until_each_check_has_succeeded(void **state)
     tiering_tick(2);
     assert_int_equal(log_tiered_end(tiering_log()), 4);
     assert_int_equal(service_status().failing_ms, 0);
-    assert_int_equal(tiering_requests("*"), 0);
+    assert_int_equal(tiering_requests("* c/topics/*"), 0);
 }
 
 static void a_leader_does_not_list_for_segments_that_it_has_yet_to_upload(void **state)
@@ -364,19 +290,12 @@ static void older_objects_are_trusted_for_an_hour(void **state)
     assert_starts(0, 8);
 }
 
-/* The round releases the segments, but the log's retention does not run yet. */
-static void run_round_alone(void)
-{
-    tier_tick(tiering.tier);
-    node_settle();
-}
-
 static void a_release_ends_when_its_object_is_missed(void **state)
 {
     (void)state;
     tiering_fill(3);
     tiering_release();
-    run_round_alone();
+    tiering_run();
     tiering_lose(4);
     tiering.failing = UPLOAD;
     remote_log_note_missing(node_partition("t", 0)->remote);
@@ -389,7 +308,7 @@ static void a_release_ends_when_all_objects_are_missed(void **state)
     (void)state;
     tiering_fill(1);
     tiering_release();
-    run_round_alone();
+    tiering_run();
     tiering_lose(2);
     tiering.failing = UPLOAD;
     remote_log_note_missing(node_partition("t", 0)->remote);
@@ -403,7 +322,7 @@ static void a_release_ends_with_a_truncation(void **state)
     (void)state;
     tiering_fill(1);
     tiering_release();
-    run_round_alone();
+    tiering_run();
     replace_all_records();
     assert_int_equal(log_retain(tiering_log()), 0);
     assert_int_equal(log_tiered_end(tiering_log()), -1);
@@ -420,7 +339,7 @@ static void a_release_ends_when_tiering_is_turned_off(void **state)
     (void)state;
     tiering_fill(1);
     tiering_release();
-    run_round_alone();
+    tiering_run();
     node_set_topic("t", "remote.storage.enable", "false");
     tiering_tick(1);
     tiering_lose(2);
@@ -429,18 +348,69 @@ static void a_release_ends_when_tiering_is_turned_off(void **state)
     assert_objects("0-2");
 }
 
-static void a_release_ends_with_a_restore(void **state)
+static void a_segment_stays_until_a_manifest_has_its_object(void **state)
 {
     (void)state;
+    tiering_tick(1);
+    tiering.failing = "PUT c/manifests/*";
     tiering_fill(1);
     tiering_release();
-    run_round_alone();
-    tiering_put_key(tier_owner_key("c", 2).text, 0);
-    node_pass_ms(60000);
-    run_round_alone();
-    assert_true(service_status().is_superseded);
-    tiering_tick(1);
+    tiering_tick(3);
+    assert_objects("0-2");
     assert_starts(0, 0);
+    tiering.failing = NULL;
+    tiering_tick(1);
+    assert_starts(0, 2);
+}
+
+static void no_upload_comes_before_a_manifest_has_the_topic(void **state)
+{
+    (void)state;
+    tiering.failing = "PUT c/manifests/*";
+    tiering_fill(1);
+    tiering_tick(3);
+    assert_objects("");
+}
+
+static void a_follower_takes_only_the_objects_that_its_peers_name(void **state)
+{
+    struct tier_object named;
+
+    (void)state;
+    tiering_fill(2);
+    tiering_follow();
+    tiering_tick(1);
+    named = tiering_object(0, 2);
+    tiering_publish_peers(&named, 1);
+    tiering_put(named);
+    tiering_put(tiering_object(2, 4));
+    tiering_tick(1);
+    tiering_release();
+    tiering_tick(3);
+    assert_starts(0, 2);
+    tiering_lead();
+    tiering_tick(2);
+    assert_objects("0-2 2-4 2-4");
+}
+
+static void a_start_lists_no_partition_and_a_twin_replaces_no_lost_object(void **state)
+{
+    (void)state;
+    tiering.is_standalone = true;
+    tiering_move(2);
+    tiering_restart();
+    tiering_requests("*");
+    tiering_tick(2);
+    assert_int_equal(look_up(0), PST_OK);
+    assert_int_equal(tiering_requests("* c/topics/*"), 0);
+    tiering_lose(2);
+    tiering_put(tiering_object(0, 2));
+    for (int i = 0; i < 2; i++) {
+        remote_log_note_missing(node_partition("t", 0)->remote);
+        tiering_tick(2);
+        assert_true(tiering_status().has_gap);
+        tiering_restart();
+    }
 }
 
 static void a_truncation_during_a_listing_releases_nothing(void **state)
@@ -459,8 +429,10 @@ static void a_truncation_during_a_listing_releases_nothing(void **state)
 
 /* ---- listing ---- */
 
-static void a_leader_lists_in_each_epoch_and_every_six_hours(void **state)
+static void an_election_or_an_audit_notices_a_lost_object(void **state)
 {
+    bool is_intact;
+
     (void)state;
     tiering_fill(1);
     tiering_tick(2);
@@ -475,9 +447,10 @@ static void a_leader_lists_in_each_epoch_and_every_six_hours(void **state)
     tiering_tick(1);
     assert_objects("0-2");
     tiering_lose(2);
-    node_pass_ms(6 * HOUR_MS - 2 * TICK_MS);
     tiering_tick(1);
     assert_objects("");
+    assert_int_equal(backup_audit(tiering.writer, &is_intact), PST_OK);
+    assert_false(is_intact);
     tiering_tick(1);
     assert_objects("0-2");
 }
@@ -492,7 +465,7 @@ static void a_reader_makes_a_follower_list(void **state)
     assert_int_equal(node_logged("tier.objects.missing"), 0);
     tiering_lose(2);
     tiering_put_start(1, 1, 2);
-    assert_int_equal(look_up(2), PST_AGAIN);
+    remote_log_note_missing(node_partition("t", 0)->remote);
     node_settle();
     assert_int_equal(look_up(2), PST_OK);
     assert_int_equal(look_up(0), PST_CORRUPT);
@@ -578,7 +551,6 @@ static void a_stalled_disk_holds_up_neither_a_round_nor_a_reader(void **state)
     assert_int_equal(look_up(0), PST_AGAIN);
     node_settle();
     assert_int_equal(look_up(0), PST_IO);
-    expect_upload_of_all(false, false);
     assert_int_equal(tiering_requests("* c/topics/*"), 0);
     log_dir_set_stalled(node.dir, false);
     tiering_tick(1);
@@ -595,7 +567,7 @@ static void fail_disk(void)
 
 static void a_disk_that_fails_during_any_request_costs_no_object(void **state)
 {
-    static const char *const requests[] = {LISTING, "SYNC *", "PUT */start-*", UPLOAD};
+    static const char *const requests[] = {LISTING, "SYNC *", "PUT c/manifests/*", UPLOAD};
 
     (void)state;
     for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
@@ -605,10 +577,8 @@ static void a_disk_that_fails_during_any_request_costs_no_object(void **state)
         node_delete_records("t", 0, 1);
         tiering_before(requests[i], fail_disk);
         tiering_tick(MANY_TICKS);
-        assert_int_equal(tiering_requests("DELETE *"), 0);
+        assert_int_equal(tiering_requests("DELETE c/topics/*"), 0);
         assert_int_equal(node_logged("tier.objects."), 0);
-        assert_int_equal(tiering_status().complete_ms, -1);
-        expect_upload_of_all(false, false);
         tiering_tear_down(NULL);
         tiering_set_up(NULL);
     }
@@ -626,7 +596,7 @@ static void move_and_expire(void)
     tiering_restart();
     node_delete_records("t", 0, 2);
     tiering_tick(MANY_TICKS);
-    assert_objects("2-4 start-2");
+    assert_objects("2-4");
     assert_int_equal(node_logged("tier.objects."), 0);
     faults_suspend(true);
     assert_int_equal(fetch_tail(4, 0), PST_OK);
@@ -651,9 +621,6 @@ int main(void)
         TIERING_CASE(a_round_during_an_upload_begins_no_second_one),
         TIERING_CASE(an_upload_reports_damage_to_the_log),
         TIERING_CASE(a_failing_upload_is_reported_while_it_is_needed),
-        TIERING_CASE(all_is_uploaded_only_with_the_last_record_and_the_start),
-        TIERING_CASE(nothing_waits_for_uploads_that_cannot_come),
-        TIERING_CASE(a_partition_is_complete_up_to_its_last_uploaded_roll),
         TIERING_CASE(a_segment_stays_until_each_check_has_succeeded),
         TIERING_CASE(a_leader_does_not_list_for_segments_that_it_has_yet_to_upload),
         TIERING_CASE(a_follower_keeps_what_no_fitting_object_holds),
@@ -663,9 +630,12 @@ int main(void)
         TIERING_CASE(a_release_ends_when_all_objects_are_missed),
         TIERING_CASE(a_release_ends_with_a_truncation),
         TIERING_CASE(a_release_ends_when_tiering_is_turned_off),
-        TIERING_CASE(a_release_ends_with_a_restore),
+        TIERING_CASE(a_segment_stays_until_a_manifest_has_its_object),
+        TIERING_CASE(no_upload_comes_before_a_manifest_has_the_topic),
+        TIERING_CASE(a_follower_takes_only_the_objects_that_its_peers_name),
+        TIERING_CASE(a_start_lists_no_partition_and_a_twin_replaces_no_lost_object),
         TIERING_CASE(a_truncation_during_a_listing_releases_nothing),
-        TIERING_CASE(a_leader_lists_in_each_epoch_and_every_six_hours),
+        TIERING_CASE(an_election_or_an_audit_notices_a_lost_object),
         TIERING_CASE(a_reader_makes_a_follower_list),
         TIERING_CASE(an_object_above_the_high_watermark_counts_later),
         TIERING_CASE(a_new_replica_gets_the_tail_of_its_leaders_history),

@@ -1,0 +1,102 @@
+"""Clones, old copies, rehearsals and upgrades share a bucket with the original, and cannot harm it."""
+import shutil
+from pathlib import Path
+
+from tests.harness.admin import TOPIC, alter, create
+from tests.harness.copying import NEVER_CLEANED, WEEK, CopyingBroker
+from tests.harness.old_buckets import state_of, unpack
+from tests.harness.penstock import run, wait_for
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL
+
+
+def with_copy(name: str, *settings: str) -> tuple[CopyingBroker, CopyingBroker, list[bytes]]:
+    """Returns two stopped brokers with the same data, and the values of their tiered topic t."""
+    original = CopyingBroker(name, [WEEK]).start_with_table(NEVER_CLEANED, 3)
+    original.create_tiered("t")
+    values = original.fill("t", 9)
+    original.wait_for_offset("t", EARLIEST_LOCAL, 8)
+    original.stop_completely()
+    copy = CopyingBroker(name + "-copy", settings, bucket=original.bucket)
+    shutil.copytree(original.dir, copy.dir)
+    return original, copy, values
+
+
+def a_clone_that_deletes_everything_harms_nobody() -> None:
+    original, clone, values = with_copy("clone")
+    original.start().wait_for_round()
+    clone.start().resume_cleanup()
+    clone.fill("t", 8, tag=b"clone")
+    clone.wait_for_offset("t", EARLIEST_LOCAL, 16)
+    values += original.fill("t", 8)
+    original.wait_for_offset("t", EARLIEST_LOCAL, 16)
+    assert clone.client().delete_topic("t") == clone.client().delete_topic("table") == 0
+    clone.let_rounds_pass()
+    assert clone.manifest_in("bucket_taken")[:16] != original.manifest_in("bucket_taken")[:16]
+    clone.stop()
+    assert original.restart().values("t") == values and " tier.data.old " not in original.text()
+    original.offline("bucket", "forget", original.url, original.manifest_in("bucket_taken"), "--execute")
+    wait_for(lambda: not original.problems(), "good health")
+    original.come_back()
+    assert original.values("t") == values and len(original.values("table")) == 3
+    original.stop()
+
+
+def an_old_copy_undoes_mistakes_and_both_histories_restore() -> None:
+    original, copy, values = with_copy("old", WEEK)
+    assert alter(original.start().client(), TOPIC, "t", {"retention.ms": "7"})[0] == original.client().delete_topic("table") == 0
+    create(original.client(), "later")
+    original.wait_for_offset("t", EARLIEST, 9)
+    original.stop_completely()
+    head = copy.start().manifest_in("bucket_taken")
+    copy.stop_completely()
+    original.lose_disk()
+    assert original.restore("--head", head, "--rehearse").partition("later")
+    copy.offline("bucket", "forget", copy.url, head, "--execute")
+    copy.come_back()
+    assert copy.values("t") == values and len(copy.values("table")) == 3
+    copy.stop()
+
+
+def kills_need_no_operator() -> None:
+    broker = CopyingBroker("kills", [WEEK], faults=True).start_with_table(NEVER_CLEANED, 3)
+    for step in range(0, 30, 3):
+        broker.fail("*", "penstock-bucket|/manifests|/packs", "KILL", after=step)
+        broker.process.wait(60)
+        broker.work()
+        broker.start().update(1)
+    for _ in range(2):
+        broker.wait_for_round()
+    assert not broker.problems() and " tier.data.old " not in broker.text() and " tier.rival " not in broker.text()
+    assert broker.come_back().partition("table")["endOffset"] == 13
+    broker.stop()
+
+
+def a_rehearsal_changes_nothing() -> None:
+    original, trial, values = with_copy("rehearsal")
+
+    def contents() -> dict[Path, int]:
+        return {path: path.stat().st_mtime_ns for path in Path(original.bucket).rglob("*")}
+
+    before = contents()
+    Path(trial.dir, "penstock-rehearsal").touch()
+    values += trial.start().fill("t", 8)
+    assert trial.restart().values("t") == values and not trial.problems() and trial.backup_age() is None
+    assert trial.client().delete_topic("t") == 0
+    trial.stop()
+    assert contents() == before and " tier.failed " not in trial.text()
+
+
+def an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout() -> None:
+    broker, state = unpack("stopped", "upgraded", ["penstock.tier.delete.delay.ms=0", "penstock.tier.backup.interval.ms=200"])
+    segments = broker.objects("tiered") + broker.objects("orders")
+    assert state_of(broker.start()) == state
+    wait_for(lambda: not any(map(broker.in_bucket, ["metadata/*", "progress/*/*", "topics/*/*/copies/*/*", "topics/deleted/*/*/*"])), "the sweep")
+    assert broker.objects("tiered") + broker.objects("orders") == segments and not broker.get("/dirs")["store"]["problems"]
+    assert " tier.data.old " not in broker.text()
+    broker.come_back()
+    assert state_of(broker) == state
+    broker.stop()
+
+
+run(a_clone_that_deletes_everything_harms_nobody, an_old_copy_undoes_mistakes_and_both_histories_restore, kills_need_no_operator,
+    a_rehearsal_changes_nothing, an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout)

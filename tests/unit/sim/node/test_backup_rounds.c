@@ -1,0 +1,215 @@
+/* What a round of the backup puts into its manifest while the logs change, and while the store or the disk
+ * fails. */
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/log_internal.h"
+#include "broker/core/log/upload/log_capture.h"
+#include "tests/sim/node/faults.h"
+#include "tests/sim/node/tiering.h"
+
+#define PACK_UPLOAD "PUT c/packs/*"
+
+static const struct bucket_manifest *published(void)
+{
+    return &tiering.writer->publisher.last;
+}
+
+static const struct copy_list *copy_of(const char *topic)
+{
+    struct uuid id = node_topic_id(topic);
+
+    return &bucket_manifest_find(published(), &id, 0)->copy;
+}
+
+static void append_to_both(void)
+{
+    node_produce("t", 0, "a b");
+    node_produce("u", 0, "a b");
+}
+
+static void back_up_two_topics(bool is_standalone)
+{
+    node.options.tier_backup = true;
+    tiering.is_standalone = is_standalone;
+    node_add_topic("u", "1");
+    tiering_restart();
+    append_to_both();
+    tiering_tick(1);
+}
+
+static void what_follows_a_cut_waits_for_the_next_round(void **state)
+{
+    (void)state;
+    back_up_two_topics(true);
+    append_to_both();
+    tiering.after_cut = append_to_both;
+    tiering_tick(1);
+    assert_true(published()->is_one_moment);
+    assert_int_equal(copy_of("t")->end_offset, 4);
+    assert_int_equal(copy_of("u")->end_offset, 4);
+    assert_true(node_offsets("t", 0).recovery_point >= 4);
+}
+
+static void consume_and_delete(void)
+{
+    node_produce("u", 0, "consumed");
+    node_delete_records("t", 0, 4);
+}
+
+static void compact_with_later_records(void)
+{
+    node_produce("t", 0, "a");
+    node_produce("u", 0, "a");
+    tiering_log()->cleaning_end = node_offsets("t", 0).end;
+}
+
+static void change_metadata(void)
+{
+    node_produce("u", 0, "a");
+    node_set_topic("u", "retention.ms", "-1");
+}
+
+static void a_disturbed_cut_is_repeated(void **state)
+{
+    void (*const disturbances[])(void) = {consume_and_delete, compact_with_later_records, change_metadata};
+
+    (void)state;
+    back_up_two_topics(true);
+    for (size_t i = 0; i < sizeof disturbances / sizeof disturbances[0]; i++) {
+        append_to_both();
+        tiering.after_cut = disturbances[i];
+        tiering_tick(1);
+        assert_true(published()->is_one_moment);
+        assert_int_equal(copy_of("u")->end_offset, node_offsets("u", 0).end);
+    }
+}
+
+static void all_logs_share_a_pack_which_is_uploaded_once(void **state)
+{
+    (void)state;
+    back_up_two_topics(true);
+    tiering_requests("*");
+    append_to_both();
+    tiering.failing = "PUT c/manifests/*";
+    tiering_tick(3);
+    tiering.failing = NULL;
+    tiering_tick(2);
+    tiering_restart();
+    tiering_tick(2);
+    assert_int_equal(tiering_requests(PACK_UPLOAD), 1);
+    assert_int_equal(copy_of("u")->end_offset, 4);
+    assert_int_equal(log_backlog(tiering_log(), 0).active_offset, 0);
+}
+
+static void a_failed_pack_is_in_no_manifest(void **state)
+{
+    bool is_intact;
+
+    (void)state;
+    back_up_two_topics(true);
+    append_to_both();
+    tiering.failing = PACK_UPLOAD;
+    tiering_tick(2);
+    assert_int_equal(copy_of("u")->end_offset, 2);
+    tiering.failing = NULL;
+    tiering_tick(1);
+    assert_int_equal(backup_audit(tiering.writer, &is_intact), PST_OK);
+    assert_true(is_intact && copy_of("u")->end_offset == 4);
+}
+
+static void expect_pack_of_t_alone(void)
+{
+    tiering_tick(MANY_TICKS);
+    assert_int_equal(tiering_count("c/packs/*"), 1);
+    assert_int_equal(copy_of("t")->parts[0].pack_bytes, node_read("t", 0).length);
+}
+
+static void a_deleted_topic_leaves_the_packs(void **state)
+{
+    (void)state;
+    back_up_two_topics(true);
+    node_delete_topic("u");
+    expect_pack_of_t_alone();
+}
+
+static void a_mostly_unused_pack_is_replaced(void **state)
+{
+    (void)state;
+    back_up_two_topics(true);
+    append_to_both();
+    node_produce("u", 0, "a");
+    tiering_tick(1);
+    node_set_topic("u", "retention.ms", "1");
+    expect_pack_of_t_alone();
+}
+
+static void a_log_that_cannot_be_read_keeps_its_copy(void **state)
+{
+    (void)state;
+    back_up_two_topics(true);
+    append_to_both();
+    node_damage("t", 0, 2);
+    tiering_tick(1);
+    assert_non_null(strstr(tiering.writer->problem, "t-0 at offset 2"));
+    assert_false(published()->is_one_moment);
+    log_dir_set_stalled(node.dir, true);
+    tiering_tick(MANY_TICKS);
+    assert_int_equal(copy_of("t")->end_offset, 2);
+    assert_int_equal(copy_of("u")->end_offset, 4);
+    log_dir_set_stalled(node.dir, false);
+}
+
+static void a_leader_copies_only_committed_records_and_keeps_them_when_deposed(void **state)
+{
+    (void)state;
+    back_up_two_topics(false);
+    node_assign("t", 0, "12", "12");
+    append_to_both();
+    tiering_tick(1);
+    assert_int_equal(copy_of("t")->end_offset, 2);
+    tiering_follow();
+    tiering_publish_peers(NULL, 0);
+    tiering_restart();
+    tiering_tick(MANY_TICKS);
+    assert_int_equal(copy_of("t")->end_offset, 2);
+    assert_false(published()->is_one_moment);
+}
+
+static void back_up_once_more(void)
+{
+    bool is_intact;
+
+    faults_suspend(true);
+    back_up_two_topics(true);
+    append_to_both();
+    tiering_restart();
+    tiering.has_faulty_writer = true;
+    faults_suspend(false);
+    tiering_tick(1);
+    faults_suspend(true);
+    tiering_tick(1);
+    assert_int_equal(backup_audit(tiering.writer, &is_intact), PST_OK);
+    assert_true(is_intact && copy_of("t")->end_offset == 4 && published()->header.kept.count == 0);
+}
+
+static void a_lack_of_memory_only_delays_a_round(void **state)
+{
+    (void)state;
+    faults_sweep(ENOMEM, back_up_once_more, tiering_set_up, tiering_tear_down);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TIERING_CASE(what_follows_a_cut_waits_for_the_next_round),
+        TIERING_CASE(a_disturbed_cut_is_repeated),
+        TIERING_CASE(all_logs_share_a_pack_which_is_uploaded_once),
+        TIERING_CASE(a_failed_pack_is_in_no_manifest),
+        TIERING_CASE(a_deleted_topic_leaves_the_packs),
+        TIERING_CASE(a_mostly_unused_pack_is_replaced),
+        TIERING_CASE(a_log_that_cannot_be_read_keeps_its_copy),
+        TIERING_CASE(a_leader_copies_only_committed_records_and_keeps_them_when_deposed),
+        TIERING_CASE(a_lack_of_memory_only_delays_a_round),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,594 @@
+/* The rules of broker/services/backup/README.md, under crashes, clones, old copies, elections and a faulty
+ * store. PENSTOCK_BUCKET_SEEDS sets the number of random histories, and PENSTOCK_ROUNDS_PER_DAY the pace of
+ * the year. */
+#include "broker/services/backup/bucket_edits.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+#include "tests/sim/bucket_world.h"
+
+#include <cmocka.h>
+#include <fnmatch.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define HISTORIES  3
+#define STEPS      150
+#define ROUNDS_MAX 4096
+
+/* A manifest that a broker has reported as published. */
+struct known_round {
+    struct manifest_name name;
+    struct manifest_name base;
+    int64_t period_ms;
+    bool has_segments;
+};
+
+static struct model {
+    uint64_t seed;
+    struct world_history histories[HISTORIES];
+    bool is_shelved[HISTORIES]; /* a copy of the disks that has not been started */
+    bool has_clones;
+    struct known_round rounds[ROUNDS_MAX];
+    size_t round_count;
+    unsigned depth;
+    const char *awaited;
+    void (*act)(void);
+    struct manifest_index index;
+    struct store_error error;
+} model;
+
+static struct world_history *const original = &model.histories[0], *const copy = &model.histories[1];
+
+static unsigned roll(unsigned sides)
+{
+    return dice_roll(&memory.dice, sides);
+}
+
+static unsigned setting_or(const char *name, unsigned usual)
+{
+    const char *text = getenv(name);
+
+    return text == NULL ? usual : (unsigned)strtoul(text, NULL, 10);
+}
+
+static void try_round(struct world_node *node)
+{
+    const struct publisher *publisher = &node->publisher;
+
+    if (node->is_busy || world_round(node) != PST_OK)
+        return;
+    assert_true(model.round_count < ROUNDS_MAX);
+    model.rounds[model.round_count++] =
+        (struct known_round){publisher->last.name, publisher->note.base, node->history->period_ms,
+                             !model.has_clones || !node->history->was_silent};
+}
+
+static void publish(struct world_history *history)
+{
+    for (unsigned i = 0; i < history->node_count; i++)
+        try_round(&history->nodes[i]);
+}
+
+static void append(struct world_history *history)
+{
+    for (unsigned i = 0; i < WORLD_TOPICS; i++)
+        history->topics[i].end += 10;
+}
+
+static void expire_all(struct world_history *history)
+{
+    for (unsigned i = 0; i < WORLD_TOPICS; i++)
+        world_expire(&history->topics[i], history->topics[i].end);
+}
+
+static void run_for_days(struct world_history *history, unsigned days)
+{
+    for (unsigned i = 0; i < days; i++) {
+        memory.now_ms += WORLD_DAY_MS;
+        publish(history);
+        world_sweep(&history->nodes[0]);
+    }
+}
+
+/* The bucket begins with a segment, and with packs from before and after a full manifest. */
+static void open_model(uint64_t seed, unsigned node_count)
+{
+    memory_store_open(seed);
+    memset(&model, 0, sizeof model);
+    model.seed = seed;
+    model.index = (struct manifest_index){memory.store, WORLD_CLUSTER};
+    world_begin(original, node_count);
+    for (int i = 0; i < 2; i++) {
+        world_upload(original, 0);
+        append(original);
+        publish(original);
+    }
+}
+
+static void start_clone(void)
+{
+    model.has_clones = true;
+    world_clone(original, copy);
+}
+
+/* ---- checks ---- */
+
+/* Each round stays for its period, and is whole for as long as it stays. */
+static void check_rounds(void)
+{
+    for (size_t i = model.round_count; i > 0; i--) {
+        struct known_round *round = &model.rounds[i - 1];
+        struct bucket_manifest manifest;
+        enum pst_status status = bucket_manifest_get(memory.store, WORLD_CLUSTER, &round->base, &round->name,
+                                                     &manifest, &model.error);
+
+        if (status == PST_OK) {
+            world_expect_whole(&manifest, round->has_segments);
+        } else {
+            assert_true(status == PST_NOT_FOUND &&
+                        (!round->has_segments || memory.now_ms - round->name.time_ms >= round->period_ms));
+            *round = model.rounds[--model.round_count];
+        }
+        bucket_manifest_free(&manifest);
+    }
+}
+
+static void close_model(void)
+{
+    assert_null(model.awaited);
+    check_rounds();
+    for (unsigned i = 0; i < HISTORIES; i++)
+        world_end(&model.histories[i]);
+    manifest_index_free(&model.index);
+    memory_store_close();
+}
+
+static enum pst_status choose(struct run_id *head, int64_t at_ms, struct run_ids *ret)
+{
+    assert_int_equal(manifest_index_read(&model.index, &model.error), PST_OK);
+    return manifest_index_choose(&model.index, &(struct run_ids){head, head != NULL}, at_ms, ret,
+                                 &model.error);
+}
+
+/* A restore takes the last manifest of each broker of this history, and gets every partition's end. */
+static void expect_restore_of(struct world_history *history, bool names_head)
+{
+    struct run_ids chosen;
+
+    assert_int_equal(
+        choose(names_head ? &history->nodes[0].publisher.last.name.id : NULL, INT64_MAX, &chosen), PST_OK);
+    assert_int_equal(chosen.count, history->node_count);
+    for (unsigned topic = 0; topic < WORLD_TOPICS; topic++) {
+        const struct manifest_log *best = NULL;
+
+        for (unsigned i = 0; i < history->node_count; i++) {
+            const struct bucket_manifest *last = &history->nodes[i].publisher.last;
+            const struct manifest_log *log = bucket_manifest_find(last, &history->topics[topic].id, 0);
+
+            assert_true(run_ids_has(&chosen, last->name.id));
+            best = manifest_log_outranks(log, best) ? log : best;
+        }
+        assert_int_equal(manifest_log_saved_end(best), history->topics[topic].end);
+    }
+    free(chosen.at);
+}
+
+static void forget_other_heads(const struct world_history *history)
+{
+    assert_int_equal(manifest_index_read(&model.index, &model.error), PST_OK);
+    for (size_t i = 0; i < model.index.series_count; i++) {
+        const struct manifest_series *series = &model.index.series[i];
+
+        if (manifest_series_is_head(series) &&
+            series->base.run != history->nodes[series->header.node_id].publisher.run)
+            assert_int_equal(bucket_forget(&model.index, series->last->name.id, memory.now_ms, &model.error),
+                             PST_OK);
+    }
+}
+
+/* ---- random histories ---- */
+
+static void change_copies(struct world_history *history)
+{
+    unsigned index = 1 + roll(HISTORIES - 1);
+    struct world_history *other = &model.histories[index];
+
+    if (other->node_count == 0) {
+        world_clone(history, other);
+        other->was_silent |= history->period_ms == 0;
+        other->period_ms = roll(3) == 0 ? 0 : WORLD_PERIOD_MS;
+        model.is_shelved[index] = roll(2) == 0;
+    } else if (model.is_shelved[index]) {
+        model.is_shelved[index] = false;
+    } else if (model.depth == 0) {
+        world_end(other);
+    }
+}
+
+static void take_step(void)
+{
+    unsigned index = roll(HISTORIES), slot = roll(WORLD_TOPICS), step = roll(24);
+    struct world_history *history = model.histories[index].node_count > 0 && !model.is_shelved[index]
+                                        ? &model.histories[index]
+                                        : original;
+    struct world_node *node = &history->nodes[roll(history->node_count)];
+    struct world_topic *topic = &history->topics[slot];
+
+    topic->end += roll(20);
+    if (step < 9) {
+        try_round(node);
+    } else if (step < 13) {
+        world_sweep(node);
+    } else if (step < 16) {
+        world_upload(history, slot);
+    } else if (step == 16) {
+        world_expire(topic, topic->end - roll(40));
+    } else if (step == 17 && !node->is_busy) {
+        world_restart(node);
+    } else if (step == 18) {
+        topic->epoch++;
+        topic->leader = roll(history->node_count);
+    } else if (step == 19 && roll(2) == 0) {
+        world_recreate_topic(history, slot);
+    } else if (step == 20 && model.has_clones) {
+        change_copies(history);
+    } else if (step > 20) {
+        memory_store_apply_late_puts();
+        memory.now_ms += roll(30) == 0 ? WORLD_PERIOD_MS : roll(WORLD_DAY_MS);
+    }
+}
+
+static void interleave(const char *verb, const char *key)
+{
+    (void)verb;
+    (void)key;
+    if (model.depth == 2 || roll(40) != 0)
+        return;
+    model.depth++;
+    for (unsigned steps = 1 + roll(6); steps > 0; steps--)
+        take_step();
+    model.depth--;
+}
+
+static void expect_no_garbage(void)
+{
+    forget_other_heads(original);
+    for (unsigned i = 0; i < WORLD_TOPICS; i++)
+        world_recreate_topic(original, i);
+    run_for_days(original, 18);
+    expect_restore_of(original, false);
+    assert_int_equal(memory_store_count("c/packs/*") + memory_store_count("c/topics/*"), 0);
+    assert_in_range(memory_store_count("*"), 1, 9 * original->node_count);
+}
+
+static void run_random_history(uint64_t seed)
+{
+    open_model(seed, seed % 2 == 0 ? 1 : 3);
+    model.has_clones = seed % 8 >= 2;
+    for (unsigned i = 0; i < STEPS; i++) {
+        memory.before = interleave;
+        memory.fault_odds = 40;
+        take_step();
+        memory.before = NULL;
+        memory.fault_odds = 0;
+        if (i % 10 == 0)
+            check_rounds();
+    }
+    memory_store_apply_late_puts();
+    for (unsigned i = 0; i < 3 * HISTORIES; i++)
+        publish(&model.histories[i % HISTORIES]);
+    for (unsigned i = 0; i < HISTORIES; i++)
+        if (model.histories[i].node_count > 0)
+            expect_restore_of(&model.histories[i], model.has_clones);
+    check_rounds();
+    expect_no_garbage();
+    close_model();
+}
+
+static void every_round_of_a_random_history_can_be_restored(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < setting_or("PENSTOCK_BUCKET_SEEDS", 24); seed++)
+        run_random_history(seed);
+}
+
+static int name_last_seed(void **state)
+{
+    (void)state;
+    print_message("the last seed was %u\n", (unsigned)model.seed);
+    return 0;
+}
+
+/* ---- sequences that chance seldom finds ---- */
+
+static void act_if_awaited(const char *verb, const char *key)
+{
+    if (model.awaited != NULL && fnmatch(model.awaited, tier_key_of("%s %s", verb, key).text, 0) == 0) {
+        model.awaited = NULL;
+        model.act();
+    }
+}
+
+static void before(const char *pattern, void (*act)(void))
+{
+    model.awaited = pattern;
+    model.act = act;
+    memory.before = act_if_awaited;
+}
+
+static void a_clone_without_a_period_takes_nothing_from_the_original(void **state)
+{
+    struct run_ids chosen;
+
+    (void)state;
+    open_model(1, 1);
+    start_clone();
+    world_upload(original, 0);
+    append(original);
+    world_upload(original, 0);
+    copy->period_ms = 0;
+    append(copy);
+    expire_all(copy);
+    world_recreate_topic(copy, 1);
+    run_for_days(copy, 6);
+    publish(original);
+    assert_int_equal(choose(NULL, INT64_MAX, &chosen), PST_BUSY);
+    run_for_days(copy, 30);
+    expect_restore_of(original, true);
+    close_model();
+}
+
+/* The shelved copy's manifest is then about to expire. */
+static void leave_copy_behind(void)
+{
+    start_clone();
+    memory.now_ms += WORLD_DAY_MS;
+    expire_all(original);
+    publish(original);
+    run_for_days(original, 6);
+}
+
+static void publish_copy(void)
+{
+    publish(copy);
+}
+
+static void run_original_for_a_day(void)
+{
+    run_for_days(original, 1);
+}
+
+static void sweep_while_copy_publishes(void)
+{
+    before("DELETE c/manifests/*", publish_copy);
+    run_original_for_a_day();
+}
+
+static void an_old_copy_and_a_sweep_meet_in_either_order(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    leave_copy_behind();
+    sweep_while_copy_publishes();
+    close_model();
+    open_model(1, 1);
+    leave_copy_behind();
+    before("PUT c/manifests/*", run_original_for_a_day);
+    publish(copy);
+    publish(copy);
+    expect_restore_of(copy, true);
+    close_model();
+}
+
+static void await_second_listing(void)
+{
+    before("PAGE c/manifests/", sweep_while_copy_publishes);
+}
+
+static void a_listing_may_miss_a_manifest_and_its_successor(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 32; seed++) {
+        open_model(seed, 1);
+        leave_copy_behind();
+        before("PAGE c/", await_second_listing);
+        world_sweep(&original->nodes[0]);
+        close_model();
+    }
+}
+
+static void a_sweep_spares_the_packs_of_a_first_round(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    start_clone();
+    append(copy);
+    before("PUT c/manifests/*-3-3", run_original_for_a_day);
+    publish(copy);
+    close_model();
+}
+
+static void an_unreadable_manifest_stops_the_sweep(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    start_clone();
+    publish(copy);
+    model.round_count = 0;
+    memory_store_put(bucket_manifest_key(WORLD_CLUSTER, &copy->nodes[0].publisher.last.name).text,
+                     STR_LITERAL("damaged"));
+    expire_all(original);
+    run_for_days(original, 20);
+    assert_int_equal(world_sweep(&original->nodes[0]), PST_CORRUPT);
+    world_expect_whole(&copy->nodes[0].publisher.last, true);
+    expect_no_garbage();
+    close_model();
+}
+
+static void a_kept_manifest_stays_until_it_is_forgotten_and_holds_nothing_later(void **state)
+{
+    struct publisher *publisher = &original->nodes[0].publisher;
+    struct run_id kept;
+
+    (void)state;
+    open_model(1, 1);
+    kept = publisher->last.name.id;
+    assert_true(run_ids_add(&publisher->kept, kept));
+    for (int i = 0; i < 3; i++) {
+        expire_all(original);
+        append(original);
+        world_upload(original, 0);
+        run_for_days(original, 10);
+        world_restart(&original->nodes[0]);
+        publish(original);
+    }
+    expect_restore_of(original, false);
+    assert_int_equal(memory_store_count("c/topics/*"), 2);
+    assert_int_equal(memory_store_count("c/packs/*"), 3);
+    check_rounds();
+    assert_int_equal(bucket_forget(&model.index, kept, memory.now_ms, &model.error), PST_OK);
+    expect_no_garbage();
+    close_model();
+}
+
+static void an_earlier_release_keeps_its_objects_while_it_writes(void **state)
+{
+    struct tier_key report =
+        backup_object_key("c/progress/1/", &(struct backup_object){.kind = BACKUP_REPORT});
+    struct tier_key unknown =
+        world_object_key(&(struct uuid){{1}}, &(struct tier_object){.next_offset = 1, .size_bytes = 40});
+
+    (void)state;
+    open_model(1, 1);
+    memory_store_put(unknown.text, STR_LITERAL(""));
+    expire_all(original);
+    for (int i = 0; i < 3; i++) {
+        memory_store_put(report.text, STR_LITERAL(""));
+        run_for_days(original, 6);
+    }
+    assert_int_equal(memory_store_count("c/topics/*") + memory_store_count("c/progress/*"), 3);
+    run_for_days(original, 2);
+    assert_int_equal(memory_store_count("c/topics/*") + memory_store_count("c/progress/*"), 1);
+    assert_non_null(memory_store_find(unknown.text));
+    close_model();
+}
+
+static void a_replaced_disk_leaves_a_head_only_while_its_records_are_missing(void **state)
+{
+    struct run_ids chosen;
+
+    (void)state;
+    open_model(1, 3);
+    world_replace_disk(&original->nodes[1]);
+    original->topics[1].end--;
+    run_for_days(original, 3);
+    assert_int_equal(choose(NULL, INT64_MAX, &chosen), PST_BUSY);
+    original->topics[1].end++;
+    run_for_days(original, 2);
+    expect_restore_of(original, false);
+    close_model();
+}
+
+static void a_time_chooses_a_round_of_the_heads_own_history(void **state)
+{
+    struct run_id *head = &copy->nodes[0].publisher.last.name.id, shared;
+    struct run_ids chosen;
+    int64_t at_ms;
+
+    (void)state;
+    open_model(1, 1);
+    shared = original->nodes[0].publisher.last.name.id;
+    start_clone();
+    publish(original);
+    at_ms = memory.now_ms;
+    run_for_days(copy, 1);
+    assert_int_equal(choose(head, 0, &chosen), PST_NOT_FOUND);
+    assert_int_equal(choose(head, at_ms, &chosen), PST_OK);
+    assert_true(chosen.count == 1 && run_id_equal(chosen.at[0], shared));
+    free(chosen.at);
+    close_model();
+}
+
+/* ---- a year ---- */
+
+enum { OBJECTS, STORED_BYTES, MEMORY_BYTES, START_REQUESTS, DAILY_REQUESTS, FIGURES };
+
+/* One topic keeps a week, one is recreated weekly, and one is written only once. The broker restarts daily.
+ */
+static void run_day_of_year(unsigned day, unsigned rounds, int64_t figures[FIGURES])
+{
+    struct world_node *node = &original->nodes[0];
+    const struct publisher *publisher = &node->publisher;
+
+    world_restart(node);
+    memory.requests = 0;
+    for (unsigned i = 0; i < rounds; i++) {
+        original->topics[0].end++;
+        original->topics[1].end++;
+        memory.now_ms += WORLD_DAY_MS / rounds;
+        assert_int_equal(world_round(node), PST_OK);
+        if (i == 0)
+            figures[START_REQUESTS] = (int64_t)memory.requests;
+    }
+    world_upload(original, 0);
+    world_expire(&original->topics[0], original->topics[0].end - 7 * (int64_t)rounds);
+    if (day % 7 == 0)
+        world_recreate_topic(original, 1);
+    assert_int_equal(world_sweep(node), PST_OK);
+    world_expect_whole(&publisher->last, true);
+    figures[DAILY_REQUESTS] = (int64_t)memory.requests;
+    figures[OBJECTS] = (int64_t)memory.objects.count;
+    figures[MEMORY_BYTES] =
+        (int64_t)(publisher->index.count * sizeof(struct listed_manifest) +
+                  publisher->index.series_count *
+                      (sizeof(struct manifest_series) + publisher->ancestors.count * sizeof(struct run_id)) +
+                  publisher->base_content.length);
+    for (size_t i = 0; i < memory.objects.count; i++)
+        figures[STORED_BYTES] += (int64_t)memory.objects.at[i].size_bytes;
+}
+
+static void nothing_grows_in_a_year(void **state)
+{
+    static const char *const names[FIGURES] = {"objects", "stored bytes", "bytes of memory",
+                                               "requests of a start", "requests of a day"};
+    int64_t most[2][FIGURES] = {{0}};
+
+    (void)state;
+    open_model(1, 1);
+    for (unsigned day = 0; day < 365; day++) {
+        int64_t figures[FIGURES] = {0};
+
+        run_day_of_year(day, setting_or("PENSTOCK_ROUNDS_PER_DAY", 12), figures);
+        for (int i = 0; i < FIGURES; i++)
+            most[day >= 40][i] = max_i64(most[day >= 40][i], figures[i]);
+    }
+    for (int i = 0; i < FIGURES; i++) {
+        print_message("%s: at most %lld in 40 days, and %lld afterwards\n", names[i], (long long)most[0][i],
+                      (long long)most[1][i]);
+        assert_true(most[1][i] <= most[0][i] * 11 / 10);
+    }
+    close_model();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_clone_without_a_period_takes_nothing_from_the_original),
+        cmocka_unit_test(an_old_copy_and_a_sweep_meet_in_either_order),
+        cmocka_unit_test(a_listing_may_miss_a_manifest_and_its_successor),
+        cmocka_unit_test(a_sweep_spares_the_packs_of_a_first_round),
+        cmocka_unit_test(an_unreadable_manifest_stops_the_sweep),
+        cmocka_unit_test(a_kept_manifest_stays_until_it_is_forgotten_and_holds_nothing_later),
+        cmocka_unit_test(an_earlier_release_keeps_its_objects_while_it_writes),
+        cmocka_unit_test(a_replaced_disk_leaves_a_head_only_while_its_records_are_missing),
+        cmocka_unit_test(a_time_chooses_a_round_of_the_heads_own_history),
+        cmocka_unit_test_teardown(every_round_of_a_random_history_can_be_restored, name_last_seed),
+        cmocka_unit_test(nothing_grows_in_a_year),
+    };
+
+    logger_set_level(LOGGER_WARN);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
