@@ -7,13 +7,14 @@
 #include "common/minmax.h"
 #include "tests/support/temp_dir.h"
 
-#include <cmocka.h>
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+#include <cmocka.h>
 
 #define TAIL_BYTES 40
 #define PARTS_MAX  8

@@ -39,6 +39,7 @@ def an_object_begins_with_its_segment():
     for segment, uploaded in zip(sorted(glob.glob(broker.dir + "/t-0/*.log"))[:-1], broker.objects("t"), strict=True):
         assert Path(uploaded).read_bytes().startswith(Path(segment).read_bytes())
     before = broker.objects("t")
+    broker.let_rounds_pass()
     broker.restart().let_rounds_pass()
     assert broker.objects("t") == before and not broker.objects("local") and broker.offset("t", EARLIEST_LOCAL) == 0
     broker.stop()

@@ -6,13 +6,14 @@
 #include "common/os/logger.h"
 #include "tests/sim/bucket_world.h"
 
-#include <cmocka.h>
 #include <fnmatch.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#include <cmocka.h>
 
 #define HISTORIES  3
 #define STEPS      150

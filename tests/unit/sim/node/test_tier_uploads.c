@@ -258,6 +258,8 @@ static void a_follower_lists_less_often_while_nothing_is_uploaded(void **state)
     (void)state;
     tiering_fill(2);
     tiering_follow();
+    tiering_tick(1);
+    tiering_requests("*");
     tiering_release();
     tiering_tick(47);
     assert_int_equal(tiering_requests(LISTING), 6); /* in the ticks 1, 2, 4, 8, 16 and 32 */
