@@ -76,7 +76,72 @@ ELECTION_BUGS = {
     "logs are compared by epoch alone": (COMPARISON, "replica_log_last_epoch(log), log->end_offset,", "replica_log_last_epoch(log), 0,"),
 }
 # description: (simulation, source file, original code, mutated code)
+BUCKET_BUGS = {
+    "a manifest is sent before it is noted": (
+        "test_bucket_model", "broker/services/backup/publisher.c",
+        "explain_note(publisher, bucket_note_save(publisher->files, publisher->dir, note), error)", "explain_note(publisher, PST_OK, error)"),
+    "a first pack has no manifest before it": (
+        "test_bucket_model", "broker/services/backup/sweep.c",
+        "    if (series != NULL &&\n", "    if (series != NULL && !series->header.is_empty &&\n"),
+    "a manifest's sources are not checked": (
+        "test_bucket_model", "broker/services/backup/publisher.c",
+        "i < publisher->source_count && status == PST_OK", "i < publisher->source_count && status != PST_OK"),
+    "a peer's packs begin no series": (
+        "test_bucket_model", "broker/services/backup/publisher.c", "publisher->source_count > 1 ||", "false ||"),
+    "a truncation begins no series": (
+        "test_bucket_model", "broker/services/backup/publisher.c", "log->end_offset >= before->end_offset", "true"),
+    "a clone replaces its original's later manifests": (
+        "test_bucket_model", "broker/services/backup/manifest_index.c", " && earlier->last->name.id.number <= ancestors->at[i].number", ""),
+    "the heads of a cluster and its clone are combined": (
+        "test_bucket_model", "broker/services/backup/manifest_index.c", "return manifest_series_is_head(known);", "return false;"),
+    "a head expires": (
+        "test_bucket_model", "broker/services/backup/sweep.c",
+        "!series->is_kept && is_series_overdue(sweep, series)", "!series->is_kept && has_period_passed(sweep, series, series->last->stored_ms)"),
+    "the sweeping broker's period applies": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "series->header.period_ms", "sweep->period_ms + 0"),
+    "a kept manifest expires": (
+        "test_bucket_model", "broker/services/backup/sweep.c", " && !series->is_kept && ", " && "),
+    "a forgotten head returns": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "i < ancestors->count; i++", "i < ancestors->count && false; i++"),
+    "the sweep ignores its second reading": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "count_needs(sweep, true)", "PST_OK"),
+    "the sweep ignores its first reading": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "series != NULL && !is_series_expired(sweep, series)", "series != NULL && false"),
+    "the sweep skips an unreadable manifest": (
+        "test_bucket_model", "broker/services/backup/sweep.c",
+        "status = count_series(sweep, series);", "status = series->status == PST_OK ? count_series(sweep, series) : PST_OK;"),
+    "an upload after the last manifest is swept": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "may_still_upload(sweep, series) ?", "may_still_upload(sweep, series) && false ?"),
+    "an unknown topic is swept": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "!is_named && hashmap_get(sweep->dropped, id) != NULL", "!is_named"),
+    "an earlier release's objects are swept at once": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "sweep->old_layout_ms != 0", "false"),
+    "a lost disk's head goes with its records": (
+        "test_bucket_model", "broker/services/backup/peer_manifests.c", "manifest_log_saved_end(log) > log->start_offset", "false"),
+    "ancestors are never dropped": (
+        "test_bucket_model", "broker/services/backup/publisher.c", "size_t i = ancestors->count;", "size_t i = 0;"),
+    "a cut includes later appends": (
+        "node/test_backup_rounds", "broker/core/log/upload/log_capture.c", "log->cut == cut ?", "false ?"),
+    "a cut ignores compaction": (
+        "node/test_backup_rounds", "broker/core/log/upload/log_capture.c", "cut != LOG_NO_CUT &&", "false &&"),
+    "a cut ignores deleted records": (
+        "node/test_backup_rounds", "broker/services/backup/cut.c", "log->capture.offsets.start == offsets->start", "true"),
+    "a cut ignores new metadata": (
+        "node/test_backup_rounds", "broker/services/backup/cut.c", "return is_current;", "return is_current || true;"),
+    "a deposed leader drops its copy": (
+        "node/test_backup_rounds", "broker/services/backup/log_entry.c",
+        "!needs_copy && earlier->object_count == 0", "earlier->object_count == 0"),
+    "a loss keeps no manifest": (
+        "node/test_tier_deletion", "broker/services/backup/log_entry.c", "if (id.run == 0)", "if (id.run != 0)"),
+    "a segment leaves before its manifest": (
+        "node/test_tier_uploads", "broker/services/tier/remote/catalog.c",
+        "end_of_adjoining(entries, offset, true)", "end_of_adjoining(entries, offset, false)"),
+    "a clone's object fills a gap": (
+        "node/test_tier_uploads", "broker/services/tier/listing.c", "catalog_named_end(", "catalog_covered_end("),
+}
+
 SIMULATION_BUGS = {
+    **{"bucket: " + name: change for name, change in BUCKET_BUGS.items()},
     **{name: ("test_replication", "broker/core/partition/isr.c", *change) for name, change in ISR_BUGS.items()},
     **{name: ("test_replication", *change) for name, change in ELECTION_BUGS.items()},
     "a flush skips a leader's mapped segment": (

@@ -152,7 +152,7 @@ int64_t partition_end_at_cut(struct partition *partition, uint64_t cut)
     return end;
 }
 
-enum pst_status partition_sync_below(struct partition *partition, int64_t offset)
+enum pst_status partition_await_disk(struct partition *partition, int64_t offset)
 {
     unsigned pin;
     struct log *log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
@@ -160,7 +160,7 @@ enum pst_status partition_sync_below(struct partition *partition, int64_t offset
 
     if (log == NULL)
         return PST_OFFLINE;
-    status = log_offsets(log).recovery_point >= offset ? PST_OK : log_flush(log);
+    status = log_await_disk(log, offset);
     partition_unpin_log(partition, pin);
     return status;
 }

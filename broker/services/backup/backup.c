@@ -22,6 +22,7 @@
 #define UNFINISHED_GAP_MS  60000         /* between rounds while the uploads of segments catch up */
 #define FULL_LISTING_MS    (6 * 3600000) /* the longest time between sweeps, and between audits */
 #define ROUNDS_PER_AUDIT   100
+#define DISK_WAIT_THREADS  4
 #define BACKUP_JOB_THREADS 3
 
 enum final_stage { FINAL_NOT_YET, FINAL_UPLOADING, FINAL_AUDITING, FINAL_DONE };
@@ -386,6 +387,8 @@ enum pst_status backup_start(const struct backup_settings *settings, struct back
     status = backup->logs == NULL ? PST_NOMEM
                                   : metadata_subscribe(settings->metadata, note_metadata_for_backup, backup);
     if (status == PST_OK)
+        status = workers_new("backup-sync", DISK_WAIT_THREADS, &backup->writer.disk_waiters);
+    if (status == PST_OK)
         status = workers_new("backup", BACKUP_JOB_THREADS, &backup->pool);
     if (status != PST_OK)
         return status;
@@ -449,6 +452,7 @@ void backup_stop(struct backup *backup)
         return;
     store_cancel(tier_store(backup->settings.tier));
     workers_close(backup->pool);
+    workers_close(backup->writer.disk_waiters);
     backup_logs_free(backup->logs);
 }
 
@@ -457,6 +461,7 @@ void backup_free(struct backup *backup)
     if (backup == NULL)
         return;
     workers_free(backup->pool);
+    workers_free(backup->writer.disk_waiters);
     backup_writer_free(&backup->writer);
     pthread_mutex_destroy(&backup->watch_lock);
     pthread_mutex_destroy(&backup->lock);

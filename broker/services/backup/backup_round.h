@@ -1,4 +1,4 @@
-/* The state of one round, which backup_round.c, cut.c and log_entry.c share. Thread: that of the writer. */
+/* The state of one round, which backup_round.c shares with the files below. Thread: that of the writer. */
 #ifndef PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_ROUND_H
 #define PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_ROUND_H
 
@@ -26,6 +26,7 @@ struct round_log {
     struct log_summary summary; /* from before the cut, except for the high watermark */
     int64_t copied_from;
     struct log_capture capture;
+    struct disk_wait *wait;
     bool names_catalog; /* the new entry has all objects of `catalog` */
 };
 
@@ -48,6 +49,12 @@ struct backup_round {
  * PST_AGAIN while a catalog is not ready, PST_NOMEM. */
 MUST_CHECK enum pst_status backup_cut(struct backup_round *round);
 void backup_release_cut(struct backup_round *round);
+
+/* ---- disk_waits.c ---- */
+
+/* Waits until the logs with this plan can be used without blocking, and their captures are synced. The others
+ * of them become unusable. */
+void backup_await_disks(struct backup_round *round, enum log_plan plan);
 
 /* ---- log_entry.c ---- */
 

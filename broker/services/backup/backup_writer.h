@@ -13,6 +13,7 @@ struct metadata_image;
 struct backup_writer {
     const struct backup_settings *settings;
     struct backup_logs *logs;
+    struct workers *disk_waiters; /* the owner may set it; otherwise the writer waits for each disk itself */
     struct store_error error;
     struct publisher publisher;
     struct peer_manifests peers;

@@ -56,7 +56,7 @@ struct erasure {
     const struct manifest_index *index;
     const struct uuid *topic_id;
     struct store_error *error;
-    struct hashmap *erased; /* the ids of the topics that have a marker */
+    struct hashmap *erased; /* the ids of the topics that have a flag object */
     struct hashmap *ranges;
     struct hashmap *packs;
     struct run_ids settled; /* a running broker's later packs wait for their manifest */
@@ -232,7 +232,7 @@ enum pst_status bucket_erase_topic(const struct manifest_index *index, struct st
 
     if (status == PST_OK)
         status = store_put_bytes(index->store,
-                                 bucket_topic_marker_key(index->cluster_id, ERASED_FOLDER, topic_id).text,
+                                 bucket_topic_flag_key(index->cluster_id, ERASED_FOLDER, topic_id).text,
                                  STR_LITERAL(""), error);
     if (status == PST_OK)
         status = run_erasure_step(&erasure, tier_topic_prefix(index->cluster_id, topic, topic_id),

@@ -117,8 +117,7 @@ struct tier_key bucket_pack_key(const char *cluster_id, struct run_id pack)
     return tier_key_of("%s/" PACKS_FOLDER "%s", cluster_id, run_id_text(pack).text);
 }
 
-struct tier_key bucket_topic_marker_key(const char *cluster_id, const char *folder,
-                                        const struct uuid *topic_id)
+struct tier_key bucket_topic_flag_key(const char *cluster_id, const char *folder, const struct uuid *topic_id)
 {
     char id[UUID_TEXT_LENGTH + 1];
 

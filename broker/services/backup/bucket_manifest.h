@@ -53,8 +53,8 @@ struct tier_key bucket_manifest_key(const char *cluster_id, const struct manifes
 bool manifest_name_parse(struct str text, struct manifest_name *ret);
 struct tier_key bucket_pack_key(const char *cluster_id, struct run_id pack);
 /* `folder` is DROPPED_FOLDER or ERASED_FOLDER. */
-struct tier_key bucket_topic_marker_key(const char *cluster_id, const char *folder,
-                                        const struct uuid *topic_id);
+struct tier_key bucket_topic_flag_key(const char *cluster_id, const char *folder,
+                                      const struct uuid *topic_id);
 
 /* ---- contents. Each struct begins zeroed, and owns all that it points to. ---- */
 
@@ -75,7 +75,7 @@ struct manifest_log {
     bool is_final;        /* the broker has stopped cleanly after the copy, and knew of no other leader */
     int32_t leader_epoch; /* in which the copy was made */
     struct copy_list copy;
-    char *copy_texts;    /* holds the copy's epochs and producers */
+    char *copy_texts; /* holds the copy's epochs and producers */
     /* These are not stored. */
     int64_t local_bytes;    /* the size of the log from which this run has made the copy, or -1 */
     int64_t copied_from;    /* where the objects ended then */

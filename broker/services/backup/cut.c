@@ -33,7 +33,10 @@ static void collect_round_log(struct partition *partition, void *arg)
     if (!bucket_manifest_has_topic(&round->manifest, &partition->topic_id))
         return;
     if (ARRAY_RESERVE(round->logs, round->capacity, round->count + 1))
-        round->logs[round->count++] = (struct round_log){.partition = partition_ref(partition), .earlier = bucket_manifest_find(&round->writer->publisher.last, &partition->topic_id, partition->index)};
+        round->logs[round->count++] =
+            (struct round_log){.partition = partition_ref(partition),
+                               .earlier = bucket_manifest_find(&round->writer->publisher.last,
+                                                               &partition->topic_id, partition->index)};
     else
         round->lacks_memory = true;
 }
@@ -44,21 +47,26 @@ static void collect_round_log(struct partition *partition, void *arg)
 static bool awaits_segment_uploads(const struct round_log *log, const struct log_config *config)
 {
     int64_t saved_end = log->earlier != NULL && log->earlier->has_copy ? log->earlier->copy.end_offset : 0;
-    struct log_backlog backlog = partition_upload_backlog(log->partition, max_i64(log->copied_from, saved_end));
+    struct log_backlog backlog =
+        partition_upload_backlog(log->partition, max_i64(log->copied_from, saved_end));
 
-    return backlog.closed_bytes > max_i64(2 * (int64_t)config->segment_bytes, PACKED_BACKLOG_BYTES) && log->summary.offsets.last_stable >= backlog.active_offset;
+    return backlog.closed_bytes > max_i64(2 * (int64_t)config->segment_bytes, PACKED_BACKLOG_BYTES) &&
+           log->summary.offsets.last_stable >= backlog.active_offset;
 }
 
 static bool is_copied_by_peer(const struct backup_round *round, const struct round_log *log)
 {
-    const struct manifest_log key = {.topic_id = log->partition->topic_id, .partition = log->partition->index};
+    const struct manifest_log key = {.topic_id = log->partition->topic_id,
+                                     .partition = log->partition->index};
     const struct peer_manifest *peer;
     const struct manifest_log *best = peer_manifests_best(&round->writer->peers, &key, true, &peer);
 
-    return best != NULL && best->leader_epoch > log->duty.led_epoch && best->copy.end_offset >= log->summary.offsets.high_watermark;
+    return best != NULL && best->leader_epoch > log->duty.led_epoch &&
+           best->copy.end_offset >= log->summary.offsets.high_watermark;
 }
 
-static enum log_plan plan_round_log(const struct backup_round *round, struct round_log *log, const struct log_config *config)
+static enum log_plan plan_round_log(const struct backup_round *round, struct round_log *log,
+                                    const struct log_config *config)
 {
     if (!log->duty.is_responsible)
         return PLAN_OBJECTS;
@@ -76,11 +84,13 @@ static enum log_plan plan_round_log(const struct backup_round *round, struct rou
 static enum pst_status prepare_round_log(const struct backup_round *round, struct round_log *log)
 {
     struct partition *partition = log->partition;
-    enum pst_status status = partition_is_stalled(partition) ? PST_IO : tier_view_catalog(partition, &log->catalog);
+    enum pst_status status =
+        partition_is_stalled(partition) ? PST_IO : tier_view_catalog(partition, &log->catalog);
     struct log_config config;
 
     log->duty = backup_logs_take_duty(round->writer->logs, partition);
-    if (status == PST_OK && partition_log_config(partition, &config) && partition_summarize_log(partition, &log->summary))
+    if (status == PST_OK && partition_log_config(partition, &config) &&
+        partition_summarize_log(partition, &log->summary))
         log->plan = plan_round_log(round, log, &config);
     return status == PST_IO ? PST_OK : status;
 }
@@ -91,15 +101,18 @@ static bool is_copy_current(const struct backup_round *round, const struct round
 {
     const struct manifest_log *earlier = log->earlier;
 
-    if (earlier == NULL || !earlier->has_copy || earlier->leader_epoch != log->duty.led_epoch || earlier->copied_from != log->copied_from)
+    if (earlier == NULL || !earlier->has_copy || earlier->leader_epoch != log->duty.led_epoch ||
+        earlier->copied_from != log->copied_from)
         return false;
     for (size_t i = 0; i < earlier->copy.part_count; i++)
         if (!packer_may_reuse(&round->packer, &earlier->copy.parts[i]))
             return false;
-    return earlier->local_bytes == log->summary.size_bytes && earlier->copy.end_offset == end_offset && earlier->copy.start_offset == log->summary.offsets.start;
+    return earlier->local_bytes == log->summary.size_bytes && earlier->copy.end_offset == end_offset &&
+           earlier->copy.start_offset == log->summary.offsets.start;
 }
 
-/* Returns false if retention, DeleteRecords or compaction has removed records that the log may have had at the cut. */
+/* Returns false if retention, DeleteRecords or compaction has removed records that the log may have had at
+ * the cut. */
 static bool capture_round_log(struct backup_round *round, struct round_log *log, uint64_t cut)
 {
     struct log_offsets *offsets = &log->summary.offsets;
@@ -137,9 +150,12 @@ static enum pst_status attempt_cut(struct backup_round *round, bool is_exact)
     uint64_t cut = LOG_NO_CUT;
 
     round->image = metadata_acquire(round->settings->metadata);
-    if (!backup_describe_broker(round->settings, round->image, manifest) || !packer_plan(&round->packer, &writer->publisher.last, manifest, &writer->lost_packs))
+    if (!backup_describe_broker(round->settings, round->image, manifest) ||
+        !packer_plan(&round->packer, &writer->publisher.last, manifest, &writer->lost_packs))
         return PST_NOMEM;
     partition_table_each(round->settings->partition_table, collect_round_log, round);
+    backup_await_disks(round,
+                       PLAN_UNUSABLE); /* all of them; a disk that hangs is known as stalled afterwards */
     if (manifest->header.has_backup)
         (void)backup_logs_pass(writer->logs, round->is_final);
     for (size_t i = 0; i < round->count; i++) { /* all catalogs that are not ready begin their work */
@@ -159,7 +175,8 @@ static enum pst_status attempt_cut(struct backup_round *round, bool is_exact)
 /* Nothing is held back for a cut. One that was disturbed is repeated, which takes no request and no sync. */
 enum pst_status backup_cut(struct backup_round *round)
 {
-    bool is_exact = round->settings->options->tier_backup && metadata_is_standalone(round->settings->metadata);
+    bool is_exact =
+        round->settings->options->tier_backup && metadata_is_standalone(round->settings->metadata);
 
     for (unsigned i = 0; is_exact && i < CUT_ATTEMPTS_MAX; i++) {
         enum pst_status status = attempt_cut(round, true);

@@ -173,7 +173,6 @@ static const struct copy_list *previous_copy_of(struct backup_round *round, cons
     return best != NULL && publisher_add_source(&writer->publisher, &peer->base) ? &best->copy : &none;
 }
 
-/* After a power cut, the log must not be shorter than its backup. */
 static enum pst_status copy_round_log(struct backup_round *round, struct round_log *log,
                                       struct manifest_log *entry)
 {
@@ -183,10 +182,8 @@ static enum pst_status copy_round_log(struct backup_round *round, struct round_l
                                  .previous = previous_copy_of(round, log, entry),
                                  .capture = &log->capture,
                                  .node_id = round->settings->node_id};
-    enum pst_status status = partition_sync_below(partition, log->capture.offsets.high_watermark);
+    enum pst_status status = copy_upload_parts(&upload);
 
-    if (status == PST_OK)
-        status = copy_upload_parts(&upload);
     if (status == PST_OK && log->earlier != NULL && upload.current_count < upload.previous->part_count &&
         was_source_given_up(partition, &log->earlier->copy))
         keep_manifest(round, partition, log->earlier, writer->publisher.last.name.id);
@@ -291,6 +288,7 @@ enum pst_status backup_enter_logs(struct backup_round *round)
 {
     enum pst_status status;
 
+    backup_await_disks(round, PLAN_CAPTURED); /* after a power cut, no log may be shorter than its backup */
     round->writer->problem[0] = '\0';
     round->writer->unfinished = round->writer->gaps = 0;
     for (size_t i = 0; i < round->count && round->packer.status == PST_OK && !round->lacks_memory; i++)

@@ -19,7 +19,7 @@ struct sweep {
     int64_t now_ms; /* when the newest manifest was stored */
     struct bucket_needs needs;
     struct hashmap *counted; /* the last manifests of the series that are in `needs` */
-    struct hashmap *dropped; /* the topics that have a marker */
+    struct hashmap *dropped; /* the topics that have a flag object */
     struct hashmap *stored;  /* the topics that have objects */
     char **candidates;       /* keys that were unneeded when they were listed */
     size_t candidate_count;
@@ -126,7 +126,7 @@ static enum pst_status mark_dropped_topics(struct sweep *sweep, const struct man
             hashmap_get(sweep->dropped, bytes_of_topic_id(id)) != NULL)
             continue;
         status = store_put_bytes(sweep->index->store,
-                                 bucket_topic_marker_key(sweep->index->cluster_id, DROPPED_FOLDER, id).text,
+                                 bucket_topic_flag_key(sweep->index->cluster_id, DROPPED_FOLDER, id).text,
                                  STR_LITERAL(""), sweep->error);
         if (status == PST_OK)
             status = add_to_sweep_set(sweep, sweep->dropped, bytes_of_topic_id(id));
@@ -177,7 +177,7 @@ enum swept_kind {
     SWEPT_DROPPED,
     SWEPT_ERASED,
     SWEPT_OLD_DELETED, /* this and the rest are from releases without manifests */
-    SWEPT_OLD_MARKER,
+    SWEPT_OLD_FLAG,
     SWEPT_OLD_COPY,
     SWEPT_OLD_STATE,
 };
@@ -185,7 +185,7 @@ enum swept_kind {
 struct swept_object {
     enum swept_kind kind;
     struct str folder;
-    struct partition_key place; /* a topic's marker has only the id */
+    struct partition_key place; /* a topic's flag has only the id */
     struct run_id pack;
     struct tier_object segment;
     struct backup_object old;
@@ -200,7 +200,7 @@ static enum swept_kind kind_in_partition(struct swept_object *object)
         return backup_object_parse(name, &object->old) ? SWEPT_OLD_COPY : SWEPT_NEVER;
     if (tier_object_parse(name, &object->segment))
         return SWEPT_SEGMENT;
-    return tier_parse_start(name, &marker) || str_take_prefix(&name, TIER_STRAY_PREFIX) ? SWEPT_OLD_MARKER
+    return tier_parse_start(name, &marker) || str_take_prefix(&name, TIER_STRAY_PREFIX) ? SWEPT_OLD_FLAG
                                                                                         : SWEPT_NEVER;
 }
 
@@ -268,7 +268,7 @@ static bool is_object_garbage(const struct sweep *sweep, const struct swept_obje
     case SWEPT_ERASED:
     case SWEPT_OLD_DELETED:
         return !is_named && hashmap_get(sweep->stored, id) == NULL;
-    case SWEPT_OLD_MARKER:
+    case SWEPT_OLD_FLAG:
         return is_dropped || is_named;
     case SWEPT_OLD_COPY:
         return is_dropped || (bucket_needs_has_copy(&sweep->needs, &object->place) &&
@@ -293,17 +293,20 @@ static enum pst_status note_swept_object(struct sweep *sweep, const struct swept
     return object->place.name.length > 0 ? add_to_sweep_set(sweep, sweep->stored, id) : PST_OK;
 }
 
-/* A listing can miss both a manifest that is being published, and its predecessor that another sweep is deleting. So
- * an object goes only if the listings before and after this one agree. */
-static bool is_spared_by_first_listing(const struct sweep *sweep, const struct swept_object *object, int64_t stored_ms)
+/* A listing can miss both a manifest that is being published, and its predecessor that another sweep is
+ * deleting. So an object goes only if the listings before and after this one agree. */
+static bool is_spared_by_first_listing(const struct sweep *sweep, const struct swept_object *object,
+                                       int64_t stored_ms)
 {
     const struct manifest_series *series = manifest_index_series_before(sweep->index, object->pack);
 
     if (object->kind == SWEPT_PACK)
-        return stored_ms >= sweep->now_ms || (series != NULL && !is_series_expired(sweep, series) && is_pack_needed(sweep, object->pack));
+        return stored_ms >= sweep->now_ms ||
+               (series != NULL && !is_series_expired(sweep, series) && is_pack_needed(sweep, object->pack));
     if (object->kind == SWEPT_SEGMENT)
         return bucket_needs_topic(&sweep->needs, &object->place.id) && !is_object_garbage(sweep, object);
-    return object->kind == SWEPT_NEVER || (object->kind == SWEPT_DROPPED && sweep->now_ms - stored_ms < LATE_UPLOAD_MS);
+    return object->kind == SWEPT_NEVER ||
+           (object->kind == SWEPT_DROPPED && sweep->now_ms - stored_ms < LATE_UPLOAD_MS);
 }
 
 static enum pst_status visit_swept_key(void *context, const struct store_entry *entry)
@@ -322,11 +325,13 @@ static enum pst_status visit_swept_key(void *context, const struct store_entry *
     return sweep->candidates[sweep->candidate_count++] == NULL ? PST_NOMEM : PST_OK;
 }
 
-static void log_emptied_topic(const struct sweep *sweep, const struct partition_key *place, size_t next_candidate)
+static void log_emptied_topic(const struct sweep *sweep, const struct partition_key *place,
+                              size_t next_candidate)
 {
     struct tier_key prefix = tier_topic_prefix(sweep->index->cluster_id, place->topic, &place->id);
 
-    if (next_candidate == sweep->candidate_count || strncmp(sweep->candidates[next_candidate], prefix.text, strlen(prefix.text)) != 0)
+    if (next_candidate == sweep->candidate_count ||
+        strncmp(sweep->candidates[next_candidate], prefix.text, strlen(prefix.text)) != 0)
         LOG_INFO("tier.topic.deleted", "topic=%.*s prefix=%s", STR_FORMAT(place->topic), prefix.text);
 }
 
@@ -347,7 +352,8 @@ static enum pst_status delete_garbage(struct sweep *sweep)
         if (!is_object_garbage(sweep, &object))
             continue;
         status = store_delete(sweep->index->store, sweep->candidates[i], sweep->error);
-        if (status == PST_OK && object.place.name.length > 0 && !bucket_needs_topic(&sweep->needs, &object.place.id))
+        if (status == PST_OK && object.place.name.length > 0 &&
+            !bucket_needs_topic(&sweep->needs, &object.place.id))
             log_emptied_topic(sweep, &object.place, i + 1);
     }
     return status;

@@ -204,8 +204,8 @@ static enum pst_status list_objects_above(struct tier_round *round, int64_t offs
 {
     struct object_listing listing = {.above_offset = offset, .generation = round->tier->generation};
     struct tier_key after = tier_key_of("%020" PRId64, offset);
-    enum pst_status status = bucket_list(round->tier, round->task->remote.prefix, after.text,
-                                         visit_partition_key, &listing, &round->error);
+    enum pst_status status = tier_list_names(round->tier, round->task->remote.prefix, after.text,
+                                             visit_partition_key, &listing, &round->error);
 
     if (status == PST_OK)
         status = adopt_listing(round, &listing);

@@ -32,7 +32,7 @@ static enum pst_status download_requested_tail(struct tail_request *request, str
     struct tier_key key = tier_key_of("%020" PRId64, request->next_offset);
     struct tail_search search = {request};
     enum pst_status status =
-        bucket_list(task->tier, task->remote.prefix, key.text, visit_tail_candidate, &search, error);
+        tier_list_names(task->tier, task->remote.prefix, key.text, visit_tail_candidate, &search, error);
 
     task->tier->wishes |= TIER_WANTS_SURVEY;
     if (status != PST_OK)

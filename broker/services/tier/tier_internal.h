@@ -120,9 +120,9 @@ bool tier_queue_round(struct tier_task *task);
 /* ---- bucket.c: the calls of the store ---- */
 
 /* `visit` gets each key without the prefix. `after` is such a name or empty. */
-enum pst_status bucket_list(struct tier *tier, const char *prefix, const char *after,
-                            void (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
-                            struct store_error *error);
+enum pst_status tier_list_names(struct tier *tier, const char *prefix, const char *after,
+                                void (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
+                                struct store_error *error);
 enum pst_status tier_lack_memory(struct store_error *error);
 /* Updates *failed_us, and reports a failure. A failure while the store is cancelled changes nothing. */
 void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_status status,

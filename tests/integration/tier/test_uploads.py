@@ -101,6 +101,7 @@ def a_deleted_topic_leaves_the_store_after_a_kill():
     broker.restart().create_tiered("t")
     values = broker.fill("t", 5, tag=b"new")
     wait_for_objects(broker, 4)
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
     broker.restart().resume_cleanup()
     wait_for_objects(broker, 1)
     broker.wait_for_offset("t", EARLIEST_LOCAL, 4)

@@ -412,6 +412,34 @@ static void a_sweep_spares_the_packs_of_a_first_round(void **state)
     close_model();
 }
 
+static void a_round_keeps_the_packs_of_a_peer_and_what_a_truncation_has_cut_off(void **state)
+{
+    struct world_topic *topic = &original->topics[1];
+
+    (void)state;
+    open_model(1, 3);
+    topic->leader = 0;
+    topic->epoch++;
+    publish(original);
+    expire_all(original);
+    for (int i = 0; i < 20; i++) { /* the new leader is silent */
+        memory.now_ms += WORLD_DAY_MS;
+        try_round(&original->nodes[1]);
+        world_sweep(&original->nodes[1]);
+    }
+    close_model();
+    open_model(1, 1);
+    world_upload(original, 0);
+    publish(original);
+    start_clone();
+    original->topics[0].end = 10;
+    original->topics[0].uploaded.object_count--;
+    publish(original);
+    expire_all(copy);
+    run_for_days(copy, 20);
+    close_model();
+}
+
 static void an_unreadable_manifest_stops_the_sweep(void **state)
 {
     (void)state;
@@ -581,6 +609,7 @@ int main(void)
         cmocka_unit_test(an_old_copy_and_a_sweep_meet_in_either_order),
         cmocka_unit_test(a_listing_may_miss_a_manifest_and_its_successor),
         cmocka_unit_test(a_sweep_spares_the_packs_of_a_first_round),
+        cmocka_unit_test(a_round_keeps_the_packs_of_a_peer_and_what_a_truncation_has_cut_off),
         cmocka_unit_test(an_unreadable_manifest_stops_the_sweep),
         cmocka_unit_test(a_kept_manifest_stays_until_it_is_forgotten_and_holds_nothing_later),
         cmocka_unit_test(an_earlier_release_keeps_its_objects_while_it_writes),

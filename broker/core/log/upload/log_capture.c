@@ -104,6 +104,15 @@ enum pst_status log_capture(struct log *log, int64_t from_offset, uint64_t cut, 
     return status;
 }
 
+enum pst_status log_await_disk(struct log *log, int64_t offset)
+{
+    pthread_mutex_lock(&log->files_lock);
+    pthread_mutex_unlock(&log->files_lock);
+    pthread_mutex_lock(&log->append_lock);
+    pthread_mutex_unlock(&log->append_lock);
+    return log_offsets(log).recovery_point >= offset ? PST_OK : log_flush(log);
+}
+
 enum pst_status log_capture_open(const struct log_capture *capture, unsigned index)
 {
     enum pst_status status;

@@ -40,6 +40,9 @@ int64_t log_end_at_cut(struct log *log, uint64_t cut); /* the high watermark for
  * any case. */
 MUST_CHECK enum pst_status log_capture(struct log *log, int64_t from_offset, uint64_t cut,
                                        struct log_capture *ret);
+/* Waits for the threads that hold the log's locks while they use its disk, and syncs the log below the
+ * offset. */
+MUST_CHECK enum pst_status log_await_disk(struct log *log, int64_t offset);
 /* Opens a segment's file. Returns PST_CORRUPT if it is missing or too short. */
 MUST_CHECK enum pst_status log_capture_open(const struct log_capture *capture, unsigned index);
 /* Gives up a segment, so that the log may close its file. */
