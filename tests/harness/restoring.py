@@ -5,7 +5,6 @@ import json
 import os
 import shutil
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -101,16 +100,6 @@ class BackedUpBroker(TieredBroker):
 
     def bucket_files(self) -> dict[str, bytes]:
         return {path: Path(path).read_bytes() for path in glob.glob(self.bucket + "/**", recursive=True) if os.path.isfile(path)}
-
-    def wait_for_round(self) -> str:
-        """Waits for a round that has everything so far, and returns its time for --at."""
-        due_ms = time.time() * 1000
-
-        def find_round() -> list[str]:
-            names = (os.path.basename(path).split("-") for path in self.in_bucket("manifests/*"))
-            return [name[0] for name in names if int(name[0]) > due_ms and name[-1] != "1"]  # a run's first manifest is empty
-
-        return wait_for(find_round, "a round")[0]
 
     def remember_bucket(self) -> None:
         """Completes the backup with a restart, and notes that round for turn_back(). Needs KEEP_ROUNDS."""

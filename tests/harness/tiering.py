@@ -92,10 +92,11 @@ class TieredBroker(Broker):
         """Returns their names, oldest first."""
         return sorted(map(os.path.basename, glob.glob(self.bucket + "/*/manifests/*")))
 
-    def wait_for_round(self) -> None:
-        """Waits for a manifest that was begun after the call. The first one of a run is empty, and does not count."""
+    def wait_for_round(self) -> str:
+        """Waits for a manifest that was begun after the call, and returns its time for --at. A run's first one is empty."""
         now_ms = time.time() * 1000
-        wait_for(lambda: any(int(name[:13]) > now_ms and not name.endswith("-1") for name in self.manifests()), "a round")
+        later = wait_for(lambda: [name for name in self.manifests() if int(name[:13]) > now_ms and not name.endswith("-1")], "a round")
+        return later[0][:13]
 
     def resume_cleanup(self) -> None:
         self.wait_for_event(" log.cleanup.paused ")

@@ -30,7 +30,8 @@ AREAS = {
                   """integration/http/test_api* integration/http/test_*record* integration/http/test_*lag* **/test_metrics.py **/test_*_health.py
                   **/test_http.py **/test_http_sessions.py **/test_route_*"""),
     "apply": Area("broker/services/apply", "integration/**/test_apply*"),
-    "backup": Area("broker/services/backup", "integration/**/test_backup_* integration/**/test_restore_* fuzz/fuzz_backup_*"),
+    "backup": Area("broker/services/backup", """integration/tier unit/sim/test_bucket_* unit/sim/node/test_backup_* unit/sim/node/test_tier_*
+                   fuzz/fuzz_backup_* fuzz/fuzz_bucket_*"""),
     "controller": Area("broker/services/controller", "integration/daemon/test_controller_* fuzz/fuzz_raft_log.c fuzz/fuzz_node_query.c"),
     "http": Area("broker/services/http", "integration/http/test_http* **/test_api.py **/test_api_access.py **/test_route_* fuzz/fuzz_http_*"),
     "lookup": Area("broker/services/lookup", "integration/**/test_lookup*"),

@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/services/backup/backup_writer.h"
+#include "broker/services/backup/packer.h"
 #include "broker/services/backup/sweep.h"
 #include "broker/services/tier/tier_catalogs.h"
 #include "common/minmax.h"
@@ -388,6 +389,8 @@ enum pst_status backup_start(const struct backup_settings *settings, struct back
                                   : metadata_subscribe(settings->metadata, note_metadata_for_backup, backup);
     if (status == PST_OK)
         status = workers_new("backup-sync", DISK_WAIT_THREADS, &backup->writer.disk_waiters);
+    if (status == PST_OK && backup->is_on)
+        status = workers_new("copier", PACK_UPLOADS_MAX, &backup->writer.uploaders);
     if (status == PST_OK)
         status = workers_new("backup", BACKUP_JOB_THREADS, &backup->pool);
     if (status != PST_OK)
@@ -452,6 +455,7 @@ void backup_stop(struct backup *backup)
         return;
     store_cancel(tier_store(backup->settings.tier));
     workers_close(backup->pool);
+    workers_close(backup->writer.uploaders);
     workers_close(backup->writer.disk_waiters);
     backup_logs_free(backup->logs);
 }
@@ -461,6 +465,7 @@ void backup_free(struct backup *backup)
     if (backup == NULL)
         return;
     workers_free(backup->pool);
+    workers_free(backup->writer.uploaders);
     workers_free(backup->writer.disk_waiters);
     backup_writer_free(&backup->writer);
     pthread_mutex_destroy(&backup->watch_lock);

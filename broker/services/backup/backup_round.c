@@ -25,13 +25,17 @@ static bool keep_later_metadata(const struct backup_round *round)
     const struct bucket_manifest *last = &publisher->last;
     bool lacks_topic = false;
 
-    if (last->name.id.run == 0 || last->name.id.run == publisher->run || run_ids_has(&publisher->kept, last->name.id))
+    if (last->name.id.run == 0 || last->name.id.run == publisher->run ||
+        run_ids_has(&publisher->kept, last->name.id))
         return true;
     for (size_t i = 0; i < last->topic_count; i++)
         lacks_topic |= !bucket_manifest_has_topic(&round->manifest, &last->topics[i]);
     if (!lacks_topic || round->writer->registered_offset > last->metadata_offset)
         return true;
-    LOG_WARN("backup.metadata.kept", "reason=\"the bucket's metadata may have changes that this broker lacks\" help=\"the backup continues with the broker's metadata, and keeps the manifest %s\"", run_id_text(last->name.id).text);
+    LOG_WARN("backup.metadata.kept",
+             "reason=\"the bucket's metadata may have changes that this broker lacks\" help=\"the backup "
+             "continues with the broker's metadata, and keeps the manifest %s\"",
+             run_id_text(last->name.id).text);
     return run_ids_add(&publisher->kept, last->name.id);
 }
 
@@ -41,7 +45,8 @@ static enum pst_status enter_metadata(struct backup_round *round)
     struct buf *metadata = &round->manifest.metadata;
 
     buf_init(metadata, BACKUP_OBJECT_BYTES_MAX);
-    if (publisher->last.name.id.run == publisher->run && publisher->last.metadata_offset == round->manifest.metadata_offset)
+    if (publisher->last.name.id.run == publisher->run &&
+        publisher->last.metadata_offset == round->manifest.metadata_offset)
         buf_append_str(metadata, buf_view(&publisher->last.metadata));
     else if (metadata_export_new(round->image, NULL, NULL, str_null(), metadata) != PST_OK)
         return PST_NOMEM;
@@ -54,15 +59,19 @@ static void announce_round(const struct backup_round *round)
 
     for (size_t i = 0; i < round->count; i++) {
         const struct round_log *log = &round->logs[i];
-        const struct manifest_log *entry = bucket_manifest_find(published, &log->partition->topic_id, log->partition->index);
+        const struct manifest_log *entry =
+            bucket_manifest_find(published, &log->partition->topic_id, log->partition->index);
 
         tier_note_published(log->partition, log->names_catalog ? &log->catalog : NULL);
         if (log->plan == PLAN_CAPTURED || log->plan == PLAN_UNCHANGED)
-            backup_logs_note_saved(round->writer->logs, log->partition, entry->copy.start_offset, entry->copy.end_offset, published->name.time_ms);
+            backup_logs_note_saved(round->writer->logs, log->partition, entry->copy.start_offset,
+                                   entry->copy.end_offset, published->name.time_ms);
         else if (log->plan == PLAN_AT_PEER)
-            backup_logs_note_saved(round->writer->logs, log->partition, log->summary.offsets.start, log->summary.offsets.high_watermark, published->name.time_ms);
+            backup_logs_note_saved(round->writer->logs, log->partition, log->summary.offsets.start,
+                                   log->summary.offsets.high_watermark, published->name.time_ms);
     }
-    LOG_DEBUG("backup.published", "manifest=%s one_moment=%d", run_id_text(published->name.id).text, published->is_one_moment);
+    LOG_DEBUG("backup.published", "manifest=%s one_moment=%d", run_id_text(published->name.id).text,
+              published->is_one_moment);
 }
 
 static enum pst_status publish_cut(struct backup_round *round)
@@ -95,7 +104,8 @@ static enum pst_status publish_cut(struct backup_round *round)
 
 enum pst_status backup_run_round(struct backup_writer *writer, bool is_final)
 {
-    struct backup_round round = {writer, writer->settings, is_final, .packer = {&writer->publisher, &writer->error}};
+    struct backup_round round = {writer, writer->settings, is_final,
+                                 .packer = {&writer->publisher, &writer->error, writer->uploaders}};
     struct tier *tier = writer->settings->tier;
     enum pst_status status = backup_cut(&round);
 

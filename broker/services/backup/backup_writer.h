@@ -13,7 +13,9 @@ struct metadata_image;
 struct backup_writer {
     const struct backup_settings *settings;
     struct backup_logs *logs;
-    struct workers *disk_waiters; /* the owner may set it; otherwise the writer waits for each disk itself */
+    /* The owner may set these. Otherwise the writer waits for each disk and each pack itself. */
+    struct workers *disk_waiters;
+    struct workers *uploaders;
     struct store_error error;
     struct publisher publisher;
     struct peer_manifests peers;

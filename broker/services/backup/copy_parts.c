@@ -96,7 +96,7 @@ static bool has_last_header(const struct part_source *source, const struct copy_
 }
 
 /* Whether an earlier part has the segment's next bytes. Published bytes never change (invariant 1), so they
- * are compared only if they were uploaded from another file. */
+ * are compared only if they were uploaded from another file, or must be uploaded again. */
 static bool is_part_current(const struct copy_upload *upload, const struct part_source *source,
                             const struct copy_part *part)
 {
@@ -110,7 +110,8 @@ static bool is_part_current(const struct copy_upload *upload, const struct part_
         return false;
     if (!has_last_header(source, part))
         return false;
-    if (part->object.version.node_id == upload->node_id && part->inode == source->inode)
+    if (part->object.version.node_id == upload->node_id && part->inode == source->inode &&
+        packer_may_reuse(upload->packer, part))
         return true;
     return scan_part(source, end_position, &local) == PST_OK && local.object.crc == part->object.crc;
 }

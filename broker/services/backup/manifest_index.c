@@ -68,10 +68,27 @@ static enum pst_status lack_manifest(struct run_id id, struct store_error *error
                       run_id_text(id).text);
 }
 
+/* A broker that has started again may have more records than at its clean stop, even before its first round.
+ */
+static void withdraw_clean_stop(const struct manifest_index *index, int64_t stored_ms,
+                                struct bucket_manifest *manifest)
+{
+    for (size_t i = 0; i < index->series_count; i++) {
+        const struct manifest_series *series = &index->series[i];
+
+        if (!series->header.is_empty || series->header.node_id != manifest->header.node_id ||
+            series->replaced_ms != MANIFEST_NOT_REPLACED || series->first->stored_ms < stored_ms)
+            continue;
+        for (size_t k = 0; k < manifest->log_count; k++)
+            manifest->logs[k].is_final = false;
+    }
+}
+
 enum pst_status manifest_index_get(const struct manifest_index *index, struct run_id id,
                                    struct bucket_manifest *ret, struct store_error *error)
 {
     const struct listed_manifest *listed = manifest_index_find(index, id), *base;
+    enum pst_status status;
 
     *ret = (struct bucket_manifest){0};
     if (listed == NULL)
@@ -80,7 +97,9 @@ enum pst_status manifest_index_get(const struct manifest_index *index, struct ru
     base = manifest_index_find(index, id);
     if (base == NULL)
         return lack_manifest(id, error);
-    return bucket_manifest_get(index->store, index->cluster_id, &base->name, &listed->name, ret, error);
+    status = bucket_manifest_get(index->store, index->cluster_id, &base->name, &listed->name, ret, error);
+    withdraw_clean_stop(index, listed->stored_ms, ret);
+    return status;
 }
 
 /* ---- lookups ---- */
@@ -136,7 +155,8 @@ const struct manifest_series *manifest_index_last_of_run(const struct manifest_i
 
 /* ---- which manifests replace which ---- */
 
-/* A manifest replaces its ancestors. An original that has published since its clone was made is not among them. */
+/* A manifest replaces its ancestors. An original that has published since its clone was made is not among
+ * them. */
 static void note_replacements(const struct manifest_index *index, const struct manifest_series *series)
 {
     const struct run_ids *ancestors = &series->header.ancestors;

@@ -1,11 +1,29 @@
 #include "broker/services/backup/packer.h"
 
+#include "broker/services/tier/tier.h"
 #include "common/crc32c.h"
 #include "common/hashmap.h"
+#include "common/os/completion.h"
 #include "common/os/file_ops.h"
 
-#define PACK_BYTES      (32 << 20)       /* a pack is built in memory */
-#define LONE_PART_BYTES (PACK_BYTES / 2) /* a larger part is a pack of its own, and is sent from its file */
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define PACK_BYTES         (16 << 20)       /* a pack is built in memory */
+#define LONE_PART_BYTES    (PACK_BYTES / 2) /* a larger part is a pack of its own, and is sent from its file */
+#define BUFFERED_BYTES_MAX (3 * PACK_BYTES)
+
+struct pack_upload {
+    struct worker_job job;
+    struct completion ended;
+    struct store *store;
+    struct run_id pack;
+    struct tier_key key;
+    struct store_body body; /* it owns the descriptor and the bytes */
+    enum pst_status status;
+    struct store_error error;
+};
 
 static int64_t number_of_pack(const struct hashmap *map, struct run_id pack)
 {
@@ -29,7 +47,8 @@ static bool count_used_bytes(struct hashmap *used, const struct copy_list *copy)
     return true;
 }
 
-bool packer_plan(struct packer *packer, const struct bucket_manifest *last, const struct bucket_manifest *next, const struct run_ids *lost)
+bool packer_plan(struct packer *packer, const struct bucket_manifest *last,
+                 const struct bucket_manifest *next, const struct run_ids *lost)
 {
     struct hashmap *used = hashmap_new();
     bool fits;
@@ -59,23 +78,97 @@ bool packer_may_reuse(const struct packer *packer, const struct copy_part *part)
     return part->pack_bytes > 0 && number_of_pack(packer->abandoned, part->pack) == 0;
 }
 
-static enum pst_status upload_pack(struct packer *packer, struct run_id pack, const struct store_body *body)
+static void free_pack_body(const struct store_body *body)
+{
+    if (body->fd >= 0)
+        close(body->fd);
+    free((void *)body->tail.at);
+}
+
+static void send_pack(struct pack_upload *upload)
+{
+    upload->status = store_put(upload->store, upload->key.text, &upload->body, &upload->error);
+    free_pack_body(&upload->body);
+    completion_signal(&upload->ended);
+}
+
+static void run_pack_upload(struct worker_job *job)
+{
+    tier_lower_priority();
+    send_pack(CONTAINER_OF(job, struct pack_upload, job));
+}
+
+static void await_oldest_pack(struct packer *packer)
+{
+    struct pack_upload *upload = packer->uploads[0];
+    size_t buffered_bytes = upload->body.tail.length;
+
+    completion_wait(&upload->ended);
+    if (upload->status == PST_OK &&
+        !set_number_of_pack(packer->sizes, upload->pack, upload->body.file_bytes + (int64_t)buffered_bytes))
+        upload->status = manifests_lack_memory(&upload->error);
+    if (upload->status != PST_OK && packer->status == PST_OK) {
+        packer->status = upload->status;
+        *packer->error = upload->error;
+    }
+    packer->buffered_bytes -= buffered_bytes;
+    packer->upload_count--;
+    for (size_t i = 0; i < packer->upload_count; i++)
+        packer->uploads[i] = packer->uploads[i + 1];
+    free(upload);
+}
+
+/* Takes the body's descriptor and bytes. */
+static void upload_pack(struct packer *packer, struct run_id pack, struct store_body body)
 {
     const struct manifest_index *index = &packer->publisher->index;
-    enum pst_status status = store_put(index->store, bucket_pack_key(index->cluster_id, pack).text, body, packer->error);
+    struct pack_upload *upload;
 
-    if (status == PST_OK && !set_number_of_pack(packer->sizes, pack, body->file_bytes + (int64_t)body->tail.length))
-        status = manifests_lack_memory(packer->error);
-    if (status != PST_CORRUPT || body->file_bytes == 0)
-        packer->status = status;
-    return status;
+    while (packer->upload_count == PACK_UPLOADS_MAX ||
+           packer->buffered_bytes + body.tail.length > BUFFERED_BYTES_MAX)
+        await_oldest_pack(packer);
+    upload = packer->status == PST_OK ? malloc(sizeof *upload) : NULL;
+    if (upload == NULL) {
+        free_pack_body(&body);
+        if (packer->status == PST_OK)
+            packer->status = manifests_lack_memory(packer->error);
+        return;
+    }
+    *upload = (struct pack_upload){.job.run = run_pack_upload,
+                                   .store = index->store,
+                                   .pack = pack,
+                                   .key = bucket_pack_key(index->cluster_id, pack),
+                                   .body = body};
+    completion_init(&upload->ended);
+    packer->uploads[packer->upload_count++] = upload;
+    packer->buffered_bytes += body.tail.length;
+    if (packer->uploaders != NULL)
+        workers_submit(packer->uploaders, &upload->job);
+    else
+        send_pack(upload);
 }
 
 static void upload_gathered_parts(struct packer *packer)
 {
-    if (packer->status == PST_OK && packer->content.length > 0)
-        (void)upload_pack(packer, packer->pack, &(struct store_body){.fd = -1, .tail = buf_view(&packer->content)});
-    buf_reset(&packer->content);
+    if (packer->content.length == 0)
+        return;
+    upload_pack(packer, packer->pack, (struct store_body){.fd = -1, .tail = buf_view(&packer->content)});
+    buf_init(&packer->content, PACK_BYTES);
+}
+
+static enum pst_status upload_lone_part(struct packer *packer, struct copy_part *part, int fd)
+{
+    const struct store_body body = {.fd = fcntl(fd, F_DUPFD_CLOEXEC, 0),
+                                    .position = part->object.position,
+                                    .file_bytes = part->object.size_bytes,
+                                    .has_crc = true,
+                                    .crc = part->object.crc};
+
+    if (body.fd < 0)
+        return PST_NOMEM;
+    part->pack = publisher_next_id(packer->publisher);
+    upload_pack(packer, part->pack, body);
+    return packer->status;
 }
 
 enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd)
@@ -91,10 +184,8 @@ enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd
         upload_gathered_parts(packer);
     if (packer->status != PST_OK)
         return packer->status;
-    if (size > LONE_PART_BYTES) {
-        part->pack = publisher_next_id(packer->publisher);
-        return upload_pack(packer, part->pack, &(struct store_body){.fd = fd, .position = bytes->position, .file_bytes = bytes->size_bytes, .has_crc = true, .crc = bytes->crc});
-    }
+    if (size > LONE_PART_BYTES)
+        return upload_lone_part(packer, part, fd);
     to = buf_reserve(&packer->content, size);
     status = to == NULL ? PST_NOMEM : file_read_exactly(fd, to, size, bytes->position);
     if (status != PST_OK || crc32c(0, to, size) != bytes->crc)
@@ -110,6 +201,8 @@ enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd
 enum pst_status packer_finish(struct packer *packer, struct bucket_manifest *manifest)
 {
     upload_gathered_parts(packer);
+    while (packer->upload_count > 0)
+        await_oldest_pack(packer);
     buf_free(&packer->content);
     for (size_t i = 0; i < manifest->log_count; i++) {
         struct copy_list *copy = &manifest->logs[i].copy;
@@ -126,5 +219,6 @@ void packer_free(struct packer *packer)
     buf_free(&packer->content);
     hashmap_free(packer->sizes);
     hashmap_free(packer->abandoned);
-    *packer = (struct packer){.publisher = packer->publisher, .error = packer->error};
+    *packer = (struct packer){
+        .publisher = packer->publisher, .error = packer->error, .uploaders = packer->uploaders};
 }

@@ -36,13 +36,13 @@ def a_large_part_goes_straight_from_its_file() -> None:
     broker = CopyingBroker("large", ["penstock.tier.backup=false"]).start()
     create(broker.client(), "t", {}, 4)
     record = batch([bytes(1000000)])
-    for partition, count in enumerate((17, 12, 12, 12)):
+    for partition, count in enumerate((9, 6, 6, 6)):
         assert all(broker.client().produce("t", record, partition)[0] == 0 for _ in range(count))
     broker.stop()
     broker.settings.pop()
     broker.start().stop_completely()
     assert len(broker.in_bucket("packs/*")) == 3
-    assert [line["endOffset"] for line in broker.look("verify").of("partition")] == [17, 12, 12, 12]
+    assert [line["endOffset"] for line in broker.look("verify").of("partition")] == [9, 6, 6, 6]
 
 
 run(a_busy_broker_sends_few_requests_and_rolls_nothing, a_large_part_goes_straight_from_its_file)

@@ -131,6 +131,15 @@ def test_a_store_that_refuses_deletions_still_gets_copies():
     assert broker.restore().partition("table")["endOffset"] == 7
 
 
+def test_a_start_withdraws_the_clean_stop():
+    broker = MockedBroker("withdrawn").start_with_table(NEVER_CLEANED, 1)
+    broker.stop_completely()
+    broker.store.choose_fault = lambda method, key: DENIED if method == "PUT" and not key.endswith("-1-1") else None
+    broker.start().wait_for_event(" backup.failed ").update(1)
+    broker.lose_disk()
+    assert not broker.restore().partition("table")["isFinal"]
+
+
 def test_unsynced_records_are_not_copied():
     broker = CopyingBroker("unsynced", faults=True).start_with_table(NEVER_CLEANED, 1)
     broker.fail("fdatasync", "table-0", "EIO")
@@ -188,4 +197,4 @@ if __name__ == "__main__":
     run(test_a_kill_at_each_step_leaves_a_whole_copy, test_an_unreliable_store_gets_everything, test_the_age_grows_while_the_store_is_silent,
         test_a_store_that_refuses_deletions_still_gets_copies, test_unsynced_records_are_not_copied,
         test_a_full_disk_does_not_hold_back_the_last_records, test_compaction_during_an_upload_does_not_change_the_copy,
-        test_a_stop_notices_vanished_objects)
+        test_a_stop_notices_vanished_objects, test_a_start_withdraws_the_clean_stop)

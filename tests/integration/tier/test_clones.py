@@ -60,8 +60,8 @@ def an_old_copy_undoes_mistakes_and_both_histories_restore() -> None:
 def kills_need_no_operator() -> None:
     broker = CopyingBroker("kills", [WEEK], faults=True).start_with_table(NEVER_CLEANED, 3)
     for step in range(0, 30, 3):
-        broker.fail("*", "penstock-bucket|/manifests|/packs", "KILL", after=step)
-        broker.process.wait(60)
+        broker.fail("*", "[-.]bucket", "KILL", after=step)
+        broker.process.wait(30)
         broker.work()
         broker.start().update(1)
     for _ in range(2):

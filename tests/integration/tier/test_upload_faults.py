@@ -119,7 +119,7 @@ def a_full_disk_is_freed_when_the_store_returns():
     mock.fail(DENIED)
     values += broker.fill("t", 8)
     broker.stop()
-    broker.start().fail("pwritev", "/t-0/|penstock-bucket.tmp", "ENOSPC")
+    broker.start().fail("pwritev", "/t-0/", "ENOSPC")
     mock.release()
     wait_for(lambda: sum(name.endswith(".log") for name in os.listdir(broker.dir + "/t-0")) == 1, "the deletion of the segments")
     broker.kill()

@@ -45,11 +45,6 @@ struct tier_key tier_owner_prefix(const char *cluster_id)
     return tier_key_of("%s/owner/", cluster_id);
 }
 
-struct tier_key tier_deleted_prefix(const char *cluster_id)
-{
-    return tier_key_of("%s/deleted/", cluster_id);
-}
-
 struct tier_key tier_topic_prefix(const char *cluster_id, struct str topic, const struct uuid *topic_id)
 {
     char id[UUID_TEXT_LENGTH + 1];
@@ -76,15 +71,6 @@ struct tier_key tier_owner_key(const char *cluster_id, int64_t generation)
 bool tier_parse_owner(struct str name, int64_t *ret_generation)
 {
     return take_padded_number(&name, GENERATION_DIGITS, ret_generation) && name.length == 0;
-}
-
-struct tier_key tier_deleted_key(const char *cluster_id, int64_t generation, const struct uuid *topic_id)
-{
-    struct tier_key prefix = tier_deleted_prefix(cluster_id);
-    char id[UUID_TEXT_LENGTH + 1];
-
-    uuid_format(topic_id, id);
-    return tier_key_of("%s%0*" PRId64 "-%s", prefix.text, GENERATION_DIGITS, generation, id);
 }
 
 bool tier_parse_deleted(struct str name, int64_t *ret_generation, struct uuid *ret_topic_id)

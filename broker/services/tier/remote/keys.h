@@ -40,7 +40,6 @@ struct str tier_key_last_part(struct str key);
 
 /* Each prefix ends with a slash. */
 struct tier_key tier_owner_prefix(const char *cluster_id);
-struct tier_key tier_deleted_prefix(const char *cluster_id);
 struct tier_key tier_topic_prefix(const char *cluster_id, struct str topic, const struct uuid *topic_id);
 struct tier_key tier_partition_prefix(const char *cluster_id, struct str topic, const struct uuid *topic_id,
                                       int32_t partition);
@@ -48,7 +47,6 @@ struct tier_key tier_partition_prefix(const char *cluster_id, struct str topic, 
 struct tier_key tier_owner_key(const char *cluster_id, int64_t generation);
 bool tier_parse_owner(struct str name, int64_t *ret_generation);
 
-struct tier_key tier_deleted_key(const char *cluster_id, int64_t generation, const struct uuid *topic_id);
 bool tier_parse_deleted(struct str name, int64_t *ret_generation, struct uuid *ret_topic_id);
 
 /* The keys sort by generation, epoch and offset, so the last one of a listing is the greatest. */
