@@ -25,9 +25,9 @@ static enum pst_status visit_bucket_entry(void *context, const struct store_entr
     return PST_OK;
 }
 
-enum pst_status bucket_list(struct tier *tier, const char *prefix, const char *after,
-                            void (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
-                            struct store_error *error)
+enum pst_status tier_list_names(struct tier *tier, const char *prefix, const char *after,
+                                void (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
+                                struct store_error *error)
 {
     struct name_listing names = {strlen(prefix), visit, arg};
     struct tier_key first = tier_key_of("%s%s", prefix, after);
@@ -63,17 +63,17 @@ static enum pst_status flag_store(struct tier *tier, bool was_flagged, struct st
 {
     struct tier_key flag = tier_owner_key(tier->env.cluster_id, TIER_FIRST_GENERATION);
     bool has_remote_part = false, is_known = false;
-    enum pst_status status = bucket_list(tier, tier_key_of("%s/manifests/", tier->env.cluster_id).text, "",
-                                         note_any_key, &is_known, error);
+    enum pst_status status = tier_list_names(tier, tier_key_of("%s/manifests/", tier->env.cluster_id).text,
+                                             "", note_any_key, &is_known, error);
 
     if (status == PST_OK && !is_known)
-        status = bucket_list(tier, tier_key_of("%s/metadata/", tier->env.cluster_id).text, "", note_any_key,
-                             &is_known, error);
+        status = tier_list_names(tier, tier_key_of("%s/metadata/", tier->env.cluster_id).text, "",
+                                 note_any_key, &is_known, error);
     partition_table_each(tier->env.partition_table, note_remote_part, &has_remote_part);
     if (status == PST_OK && !is_known && has_remote_part &&
         !was_flagged) /* so this run has uploaded nothing */
-        status = bucket_list(tier, tier_key_of("%s/topics/", tier->env.cluster_id).text, "", note_any_key,
-                             &is_known, error);
+        status = tier_list_names(tier, tier_key_of("%s/topics/", tier->env.cluster_id).text, "", note_any_key,
+                                 &is_known, error);
     if (status != PST_OK)
         return status;
     if (is_known || (!has_remote_part && !was_flagged))
@@ -99,8 +99,8 @@ enum pst_status tier_check_store(struct tier *tier, struct store_error *error)
 
     if (checked_us != 0 && began_us - checked_us < min_i64(STORE_TRUSTED_US, tier->interval_us))
         return PST_OK;
-    status =
-        bucket_list(tier, tier_owner_prefix(tier->env.cluster_id).text, "", note_any_key, &has_flag, error);
+    status = tier_list_names(tier, tier_owner_prefix(tier->env.cluster_id).text, "", note_any_key, &has_flag,
+                             error);
     if (status == PST_OK && !has_flag)
         status = flag_store(tier, checked_us != 0, error);
     if (status == PST_OK)

@@ -47,7 +47,7 @@ class MockedBroker(CopyingBroker):
 
 def test_a_kill_at_each_step_leaves_a_whole_copy():
     broker = MockedBroker("killed").start_with_table(NEVER_CLEANED, 5)
-    for method, containing in ("PUT", "/packs/"), ("PUT", "/manifests/"), ("DELETE", "/manifests/"):
+    for method, containing in ("DELETE", "/manifests/"), ("PUT", "/packs/"), ("PUT", "/manifests/"):  # a restore pauses the sweep
         saved = len(broker.batches("table"))
         broker.update_until(HELD, method, containing)
         written = broker.batches("table")
