@@ -21,7 +21,6 @@ THREADS = {
     "broker/core/coordinator/coordinator.c": "owns shards, and waits for mail",
     "broker/core/net/loop.c": "an event loop",
     "broker/core/quota/user_workers.c": "a pool in which users take turns",
-    "broker/services/backup/backup.c": "owns the state of the backup",
     "broker/services/controller/node_query.c": "waits for connections",
     "broker/services/controller/supervisor.c": "waits for the child process and its output",
     "broker/services/http/http.c": "an event loop",
@@ -36,7 +35,6 @@ SLEEPS = {
     "broker/services/admin/search/search_turns.c": "a rate limit",
     "broker/services/admin/stats/store_wait.c": "a pause before a read from the object store is repeated",
     "broker/services/apply/apply_at_start.c": "a pause between attempts during the start, which a signal ends",
-    "broker/services/tier/watch.c": "a pause between attempts to upload the last segments",
     "client/admin/admin_topics.c": "no request of Kafka waits for a change of the metadata",
 }
 RULES = (
