@@ -2,7 +2,7 @@
 #include "broker/services/backup/bucket_edits.h"
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/bucket_rounds.h"
-#include "broker/tools/backup/decided_txns.h"
+#include "broker/tools/backup/coordinator_state.h"
 #include "broker/tools/backup/legacy_backup.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
@@ -188,7 +188,7 @@ static int forget_bucket_head(void *arg)
         return CLI_FAILED;
     if (!cli->json && !cli->quiet)
         cli_printf(stdout, "%s is from broker %d on %s, at %s\n", cli->argv[2], head->header.node_id,
-                   head->header.host, bucket_report_time(head->last->name.time_ms, when));
+                   head->header.host, bucket_round_time(head->last->name.time_ms, when));
     if (!cli_executes(cli, command->executes))
         return CLI_OK;
     if (bucket_forget(&command->bucket.index, head->last->name.id, clock_wall_ms(&real_clock), &error) !=

@@ -85,14 +85,6 @@ struct bucket_contents {
     struct hashmap *listed; /* a struct store_entry for each key below topics/ and packs/ */
 };
 
-/* Opens the store, chooses the cluster, and lists its heads. Returns an exit status. Close *ret after a
- * failure too. */
-int bucket_open(const struct cli *cli, struct store_flags *flags, const char *url,
-                struct bucket_contents *ret);
-/* Chooses the round, and reads the rest. */
-bool bucket_contents_read(struct bucket_contents *bucket);
-void bucket_close(struct bucket_contents *bucket); /* accepts a zeroed one */
-
 struct bucket_topic *bucket_find_topic(const struct bucket_contents *bucket,
                                        const struct uuid *id); /* or NULL */
 /* Returns the topic of this name that is not deleted, or NULL after printing an error. It may be unknown to
@@ -100,6 +92,11 @@ struct bucket_topic *bucket_find_topic(const struct bucket_contents *bucket,
 const struct bucket_topic *bucket_require_topic(const struct bucket_contents *bucket, const char *name);
 /* Whether all logs and the metadata are from one moment. */
 bool bucket_is_one_moment(const struct bucket_contents *bucket);
+
+#define ROUND_TIME_BYTES 48
+
+/* Formats a time with its milliseconds, so that --at finds the same round. */
+const char *bucket_round_time(int64_t time_ms, char text[ROUND_TIME_BYTES]);
 
 /* ---- for the modules that fill and read the contents ---- */
 
@@ -110,6 +107,7 @@ bool bucket_lacks_memory(const struct bucket_contents *bucket);
 bool bucket_list_folder(const struct bucket_contents *bucket, const char *folder,
                         enum pst_status (*visit)(void *context, const struct store_entry *entry),
                         void *context);
+void bucket_note_epoch(struct bucket_contents *bucket, int64_t epoch);
 void bucket_note_epochs(struct bucket_contents *bucket, const struct metadata_image *image);
 /* Whether the metadata has the topic that flags->deleted_topic asks for. */
 bool bucket_wants_image(const struct bucket_contents *bucket, const struct metadata_image *image);

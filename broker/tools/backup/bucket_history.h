@@ -4,48 +4,8 @@
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_BUCKET_HISTORY_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_BUCKET_HISTORY_H
 
-#include "broker/core/log/files/epoch_cache.h"
-#include "broker/tools/backup/bucket_reads.h"
-
-enum history_depth {
-    HISTORY_NAMES,  /* checks the objects by the listing */
-    HISTORY_COPIES, /* also reads all bytes of the copy */
-    HISTORY_ALL,    /* also all bytes of the objects */
-};
-
-/* What gives the end of the log. */
-enum history_source { HISTORY_EMPTY, HISTORY_FROM_OBJECTS, HISTORY_FROM_COPY };
-
-struct partition_history {
-    const struct bucket_contents *bucket; /* borrowed, as is the topic */
-    const struct bucket_topic *topic;
-    int32_t index;
-    enum history_source source;
-    struct manifest_log log; /* its objects and its copy, without what is lost */
-    struct tier_tail tail;   /* of the last object, with HISTORY_FROM_OBJECTS */
-    struct epoch_cache *epochs;
-    int64_t start;
-    int64_t end;
-    bool has_gap; /* between the objects; a broker can skip that only on its disk */
-    bool is_legacy;
-    int64_t generation; /* in which the copy was made */
-    int64_t object_bytes;
-    int64_t copy_bytes;
-    size_t diverged_count; /* objects of another history */
-    int64_t complete_ms;   /* it has all that was committed before this time; -1: unknown */
-    bool is_final;         /* the broker stopped cleanly then */
-    bool is_unfinished;    /* a broker has reported that it was never complete */
-    struct buf problems;   /* texts with a NUL after each */
-};
-
-struct bucket_histories {
-    struct partition_history *at; /* by topic and index */
-    size_t count;
-    size_t damaged_count; /* those with problems */
-    size_t unfinished_count;
-    int64_t object_bytes;
-    int64_t copy_bytes;
-};
+#include "broker/tools/backup/bucket_listing.h"
+#include "broker/tools/backup/partition_history.h"
 
 /* Reads the partitions of the topics that `is_wanted` accepts. Blocks, and returns false after printing an
  * error. Damage is no failure. Free *ret after a failure too, and before the bucket's contents. */
@@ -53,17 +13,5 @@ bool bucket_histories_read(const struct bucket_contents *bucket, enum history_de
                            bool (*is_wanted)(const void *arg, const struct bucket_topic *topic),
                            const void *arg, struct bucket_histories *ret);
 void bucket_histories_free(struct bucket_histories *histories);
-
-struct tier_key history_object_key(const struct partition_history *history, const struct tier_object *object);
-struct bucket_range history_chunk_range(const struct partition_history *history,
-                                        const struct tier_object *object, const struct tier_chunk *chunk);
-struct bucket_range history_part_range(const struct partition_history *history, const struct copy_part *part);
-/* Returns the offset below which the records are only in the objects. */
-int64_t history_local_start(const struct partition_history *history);
-
-void history_add_problem(struct partition_history *history, const char *text);
-/* Notes damage as a problem, and then returns PST_OK. Returns any other status as it is. */
-enum pst_status history_tolerate(struct partition_history *history, enum pst_status status,
-                                 const struct store_error *error);
 
 #endif

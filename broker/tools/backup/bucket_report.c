@@ -40,16 +40,6 @@ struct buf *bucket_report_position(struct str group, struct str topic, int32_t p
     return json;
 }
 
-const char *bucket_report_time(int64_t time_ms, char text[ROUND_TIME_BYTES])
-{
-    char seconds[WHEN_TEXT_BYTES];
-
-    if (when_format(time_ms, NULL, seconds) == NULL)
-        return "unknown";
-    snprintf(text, ROUND_TIME_BYTES, "%.*s.%03dZ", (int)strlen(seconds) - 1, seconds, (int)(time_ms % 1000));
-    return text;
-}
-
 /* ---- heads and rounds ---- */
 
 struct reported_head {
@@ -69,8 +59,8 @@ static void print_reported_head(const struct cli *cli, const struct reported_hea
 
     if (!cli->json) {
         cli_printf(stdout, "%-23s  %-8s  %6" PRId64 "  %6zu  %-24s  %-24s  %s\n", head->id.text, head->state,
-                   head->node_id, head->round_count, bucket_report_time(head->first_ms, first),
-                   bucket_report_time(head->last_ms, last), head->host != NULL ? head->host : "unknown");
+                   head->node_id, head->round_count, bucket_round_time(head->first_ms, first),
+                   bucket_round_time(head->last_ms, last), head->host != NULL ? head->host : "unknown");
         return;
     }
     json = bucket_report_line("head");
@@ -149,7 +139,7 @@ static void print_reported_round(const struct bucket_contents *bucket, const str
 
     if (!bucket->cli->json) {
         cli_printf(stdout, "%-23s  %6d  %-24s  %s\n", run_id_text(name->id).text, header->node_id,
-                   bucket_report_time(name->time_ms, when), header->host);
+                   bucket_round_time(name->time_ms, when), header->host);
         return;
     }
     json = bucket_report_line("round");

@@ -4,10 +4,6 @@
 
 #include "broker/tools/backup/bucket_history.h"
 
-#define ROUND_TIME_BYTES 48
-
-/* Formats a time with its milliseconds, so that --at finds the same round. */
-const char *bucket_report_time(int64_t time_ms, char text[ROUND_TIME_BYTES]);
 /* These return false after printing an error. The second prints the rounds of the chosen history. */
 bool bucket_report_heads(const struct bucket_contents *bucket);
 bool bucket_report_rounds(const struct bucket_contents *bucket);

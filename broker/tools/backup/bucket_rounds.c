@@ -2,7 +2,6 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/backup/bucket_reads.h"
-#include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/legacy_backup.h"
 #include "common/array.h"
 #include "common/minmax.h"
@@ -329,7 +328,7 @@ static bool find_rounds_before_deletion(const struct bucket_contents *bucket, st
             is_read = run_ids_add(rounds, name->id) || bucket_lacks_memory(bucket);
         else if (deleted.count > known_count)
             cli_error(bucket->cli, "an earlier topic %s was deleted too; --at %s chooses that one",
-                      search.topic, bucket_report_time(name->time_ms, when));
+                      search.topic, bucket_round_time(name->time_ms, when));
     }
     free(deleted.at);
     free(search.ids);

@@ -5,7 +5,7 @@
 #define PENSTOCK_BROKER_TOOLS_BACKUP_DECIDED_TXNS_H
 
 #include "broker/core/log/files/log_types.h"
-#include "broker/tools/backup/bucket_history.h"
+#include "broker/tools/backup/partition_history.h"
 
 struct decided_txns {               /* begins zeroed */
     struct bucket_histories states; /* of __transaction_state; none unless the round is from one moment */
@@ -13,10 +13,6 @@ struct decided_txns {               /* begins zeroed */
     struct arena *scratch;
 };
 
-/* Damage is no failure, and shows in `states`. Main thread only. Blocks, and returns false after printing an
- * error. */
-bool decided_txns_read(const struct bucket_contents *bucket, struct decided_txns *decided);
-void decided_txns_free(struct decided_txns *decided);
 /* Whether the transaction that is open at the end of a partition has committed. `decided` may be NULL. Any
  * thread. */
 bool decided_txns_commits(const struct decided_txns *decided, const struct partition_history *history,

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_HISTORY_DAMAGE_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_HISTORY_DAMAGE_H
 
-#include "broker/tools/backup/bucket_history.h"
+#include "broker/tools/backup/partition_history.h"
 
 /* Each history comes with the offsets that it should have. Main thread only. Blocks, and returns false after
  * printing an error. */

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_HISTORY_RECORDS_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_HISTORY_RECORDS_H
 
-#include "broker/tools/backup/bucket_history.h"
+#include "broker/tools/backup/partition_history.h"
 #include "protocol/record_batch.h"
 
 struct decided_txns;

@@ -12,15 +12,6 @@ struct legacy_partition {
     struct store_error *error;
 };
 
-struct tier_key legacy_copy_key(const struct partition_history *history, const struct backup_object *object)
-{
-    const struct bucket_topic *topic = history->topic;
-
-    return backup_object_key(
-        backup_copy_prefix(history->bucket->cluster_id, str_of(topic->name), &topic->id, history->index).text,
-        object);
-}
-
 /* ---- objects of other histories ---- */
 
 static bool has_stray_marker(const struct bucket_partition *partition, const struct tier_object *object)
@@ -141,7 +132,7 @@ static enum pst_status take_copy_if_later(const struct legacy_partition *partiti
 static enum pst_status end_with_later_copy(const struct legacy_partition *partition)
 {
     struct partition_history *history = partition->history;
-    struct tier_key key = legacy_copy_key(
+    struct tier_key key = history_legacy_key(
         history, &(struct backup_object){.kind = BACKUP_LIST, .version = partition->listed->copy});
     struct copy_list list = {0};
     struct buf bytes;

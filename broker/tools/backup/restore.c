@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/services/schemas/schema_state.h"
 #include "broker/tools/backup/bucket_report.h"
+#include "broker/tools/backup/coordinator_state.h"
 #include "broker/tools/backup/legacy_backup.h"
 #include "broker/tools/backup/log_download.h"
 #include "broker/tools/backup/restore_dir.h"

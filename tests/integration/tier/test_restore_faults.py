@@ -12,7 +12,7 @@ from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flippe
 from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS
 from tests.harness.transactions import Producer, read_committed
 
-original = BackedUpBroker("original", ["penstock.tier.backup=false"]).start()
+original = BackedUpBroker("original", ["penstock.tier.chunk.bytes=3500", "penstock.tier.backup=false"]).start()
 create(original.client(), "orders", SMALL_SEGMENTS)
 create(original.client(), "table", {"cleanup.policy": "compact"})
 original.fill("orders", 18)
@@ -121,6 +121,7 @@ def test_overlapping_objects_make_one_history():
     for flags in ("--rehearse",), ("--download",):
         broker.come_back(*flags)
         assert broker.batches("orders") == ORDERS
+    assert Path(broker.dir, "orders-0", "%020d.log" % 0).read_bytes() == b"".join(ORDERS[:2])
     assert broker.undelete("orders", "--at", "now", "--as", "copy").of("undeleted")[0]["records"] == len(ORDERS)
     broker.kill()
 

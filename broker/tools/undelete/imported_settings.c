@@ -1,4 +1,4 @@
-#include "broker/tools/backup/imported_settings.h"
+#include "broker/tools/undelete/imported_settings.h"
 
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/tools/backup/bucket_report.h"

@@ -1,8 +1,8 @@
 /* Reads a coordinator's state from a bucket. Main thread only. */
-#ifndef PENSTOCK_BROKER_TOOLS_BACKUP_LATEST_RECORDS_H
-#define PENSTOCK_BROKER_TOOLS_BACKUP_LATEST_RECORDS_H
+#ifndef PENSTOCK_BROKER_TOOLS_BACKUP_COORDINATOR_STATE_H
+#define PENSTOCK_BROKER_TOOLS_BACKUP_COORDINATOR_STATE_H
 
-#include "broker/tools/backup/history_records.h"
+#include "broker/tools/backup/decided_txns.h"
 #include "protocol/message.h"
 
 /* Visits the last committed value of each key, unless it is a tombstone. Each key has at least its type.
@@ -12,5 +12,10 @@ bool latest_records_visit(const struct partition_history *history, const struct 
 /* Decodes such a key or value. The result points only into the arena. */
 bool latest_record_decode(struct str bytes, const struct message_schema *schema, bool is_key,
                           struct arena *arena, void *ret);
+
+/* Damage is no failure, and shows in `states`. Main thread only. Blocks, and returns false after printing an
+ * error. */
+bool decided_txns_read(const struct bucket_contents *bucket, struct decided_txns *decided);
+void decided_txns_free(struct decided_txns *decided);
 
 #endif

@@ -1,7 +1,7 @@
 /* Writes a topic from a bucket into a running cluster, through the Kafka protocol. Main thread only. The
  * functions block, and return false after printing an error. */
-#ifndef PENSTOCK_BROKER_TOOLS_BACKUP_TOPIC_IMPORT_H
-#define PENSTOCK_BROKER_TOOLS_BACKUP_TOPIC_IMPORT_H
+#ifndef PENSTOCK_BROKER_TOOLS_UNDELETE_TOPIC_IMPORT_H
+#define PENSTOCK_BROKER_TOOLS_UNDELETE_TOPIC_IMPORT_H
 
 #include "broker/tools/backup/decided_txns.h"
 

@@ -1,9 +1,9 @@
 /* The settings of a topic that penstock undelete brings back. Main thread only. The functions block, and
  * return false after printing an error. */
-#ifndef PENSTOCK_BROKER_TOOLS_BACKUP_IMPORTED_SETTINGS_H
-#define PENSTOCK_BROKER_TOOLS_BACKUP_IMPORTED_SETTINGS_H
+#ifndef PENSTOCK_BROKER_TOOLS_UNDELETE_IMPORTED_SETTINGS_H
+#define PENSTOCK_BROKER_TOOLS_UNDELETE_IMPORTED_SETTINGS_H
 
-#include "broker/tools/backup/topic_import.h"
+#include "broker/tools/undelete/topic_import.h"
 
 /* Creates or changes the topic, so that it accepts and keeps every record as it was. */
 bool imported_settings_begin(const struct topic_import *import, bool topic_exists);

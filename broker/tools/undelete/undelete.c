@@ -1,7 +1,8 @@
 /* penstock undelete: brings a topic back from the backup into a running broker. */
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/backup/bucket_report.h"
-#include "broker/tools/backup/imported_settings.h"
+#include "broker/tools/backup/coordinator_state.h"
+#include "broker/tools/undelete/imported_settings.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
@@ -247,7 +248,7 @@ static bool import_deleted_topic(struct undelete *command, bool topic_exists)
         return false;
     if (!command->cli.json && !command->cli.quiet)
         cli_printf(stdout, "%s is back as of %s\n", import->name,
-                   bucket_report_time(command->bucket.metadata.time_ms, when));
+                   bucket_round_time(command->bucket.metadata.time_ms, when));
     for (int32_t i = 0; i < import->partition_count && !command->cli.quiet; i++)
         print_imported_partition(import, &import->partitions[i]);
     for (size_t i = 0; i < import->position_count; i++)

@@ -1,6 +1,7 @@
-#include "broker/tools/backup/topic_import.h"
+#include "broker/tools/undelete/topic_import.h"
 
-#include "broker/tools/backup/latest_records.h"
+#include "broker/tools/backup/coordinator_state.h"
+#include "broker/tools/backup/history_records.h"
 #include "common/arena.h"
 #include "common/array.h"
 
@@ -98,8 +99,8 @@ static enum pst_status compare_with_last_record(void *arg, const struct record *
     return PST_EOF;
 }
 
-static bool resume_partition(const struct topic_import *import, struct imported_partition *partition,
-                             struct pst_consumer *consumer)
+static bool resume_imported_partition(const struct topic_import *import, struct imported_partition *partition,
+                                      struct pst_consumer *consumer)
 {
     struct pst_assignment at = {import->name, partition->history->index, 0};
     struct last_record_check check = {0};
@@ -140,7 +141,7 @@ bool topic_import_resume(struct topic_import *import)
         return false;
     }
     for (int32_t i = 0; i < import->partition_count && fits; i++)
-        fits = resume_partition(import, &import->partitions[i], consumer);
+        fits = resume_imported_partition(import, &import->partitions[i], consumer);
     pst_consumer_free(consumer);
     return fits;
 }
