@@ -156,6 +156,21 @@ static enum pst_status refuse_legacy_rival(const struct bucket_contents *bucket,
     return PST_OK;
 }
 
+/* Nothing tells what such a head replaces, so it is a rival of all others. */
+static void report_unreadable_heads(const struct bucket_contents *bucket)
+{
+    for (size_t i = 0; i < bucket->index.series_count; i++) {
+        const struct manifest_series *series = &bucket->index.series[i];
+
+        if (series->status != PST_OK && manifest_series_is_head(series))
+            cli_error(bucket->cli,
+                      "the head %s cannot be read, because the manifest %s in %s/" MANIFESTS_FOLDER " is %s",
+                      run_id_text(series->last->name.id).text, run_id_text(series->base).text,
+                      bucket->cluster_id,
+                      series->status == PST_UNSUPPORTED ? "from a later release" : "damaged or missing");
+    }
+}
+
 static enum pst_status choose_history(struct bucket_contents *bucket, struct run_ids *wanted,
                                       struct store_error *error)
 {
@@ -163,6 +178,7 @@ static enum pst_status choose_history(struct bucket_contents *bucket, struct run
     enum pst_status status = parse_wanted_heads(bucket, wanted, error);
     bool is_chosen = wanted->count > 0 || bucket->flags->takes_any_head;
 
+    report_unreadable_heads(bucket);
     if (status == PST_OK)
         status = manifest_index_choose(&bucket->index, wanted, BACKUP_LAST_ROUND, &bucket->heads, error);
     if (status == PST_BUSY && wanted->count == 0 && (is_chosen || has_outlived_copies(bucket, latest))) {
