@@ -35,6 +35,9 @@ def unpack(fixture: str, name: str, settings: Sequence[str] = ()) -> tuple[Backe
     folder = Path(TMP, name)
     with tarfile.open(os.path.join(VECTORS, fixture + ".tar.xz")) as archive:
         archive.extractall(folder)
+    age = time.time() - (folder / "state.json").stat().st_mtime
+    for path in (folder / "bucket").rglob("*"):  # or the sweep would take the old layout for expired
+        os.utime(path, (path.stat().st_mtime + age,) * 2)
     broker = BackedUpBroker(name + "/data", [*SETTINGS[:-1], "log.cleaner.enable=false", *settings], bucket=str(folder / "bucket"), http=True)
     return broker, json.loads((folder / "state.json").read_text())
 
