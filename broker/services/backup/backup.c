@@ -2,7 +2,7 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
-#include "broker/services/backup/backup_writer.h"
+#include "broker/services/backup/backup_round.h"
 #include "broker/services/backup/packer.h"
 #include "broker/services/backup/sweep.h"
 #include "broker/services/tier/tier_catalogs.h"

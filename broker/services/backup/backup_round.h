@@ -43,6 +43,11 @@ struct backup_round {
     struct bucket_manifest manifest;
 };
 
+/* ---- backup_round.c ---- */
+
+/* Publishes one manifest. Returns PST_AGAIN, without an error, if the tier is not ready yet. */
+MUST_CHECK enum pst_status backup_run_round(struct backup_writer *writer, bool is_final);
+
 /* ---- cut.c ---- */
 
 /* Takes the metadata and the logs, and fills all of the manifest except its metadata and logs. Errors:

@@ -47,11 +47,6 @@ MUST_CHECK bool backup_describe_broker(const struct backup_settings *settings,
  * what this broker has inherited, and must succeed before anything else is called. */
 MUST_CHECK enum pst_status backup_survey(struct backup_writer *writer);
 
-/* ---- backup_round.c ---- */
-
-/* Publishes one manifest. Returns PST_AGAIN, without an error, if the tier is not ready yet. */
-MUST_CHECK enum pst_status backup_run_round(struct backup_writer *writer, bool is_final);
-
 /* ---- audit.c ---- */
 
 /* Lists the bucket, because a lifecycle rule or an operator may have removed something that the last manifest

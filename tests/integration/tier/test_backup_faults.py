@@ -60,6 +60,7 @@ def test_a_kill_at_each_step_leaves_a_whole_copy():
         broker.wait_for_round()
     written = broker.batches("table")
     broker.store.release()  # the requests of the dead brokers arrive now
+    broker.offline("bucket", "forget", broker.store.url, broker.manifest_in("bucket_taken"), "--execute")
     broker.stop_completely()
     broker.come_back()
     assert broker.batches("table") == written
@@ -91,7 +92,7 @@ def test_an_unreliable_store_gets_everything():
     broker = MockedBroker("unreliable", ["penstock.tier.request.timeout.ms=300"]).start_with_table(NEVER_CLEANED, 3)
     faults, chance = itertools.cycle(FAULTS), random.Random(1)
     broker.store.choose_fault = lambda method, key: next(faults) if "owner" not in key and chance.random() < 0.1 else None
-    while {request.fault for request in list(broker.store.requests) if request.method == "PUT"} < {None, *FAULTS}:
+    while {request.fault for request in list(broker.store.requests) if "/manifests/" in request.key} < {None, *FAULTS}:
         broker.update(3)
         broker.wait_for_round()
     broker.update(3)

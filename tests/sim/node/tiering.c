@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/upload/log_capture.h"
+#include "broker/services/backup/backup_round.h"
 #include "broker/services/backup/sweep.h"
 #include "broker/services/tier/remote/chunk_cache.h"
 #include "common/store/store_internal.h"
