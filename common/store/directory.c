@@ -325,9 +325,10 @@ static enum pst_status read_range(struct store *store, int fd, int64_t end, stru
     if (piece == NULL)
         return store_fail_with(error, PST_NOMEM);
     for (int64_t position = download->position; status == PST_OK && position < end;) {
-        size_t length = store_piece_bytes(&store->down, end - position);
+        size_t length = download->is_unmetered ? (size_t)min_i64(end - position, STORE_PIECE_BYTES)
+                                               : store_piece_bytes(&store->down, end - position);
 
-        status = store_pace(store, &store->down, length, error);
+        status = download->is_unmetered ? PST_OK : store_pace(store, &store->down, length, error);
         if (status == PST_OK)
             status = check_status(file_read_exactly(fd, piece, length, position), error);
         if (status == PST_OK)

@@ -249,7 +249,7 @@ static enum pst_status receive_object(struct transfer *transfer, struct str byte
         return store_fail(transfer->error, PST_IO,
                           "check that the endpoint is an S3 server, and that no proxy drops the Range header",
                           "the server sent other bytes than the requested range");
-    status = store_pace(store, &store->down, bytes.length, transfer->error);
+    status = download->is_unmetered ? PST_OK : store_pace(store, &store->down, bytes.length, transfer->error);
     if (status != PST_OK)
         return status;
     if (download->buf == NULL && download->fd >= 0)

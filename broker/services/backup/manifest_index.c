@@ -32,7 +32,9 @@ static enum pst_status get_manifest_content(struct store *store, const char *key
     struct buf stored;
 
     buf_init(&stored, BACKUP_OBJECT_BYTES_MAX);
-    status = store_get_bytes(store, key, 0, STORE_TO_END, &stored, error);
+    status = store_get(store, key,
+                       &(struct store_download){.length = STORE_TO_END, .buf = &stored, .is_unmetered = true},
+                       error);
     if (status == PST_OK)
         status = explain_manifest(key, bucket_manifest_expand(buf_view(&stored), base, content), error);
     buf_free(&stored);

@@ -250,7 +250,7 @@ static enum pst_status check_manifest_sources(struct publisher *publisher, struc
     enum pst_status status = PST_OK;
 
     for (size_t i = 0; i < publisher->source_count && status == PST_OK; i++) {
-        struct store_download first_byte = {.length = 1, .fd = -1};
+        struct store_download first_byte = {.length = 1, .fd = -1, .is_unmetered = true};
 
         status = store_get(publisher->index.store,
                            bucket_manifest_key(publisher->index.cluster_id, &publisher->sources[i]).text,
