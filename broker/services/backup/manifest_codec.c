@@ -22,7 +22,7 @@ static void put_field(struct buf *to, int64_t number)
     buf_put_be64(to, (uint64_t)number);
 }
 
-static void put_text_field(struct buf *to, struct str text)
+static void put_sized_text(struct buf *to, struct str text)
 {
     buf_put_be64(to, text.length);
     buf_append_str(to, text);
@@ -49,7 +49,7 @@ static void put_manifest_header(struct buf *to, const struct manifest_header *he
     put_field(to, header->is_empty);
     put_field(to, header->generation);
     put_field(to, header->period_ms);
-    put_text_field(to, str_of(header->host));
+    put_sized_text(to, str_of(header->host));
     put_run_ids(to, &header->ancestors);
     put_run_ids(to, &header->kept);
     put_run_ids(to, &header->registered);
@@ -77,7 +77,7 @@ static void put_manifest_copy(struct buf *to, const struct manifest_log *log, in
     put_field(to, copy.time_ms == manifest_ms ? TIME_OF_MANIFEST : copy.time_ms);
     copy.time_ms = 0;
     copy_list_encode(&copy, &list);
-    put_text_field(to, buf_view(&list));
+    put_sized_text(to, buf_view(&list));
     if (list.status != PST_OK)
         to->status = list.status;
     buf_free(&list);
@@ -113,7 +113,7 @@ enum pst_status bucket_manifest_encode(const struct bucket_manifest *manifest, s
     put_field(content, manifest->is_one_moment);
     put_field(content, manifest->has_authorizer);
     put_field(content, manifest->metadata_offset);
-    put_text_field(content, buf_view(&manifest->metadata));
+    put_sized_text(content, buf_view(&manifest->metadata));
     buf_put_be64(content, manifest->topic_count);
     for (size_t i = 0; i < manifest->topic_count; i++)
         buf_append(content, &manifest->topics[i], sizeof manifest->topics[i]);
@@ -135,7 +135,7 @@ static bool read_flag_field(struct wire_reader *reader)
     return backup_read_number(reader, 0, 1) == 1;
 }
 
-static struct str read_text_field(struct wire_reader *reader, int64_t length_max)
+static struct str read_sized_text(struct wire_reader *reader, int64_t length_max)
 {
     size_t length = (size_t)backup_read_number(reader, 0, length_max);
     const uint8_t *at = wire_read_bytes(reader, length);
@@ -180,7 +180,7 @@ static void read_manifest_header(struct wire_reader *reader, struct manifest_hea
     header->is_empty = read_flag_field(reader);
     header->generation = backup_read_number(reader, 0, INT32_MAX);
     header->period_ms = read_field(reader);
-    host = read_text_field(reader, MANIFEST_HOST_BYTES - 1);
+    host = read_sized_text(reader, MANIFEST_HOST_BYTES - 1);
     memcpy(header->host, host.at, host.length);
     for (size_t i = 0; i < host.length; i++) /* it goes to logs and terminals */
         if (header->host[i] < ' ' || header->host[i] > '~' || header->host[i] == '"')
@@ -219,7 +219,7 @@ static void read_manifest_copy(struct wire_reader *reader, struct manifest_log *
     log->is_final = read_flag_field(reader);
     log->leader_epoch = (int32_t)backup_read_number(reader, -1, INT32_MAX);
     time_ms = backup_read_number(reader, TIME_OF_MANIFEST, MANIFEST_NUMBER_MAX);
-    status = copy_list_decode(read_text_field(reader, BACKUP_OBJECT_BYTES_MAX), &copy);
+    status = copy_list_decode(read_sized_text(reader, BACKUP_OBJECT_BYTES_MAX), &copy);
     if (status != PST_OK)
         wire_fail(reader, status);
     copy.time_ms = time_ms == TIME_OF_MANIFEST ? manifest_ms : time_ms;
@@ -268,7 +268,7 @@ enum pst_status bucket_manifest_decode(struct str content, struct bucket_manifes
     ret->has_authorizer = read_flag_field(&reader);
     ret->metadata_offset = backup_read_number(&reader, -1, MANIFEST_NUMBER_MAX);
     buf_init(&ret->metadata, BACKUP_OBJECT_BYTES_MAX);
-    buf_append_str(&ret->metadata, read_text_field(&reader, BACKUP_OBJECT_BYTES_MAX));
+    buf_append_str(&ret->metadata, read_sized_text(&reader, BACKUP_OBJECT_BYTES_MAX));
     for (int64_t left = read_field(&reader); left > 0 && reader.status == PST_OK; left--) {
         struct uuid topic_id = read_id_field(&reader);
 
