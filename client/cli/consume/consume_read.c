@@ -1,7 +1,7 @@
 /* penstock consume: polls records and prints them, as fast as the reader of standard output takes them. */
 #include "client/cli/consume/consume.h"
+#include "client/cli/consume/pipe_readers.h"
 #include "client/cli/core/interrupt.h"
-#include "client/cli/core/pipe_readers.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 

@@ -1,4 +1,4 @@
-#include "client/cli/core/pipe_readers.h"
+#include "client/cli/consume/pipe_readers.h"
 
 #include <dirent.h>
 #include <fcntl.h>

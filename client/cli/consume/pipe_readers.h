@@ -1,6 +1,6 @@
 /* Finds out from /proc which processes can read standard output.  Main thread. */
-#ifndef PENSTOCK_CLIENT_CLI_CORE_PIPE_READERS_H
-#define PENSTOCK_CLIENT_CLI_CORE_PIPE_READERS_H
+#ifndef PENSTOCK_CLIENT_CLI_CONSUME_PIPE_READERS_H
+#define PENSTOCK_CLIENT_CLI_CONSUME_PIPE_READERS_H
 
 #include <stdbool.h>
 
