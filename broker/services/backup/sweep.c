@@ -8,7 +8,8 @@
 
 #include <stdlib.h>
 
-#define LATE_UPLOAD_MS 86400000 /* for so long, a dropped topic may still get an object */
+#define FIRST_ROUND_MS (7 * 86400000) /* for so long, a run may work on its first round */
+#define LATE_UPLOAD_MS 86400000       /* for so long, a dropped topic may still get an object */
 
 /* All times are by the store's clock. */
 struct sweep {
@@ -61,6 +62,10 @@ static bool is_series_expired(const struct sweep *sweep, const struct manifest_s
 {
     const struct run_ids *ancestors = &series->header.ancestors;
 
+    /* Nothing replaces the opening of a discarded clone. If its run still goes on, its check will notice. */
+    if (series->header.is_empty && ancestors->count == 0 &&
+        sweep->now_ms - series->first->stored_ms >= max_i64(FIRST_ROUND_MS, series->header.period_ms))
+        return true;
     if (!series->header.is_empty || ancestors->count == 0)
         return series->status != PST_UNSUPPORTED && !series->is_kept && is_series_overdue(sweep, series);
     for (size_t i = 0; i < ancestors->count; i++) /* what it has forgotten would be a head again */

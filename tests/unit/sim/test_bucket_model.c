@@ -292,8 +292,8 @@ static void run_random_history(uint64_t seed)
 static void every_round_of_a_random_history_can_be_restored(void **state)
 {
     (void)state;
-    for (uint64_t seed = 0; seed < setting_or("PENSTOCK_BUCKET_SEEDS", 24); seed++)
-        run_random_history(seed);
+    for (unsigned i = 0; i < setting_or("PENSTOCK_BUCKET_SEEDS", 24); i++)
+        run_random_history((uint64_t)setting_or("PENSTOCK_SEED", 0) + i);
 }
 
 static int name_last_seed(void **state)
@@ -437,6 +437,24 @@ static void a_round_keeps_the_packs_of_a_peer_and_what_a_truncation_has_cut_off(
     publish(original);
     expire_all(copy);
     run_for_days(copy, 20);
+    close_model();
+}
+
+static void fail_from_now_on(void)
+{
+    memory.fault_odds = 1;
+}
+
+static void a_clone_that_never_ends_a_round_leaves_nothing(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    start_clone();
+    append(copy);
+    before("PUT c/packs/*", fail_from_now_on);
+    publish(copy);
+    memory.fault_odds = 0;
+    expect_no_garbage();
     close_model();
 }
 
@@ -610,6 +628,7 @@ int main(void)
         cmocka_unit_test(a_listing_may_miss_a_manifest_and_its_successor),
         cmocka_unit_test(a_sweep_spares_the_packs_of_a_first_round),
         cmocka_unit_test(a_round_keeps_the_packs_of_a_peer_and_what_a_truncation_has_cut_off),
+        cmocka_unit_test(a_clone_that_never_ends_a_round_leaves_nothing),
         cmocka_unit_test(an_unreadable_manifest_stops_the_sweep),
         cmocka_unit_test(a_kept_manifest_stays_until_it_is_forgotten_and_holds_nothing_later),
         cmocka_unit_test(an_earlier_release_keeps_its_objects_while_it_writes),
