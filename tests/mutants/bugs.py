@@ -98,7 +98,7 @@ BUCKET_BUGS = {
         "test_bucket_model", "broker/services/backup/sweep.c",
         "!series->is_kept && is_series_overdue(sweep, series)", "!series->is_kept && has_period_passed(sweep, series, series->last->stored_ms)"),
     "the sweeping broker's period applies": (
-        "test_bucket_model", "broker/services/backup/sweep.c", "series->header.period_ms", "sweep->period_ms + 0"),
+        "test_bucket_model", "broker/services/backup/sweep.c", "? series->header.period_ms", "? sweep->period_ms + 0"),
     "a kept manifest expires": (
         "test_bucket_model", "broker/services/backup/sweep.c", " && !series->is_kept && ", " && "),
     "a forgotten head returns": (
