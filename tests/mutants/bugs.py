@@ -124,6 +124,12 @@ BUCKET_BUGS = {
         "node/test_backup_rounds", "broker/core/log/upload/log_capture.c", "log->cut == cut ?", "false ?"),
     "a cut ignores compaction": (
         "node/test_backup_rounds", "broker/core/log/upload/log_capture.c", "cut != LOG_NO_CUT &&", "false &&"),
+    "compaction relies on a marker after the cut": (
+        "node/test_backup_rounds", "broker/core/log/compaction/compaction.c", "cleaning_end, log->end_offset", "cleaning_end, round.end"),
+    "a series goes on after its base is damaged": (
+        "node/test_backup_rounds", "broker/services/backup/publisher.c", "note->checked.id.run == publisher->run", "false"),
+    "a start reads every series": (
+        "test_bucket_model", "broker/services/backup/publisher.c", "skips_replaced = true", "skips_replaced = false"),
     "a cut ignores deleted records": (
         "node/test_backup_rounds", "broker/services/backup/cut.c", "log->capture.offsets.start == offsets->start", "true"),
     "a cut ignores new metadata": (

@@ -40,8 +40,10 @@ static enum pst_status visit_audited_key(void *context, const struct store_entry
     struct run_id pack;
 
     if (run_id_parse(tier_key_last_part(entry->key), &pack) && entry->size_bytes > 0)
-        return hashmap_put(audit->packs, str_of_bytes(&pack, sizeof pack), (void *)(uintptr_t)entry->size_bytes);
-    if (!backup_split_key(entry->key, &key) || !tier_object_parse(key.name, &object) || object.size_bytes != entry->size_bytes)
+        return hashmap_put(audit->packs, str_of_bytes(&pack, sizeof pack),
+                           (void *)(uintptr_t)entry->size_bytes);
+    if (!backup_split_key(entry->key, &key) || !tier_object_parse(key.name, &object) ||
+        object.size_bytes != entry->size_bytes)
         return PST_OK;
     log = bucket_manifest_find(audit->manifest, &key.id, (int32_t)key.index);
     if (log != NULL && names_object(log, &object))
@@ -49,12 +51,15 @@ static enum pst_status visit_audited_key(void *context, const struct store_entry
     return PST_OK;
 }
 
-static enum pst_status audit_log(struct backup_writer *writer, const struct bucket_audit *audit, size_t index, bool *is_intact)
+static enum pst_status audit_log(struct backup_writer *writer, const struct bucket_audit *audit, size_t index,
+                                 bool *is_intact)
 {
     const struct manifest_log *log = &audit->manifest->logs[index];
     struct partition *partition;
 
-    if (audit->found_counts[index] < log->object_count && partition_table_find_by_id(writer->settings->partition_table, &log->topic_id, log->partition, &partition) == PST_OK) {
+    if (audit->found_counts[index] < log->object_count &&
+        partition_table_find_by_id(writer->settings->partition_table, &log->topic_id, log->partition,
+                                   &partition) == PST_OK) {
         *is_intact = false;
         remote_log_note_missing(partition->remote);
         partition_unref(partition);
@@ -62,7 +67,8 @@ static enum pst_status audit_log(struct backup_writer *writer, const struct buck
     for (size_t i = 0; i < log->copy.part_count; i++) {
         const struct copy_part *part = &log->copy.parts[i];
 
-        if ((uintptr_t)hashmap_get(audit->packs, str_of_bytes(&part->pack, sizeof part->pack)) == (uintptr_t)part->pack_bytes)
+        if ((uintptr_t)hashmap_get(audit->packs, str_of_bytes(&part->pack, sizeof part->pack)) ==
+            (uintptr_t)part->pack_bytes)
             continue;
         *is_intact = false;
         if (!run_ids_add(&writer->lost_packs, part->pack))
@@ -74,13 +80,20 @@ static enum pst_status audit_log(struct backup_writer *writer, const struct buck
 enum pst_status backup_audit(struct backup_writer *writer, bool *ret_is_intact)
 {
     const struct publisher *publisher = &writer->publisher;
-    struct bucket_audit audit = {&publisher->last, calloc(publisher->last.log_count + 1, sizeof(size_t)), hashmap_new()};
+    struct bucket_audit audit = {&publisher->last, calloc(publisher->last.log_count + 1, sizeof(size_t)),
+                                 hashmap_new()};
     struct tier_key prefix = tier_key_of("%s/", publisher->index.cluster_id);
-    struct tier_key after = tier_key_of("%spack", prefix.text); /* the manifests sort before it, and the topics after */
-    const struct store_listing listing = {.prefix = prefix.text, .after = after.text, .visit = visit_audited_key, .context = &audit};
-    enum pst_status status = audit.found_counts == NULL || audit.packs == NULL ? PST_NOMEM : store_list(publisher->index.store, &listing, &writer->error);
+    struct tier_key after =
+        tier_key_of("%spack", prefix.text); /* the manifests sort before it, and the topics after */
+    const struct store_listing listing = {
+        .prefix = prefix.text, .after = after.text, .visit = visit_audited_key, .context = &audit};
+    enum pst_status status = audit.found_counts == NULL || audit.packs == NULL
+                                 ? PST_NOMEM
+                                 : store_list(publisher->index.store, &listing, &writer->error);
 
     *ret_is_intact = true;
+    if (status == PST_OK)
+        status = publisher_read_back(&writer->publisher, ret_is_intact, &writer->error);
     if (status == PST_OK)
         writer->lost_packs.count = 0;
     for (size_t i = 0; i < publisher->last.log_count && status == PST_OK; i++)

@@ -195,18 +195,6 @@ static void run_sweep_job(struct worker_job *job)
 
 /* ---- rounds ---- */
 
-/* Even an idle broker publishes several times in a period, because a silent one cannot be told from a lost
- * one. */
-static int64_t regular_gap_ms(const struct backup *backup)
-{
-    const struct broker_options *options = backup->settings.options;
-    int64_t least_ms =
-        backup->is_on ? FULL_LISTING_MS : max_i64(PASS_MS, options->remote_log_manager_task_interval_ms);
-
-    return min_i64(options->tier_backup_interval_ms,
-                   max_i64(options->tier_delete_delay_ms / SERIES_PER_PERIOD, least_ms));
-}
-
 static bool is_round_due(struct backup *backup)
 {
     int64_t since_us = clock_monotonic_us(&real_clock) - backup->round_us;
@@ -219,7 +207,7 @@ static bool is_round_due(struct backup *backup)
         return true;
     if (backup->writer.unfinished > 0 && since_us >= shortened_us(backup, UNFINISHED_GAP_MS))
         return true;
-    return since_us >= regular_gap_ms(backup) * 1000;
+    return since_us >= backup_regular_gap_ms(backup->settings.options) * 1000;
 }
 
 static enum pst_status survey_for_tier(struct backup *backup)

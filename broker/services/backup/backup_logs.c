@@ -4,6 +4,7 @@
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/services/tier/tier_catalogs.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
 
@@ -11,7 +12,7 @@
 
 /* A stopping broker also answers for the partitions that it has led this recently, because their new leader
  * may be stopping too. The controlled shutdown takes a minute at most. */
-#define HANDOVER_MS  120000
+#define HANDOVER_MS 120000
 
 /* A partition that this broker leads or has led. */
 struct backed_log {
@@ -137,24 +138,28 @@ static bool is_responsible(const struct backup_logs *logs, const struct backed_l
 {
     if (partition_is_led(log->partition))
         return true;
-    return logs->is_final && (logs->pass->now_ms - log->duty_ms < HANDOVER_MS || partition_leader(log->partition) < 0);
+    return logs->is_final &&
+           (logs->pass->now_ms - log->duty_ms < HANDOVER_MS || partition_leader(log->partition) < 0);
 }
 
 /* ---- what the bucket has ---- */
 
 /* Returns false if the log is unusable. */
-static bool observe_backed_log(const struct backup_logs *logs, struct backed_log *log, struct log_offsets *ret)
+static bool observe_backed_log(const struct backup_logs *logs, struct backed_log *log,
+                               struct log_offsets *ret)
 {
     struct partition *partition = log->partition;
     struct backup_duty *duty = &log->duty;
     int32_t epoch = partition_leader_epoch(partition);
-    enum pst_status status = partition_is_stalled(partition) ? PST_OFFLINE : partition_leader_offsets(partition, ret);
+    enum pst_status status =
+        partition_is_stalled(partition) ? PST_OFFLINE : partition_leader_offsets(partition, ret);
 
     duty->is_leading = status == PST_OK && epoch == partition_leader_epoch(partition);
     log->awaits_round |= duty->is_leading && epoch != duty->led_epoch;
     if (duty->is_leading)
         duty->led_epoch = epoch;
-    duty->is_last_leader = duty->is_leading || (partition_leader(partition) < 0 && epoch - 1 == duty->led_epoch);
+    duty->is_last_leader =
+        duty->is_leading || (partition_leader(partition) < 0 && epoch - 1 == duty->led_epoch);
     if (duty->is_last_leader)
         duty->led_ms = logs->informed_ms;
     return status != PST_OFFLINE;
@@ -164,7 +169,8 @@ static bool is_log_saved(const struct backed_log *log, const struct log_offsets 
 {
     if (offsets->end == 0)
         return true;
-    return log->saved_ms >= 0 && log->saved_start == offsets->start && log->saved_end >= offsets->high_watermark;
+    return log->saved_ms >= 0 && log->saved_start == offsets->start &&
+           log->saved_end >= offsets->high_watermark;
 }
 
 static void visit_backed_log(const struct backup_logs *logs, struct backed_log *log)
@@ -192,8 +198,10 @@ static void visit_backed_log(const struct backup_logs *logs, struct backed_log *
         return;
     }
     count_incomplete(pass, log->saved_ms);
-    if (log->duty.is_leading)
-        pass->is_urgent |= log->awaits_round || strcmp(log->partition->topic, logs->settings->urgent_topic) == 0;
+    if (!log->duty.is_leading)
+        return;
+    tier_hasten_uploads(log->partition, logs->is_final); /* a round leaves out a log with a long backlog */
+    pass->is_urgent |= log->awaits_round || strcmp(log->partition->topic, logs->settings->urgent_topic) == 0;
 }
 
 struct backup_pass backup_logs_pass(struct backup_logs *logs, bool is_final)
@@ -242,7 +250,8 @@ struct backup_duty backup_logs_take_duty(struct backup_logs *logs, struct partit
     return duty;
 }
 
-void backup_logs_note_saved(struct backup_logs *logs, struct partition *partition, int64_t start_offset, int64_t end_offset, int64_t time_ms)
+void backup_logs_note_saved(struct backup_logs *logs, struct partition *partition, int64_t start_offset,
+                            int64_t end_offset, int64_t time_ms)
 {
     struct backed_log *log;
 

@@ -40,6 +40,8 @@ struct backup_writer {
 void backup_writer_init(struct backup_writer *writer, const struct backup_settings *settings,
                         struct backup_logs *logs);
 void backup_writer_free(struct backup_writer *writer);
+/* Returns the longest time between two rounds. */
+int64_t backup_regular_gap_ms(const struct broker_options *options);
 /* Fills a zeroed manifest's time, header and topics. Returns false if out of memory. */
 MUST_CHECK bool backup_describe_broker(const struct backup_settings *settings,
                                        const struct metadata_image *image, struct bucket_manifest *ret);

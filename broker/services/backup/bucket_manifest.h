@@ -92,6 +92,7 @@ struct manifest_header {
     bool is_empty;
     int64_t generation; /* TIER_GENERATION_CONFIG */
     int64_t period_ms;  /* for which it stays after it was replaced */
+    int64_t silence_ms; /* its run may still go on for this long after a manifest */
     char host[MANIFEST_HOST_BYTES];
     struct run_ids ancestors;  /* it replaces these manifests, and the earlier ones of their runs */
     struct run_ids kept;       /* manifests with records that the broker has lost since */

@@ -49,6 +49,7 @@ static void put_manifest_header(struct buf *to, const struct manifest_header *he
     put_field(to, header->is_empty);
     put_field(to, header->generation);
     put_field(to, header->period_ms);
+    put_field(to, header->silence_ms);
     put_sized_text(to, str_of(header->host));
     put_run_ids(to, &header->ancestors);
     put_run_ids(to, &header->kept);
@@ -180,6 +181,7 @@ static void read_manifest_header(struct wire_reader *reader, struct manifest_hea
     header->is_empty = read_flag_field(reader);
     header->generation = backup_read_number(reader, 0, INT32_MAX);
     header->period_ms = read_field(reader);
+    header->silence_ms = read_field(reader);
     host = read_sized_text(reader, MANIFEST_HOST_BYTES - 1);
     memcpy(header->host, host.at, host.length);
     for (size_t i = 0; i < host.length; i++) /* it goes to logs and terminals */

@@ -318,19 +318,32 @@ static struct manifest_header *known_header_of(const struct manifest_index *know
 {
     struct manifest_series *series = series_up_to(known, base);
 
-    return series != NULL && series->base.number == base.number && series->status == PST_OK ? &series->header
-                                                                                            : NULL;
+    return series != NULL && series->base.number == base.number && series->status == PST_OK &&
+                   !series->is_skipped
+               ? &series->header
+               : NULL;
 }
 
 /* Takes the headers out of `known`, but only if it succeeds. */
 static enum pst_status read_series_headers(struct manifest_index *index, struct manifest_index *known,
                                            struct store_error *error)
 {
+    const struct manifest_series *replacing = NULL;
     enum pst_status status = PST_OK;
 
-    for (size_t i = 0; i < index->series_count && status == PST_OK; i++)
-        if (known_header_of(known, index->series[i].base) == NULL)
-            status = read_series_header(index, &index->series[i], error);
+    for (size_t i = index->series_count; i > 0 && status == PST_OK; i--) {
+        struct manifest_series *series = &index->series[i - 1];
+        const struct manifest_header *header = known_header_of(known, series->base);
+
+        series->is_skipped = header == NULL && index->skips_replaced && replacing != NULL &&
+                             replacing->base.run == series->base.run;
+        if (header == NULL && !series->is_skipped) {
+            status = read_series_header(index, series, error);
+            header = &series->header;
+        }
+        if (header != NULL && series->status == PST_OK && !header->is_empty)
+            replacing = series;
+    }
     for (size_t i = 0; i < index->series_count && status == PST_OK; i++) {
         struct manifest_header *header = known_header_of(known, index->series[i].base);
 
@@ -345,7 +358,8 @@ static enum pst_status read_series_headers(struct manifest_index *index, struct 
 static enum pst_status update_manifest_index(struct manifest_index *index, int64_t from_ms, bool only_adds,
                                              struct store_error *error)
 {
-    struct manifest_index next = {.store = index->store, .cluster_id = index->cluster_id};
+    struct manifest_index next = {
+        .store = index->store, .cluster_id = index->cluster_id, .skips_replaced = index->skips_replaced};
     struct tier_key prefix = tier_key_of("%s/" MANIFESTS_FOLDER, index->cluster_id);
     struct tier_key after = tier_key_of("%s%013" PRId64, prefix.text, from_ms);
     const struct store_listing listing = {.prefix = prefix.text,

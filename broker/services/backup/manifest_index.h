@@ -25,6 +25,7 @@ struct manifest_series {
     int64_t
         replaced_ms; /* when the first manifest that replaces `last` was stored, or MANIFEST_NOT_REPLACED */
     bool is_kept;    /* it has records that a broker has lost, and stays until it is forgotten */
+    bool is_skipped; /* it was not read, and its header is zeroed */
 };
 
 /* The owner sets the first two fields, and zeroes the rest. */
@@ -36,6 +37,9 @@ struct manifest_index {
     size_t capacity;
     struct manifest_series *series; /* in the same order */
     size_t series_count;
+    /* The owner may set this if it needs only the heads and what they keep. A series is then not read if a
+     * later one of its run replaces it. */
+    bool skips_replaced;
 };
 
 void manifest_index_free(struct manifest_index *index);

@@ -125,8 +125,10 @@ static bool is_noted_run(const struct bucket_note *note, uint64_t run)
 enum pst_status publisher_read_index(struct publisher *publisher, struct store_error *error)
 {
     struct run_ids *ancestors = &publisher->ancestors, *kept = &publisher->kept;
-    enum pst_status status = manifest_index_read(&publisher->index, error);
+    enum pst_status status;
 
+    publisher->index.skips_replaced = true; /* tiered reads wait for this, and each new topic adds a series */
+    status = manifest_index_read(&publisher->index, error);
     for (size_t i = ancestors->count; i > 0 && status == PST_OK; i--) {
         struct run_id id = ancestors->at[i - 1];
 
@@ -311,5 +313,23 @@ enum pst_status publisher_publish(struct publisher *publisher, struct bucket_man
     publisher->last = *manifest;
     publisher->has_last = true;
     *manifest = (struct bucket_manifest){0};
+    return PST_OK;
+}
+
+enum pst_status publisher_read_back(struct publisher *publisher, bool *ret_is_intact,
+                                    struct store_error *error)
+{
+    const struct bucket_note *note = &publisher->note;
+    struct bucket_manifest stored = {0};
+    enum pst_status status = PST_OK;
+
+    if (note->checked.id.run == publisher->run)
+        status = bucket_manifest_get(publisher->index.store, publisher->index.cluster_id, &note->base,
+                                     &note->checked, &stored, error);
+    bucket_manifest_free(&stored);
+    *ret_is_intact = status == PST_OK;
+    if (!is_lost_file(status) && status != PST_UNSUPPORTED)
+        return status;
+    buf_free(&publisher->base_content);
     return PST_OK;
 }

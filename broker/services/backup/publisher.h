@@ -50,6 +50,10 @@ MUST_CHECK enum pst_status publisher_open(struct publisher *publisher, struct bu
 MUST_CHECK enum pst_status publisher_publish(struct publisher *publisher, struct bucket_manifest *manifest,
                                              struct store_error *error);
 
+/* Reads this run's last manifest back. If that is lost or damaged, the next one begins a series. */
+MUST_CHECK enum pst_status publisher_read_back(struct publisher *publisher, bool *ret_is_intact,
+                                               struct store_error *error);
+
 struct run_id publisher_next_id(struct publisher *publisher); /* for a pack */
 /* Notes that the next manifest takes packs from a peer's series with this base. False: out of memory. */
 MUST_CHECK bool publisher_add_source(struct publisher *publisher, const struct manifest_name *base);

@@ -6,15 +6,19 @@
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/services/tier/tier_catalogs.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#define SMALL_INDEX_COUNT 200     /* a larger index is usually only extended */
-#define WHOLE_INDEX_MS    3600000 /* a manifest that the next constant misses is found within this time */
-#define SURVEY_OVERLAP_MS 600000  /* for long rounds, and for clocks that differ */
+#define SMALL_INDEX_COUNT 200      /* a larger index is usually only extended */
+#define WHOLE_INDEX_MS    3600000  /* a manifest that the next constant misses is found within this time */
+#define SURVEY_OVERLAP_MS 600000   /* for long rounds, and for clocks that differ */
+#define BACKUP_GAP_MS     21600000 /* a short period brings rounds no closer than this */
+#define TIER_GAP_MS       1000     /* likewise, without a backup */
+#define SILENT_GAPS       3
 
 void backup_writer_init(struct backup_writer *writer, const struct backup_settings *settings,
                         struct backup_logs *logs)
@@ -45,6 +49,17 @@ void backup_writer_free(struct backup_writer *writer)
     free(writer->lost_packs.at);
 }
 
+/* Even an idle broker publishes, because a silent one cannot be told from a lost one. */
+int64_t backup_regular_gap_ms(const struct broker_options *options)
+{
+    int64_t least_ms = options->tier_backup
+                           ? BACKUP_GAP_MS
+                           : max_i64(TIER_GAP_MS, options->remote_log_manager_task_interval_ms);
+
+    return min_i64(options->tier_backup_interval_ms,
+                   max_i64(options->tier_delete_delay_ms / SERIES_PER_PERIOD, least_ms));
+}
+
 struct described_topics {
     struct bucket_manifest *manifest;
     bool fits;
@@ -71,7 +86,8 @@ bool backup_describe_broker(const struct backup_settings *settings, const struct
                                        .is_standalone = metadata_is_standalone(settings->metadata),
                                        .has_backup = settings->options->tier_backup,
                                        .generation = tier_generation(settings->tier),
-                                       .period_ms = settings->options->tier_delete_delay_ms};
+                                       .period_ms = settings->options->tier_delete_delay_ms,
+                                       .silence_ms = SILENT_GAPS * backup_regular_gap_ms(settings->options)};
     (void)gethostname(header->host, sizeof header->host - 1);
     for (unsigned i = 0; i < metadata_broker_count(image) && !header->is_standalone; i++) {
         const struct metadata_broker *broker = metadata_broker_at(image, i);

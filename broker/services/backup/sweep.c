@@ -27,8 +27,11 @@ struct sweep {
     size_t candidate_capacity;
     /* for the objects of releases without manifests */
     int64_t old_layout_ms; /* when one was last written; 0: there is none */
+    bool has_old_metadata;
     int64_t first_round_ms;
+    int64_t silence_ms; /* the longest of all manifests */
     bool has_backup;
+    bool has_unknown_topic;       /* it has objects, and was neither in a manifest nor deleted */
     struct hashmap *kept_folders; /* those with a keep- object */
 };
 
@@ -52,9 +55,16 @@ static bool has_period_passed(const struct sweep *sweep, const struct manifest_s
            (series->status == PST_OK ? series->header.period_ms : sweep->period_ms);
 }
 
+/* A clone replaces its original's last manifest, and a short period may end before the next one is due. */
+static bool is_successor_awaited(const struct sweep *sweep, const struct manifest_series *series)
+{
+    return manifest_index_last_of_run(sweep->index, series->base.run) == series &&
+           sweep->now_ms - series->last->stored_ms < series->header.silence_ms;
+}
+
 static bool is_series_overdue(const struct sweep *sweep, const struct manifest_series *series)
 {
-    return series->replaced_ms != MANIFEST_NOT_REPLACED &&
+    return series->replaced_ms != MANIFEST_NOT_REPLACED && !is_successor_awaited(sweep, series) &&
            has_period_passed(sweep, series, series->replaced_ms);
 }
 
@@ -78,7 +88,8 @@ static bool is_series_expired(const struct sweep *sweep, const struct manifest_s
 static bool may_still_upload(const struct sweep *sweep, const struct manifest_series *series)
 {
     return manifest_index_last_of_run(sweep->index, series->base.run) == series &&
-           (series->base.run == sweep->run || !has_period_passed(sweep, series, series->last->stored_ms));
+           (series->base.run == sweep->run || is_successor_awaited(sweep, series) ||
+            !has_period_passed(sweep, series, series->last->stored_ms));
 }
 
 static enum pst_status count_series(struct sweep *sweep, const struct manifest_series *series)
@@ -162,6 +173,7 @@ static enum pst_status delete_expired_manifests(struct sweep *sweep)
         const struct manifest_series *series = &index->series[i];
 
         sweep->now_ms = max_i64(sweep->now_ms, series->last->stored_ms);
+        sweep->silence_ms = max_i64(sweep->silence_ms, series->header.silence_ms);
         sweep->has_backup |= series->header.has_backup;
         if (!series->header.is_empty)
             sweep->first_round_ms = min_i64(sweep->first_round_ms, series->first->stored_ms);
@@ -253,7 +265,8 @@ static bool is_pack_needed(const struct sweep *sweep, struct run_id pack)
 static bool is_old_layout_retained(const struct sweep *sweep)
 {
     return sweep->old_layout_ms != 0 &&
-           sweep->now_ms - max_i64(sweep->old_layout_ms, sweep->first_round_ms) < sweep->period_ms;
+           (sweep->now_ms - max_i64(sweep->old_layout_ms, sweep->first_round_ms) < sweep->period_ms ||
+            sweep->now_ms - sweep->old_layout_ms < sweep->silence_ms);
 }
 
 static bool is_object_garbage(const struct sweep *sweep, const struct swept_object *object)
@@ -279,7 +292,7 @@ static bool is_object_garbage(const struct sweep *sweep, const struct swept_obje
         return is_dropped || (bucket_needs_has_copy(&sweep->needs, &object->place) &&
                               hashmap_get(sweep->kept_folders, object->folder) == NULL);
     case SWEPT_OLD_STATE:
-        return sweep->has_backup;
+        return sweep->has_backup && !(sweep->has_unknown_topic && object->old.kind == BACKUP_SNAPSHOT);
     case SWEPT_NEVER:
         break;
     }
@@ -290,6 +303,7 @@ static enum pst_status note_swept_object(struct sweep *sweep, const struct swept
 {
     struct str id = bytes_of_topic_id(&object->place.id);
 
+    sweep->has_old_metadata |= object->kind == SWEPT_OLD_STATE && object->old.kind == BACKUP_SNAPSHOT;
     if (object->kind == SWEPT_DROPPED || object->kind == SWEPT_OLD_DELETED)
         return add_to_sweep_set(sweep, sweep->dropped, id);
     if (object->kind == SWEPT_OLD_COPY && object->old.kind == BACKUP_KEEP &&
@@ -340,6 +354,24 @@ static void log_emptied_topic(const struct sweep *sweep, const struct partition_
         LOG_INFO("tier.topic.deleted", "topic=%.*s prefix=%s", STR_FORMAT(place->topic), prefix.text);
 }
 
+/* If the upgrade has begun on an empty disk or an old copy, the old layout is the only backup. */
+static void look_for_unknown_topics(struct sweep *sweep)
+{
+    size_t cursor = 0;
+    struct str id;
+    void *value;
+
+    while (sweep->has_old_metadata && hashmap_next(sweep->stored, &cursor, &id, &value))
+        sweep->has_unknown_topic |=
+            hashmap_get(sweep->needs.topics, id) == NULL && hashmap_get(sweep->dropped, id) == NULL;
+    if (sweep->has_unknown_topic)
+        LOG_WARN(
+            "backup.metadata.kept",
+            "reason=\"an earlier release has backed up topics that this broker lacks\" help=\"the bucket "
+            "keeps %s/metadata/; run penstock bucket show, and restore the legacy head if you need them\"",
+            sweep->index->cluster_id);
+}
+
 static enum pst_status delete_garbage(struct sweep *sweep)
 {
     struct tier_key prefix = tier_key_of("%s/", sweep->index->cluster_id);
@@ -351,6 +383,8 @@ static enum pst_status delete_garbage(struct sweep *sweep)
         status = manifest_index_read(sweep->index, sweep->error);
     if (status == PST_OK)
         status = count_needs(sweep, true);
+    if (status == PST_OK)
+        look_for_unknown_topics(sweep);
     for (size_t i = 0; i < sweep->candidate_count && status == PST_OK; i++) {
         struct swept_object object = swept_object_of(sweep, str_of(sweep->candidates[i]));
 

@@ -1,6 +1,7 @@
 /* How the catalogs get into the bucket's manifests, and back. The tier itself reads and writes no manifest.
  *
- * Threads: one at a time, except for tier_take_wishes and tier_may_expire. No function waits for the store. */
+ * Threads: one at a time, except for tier_take_wishes and tier_may_expire. No function waits for the store.
+ */
 #ifndef PENSTOCK_BROKER_SERVICES_TIER_TIER_CATALOGS_H
 #define PENSTOCK_BROKER_SERVICES_TIER_TIER_CATALOGS_H
 
@@ -14,12 +15,14 @@ enum tier_wish {
 /* Returns and clears the wishes since the last call. */
 unsigned tier_take_wishes(struct tier *tier);
 
-/* A survey reads manifests, and offers their objects between these two calls. The tier does nothing until the first one
- * has succeeded. `trusts_listings` says that the bucket may have objects of this history that no manifest names. */
+/* A survey reads manifests, and offers their objects between these two calls. The tier does nothing until the
+ * first one has succeeded. `trusts_listings` says that the bucket may have objects of this history that no
+ * manifest names. */
 void tier_begin_survey(struct tier *tier);
 void tier_end_survey(struct tier *tier, bool has_succeeded, bool trusts_listings);
 /* The objects count if they fit the log. Those below start_offset may have expired. False: out of memory. */
-MUST_CHECK bool tier_offer_objects(struct partition *partition, const struct tier_object *objects, size_t count, int64_t start_offset);
+MUST_CHECK bool tier_offer_objects(struct partition *partition, const struct tier_object *objects,
+                                   size_t count, int64_t start_offset);
 
 /* What a manifest should say about a partition's objects. */
 struct catalog_view {
@@ -33,11 +36,15 @@ struct catalog_view {
 
 /* Returns PST_AGAIN while the catalog is being brought up to date, PST_IO if that fails, or PST_NOMEM. */
 MUST_CHECK enum pst_status tier_view_catalog(struct partition *partition, struct catalog_view *ret);
-/* A manifest has the partition's topic, so uploads may begin. If it also has the objects of `view`, which may be NULL,
- * their segments may leave the disk. */
+/* A manifest has the partition's topic, so uploads may begin. If it also has the objects of `view`, which may
+ * be NULL, their segments may leave the disk. */
 void tier_note_published(struct partition *partition, const struct catalog_view *view);
+/* Begins the uploads of a large backlog before the next tick. After a failure it does so only with `retries`.
+ */
+void tier_hasten_uploads(struct partition *partition, bool retries);
 
-/* Stores penstock.log.cleanup.paused, once, because `evidence` shows that the data directory has gone back in time. */
+/* Stores penstock.log.cleanup.paused, once, because `evidence` shows that the data directory has gone back in
+ * time. */
 void tier_pause_cleanup(struct tier *tier, const char *evidence);
 bool tier_is_pause_pending(const struct tier *tier);
 /* While this is false, the broker applies no retention to objects, and deletes none. */
@@ -46,6 +53,7 @@ bool tier_may_expire(const struct tier *tier);
 enum tier_outside_work { TIER_PUBLISHING, TIER_SWEEPING, TIER_OUTSIDE_WORKS };
 
 /* Lets tier_status show whether this work fails. Any thread. */
-void tier_note_outside_work(struct tier *tier, enum tier_outside_work work, enum pst_status status, const struct store_error *error);
+void tier_note_outside_work(struct tier *tier, enum tier_outside_work work, enum pst_status status,
+                            const struct store_error *error);
 
 #endif

@@ -10,6 +10,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define HASTENED_BACKLOG_BYTES (16 << 20)
+
 struct watched_tasks {
     struct tier_task **at; /* each with a reference to its partition */
     size_t count;
@@ -122,6 +124,20 @@ static void measure_backlog(struct tier_task *task)
         task->tier->outside_failed_us[TIER_PUBLISHING] == 0)
         task->backlog.closed_bytes = 0;
     pthread_mutex_unlock(&task->remote.lock);
+}
+
+void tier_hasten_uploads(struct partition *partition, bool retries)
+{
+    struct tier_partition_status status;
+    struct tier_task *task;
+
+    if (!tier_partition_status(partition, &status))
+        return;
+    task = tier_task_of(partition);
+    if (task->uploads && task->upload_state == UPLOAD_IDLE &&
+        (retries || (task->upload_failed_us == 0 && task->round_failed_us == 0)) &&
+        partition_upload_backlog(partition, status.uploaded_end).closed_bytes >= HASTENED_BACKLOG_BYTES)
+        (void)tier_queue_round(task);
 }
 
 static void watch_partition(struct tier_task *task)

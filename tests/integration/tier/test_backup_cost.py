@@ -3,7 +3,7 @@ import glob
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
-from tests.harness.copying import WEEK, CopyingBroker
+from tests.harness.copying import SELDOM, WEEK, CopyingBroker
 from tests.harness.penstock import run, wait_for
 from tests.harness.stores import S3Mock
 
@@ -45,4 +45,16 @@ def a_large_part_goes_straight_from_its_file() -> None:
     assert [line["endOffset"] for line in broker.look("verify").of("partition")] == [9, 6, 6, 6]
 
 
-run(a_busy_broker_sends_few_requests_and_rolls_nothing, a_large_part_goes_straight_from_its_file)
+def a_backlog_of_segments_waits_for_no_tick() -> None:
+    broker = CopyingBroker("backlog", [WEEK, SELDOM, "remote.log.manager.task.interval.ms=3600000", "penstock.tier.backup=false"]).start()
+    create(broker.client(), "t", {"segment.bytes": str(8 << 20)})
+    broker.settings.pop()
+    broker.restart()
+    wait_for(lambda: broker.backup_age() == 0, "the first round")
+    client, record = broker.client(), batch([bytes(1000000)])
+    assert all(client.produce("t", record)[0] == 0 for _ in range(75))
+    broker.stop_completely()
+    assert broker.look("show").partition("t")["endOffset"] == 75
+
+
+run(a_busy_broker_sends_few_requests_and_rolls_nothing, a_large_part_goes_straight_from_its_file, a_backlog_of_segments_waits_for_no_tick)

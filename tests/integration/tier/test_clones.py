@@ -3,7 +3,7 @@ import shutil
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
-from tests.harness.copying import NEVER_CLEANED, WEEK, CopyingBroker
+from tests.harness.copying import NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.old_buckets import state_of, unpack
 from tests.harness.penstock import run, wait_for
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL
@@ -39,6 +39,23 @@ def a_clone_that_deletes_everything_harms_nobody() -> None:
     original.come_back()
     assert original.values("t") == values and len(original.values("table")) == 3
     original.stop()
+
+
+def a_period_below_the_interval_does_not_expose_a_running_original() -> None:
+    original, clone, values = with_copy("short")
+    shutil.rmtree(clone.dir)
+    original.settings += [SELDOM, "penstock.tier.delete.delay.ms=0"]
+    for path in original.in_bucket("manifests/*"):  # they have the period of a week
+        Path(path).unlink()
+    original.start()
+    wait_for(lambda: original.backup_age() == 0, "the first round")
+    shutil.copytree(original.dir, clone.dir)
+    assert clone.start().client().delete_topic("t") == 0
+    clone.let_rounds_pass()
+    assert clone.client().delete_topic("witness") == 0
+    clone.wait_for_event(" tier.topic.deleted topic=witness ").stop()
+    assert original.values("t") == values
+    original.stop_completely()
 
 
 def an_old_copy_undoes_mistakes_and_both_histories_restore() -> None:
@@ -98,5 +115,17 @@ def an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout() -> None:
     broker.stop()
 
 
+def an_upgrade_on_an_empty_disk_keeps_the_old_backup() -> None:
+    broker, state = unpack("stopped", "emptied", ["penstock.tier.delete.delay.ms=0", "penstock.tier.backup.interval.ms=200", "penstock.cluster.id=shop"])
+    broker.lose_disk()
+    broker.start().wait_for_event(" backup.metadata.kept ")
+    wait_for(lambda: not broker.in_bucket("progress/*/*"), "the sweep")
+    broker.stop()
+    broker.come_back("--head", "legacy-1-0")
+    assert state_of(broker) == state
+    broker.stop()
+
+
 run(a_clone_that_deletes_everything_harms_nobody, an_old_copy_undoes_mistakes_and_both_histories_restore, kills_need_no_operator,
-    a_rehearsal_changes_nothing, an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout)
+    a_rehearsal_changes_nothing, an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout,
+    a_period_below_the_interval_does_not_expose_a_running_original, an_upgrade_on_an_empty_disk_keeps_the_old_backup)

@@ -539,6 +539,21 @@ static void a_replaced_disk_leaves_a_head_only_while_its_records_are_missing(voi
     close_model();
 }
 
+static void a_start_does_not_read_every_series(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    for (int i = 0; i < 40; i++) {
+        world_recreate_topic(original, 1);
+        publish(original);
+    }
+    world_restart(&original->nodes[0]);
+    memory.requests = 0;
+    assert_int_equal(world_round(&original->nodes[0]), PST_OK);
+    assert_in_range(memory.requests, 1, 20);
+    close_model();
+}
+
 static void a_time_chooses_a_round_of_the_heads_own_history(void **state)
 {
     struct run_id *head = &copy->nodes[0].publisher.last.name.id, shared;
@@ -633,6 +648,7 @@ int main(void)
         cmocka_unit_test(a_kept_manifest_stays_until_it_is_forgotten_and_holds_nothing_later),
         cmocka_unit_test(an_earlier_release_keeps_its_objects_while_it_writes),
         cmocka_unit_test(a_replaced_disk_leaves_a_head_only_while_its_records_are_missing),
+        cmocka_unit_test(a_start_does_not_read_every_series),
         cmocka_unit_test(a_time_chooses_a_round_of_the_heads_own_history),
         cmocka_unit_test_teardown(every_round_of_a_random_history_can_be_restored, name_last_seed),
         cmocka_unit_test(nothing_grows_in_a_year),

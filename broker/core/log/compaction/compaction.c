@@ -525,7 +525,7 @@ enum pst_status log_compact(struct log *log, const struct log_dirty_range *range
     buf_init(&round.out, (size_t)INT32_MAX + settings->io_buffer_bytes);
     round.txns = cleaned_txns_new();
     status = round.txns == NULL ? PST_NOMEM : map_keys(&round);
-    atomic_store(&log->cleaning_end, round.end);
+    atomic_store(&log->cleaning_end, log->end_offset); /* a transaction's marker may lie beyond round.end */
     if (status == PST_OK)
         status = make_filter(&round);
     if (status == PST_OK)

@@ -1,8 +1,10 @@
 /* What a round of the backup puts into its manifest while the logs change, and while the store or the disk
  * fails. */
+#include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/upload/log_capture.h"
+#include "broker/services/backup/backup_round.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/tiering.h"
 
@@ -81,6 +83,51 @@ static void a_disturbed_cut_is_repeated(void **state)
         assert_true(published()->is_one_moment);
         assert_int_equal(copy_of("u")->end_offset, node_offsets("u", 0).end);
     }
+}
+
+static void commit_and_compact(void)
+{
+    const struct compaction_settings settings = {.key_map_bytes = 4096, .key_map_load = 0.9, .io_buffer_bytes = 4096};
+    struct compaction_result result;
+    struct log_dirty_range range;
+
+    node_end_txn("t", 0, 7, true);
+    log_measure_dirty_range(tiering_log(), &range);
+    assert_int_equal(log_compact(tiering_log(), &range, &settings, &result), PST_OK);
+    assert_log("t", 0, "k=new");
+}
+
+/* Without the marker, a restore would abort the only value that the key still has. */
+static void a_cut_has_the_commit_on_which_compaction_has_relied(void **state)
+{
+    (void)state;
+    node_set_topic("t", "remote.storage.enable", "false");
+    back_up_two_topics(true);
+    node_set_topic("t", "cleanup.policy", "compact");
+    node_produce("t", 0, "k=old");
+    node_append("t", 0, records_with((struct record_batch_settings){.producer_id = 7}, "k=new"));
+    assert_int_equal(log_roll_below(tiering_log(), INT64_MAX), PST_OK);
+    tiering.after_cut = commit_and_compact;
+    assert_int_equal(backup_run_round(tiering.writer, false), PST_OK);
+    assert_true(published()->is_one_moment);
+    assert_int_equal(copy_of("t")->end_offset, node_offsets("t", 0).end);
+}
+
+static void a_damaged_base_ends_its_series(void **state)
+{
+    struct publisher *publisher = &tiering.writer->publisher;
+    bool is_intact;
+
+    (void)state;
+    node.options.tier_delete_delay_ms = HOUR_MS;
+    back_up_two_topics(true);
+    tiering_put_key(bucket_manifest_key("c", &publisher->note.base).text, 100);
+    tiering_tick(1);
+    assert_int_equal(backup_audit(tiering.writer, &is_intact), PST_OK);
+    assert_false(is_intact);
+    tiering_tick(1);
+    assert_int_equal(backup_audit(tiering.writer, &is_intact), PST_OK);
+    assert_true(is_intact);
 }
 
 static void all_logs_share_a_pack_which_is_uploaded_once(void **state)
@@ -202,6 +249,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TIERING_CASE(what_follows_a_cut_waits_for_the_next_round),
         TIERING_CASE(a_disturbed_cut_is_repeated),
+        TIERING_CASE(a_cut_has_the_commit_on_which_compaction_has_relied),
+        TIERING_CASE(a_damaged_base_ends_its_series),
         TIERING_CASE(all_logs_share_a_pack_which_is_uploaded_once),
         TIERING_CASE(a_failed_pack_is_in_no_manifest),
         TIERING_CASE(a_deleted_topic_leaves_the_packs),
