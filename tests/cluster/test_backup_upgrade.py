@@ -62,6 +62,7 @@ def a_broker_without_manifests_is_noticed() -> None:
     for path in viewer.in_bucket("manifests/*-%s-*" % viewer.heads()[-1].split("-")[0]):
         os.unlink(path)
     assert [line["isUnfinished"] for line in viewer.look("verify", "-q", "alone", code=1).of("partition")] == [True]
+    assert "--accept-loss" in viewer.offline("restore", "--dry-run", "--topic", "alone", viewer.url, viewer.dir + ".partial", code=1).stderr
 
 
 if __name__ == "__main__":

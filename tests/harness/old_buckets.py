@@ -210,6 +210,35 @@ def rehearsed() -> None:
     pack("rehearsed", broker, state)
 
 
+def clock() -> None:
+    """The clock was an hour ahead until the last start."""
+    broker = BackedUpBroker("clock", SETTINGS, http=True, faults=True)
+    broker.shift_clock(-23 * 3600000)
+    create(broker.start().client(), "orders")
+    broker.fill("orders", 3, timestamp=1)
+    broker.stop()
+    broker.shift_clock(-24 * 3600000)
+    broker.start().fill("orders", 1, timestamp=1)
+    stop_and_pack("clock", broker)
+
+
+def grown() -> None:
+    """The last metadata in the bucket lacks a topic, and two partitions of another."""
+    broker = with_orders("grown")
+    broker.stop()
+    earlier = shutil.copytree(broker.in_bucket("metadata")[0], broker.bucket + ".metadata")
+    create(broker.start().client(), "young")
+    ask(broker.client(), "CreatePartitions", 1, {"timeoutMs": 30000, "topics": [{"name": "orders", "count": 3, "assignments": None}]})
+    broker.fill("young", 2)
+    broker.fill("orders", 2, partition=2)
+    state = state_of(broker)
+    broker.stop()
+    (folder,) = broker.in_bucket("metadata")
+    shutil.rmtree(folder)
+    os.rename(earlier, folder)
+    pack("grown", broker, state)
+
+
 def cluster() -> None:
     """Three brokers have stopped in turn. The data directory is empty."""
     from tests.cluster.combined import CombinedCluster, write
@@ -230,6 +259,6 @@ def cluster() -> None:
 
 
 if __name__ == "__main__":
-    for maker in stopped, killed, tiered, timelines, strays, undone, rehearsed, cluster:
+    for maker in stopped, killed, tiered, timelines, strays, undone, rehearsed, clock, grown, cluster:
         if maker.__name__ in sys.argv:
             maker()

@@ -10,6 +10,7 @@
 #include "common/os/clock.h"
 #include "protocol/decode/internal_records.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 static const char usage[] =
@@ -107,12 +108,15 @@ static int show_bucket(void *arg)
     struct bucket_command *command = arg;
     struct bucket_contents *bucket = &command->bucket;
     int code = bucket_open(&command->cli, &command->flags, command->cli.argv[1], bucket);
+    bool is_read;
 
     if (code != CLI_OK)
         return code;
     command->flags.takes_any_head = true;
-    if ((!command->cli.quiet && !bucket_report_heads(bucket)) || !bucket_contents_read(bucket) ||
-        (command->lists_rounds && !bucket_report_rounds(bucket)))
+    if (!command->cli.quiet && !bucket_report_heads(bucket))
+        return CLI_FAILED;
+    is_read = bucket_contents_read(bucket); /* if that round is damaged, the user needs the others */
+    if ((command->lists_rounds && !bucket_report_rounds(bucket)) || !is_read)
         return CLI_FAILED;
     return examine_partitions(command, HISTORY_NAMES) ? CLI_OK : CLI_FAILED;
 }
@@ -140,12 +144,26 @@ static int open_bucket_for_change(struct bucket_command *command)
     return bucket_open(&command->cli, &command->flags, command->cli.argv[1], &command->bucket);
 }
 
-static bool is_only_head(const struct manifest_index *index, const struct manifest_series *series)
+static bool can_read_head(const struct manifest_index *index, const struct manifest_series *series)
 {
+    struct bucket_manifest manifest;
+    struct store_error error;
+    bool is_read = manifest_index_get(index, series->last->name.id, &manifest, &error) == PST_OK;
+
+    bucket_manifest_free(&manifest);
+    return is_read;
+}
+
+/* An earlier release's backup counts only if it has gone on beside the head. */
+static bool is_only_head(const struct bucket_contents *bucket, const struct manifest_series *series)
+{
+    const struct manifest_index *index = &bucket->index;
+
     for (size_t i = 0; i < index->series_count; i++)
-        if (&index->series[i] != series && manifest_series_is_head(&index->series[i]))
+        if (&index->series[i] != series && manifest_series_is_head(&index->series[i]) &&
+            can_read_head(index, &index->series[i]))
             return false;
-    return manifest_series_is_head(series);
+    return manifest_series_is_head(series) && bucket_legacy_rival(bucket, series) == NULL;
 }
 
 /* Returns NULL after printing an error. */
@@ -164,12 +182,20 @@ static const struct manifest_series *find_head_to_forget(const struct bucket_con
     else if (!series->is_kept && id.number < series->last->name.id.number)
         cli_error(bucket->cli, "the broker on %s has written %s since; stop it first", series->header.host,
                   run_id_text(series->last->name.id).text);
-    else if (is_only_head(&bucket->index, series) && bucket->legacy.count == 0)
-        cli_error(bucket->cli, "%s is the only head; to give up the whole backup, delete the folder %s", text,
-                  bucket->cluster_id);
+    else if (is_only_head(bucket, series))
+        cli_error(bucket->cli,
+                  "%s is the only head, or the others cannot be read; to give up the whole backup, delete "
+                  "the folder %s",
+                  text, bucket->cluster_id);
     else
         return series;
     return NULL;
+}
+
+static void warn_of_later_end(void *cli, struct str topic, int32_t partition, int64_t first, int64_t end)
+{
+    cli_error(cli, "%.*s-%d: no other head has the offsets %" PRId64 " to %" PRId64, STR_FORMAT(topic),
+              partition, first, end - 1);
 }
 
 static int forget_bucket_head(void *arg)
@@ -189,6 +215,9 @@ static int forget_bucket_head(void *arg)
     if (!cli->json && !cli->quiet)
         cli_printf(stdout, "%s is from broker %d on %s, at %s\n", cli->argv[2], head->header.node_id,
                    head->header.host, bucket_round_time(head->last->name.time_ms, when));
+    if (bucket_visit_later_ends(&command->bucket, head, NULL, warn_of_later_end, &command->cli, &error) !=
+        PST_OK)
+        cli_error(cli, "the head cannot be compared with the others: %s", error.text);
     if (!cli_executes(cli, command->executes))
         return CLI_OK;
     if (bucket_forget(&command->bucket.index, head->last->name.id, clock_wall_ms(&real_clock), &error) !=
@@ -236,6 +265,22 @@ static bool erase_deleted_topics(const struct bucket_command *command, const cha
     return count > 0;
 }
 
+/* An erasure clears the packs of all that was ever erased. */
+static bool refuse_returned_topics(const struct bucket_contents *bucket)
+{
+    for (size_t i = 0; i < bucket->topic_count; i++) {
+        if (!bucket->topics[i]->has_returned)
+            continue;
+        cli_error(bucket->cli,
+                  "the topic %s was erased, but a broker has it again; delete the topic, or to keep it, "
+                  "delete the object %s",
+                  bucket->topics[i]->name,
+                  bucket_topic_flag_key(bucket->cluster_id, ERASED_FOLDER, &bucket->topics[i]->id).text);
+        return false;
+    }
+    return true;
+}
+
 static int erase_bucket_topic(void *arg)
 {
     struct bucket_command *command = arg;
@@ -246,7 +291,7 @@ static int erase_bucket_topic(void *arg)
 
     if (code == CLI_OK &&
         !(bucket_find_topic_ids(&command->bucket, name, &ids) && bucket_contents_read(&command->bucket) &&
-          erase_deleted_topics(command, name, &ids)))
+          refuse_returned_topics(&command->bucket) && erase_deleted_topics(command, name, &ids)))
         code = CLI_FAILED;
     free(ids.at);
     return code;

@@ -30,7 +30,8 @@ struct bucket_topic {
     struct uuid id;
     bool is_in_metadata;
     bool is_deleted;
-    bool is_erased; /* and deleted */
+    bool is_erased;    /* and deleted */
+    bool has_returned; /* it was erased, and an old copy of a disk has brought it back */
     struct bucket_partition *partitions;
     int32_t partition_count; /* in the legacy layout, it may exceed that of the metadata */
     size_t partition_capacity;

@@ -217,7 +217,9 @@ static enum pst_status note_topic_object(void *context, const struct store_entry
         return status == PST_INVALID ? PST_OK : status;
     if (bucket->round_count > 0 && topic->is_in_metadata && key.index >= topic->partition_count)
         return PST_OK;
-    topic->is_deleted |= !topic->is_in_metadata && entry->modified_ms < bucket->metadata.stored_ms;
+    /* A topic may be created while a round is uploading. */
+    topic->is_deleted |= !topic->is_in_metadata &&
+                         entry->modified_ms < min_i64(bucket->metadata.stored_ms, bucket->metadata.time_ms);
     status = grow_bucket_topic(topic, key.index + 1);
     return status == PST_OK
                ? note_partition_object(bucket, &topic->partitions[key.index], &key, entry->modified_ms)
@@ -243,13 +245,31 @@ static enum pst_status note_legacy_deletion(void *context, const struct store_en
     return PST_OK;
 }
 
+/* No head had the topic when it was erased. That tells it in a copy of the bucket too, whose objects have
+ * later times. */
+static bool is_in_round_after(const struct bucket_contents *bucket, const struct uuid *id, int64_t erased_ms)
+{
+    for (size_t i = 0; i < bucket->round_count; i++) {
+        const struct bucket_manifest *round = &bucket->rounds[i];
+        const struct manifest_series *series = manifest_index_series_of(&bucket->index, round->name.id);
+
+        if (bucket_manifest_has_topic(round, id) &&
+            (manifest_series_is_head(series) ||
+             min_i64(round->name.time_ms, series->first->stored_ms) > erased_ms))
+            return true;
+    }
+    return false;
+}
+
 static enum pst_status note_erased_bucket_topic(void *context, const struct store_entry *entry)
 {
     struct uuid id;
     struct bucket_topic *topic =
         uuid_parse(tier_key_last_part(entry->key), &id) ? bucket_find_topic(context, &id) : NULL;
 
-    if (topic != NULL)
+    if (topic != NULL && is_in_round_after(context, &id, entry->modified_ms))
+        topic->has_returned = true;
+    else if (topic != NULL)
         topic->is_deleted = topic->is_erased = true;
     return PST_OK;
 }

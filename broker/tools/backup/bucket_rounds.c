@@ -7,6 +7,7 @@
 #include "common/minmax.h"
 
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 static const struct manifest_header *header_of_round(const struct bucket_contents *bucket, struct run_id id)
@@ -23,6 +24,90 @@ static enum pst_status download_round(const struct bucket_contents *bucket, stru
 
     *ret_image = NULL;
     return status == PST_OK ? bucket_load_image(buf_view(&ret->metadata), ret_image, error) : status;
+}
+
+/* ---- comparing heads ---- */
+
+/* `ends` has an element for each log of `own`. A damaged head counts as empty. */
+static enum pst_status raise_to_ends_of(const struct manifest_index *index,
+                                        const struct manifest_series *head, const struct bucket_manifest *own,
+                                        int64_t *ends, struct store_error *error)
+{
+    struct bucket_manifest other;
+    enum pst_status status = manifest_index_get(index, head->last->name.id, &other, error);
+
+    for (size_t i = 0; i < own->log_count && status == PST_OK; i++) {
+        const struct manifest_log *log =
+            bucket_manifest_find(&other, &own->logs[i].topic_id, own->logs[i].partition);
+
+        if (log != NULL)
+            ends[i] = max_i64(ends[i], manifest_log_saved_end(log));
+    }
+    bucket_manifest_free(&other);
+    return bucket_is_damage(status) ? PST_OK : status;
+}
+
+enum pst_status bucket_visit_later_ends(const struct bucket_contents *bucket,
+                                        const struct manifest_series *head,
+                                        const struct manifest_series *other, later_end_visitor visit,
+                                        void *arg, struct store_error *error)
+{
+    const struct metadata_image *image;
+    struct bucket_manifest own;
+    enum pst_status status = download_round(bucket, head->last->name.id, &own, &image, error);
+    int64_t *ends = calloc(own.log_count + 1, sizeof *ends);
+
+    if (ends == NULL)
+        status = manifests_lack_memory(error);
+    for (size_t i = 0; ends != NULL && i < bucket->index.series_count && status == PST_OK; i++) {
+        const struct manifest_series *series = &bucket->index.series[i];
+
+        if (other != NULL ? series == other : series != head && manifest_series_is_head(series))
+            status = raise_to_ends_of(&bucket->index, series, &own, ends, error);
+    }
+    for (size_t i = 0; ends != NULL && i < own.log_count && status == PST_OK; i++) {
+        const struct manifest_log *log = &own.logs[i];
+        const struct metadata_topic *topic = metadata_topic_find_by_id(image, &log->topic_id);
+        int64_t first = max_i64(ends[i], log->start_offset), end = manifest_log_saved_end(log);
+
+        if (topic != NULL && first < end && !metadata_name_is_internal(metadata_topic_name(topic)))
+            visit(arg, metadata_topic_name(topic), log->partition, first, end);
+    }
+    free(ends);
+    metadata_release(image);
+    bucket_manifest_free(&own);
+    return status;
+}
+
+static void note_later_end(void *is_ahead, struct str topic, int32_t partition, int64_t first, int64_t end)
+{
+    (void)topic;
+    (void)partition;
+    *(bool *)is_ahead |= first < end;
+}
+
+static bool may_be_ahead_of(const struct bucket_contents *bucket, const struct manifest_series *head,
+                            const struct manifest_series *other)
+{
+    struct store_error error;
+    bool is_ahead = false;
+
+    return bucket_visit_later_ends(bucket, head, other, note_later_end, &is_ahead, &error) != PST_OK ||
+           is_ahead;
+}
+
+/* Whether a manifest is from another broker of the cluster that has written these. */
+static bool is_further_broker(const struct bucket_contents *bucket, const struct run_ids *rounds,
+                              const struct manifest_header *header)
+{
+    for (size_t i = 0; i < rounds->count; i++) {
+        const struct manifest_header *chosen = header_of_round(bucket, rounds->at[i]);
+
+        if (header->is_standalone || chosen->is_standalone || chosen->node_id == header->node_id ||
+            chosen->generation != header->generation)
+            return false;
+    }
+    return true;
 }
 
 /* ---- choosing a history ---- */
@@ -65,6 +150,9 @@ static enum pst_status parse_wanted_heads(const struct bucket_contents *bucket, 
     while (str_next_part(&rest, ',', &word)) {
         if (!run_id_parse(word, &id) || manifest_index_find(&bucket->index, id) == NULL)
             return store_fail(error, PST_INVALID, advice, "the bucket has no head %.*s", STR_FORMAT(word));
+        if (!is_further_broker(bucket, wanted, header_of_round(bucket, id)))
+            return store_fail(error, PST_INVALID, "name one head of each broker of one cluster",
+                              "%.*s is not from the same history as the heads before it", STR_FORMAT(word));
         if (!run_ids_add(wanted, id))
             return manifests_lack_memory(error);
     }
@@ -119,7 +207,7 @@ static bool has_records_since(const struct bucket_contents *bucket, const struct
 }
 
 /* Whether the other heads are copies that came and went while this single node ran, and it has kept its
- * clients. */
+ * clients. One forgotten producer does not show that, so no copy may be ahead in any partition. */
 static bool has_outlived_copies(const struct bucket_contents *bucket, const struct manifest_series *head)
 {
     const struct manifest_index *index = &bucket->index;
@@ -131,29 +219,38 @@ static bool has_outlived_copies(const struct bucket_contents *bucket, const stru
         if (other == head || !manifest_series_is_head(other))
             continue;
         if (!other->header.is_standalone || other->header.generation != head->header.generation ||
-            start_of_run_ms(index, other) < start_of_run_ms(index, head))
+            start_of_run_ms(index, other) < start_of_run_ms(index, head) ||
+            may_be_ahead_of(bucket, other, head))
             return false;
         last_ms = max_i64(last_ms, other->last->name.time_ms);
     }
     return head->header.is_standalone && has_records_since(bucket, head, last_ms);
 }
 
-/* An earlier release goes on writing if only a copy of its data was upgraded, or after a downgrade. */
-static enum pst_status refuse_legacy_rival(const struct bucket_contents *bucket, struct run_id id,
-                                           struct store_error *error)
+const struct backup_version *bucket_legacy_rival(const struct bucket_contents *bucket,
+                                                 const struct manifest_series *head)
 {
-    const struct manifest_series *head = manifest_index_series_of(&bucket->index, id);
-
     for (size_t i = bucket->legacy.count; i > 0; i--) {
         const struct backup_version *version = &bucket->legacy.objects[i - 1].object.version;
 
         if ((head->header.is_standalone || head->header.node_id == version->node_id) &&
             version->time_ms > start_of_run_ms(&bucket->index, head))
-            return store_fail(error, PST_BUSY, "choose one with --head",
-                              "the bucket has more than one history, with the heads %s and %s",
-                              run_id_text(id).text, legacy_head_id(version).text);
+            return version;
     }
-    return PST_OK;
+    return NULL;
+}
+
+static enum pst_status refuse_legacy_rival(const struct bucket_contents *bucket, struct run_id id,
+                                           struct store_error *error)
+{
+    const struct backup_version *rival =
+        bucket_legacy_rival(bucket, manifest_index_series_of(&bucket->index, id));
+
+    if (rival == NULL)
+        return PST_OK;
+    return store_fail(error, PST_BUSY, "choose one with --head",
+                      "the bucket has more than one history, with the heads %s and %s", run_id_text(id).text,
+                      legacy_head_id(rival).text);
 }
 
 /* Nothing tells what such a head replaces, so it is a rival of all others. */
@@ -231,7 +328,8 @@ struct topic_search {
     const char *topic;
     struct manifest_name *names;
     size_t count;
-    struct uuid *ids; /* of the topic in each of them, or zero */
+    struct uuid *ids;           /* of the topic in each of them, or zero */
+    _Atomic int64_t damaged_ms; /* the time of the newest one that cannot be read, or 0 */
 };
 
 static enum pst_status search_one_round(void *arg, size_t index, struct store_error *error)
@@ -248,9 +346,14 @@ static enum pst_status search_one_round(void *arg, size_t index, struct store_er
     search->ids[index] = topic != NULL ? topic->id : (struct uuid){0};
     metadata_release(image);
     bucket_manifest_free(&manifest);
-    if (status == PST_CORRUPT)
-        cli_error(search->bucket->cli, "%s, and is skipped", error->text);
-    return bucket_is_damage(status) ? PST_OK : status; /* a missing one has just expired */
+    if (bucket_is_damage(status)) {
+        int64_t known_ms = 0, time_ms = search->names[index].time_ms;
+
+        cli_error(search->bucket->cli, "%s", error->text);
+        while (known_ms < time_ms && !atomic_compare_exchange_weak(&search->damaged_ms, &known_ms, time_ms))
+            continue;
+    }
+    return bucket_is_damage(status) ? PST_OK : status; /* a missing one may have just expired */
 }
 
 /* All manifests of a series have the same topics, so this reads only the last one that is in the history. The
@@ -308,18 +411,23 @@ bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *nam
            bucket_list_folder(bucket, tier_key_of("topics/%s/", name).text, add_listed_topic_id, ret);
 }
 
-/* Whether a manifest is from another broker of the cluster that has written these. */
-static bool is_further_broker(const struct bucket_contents *bucket, const struct run_ids *rounds,
-                              const struct manifest_header *header)
+/* The search skips the whole series of a damaged manifest, which may have the topic's last hours. */
+static bool require_later_rounds(const struct topic_search *search, const struct run_ids *rounds)
 {
-    for (size_t i = 0; i < rounds->count; i++) {
-        const struct manifest_header *chosen = header_of_round(bucket, rounds->at[i]);
+    const struct bucket_contents *bucket = search->bucket;
+    int64_t found_ms = rounds->count > 0
+                           ? manifest_index_find(&bucket->index, rounds->at[rounds->count - 1])->name.time_ms
+                           : 0;
+    char when[ROUND_TIME_BYTES];
 
-        if (header->is_standalone || chosen->node_id == header->node_id ||
-            chosen->generation != header->generation)
-            return false;
-    }
-    return true;
+    if (search->damaged_ms <= found_ms)
+        return true;
+    cli_error(
+        bucket->cli,
+        "the round of %s cannot be read, and may be the last one with %s; list the rounds with penstock "
+        "bucket show --rounds, and choose one with --at",
+        bucket_round_time(search->damaged_ms, when), search->topic);
+    return false;
 }
 
 /* Brokers learn of a deletion at different times, so each gives its own last round with the topic. */
@@ -346,6 +454,7 @@ static bool find_rounds_before_deletion(const struct bucket_contents *bucket, st
             cli_error(bucket->cli, "an earlier topic %s was deleted too; --at %s chooses that one",
                       search.topic, bucket_round_time(name->time_ms, when));
     }
+    is_read = is_read && require_later_rounds(&search, rounds);
     free(deleted.at);
     free(search.ids);
     free(search.names);

@@ -8,6 +8,19 @@
 /* Fills the heads, the rounds and the metadata. Leaves no round if the flags lead to the legacy layout. */
 bool bucket_rounds_read(struct bucket_contents *bucket);
 
+/* Returns what an earlier release has written since the head's run began, or NULL. That happens if only a
+ * copy of its data was upgraded, or after a downgrade. */
+const struct backup_version *bucket_legacy_rival(const struct bucket_contents *bucket,
+                                                 const struct manifest_series *head);
+
+typedef void (*later_end_visitor)(void *arg, struct str topic, int32_t partition, int64_t first, int64_t end);
+/* Visits the offsets that a head has beyond the ends in `other`, or in all other heads if that is NULL.
+ * Leaves out internal topics. Fills the error instead of printing it. */
+enum pst_status bucket_visit_later_ends(const struct bucket_contents *bucket,
+                                        const struct manifest_series *head,
+                                        const struct manifest_series *other, later_end_visitor visit,
+                                        void *arg, struct store_error *error);
+
 struct topic_ids { /* begins zeroed; the owner frees `at` */
     struct uuid *at;
     size_t count;

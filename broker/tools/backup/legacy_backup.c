@@ -357,6 +357,11 @@ static enum pst_status read_legacy_alone(struct bucket_contents *bucket, struct 
     size_t cursor = bucket->legacy.count;
     const struct backup_object *object;
 
+    if (bucket->flags->at != NULL)
+        cli_error(
+            bucket->cli,
+            "an earlier release made this backup, so --at goes by the objects' modification times, which "
+            "copying a bucket may change; check the offsets");
     while (status == PST_OK &&
            (object = previous_snapshot(bucket, bucket->flags->timeline, &cursor)) != NULL) {
         status = use_legacy_snapshot(bucket, object, error);
@@ -366,14 +371,72 @@ static enum pst_status read_legacy_alone(struct bucket_contents *bucket, struct 
     return status;
 }
 
+/* Whether the round is from an empty disk, or from one that is older than the snapshot. */
+static bool starts_over(const struct bucket_manifest *round, const struct bucket_metadata *snapshot)
+{
+    if (round->header.generation != snapshot->generation)
+        return round->header.generation < snapshot->generation;
+    if (round->header.is_standalone && round->metadata_offset < snapshot->offset)
+        return true;
+    for (size_t i = 0; i < round->topic_count; i++)
+        if (metadata_topic_find_by_id(snapshot->image, &round->topics[i]) != NULL)
+            return false;
+    return metadata_topic_count(snapshot->image) > 0;
+}
+
+static struct run_id first_round_of(const struct bucket_contents *bucket, const struct bucket_manifest *round)
+{
+    struct manifest_name first = round->name;
+
+    for (size_t i = 0; i < bucket->index.series_count; i++) {
+        const struct manifest_series *series = &bucket->index.series[i];
+
+        if (series->status == PST_OK && !series->header.is_empty &&
+            series->first->name.time_ms < first.time_ms &&
+            (series->base.run == round->name.id.run || run_ids_reach(&round->header.ancestors, series->base)))
+            first = series->first->name;
+    }
+    return first.id;
+}
+
+/* A manifest does not name the legacy layout as its ancestor, so only the metadata tells whether it continues
+ * that. */
+static enum pst_status require_continued_snapshot(const struct bucket_contents *bucket,
+                                                  const struct backup_object *object,
+                                                  struct store_error *error)
+{
+    const struct bucket_manifest *round = &bucket->rounds[0];
+    struct bucket_metadata snapshot;
+    struct bucket_manifest first = {0};
+    enum pst_status status = read_legacy_snapshot(bucket, object, &snapshot, error);
+
+    if (status == PST_OK && round->header.generation <= snapshot.generation) {
+        status = manifest_index_get(&bucket->index, first_round_of(bucket, round), &first, error);
+        if (status == PST_OK && starts_over(&first, &snapshot) &&
+            (round->header.is_standalone || starts_over(round, &snapshot)))
+            status = store_fail(error, PST_BUSY, "choose one with --head",
+                                "the bucket has more than one history: %s, and %s from an empty or old disk",
+                                legacy_head_id(&object->version).text, run_id_text(round->name.id).text);
+    }
+    bucket_manifest_free(&first);
+    metadata_release(snapshot.image);
+    if (status == PST_BUSY && bucket->flags->takes_any_head) {
+        bucket_fail(bucket, error);
+        return PST_OK;
+    }
+    return bucket_is_damage(status) ? PST_OK : status;
+}
+
 static enum pst_status read_legacy_beside_rounds(struct bucket_contents *bucket, struct store_error *error)
 {
     const struct backup_object *object = last_snapshot(bucket, BACKUP_LAST_TIMELINE);
     enum pst_status status = PST_OK;
 
-    if (object == NULL || object->version.generation != bucket->metadata.generation ||
+    if (object != NULL && bucket->flags->heads == NULL)
+        status = require_continued_snapshot(bucket, object, error);
+    if (status != PST_OK || object == NULL || object->version.generation != bucket->metadata.generation ||
         bucket_is_one_moment(bucket))
-        return PST_OK;
+        return status;
     bucket->legacy.is_used = true;
     if (!bucket->rounds[0].header.is_standalone && bucket->flags->deleted_topic == NULL &&
         object->version.offset > bucket->metadata.offset)

@@ -292,6 +292,39 @@ static bool read_restored_histories(struct restore *restore)
            decided_txns_read(&restore->bucket, &restore->decided);
 }
 
+static bool lacks_round_of_leader(const struct partition_history *history)
+{
+    const struct bucket_contents *bucket = history->bucket;
+    const struct metadata_topic *topic =
+        metadata_topic_find_by_id(bucket->metadata.image, &history->topic->id);
+
+    for (size_t i = 0; i < bucket->round_count; i++)
+        if (bucket->rounds[i].header.is_standalone ||
+            bucket->rounds[i].header.node_id == topic->partitions[history->index]->leader)
+            return false;
+    return true;
+}
+
+/* Nothing helps if a first backup has not finished. But another time, or a manifest that is missing, may have
+ * the records. */
+static bool require_finished_partitions(const struct restore *restore)
+{
+    for (size_t i = 0; i < restore->histories.count; i++) {
+        const struct partition_history *history = &restore->histories.at[i];
+
+        if (!history->is_unfinished ||
+            (restore->flags.at == NULL && (history->is_legacy || !lacks_round_of_leader(history))))
+            continue;
+        cli_error(&restore->cli, "%s-%d has no complete backup%s, or add --accept-loss to restore the rest",
+                  history->topic->name, history->index,
+                  restore->flags.at != NULL
+                      ? " from that time; choose a later one"
+                      : ", because its leader's round is missing; put it back, name it with --head");
+        return false;
+    }
+    return true;
+}
+
 static bool plan_restore(struct restore *restore)
 {
     struct bucket_contents *bucket = &restore->bucket;
@@ -303,8 +336,10 @@ static bool plan_restore(struct restore *restore)
     restore->histories.damaged_count += restore->decided.states.damaged_count;
     restore->files.is_one_moment = bucket_is_one_moment(bucket) && restore->histories.damaged_count == 0;
     print_restore_plan(restore);
-    if (restore->histories.damaged_count == 0 || restore->accepts_loss)
+    if (restore->accepts_loss)
         return true;
+    if (restore->histories.damaged_count == 0)
+        return require_finished_partitions(restore);
     cli_error(&restore->cli, "objects are missing or damaged; put them back, choose an earlier round with "
                              "--at, or add --accept-loss to restore the rest");
     return false;

@@ -17,8 +17,11 @@ static const struct pst_setting during_import[] = {
     {"message.timestamp.after.max.ms", "9223372036854775807"},
 };
 
-/* The first would delete old records at once. The others would copy or deliver records a second time. */
-static const char withheld[] = "retention.ms,penstock.copy.of,penstock.copy.filter,penstock.deliver.to";
+#define REPEATING_SETTINGS "penstock.copy.of,penstock.copy.filter,penstock.deliver.to"
+
+/* The first two would delete old records at once, as the import may compress worse than the producers did.
+ * The others would copy or deliver records a second time. */
+static const char withheld[] = "retention.ms,retention.bytes," REPEATING_SETTINGS;
 
 /* Returns NULL if the setting is not needed for the import. */
 static const char *value_during_import(const struct config_row *row)
@@ -36,6 +39,13 @@ static struct str value_in_backup(const struct topic_import *import, const struc
     return config_stored(history->bucket->metadata.image, row, str_of(history->topic->name));
 }
 
+static bool is_withheld_setting(const struct topic_import *import, const struct config_row *row)
+{
+    if (strcmp(row->name, "retention.bytes") == 0 && str_is_null(value_in_backup(import, row)))
+        return import->inherits_size_limit;
+    return str_list_has(str_of(withheld), str_of(row->name));
+}
+
 /* `changes` has room for all settings. */
 static bool list_imported_settings(const struct topic_import *import, bool is_final,
                                    struct pst_config_change *changes, size_t *ret_count)
@@ -45,7 +55,7 @@ static bool list_imported_settings(const struct topic_import *import, bool is_fi
         const char *temporary = value_during_import(row), *value;
 
         if (row->resource != METADATA_RESOURCE_TOPIC ||
-            (is_final ? str_list_has(str_of(withheld), str_of(row->name)) : row->storage == STORAGE_EXTRA))
+            (is_final ? is_withheld_setting(import, row) : row->storage == STORAGE_EXTRA))
             continue;
         value = arena_str_dup(import->arena, value_in_backup(import, row));
         if (value == NULL && !str_is_null(value_in_backup(import, row)))
@@ -113,9 +123,62 @@ static bool create_imported_topic(const struct topic_import *import)
                              &error, &topic.outcome);
 }
 
+/* The caller frees *ret after a failure too. */
+static bool describe_imported_topic(const struct topic_import *import, const struct pst_configs **ret)
+{
+    struct pst_resource topic = {PST_RESOURCE_TOPIC, import->name};
+    struct pst_error error;
+    pst_err_t code =
+        pst_describe_configs(import->cli->client, &topic, 1, true, false, CLI_TIMEOUT_MS, ret, &error);
+
+    if (code != 0)
+        cli_report_error(import->cli, import->name, &error);
+    else if ((code = (*ret)->resources[0].code) != 0)
+        cli_report_code(import->cli, code, (*ret)->resources[0].text, "%s", import->name);
+    return code == 0;
+}
+
+/* The topic may have been created again with its old settings. */
+static bool refuse_repeating_settings(const struct topic_import *import)
+{
+    const struct pst_configs *found = NULL;
+    bool fits = describe_imported_topic(import, &found);
+
+    for (size_t i = 0; fits && i < found->resources[0].value_count; i++) {
+        const struct pst_config_value *setting = &found->resources[0].values[i];
+
+        fits = str_of(setting->value).length == 0 ||
+               !str_list_has(STR_LITERAL(REPEATING_SETTINGS), str_of(setting->name));
+        if (!fits)
+            cli_error(import->cli,
+                      "the topic %s exists with %s, which would repeat records; delete that setting, or "
+                      "choose another name with --as",
+                      import->name, setting->name);
+    }
+    pst_result_free(found);
+    return fits;
+}
+
+/* The first synonym is the import's own value, and the second one applies without it. */
+static bool find_inherited_size_limit(struct topic_import *import)
+{
+    const struct pst_configs *found = NULL;
+    bool is_read = describe_imported_topic(import, &found);
+
+    for (size_t i = 0; is_read && i < found->resources[0].value_count; i++) {
+        const struct pst_config_value *setting = &found->resources[0].values[i];
+
+        if (strcmp(setting->name, "retention.bytes") == 0 && setting->synonym_count > 1)
+            import->inherits_size_limit = !str_equal_text(str_of(setting->synonyms[1].value), "-1");
+    }
+    pst_result_free(found);
+    return is_read;
+}
+
 bool imported_settings_begin(const struct topic_import *import, bool topic_exists)
 {
-    return topic_exists ? alter_imported_topic(import, false) : create_imported_topic(import);
+    return topic_exists ? refuse_repeating_settings(import) && alter_imported_topic(import, false)
+                        : create_imported_topic(import);
 }
 
 static void print_withheld_setting(const struct topic_import *import, const struct config_row *row)
@@ -123,7 +186,8 @@ static void print_withheld_setting(const struct topic_import *import, const stru
     struct str value = value_in_backup(import, row);
     const char *temporary = value_during_import(row);
 
-    if (temporary != NULL ? str_equal_text(value, temporary) : str_is_null(value))
+    if (!is_withheld_setting(import, row) ||
+        (temporary != NULL ? str_equal_text(value, temporary) : str_is_null(value)))
         return;
     if (import->cli->json) {
         struct buf *json = bucket_report_line("withheld");
@@ -143,11 +207,11 @@ static void print_withheld_setting(const struct topic_import *import, const stru
                    STR_FORMAT(value));
 }
 
-bool imported_settings_finish(const struct topic_import *import)
+bool imported_settings_finish(struct topic_import *import)
 {
     struct str rest = str_of(withheld), name;
 
-    if (!alter_imported_topic(import, true))
+    if (!find_inherited_size_limit(import) || !alter_imported_topic(import, true))
         return false;
     while (str_next_item(&rest, &name))
         print_withheld_setting(import, config_row_find(METADATA_RESOURCE_TOPIC, name));

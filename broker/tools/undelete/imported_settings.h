@@ -8,6 +8,6 @@
 /* Creates or changes the topic, so that it accepts and keeps every record as it was. */
 bool imported_settings_begin(const struct topic_import *import, bool topic_exists);
 /* Applies the old settings, and prints those that it leaves to the operator. */
-bool imported_settings_finish(const struct topic_import *import);
+bool imported_settings_finish(struct topic_import *import);
 
 #endif

@@ -34,7 +34,8 @@ struct topic_import {
     struct imported_position *positions; /* malloc'ed; the owner frees it */
     size_t position_count;
     size_t position_capacity;
-    bool has_other_writers; /* so the records have higher offsets than planned */
+    bool has_other_writers;   /* so the records have higher offsets than planned */
+    bool inherits_size_limit; /* the brokers have log.retention.bytes */
 };
 
 /* `histories` has the topic, and may have __consumer_offsets. */

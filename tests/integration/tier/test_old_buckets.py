@@ -25,6 +25,7 @@ def test_an_upgraded_broker_serves_and_continues_its_bucket():
         assert state_of(broker.start()) == state
         broker.stop()
         assert broker.look("verify").lines[-1]["isOneMoment"]
+        assert "only head" in broker.look("forget", broker.heads()[-1], "--execute", code=1).errors
         check_restore(broker, state)
 
 
@@ -46,7 +47,9 @@ def test_a_deleted_topic_comes_back():
     broker.lose_disk()
     assert [(line["topic"], line["reason"]) for line in broker.restore("--dry-run").of("omitted")] == [("deleted", "deleted")]
     uploaded_ms = int(max(map(os.path.getmtime, broker.objects("deleted"))) * 1000) + 1
-    assert broker.restore("--dry-run", "--at", str(uploaded_ms)).partition("deleted")["endOffset"] == 16
+    refusal = broker.restore("--at", str(uploaded_ms), code=1).errors
+    assert "table-0 has no complete backup" in refusal and "modification times" in refusal
+    assert broker.restore("--dry-run", "--at", str(uploaded_ms), "--topic", "deleted").partition("deleted")["endOffset"] == 16
     broker.restore()
     broker.start().undelete("deleted")
     assert records_of(broker, "deleted") == state["records"]["orders"]
@@ -73,6 +76,16 @@ def test_a_start_on_an_empty_disk_needs_a_choice():
     assert "--timeline 0" in broker.restore(code=1).errors and "no timeline 2" in broker.restore("--timeline", "2", code=1).errors
     assert broker.restore("--timeline", "1", "--dry-run").partition("orders")["endOffset"] == 1
     assert check_restore(broker, state, "--timeline", "0").partition("orders")["isFinal"]
+
+
+def test_an_upgrade_on_an_empty_disk_needs_a_choice():
+    broker, state = unpack("stopped", "emptied", ["penstock.cluster.id=shop"])
+    broker.lose_disk()
+    broker.start().stop()
+    broker.lose_disk()
+    for outcome in broker.restore(code=1), broker.look("verify", code=1), broker.look("show"):
+        assert "legacy-1-0" in outcome.errors
+    check_restore(broker, state, "--head", "legacy-1-0")
 
 
 def test_an_upgraded_copy_does_not_hide_the_original():
@@ -141,8 +154,23 @@ def test_the_metadata_of_an_earlier_generation_needs_consent():
     assert broker.restore().partition("orders")["endOffset"] == 22
 
 
+def test_a_clock_that_was_ahead_hides_no_loss():
+    broker, state = unpack("clock", "clock")
+    with changed(broker.objects("orders")[-1], lambda _: None):
+        assert broker.look("show", code=1).partition("orders")["problems"] == ["offsets 3 to 3 are missing"]
+    check_restore(broker, state)
+
+
+def test_the_metadata_is_older_than_the_topics():
+    broker, state = unpack("grown", "grown")
+    broker.lose_disk()
+    assert [(line["topic"], line["reason"]) for line in broker.restore("--dry-run").of("omitted")] == [("young", "unknown")]
+    check_restore(broker, state, "--unknown-topics")
+
+
 run(test_an_upgraded_broker_serves_and_continues_its_bucket, test_a_restore_gives_everything_back, test_a_download_needs_no_bucket,
     test_a_deleted_topic_comes_back, test_the_history_that_went_on_is_restored, test_an_earlier_rehearsal_needs_a_choice,
     test_a_start_on_an_empty_disk_needs_a_choice, test_an_upgraded_copy_does_not_hide_the_original,
     test_tiered_records_come_back_without_a_backup_or_an_owner, test_verify_finds_each_missing_or_changed_object,
-    test_a_loss_takes_only_its_own_records, test_the_metadata_of_an_earlier_generation_needs_consent)
+    test_a_loss_takes_only_its_own_records, test_the_metadata_of_an_earlier_generation_needs_consent,
+    test_a_clock_that_was_ahead_hides_no_loss, test_the_metadata_is_older_than_the_topics, test_an_upgrade_on_an_empty_disk_needs_a_choice)

@@ -7,7 +7,7 @@ from tests.harness.admin import create
 from tests.harness.batches import raw_batches
 from tests.harness.copying import NEVER_CLEANED
 from tests.harness.penstock import run
-from tests.harness.restoring import FREQUENT, BackedUpBroker
+from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
 from tests.harness.teams import AUTHORIZER
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL
 
@@ -51,7 +51,12 @@ def test_a_trial_on_a_second_bucket_does_not_freeze_it():
     assert "--head" in second.restore(code=1).errors and "--head" in second.look("verify", code=1).errors
     assert [(line["state"], line["host"]) for line in second.look("show").of("head")] == [("rival", socket.gethostname())] * 2
     trial, original = second.heads()
-    second.look("forget", trial)
+    assert "same history" in second.restore("--head", trial + "," + original, code=1).errors
+    assert "orders-0: no other head has the offsets 4 to 5" in second.look("forget", original).errors
+    assert "no other head" not in second.look("forget", trial).errors
+    with changed(*second.in_bucket("manifests/*-%s-*" % original), flipped(9)):
+        assert "only head" in second.look("forget", trial, "--execute", code=1).errors
+        assert second.look("show", "--rounds", code=1).of("round")
     assert second.heads() == [trial, original]
     second.offline("bucket", "forget", second.url, trial, "--execute")
     assert "only head" in second.look("forget", original, "--execute", code=1).errors
@@ -67,10 +72,13 @@ def test_an_original_outlives_its_clone():
     clone = BackedUpBroker("clone", bucket=broker.bucket)
     shutil.copytree(broker.dir, clone.dir)
     broker.start().wait_for_round()
-    clone.start().fill("orders", 1, tag=b"clone")
+    clone.start().fill("orders", 3, tag=b"clone")
     clone.stop()
     broker.wait_for_round()
     assert "--head" in broker.look("verify", code=1).errors, "the clients may have moved to the clone"
+    wanted += broker.fill("orders", 1)
+    broker.wait_for_round()
+    assert "--head" in broker.look("verify", code=1).errors, "all but one may have moved"
     wanted += broker.fill("orders", 3)
     broker.stop()
     assert "gone on longest" in broker.come_back().errors and broker.values("orders") == wanted

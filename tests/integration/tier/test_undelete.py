@@ -1,8 +1,9 @@
 """A deleted topic comes back into a running broker, unless it was erased."""
 import json
 import os
+import shutil
 
-from tests.harness.admin import TOPIC, create, own_settings
+from tests.harness.admin import BROKER, TOPIC, alter, create, own_settings
 from tests.harness.penstock import run
 from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
 from tests.harness.tiering import EARLIEST_LOCAL, LATEST, value_at
@@ -95,8 +96,70 @@ def test_an_erased_topic_is_gone_from_every_round():
     assert broker.look("verify").partition("people")["endOffset"] == 1
 
 
+def test_a_size_limit_is_withheld():
+    for topic, settings in ("limited", {"retention.bytes": "100000"}), ("inheriting", {}):
+        create(broker.client(), topic, {**settings, "cleanup.policy": "compact,delete", "segment.bytes": "1048576"})
+        broker.cli("produce", "-t", topic, "-K", ":", "-z", "zstd", stdin="".join("%d:%s\n" % (key, "x" * 900000) for key in range(4)))
+        before = records(topic, 0)
+        delete(topic)
+        assert alter(broker.client(), BROKER, "", {"log.retention.bytes": None if settings else "100000"})[0] == 0
+        withheld = {line["name"]: line["value"] for line in broker.undelete(topic).of("withheld")}
+        assert len(records(topic, 0)) == 4 and withheld["retention.bytes"] == settings.get("retention.bytes")
+        assert records(topic, 0) == before and own_settings(broker.client(), TOPIC, topic)["retention.bytes"] == "-1"
+    assert alter(broker.client(), BROKER, "", {"log.retention.bytes": None})[0] == 0
+
+
+def test_a_new_waiting_topic_delivers_nothing_again():
+    create(broker.client(), "jobs")
+    create(broker.client(), "later")
+    broker.fill("later", 2)
+    delete("later")
+    create(broker.client(), "later", {"penstock.deliver.to": "jobs"})
+    assert "would repeat records" in broker.undelete("later", code=1).errors and broker.offset("later", LATEST) == 0
+
+
+def test_a_damaged_manifest_hides_no_record():
+    create(broker.client(), "hidden")
+    broker.wait_for_round()
+    create(broker.client(), "begins-a-series")
+    wanted = broker.fill("hidden", 3)
+    intact = broker.wait_for_round()
+    delete("hidden")
+    series = broker.in_bucket("manifests/%s-*" % intact)[0].rsplit("-", 1)[1]
+    with changed(broker.in_bucket("manifests/*-" + series)[-1], flipped(9)):
+        assert "--at" in broker.undelete("hidden", code=1).errors
+        broker.undelete("hidden", "--at", intact)
+    assert broker.values("hidden") == wanted
+
+
+def test_an_erased_topic_that_returns_is_backed_up():
+    other = BackedUpBroker("returned", [*FREQUENT, "penstock.tier.backup=false"]).start()
+    create(other.client(), "people")
+    wanted = other.fill("people", 2)
+    other.stop()
+    other.settings.pop()
+    shutil.copytree(other.dir, other.dir + ".old")
+    other.start().wait_for_round()
+    assert other.client().delete_topic("people") == 0
+    other.stop()
+    other.look("erase", "people", "--execute")
+    other.lose_disk()
+    os.rename(other.dir + ".old", other.dir)
+    create(other.start().client(), "brief")
+    other.wait_for_round()
+    assert other.client().delete_topic("brief") == 0
+    other.stop()
+    other.look("forget", other.heads()[0], "--execute")
+    assert other.look("verify").partition("people")["endOffset"] == 2
+    assert "has it again" in other.look("erase", "brief", "--execute", code=1).errors
+    other.come_back()
+    assert other.values("people") == wanted
+    other.kill()
+
+
 try:
     run(test_records_settings_and_groups_come_back, test_a_second_run_continues_the_first, test_a_new_topic_of_that_name_is_left_alone,
-        test_an_erased_topic_is_gone_from_every_round)
+        test_an_erased_topic_is_gone_from_every_round, test_a_size_limit_is_withheld, test_a_new_waiting_topic_delivers_nothing_again,
+        test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up)
 finally:
     broker.stop()
