@@ -33,8 +33,8 @@ static const struct {
                          "offline and cannot be read or written"},
     [CHECK_DAMAGED] =
         {"damaged", HEALTH_LEVEL_BAD, "partition has", "partitions have",
-         "damaged records that consumers cannot read: see log.damaged in the broker's log. A cluster repairs "
-         "them from other replicas; stop a single node and run `penstock recover DIR...`"},
+         "damaged records that consumers cannot read: see log.damaged in the broker's log. A broker repairs "
+         "them from other replicas or its bucket; otherwise stop it and run `penstock recover DIR...`"},
     [CHECK_REMOTE_MISSING] = {"remote_missing", HEALTH_LEVEL_BAD, "broker does", "brokers do",
                               "not find tiered records, so consumers cannot read them: check "
                               "penstock.tier.url, and run `penstock bucket verify`"},
@@ -73,7 +73,7 @@ static const struct {
                              "remote.log.manager.copy.max.bytes.per.second and open transactions"},
     [CHECK_BACKUP_BEHIND] = {"backup_behind", HEALTH_LEVEL_AT_RISK, "broker is", "brokers are",
                              "behind with the backup, so a restore would lose more than "
-                             "penstock.tier.backup.interval.ms: check the store and open transactions"},
+                             "penstock.tier.backup.interval.ms: check the store"},
     [CHECK_STRAY_OBJECTS] = {"stray_objects", HEALTH_LEVEL_AT_RISK, "broker finds", "brokers find",
                              "objects with records that their partition no longer has: list them with "
                              "`penstock bucket show`, save what you need, then run `penstock bucket forget`"},
@@ -92,6 +92,9 @@ static const struct {
          "status names the commands that read and delete them"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
+    [CHECK_INODES_LOW] = {"inodes_low", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
+                          "less than 10 % free inodes: shorten retention, use larger segments, or remove "
+                          "other programs' files"},
     [CHECK_DISK_FILLING] = {"disk_filling", HEALTH_LEVEL_AT_RISK, NULL, NULL,
                             "the disk will be full within a day at the current rate"},
 };

@@ -68,7 +68,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} partitions on {{ $labels.instance }} have records that cannot be read"
-          action: log.damaged in the broker's log names the file. A cluster repairs it from another replica. On a single node, restore it from a backup, or move the consumers past the damage.
+          action: log.damaged in the broker's log names the file. The broker repairs it from another replica or its bucket. Otherwise stop the broker, and run `penstock recover`.
       - alert: PenstockRemoteRecordsMissing
         expr: penstock_store_problem{check="remote_missing"} == 1
         for: 5m
@@ -80,8 +80,8 @@ groups:
         expr: penstock_store_problem{check="bucket_taken"} == 1
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has stopped uploading, because a restored broker owns its bucket"
-          action: Move the clients to the restored broker. This broker's new records reach no backup, and its disk fills.
+          summary: "{{ $labels.instance }} shares its bucket with a clone, an old copy or a restored broker"
+          action: Stop the broker that you do not need, and run `penstock bucket forget` for its head. `penstock bucket show` lists the heads.
       - alert: PenstockStoreFailing
         expr: penstock_store_problem{check="store_failing"} == 1
         for: 5m
@@ -102,14 +102,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The backup of {{ $labels.instance }} is behind, so a restore would lose more than planned"
-          action: Run `penstock cluster status`, which shows the age and the last error. An open transaction also holds back its partition.
+          action: Run `penstock cluster status`, which shows the age and the last error.
       - alert: PenstockStrayObjects
         expr: penstock_store_problem{check="stray_objects"} == 1
         for: 15m
         labels: {severity: ticket}
         annotations:
           summary: "The bucket holds records that a partition of {{ $labels.instance }} no longer has"
-          action: List the objects with `penstock bucket verify`, save what you need, then delete them.
+          action: Find the kept round with `penstock bucket show`, save what you need, then run `penstock bucket forget`.
       - alert: PenstockDiskFullSoon
         expr: >-
           predict_linear(penstock_log_dir_free_bytes[6h], 86400) < 0
@@ -126,6 +126,13 @@ groups:
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
           action: Producers are refused before the disk is full. Shorten retention.ms, or delete topics.
+      - alert: PenstockInodesLow
+        expr: penstock_log_dir_free_inodes / penstock_log_dir_total_inodes < 0.1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left"
+          action: Shorten retention.ms, raise segment.bytes and segment.ms, or remove other programs' files.
 
       - alert: PenstockSlowFlush
         expr: histogram_quantile(0.99, sum by (instance, dir, le) (rate(penstock_log_flush_seconds_bucket[5m]))) > 0.5

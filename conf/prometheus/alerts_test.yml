@@ -364,7 +364,18 @@ tests:
         values: 1+0x10
       - series: 'penstock_health_problems{instance="a", check="broker_silent"}'
         values: 2+0x10
+      - {series: 'penstock_log_dir_free_inodes{instance="a", dir="/d"}', values: 50x10}
+      - {series: 'penstock_log_dir_total_inodes{instance="a", dir="/d"}', values: 1000x10}
+      - {series: 'penstock_log_dir_free_inodes{instance="b", dir="/d"}', values: 150x10}
+      - {series: 'penstock_log_dir_total_inodes{instance="b", dir="/d"}', values: 1000x10}
     alert_rule_test:
+      - alertname: PenstockInodesLow
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, dir: /d}
+            exp_annotations:
+              summary: /d on a has 5% of its inodes left
+              action: Shorten retention.ms, raise segment.bytes and segment.ms, or remove other programs' files.
       - alertname: PenstockLogDirStalled
         eval_time: 10m
         exp_alerts:
@@ -392,7 +403,7 @@ tests:
           - exp_labels: {severity: page, instance: a}
             exp_annotations:
               summary: 2 partitions on a have records that cannot be read
-              action: log.damaged in the broker's log names the file. A cluster repairs it from another replica. On a single node, restore it from a backup, or move the consumers past the damage.
+              action: log.damaged in the broker's log names the file. The broker repairs it from another replica or its bucket. Otherwise stop the broker, and run `penstock recover`.
       - alertname: PenstockTransactionForgotten
         eval_time: 10m
         exp_alerts:

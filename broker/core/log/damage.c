@@ -1,6 +1,7 @@
 #include "broker/core/log/damage.h"
 
 #include "broker/core/log/log_internal.h"
+#include "common/minmax.h"
 
 static _Atomic unsigned reporting_log_count;
 
@@ -87,6 +88,24 @@ bool log_has_damage(struct log *log)
     has_damage = first_damaged(log, log->start_offset) != NULL;
     pthread_mutex_unlock(&log->state_lock);
     return has_damage;
+}
+
+int64_t log_next_damaged(struct log *log, int64_t after)
+{
+    int64_t found = -1;
+
+    if (!log->had_damage)
+        return -1;
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = log_segment_index(log, max_i64(after, log->start_offset));
+         i < log->segment_count && found < 0; i++) {
+        int64_t first = max_i64(log->segments[i]->base_offset, log->start_offset);
+
+        if (first > after && log->segments[i]->damage.last_offset >= first)
+            found = first;
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return found;
 }
 
 bool log_awaits_repair(struct log *log, int64_t offset)

@@ -8,7 +8,8 @@
 
 /* The last field of each log.damaged event. */
 #define LOG_DAMAGE_HELP                                                                                      \
-    " help=\"if the damage stays, stop the broker and run penstock recover on its data directories\""
+    " help=\"if the damage stays, stop the broker and run penstock recover on its data directories, "        \
+    "with --from if you have a bucket or a file backup\""
 
 struct log_damage_report {
     int64_t offset;
@@ -22,6 +23,9 @@ bool log_report_damage(struct log *log, int64_t offset, bool is_certain);
 /* Whether records from the log start on are known to be missing or damaged. That is so from the moment that
  * log_open, a read or the scrub finds them, until they are repaired or deleted. */
 bool log_has_damage(struct log *log);
+/* Returns the first offset of the next damaged segment, if that is above `after`; otherwise -1. Offsets below
+ * the log start do not count. */
+int64_t log_next_damaged(struct log *log, int64_t after);
 /* Whether a read from `offset` that has returned PST_CORRUPT may succeed after a repair. */
 bool log_awaits_repair(struct log *log, int64_t offset);
 /* Whether any log may have a report. */

@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/services/backup/backup_round.h"
+#include "broker/services/backup/bucket_repairs.h"
 #include "broker/services/backup/packer.h"
 #include "broker/services/backup/sweep.h"
 #include "broker/services/tier/tier_catalogs.h"
@@ -24,7 +25,7 @@
 #define FULL_LISTING_MS    (6 * 3600000) /* the longest time between sweeps, and between audits */
 #define ROUNDS_PER_AUDIT   100
 #define DISK_WAIT_THREADS  4
-#define BACKUP_JOB_THREADS 3
+#define BACKUP_JOB_THREADS 4
 
 enum final_stage { FINAL_NOT_YET, FINAL_UPLOADING, FINAL_AUDITING, FINAL_DONE };
 
@@ -37,6 +38,8 @@ struct backup {
     struct worker_job watch_job; /* never waits for the store */
     struct worker_job write_job;
     struct worker_job sweep_job;
+    struct worker_job repair_job;
+    struct bucket_repairs repairs;
     struct completion handed_over; /* a pass has run since backup_begin_handover */
     struct completion finished;
 
@@ -154,6 +157,16 @@ static void run_watch_job(struct worker_job *job)
     if (is_handing_over)
         completion_signal(&backup->handed_over);
     workers_submit_after(backup->pool, job, shortened_us(backup, is_handing_over ? QUICK_PASS_MS : PASS_MS));
+}
+
+/* ---- repairing ---- */
+
+static void run_repair_job(struct worker_job *job)
+{
+    struct backup *backup = CONTAINER_OF(job, struct backup, repair_job);
+
+    bucket_repairs_run(&backup->repairs, shortened_us(backup, PASS_MS));
+    workers_submit_after(backup->pool, job, shortened_us(backup, PASS_MS));
 }
 
 /* ---- sweeping ---- */
@@ -349,6 +362,8 @@ static struct backup *new_backup(const struct backup_settings *settings)
     backup->watch_job = (struct worker_job){.run = run_watch_job, .ordering_key = 1};
     backup->write_job = (struct worker_job){.run = run_write_job, .ordering_key = 2};
     backup->sweep_job = (struct worker_job){.run = run_sweep_job, .ordering_key = 3};
+    backup->repair_job = (struct worker_job){.run = run_repair_job, .ordering_key = 4};
+    backup->repairs.settings = &backup->settings;
     backup->logs = backup_logs_new(&backup->settings);
     backup_writer_init(&backup->writer, &backup->settings, backup->logs);
     backup->saved_ms = -1;
@@ -386,6 +401,7 @@ enum pst_status backup_start(const struct backup_settings *settings, struct back
     workers_submit(backup->pool, &backup->watch_job);
     workers_submit(backup->pool, &backup->write_job);
     workers_submit(backup->pool, &backup->sweep_job);
+    workers_submit(backup->pool, &backup->repair_job);
     return PST_OK;
 }
 
@@ -427,6 +443,7 @@ void backup_finish(struct backup *backup)
 
     if (backup == NULL || backup->pool == NULL || !backup->is_on)
         return;
+    backup->repairs.stop = true;
     backup->final_stage = FINAL_UPLOADING;
     (void)workers_submit_unless_queued(backup->pool, &backup->watch_job);
     (void)workers_submit_unless_queued(backup->pool, &backup->write_job);
@@ -441,6 +458,7 @@ void backup_stop(struct backup *backup)
 {
     if (backup == NULL)
         return;
+    backup->repairs.stop = true;
     store_cancel(tier_store(backup->settings.tier));
     workers_close(backup->pool);
     workers_close(backup->writer.uploaders);
@@ -455,6 +473,7 @@ void backup_free(struct backup *backup)
     workers_free(backup->pool);
     workers_free(backup->writer.uploaders);
     workers_free(backup->writer.disk_waiters);
+    bucket_repairs_free(&backup->repairs);
     backup_writer_free(&backup->writer);
     pthread_mutex_destroy(&backup->watch_lock);
     pthread_mutex_destroy(&backup->lock);

@@ -37,6 +37,8 @@ struct store_flags {
     {0, "head", "ID[,ID]", CLI_TEXT(owner, field.heads), head_verbs, \
      "choose one of several histories, by an id that penstock bucket show prints"}, \
     {0, "cluster", "ID", CLI_TEXT(owner, field.cluster_id), NULL, "choose one of several clusters in the bucket"}, \
+    STORE_ACCESS_FLAGS(owner, field)
+#define STORE_ACCESS_FLAGS(owner, field) \
     {0, "endpoint", "URL", CLI_TEXT(owner, field.settings.endpoint), NULL, \
      "the S3 server (default: AWS_ENDPOINT_URL, or Amazon's)"}, \
     {0, "region", "NAME", CLI_TEXT(owner, field.settings.region), NULL, \

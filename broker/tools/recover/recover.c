@@ -21,6 +21,9 @@ static const char usage[] =
     "would lose.  Name all of log.dirs, and metadata.log.dir if it is set, or else the folders of single\n"
     "partitions.  Without an option the command changes nothing.  It exits with 1 while a problem remains.\n"
     "\n"
+    "BACKUP is a copy of a data directory, or the broker's penstock.tier.url.  A bucket supplies the "
+    "records\n"
+    "of this broker's last round, which pass through TMPDIR, but no metadata.\n" STORE_KEYS_HELP "\n"
     "A repair keeps each file that it replaces, as OFFSET.log.damaged or *-stray.  You can interrupt it and\n"
     "run it again.  Only --discard deletes anything.\n"
     "\n"
@@ -42,12 +45,14 @@ static bool add_backup_path(void *arg, const char *path)
         return false;
     }
     recover->backup_paths[recover->backup_path_count++] = path;
+    if (text_starts_with(path, "s3://") || text_starts_with(path, "file://"))
+        recover->bucket_url = path;
     return true;
 }
 
 static const struct cli_flag recover_flags[] = {
     {0, "from", "BACKUP", CLI_CALL(add_backup_path), NULL,
-     "repair from this copy of a data directory; repeat it for each directory"},
+     "repair from this bucket, or this copy of a data directory; repeat it for each directory"},
     {0, "accept-loss", NULL, CLI_SWITCH(struct recover, accepts_loss), NULL,
      "give up the records and metadata that cannot be repaired"},
     {0, "new-metadata", NULL, CLI_SWITCH(struct recover, makes_metadata), NULL,
@@ -62,6 +67,9 @@ static const struct cli_flag recover_flags[] = {
      "delete what was set aside; the broker may be running"},
     {0, "move-metadata", "DIR", CLI_TEXT(struct recover, metadata_target), NULL,
      "move the metadata and the controller's log to DIR, for metadata.log.dir"},
+    {0, "head", "ID", CLI_TEXT(struct recover, store.heads), NULL,
+     "use this earlier round of the broker in the bucket"},
+    STORE_ACCESS_FLAGS(struct recover, store),
 };
 
 /* A data directory may have a name such as kafka-0 too. */
@@ -128,7 +136,7 @@ static bool recover_named_partition(struct recover *recover, const char *path)
     }
     if (!is_partition_path(path))
         return true;
-    is_open = add_parent_dir(recover, path) && recover_check_dirs(recover);
+    is_open = add_parent_dir(recover, path) && recover_check_dirs(recover) && recover_open_bucket(recover);
     if (is_open) {
         if (recover_load_metadata(recover, recover_metadata_dir(&recover->dirs),
                                   (struct metadata_repair){0}) != PST_OK)
@@ -146,13 +154,13 @@ static bool examine_or_repair(struct recover *recover)
 {
     bool is_whole;
 
-    for (unsigned i = 0; i < recover->backup_path_count; i++)
+    for (unsigned i = 0; i < recover->backup_path_count && recover->bucket_url == NULL; i++)
         if (recover_add_dir(recover, &recover->backups, recover->backup_paths[i]) == NULL)
             return false;
     if (!each_argument(recover, add_whole_dir))
         return false;
     is_whole = recover->dirs.count > 0;
-    if (is_whole && !recover_check_dirs(recover))
+    if (is_whole && !(recover_check_dirs(recover) && recover_open_bucket(recover)))
         return false;
     if (is_whole && recover_metadata(recover))
         recover_partitions(recover);
@@ -224,6 +232,11 @@ static int run_recover(struct recover *recover)
         return cli_usage(
             &recover->cli,
             "--set-aside, --adopt, --discard and --move-metadata each need a command of their own");
+    if (recover->bucket_url != NULL && recover->backup_path_count > 1)
+        return cli_usage(&recover->cli,
+                         "a bucket must be the only --from; run the command once for each backup");
+    if (recover->bucket_url == NULL && recover->store.heads != NULL)
+        return cli_usage(&recover->cli, "--head needs --from with the URL of a bucket");
     if (recover->cli.argc == 0)
         return cli_usage(&recover->cli, "expected a data directory");
     recover->execute = !recover->dry_run && (repairs || action_count > 0);
@@ -240,11 +253,12 @@ static const struct cli_syntax syntax = {
 
 int cli_recover(int argc, char **argv)
 {
-    struct recover recover = {0};
+    struct recover recover = {.store = STORE_FLAGS_INIT};
     int code = cli_read(&recover.cli, &syntax, argc, argv, &recover);
 
     if (code == CLI_OK)
         code = run_recover(&recover);
+    recover_close_bucket(&recover);
     metadata_findings_free(&recover.metadata);
     recover_close_dirs(&recover.dirs);
     recover_close_dirs(&recover.backups);

@@ -3,6 +3,7 @@
 #define PENSTOCK_BROKER_TOOLS_RECOVER_RECOVER_H
 
 #include "broker/core/log/repair/repair.h"
+#include "broker/tools/backup/store_flags.h"
 #include "broker/tools/file_tree.h"
 #include "broker/tools/mirror.h"
 #include "broker/tools/recover/metadata_repair.h"
@@ -38,6 +39,8 @@ struct recover {
     const char *metadata_target; /* of --move-metadata */
     const char *backup_paths[RECOVER_DIRS_MAX];
     unsigned backup_path_count;
+    const char *bucket_url; /* the only one of backup_paths, or NULL */
+    struct store_flags store;
 
     bool execute;
     bool cuts_tails; /* false: a bad end alone is left to the next start */
@@ -45,6 +48,7 @@ struct recover {
     struct workers *workers;
     struct recover_dirs dirs;
     struct recover_dirs backups;
+    struct recover_bucket *bucket;     /* or NULL */
     struct metadata_findings metadata; /* it has an image only on a single node */
     bool is_member;
     bool lacks_metadata; /* no directory has it */
@@ -98,6 +102,17 @@ void recover_partitions(struct recover *recover);
 /* Opens the real files. Fails like log_open. */
 MUST_CHECK enum pst_status recover_open_log(const struct recover *recover, const char *name,
                                             const struct log_opening *opening, struct log **ret);
+
+/* ---- recover_bucket.c; false means that an error was printed ---- */
+
+/* Reads the round of recover->dirs, if there is a bucket_url. Close the bucket after a failure too. */
+bool recover_open_bucket(struct recover *recover);
+void recover_close_bucket(struct recover *recover);
+/* Downloads a partition from `offset` on, and sets *ret if the bucket has anything there. The directory lasts
+ * until recover_drop_download. */
+bool recover_download(struct recover *recover, const char *name, const struct uuid *topic_id, int64_t offset,
+                      const struct data_dir **ret);
+void recover_drop_download(struct recover *recover);
 
 /* ---- recover_start.c ---- */
 

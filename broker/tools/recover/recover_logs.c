@@ -49,11 +49,45 @@ enum pst_status recover_open_log(const struct recover *recover, const char *name
     return status;
 }
 
+static struct mirror mirror_of_check(const struct partition_check *check)
+{
+    return (struct mirror){.workers = check->recover->workers,
+                           .config = &check->config,
+                           .is_replica = opens_as_replica(check->recover),
+                           .ignores_topic_id = !opens_as_replica(check->recover)};
+}
+
+static void note_first_loss(void *arg, const struct salvage_finding *finding)
+{
+    int64_t *offset = arg;
+
+    if (finding->kind == SALVAGE_LOST)
+        *offset = min_i64(*offset, finding->gap.first);
+}
+
+/* Returns the first offset that a backup could supply, or -1 without a readable log. */
+static int64_t first_lacking_offset(const struct partition_check *check)
+{
+    struct mirror mirror = mirror_of_check(check);
+    int64_t offset = -1;
+
+    if (mirror_open(&mirror, check->dir, check->name) && mirror.log != NULL) {
+        offset = mirror.is_replica ? INT64_MAX : log_offsets(mirror.log).end;
+        if (log_salvage(mirror.log, &(struct salvage){.report = note_first_loss, .arg = &offset}) != PST_OK)
+            offset = -1;
+    }
+    mirror_close(&mirror);
+    return offset;
+}
+
 /* Returns false if the backup has the partition but cannot be read, because nothing may be given up then. */
 static bool open_partition_backup(struct partition_check *check)
 {
     struct recover *recover = check->recover;
 
+    if (recover->bucket != NULL && !recover_download(recover, check->name, &check->topic_id,
+                                                     first_lacking_offset(check), &check->backup_dir))
+        return false;
     for (unsigned i = 0; i < recover->backups.count && check->backup_dir == NULL; i++) {
         const struct data_dir *dir = &recover->backups.at[i];
 
@@ -98,7 +132,8 @@ static void print_salvage(void *arg, const struct salvage_finding *finding)
             recover_report(recover, RECOVER_GIVEN_UP, check->name, gap, "gave up %s", offsets);
         else
             recover_report(recover, RECOVER_DAMAGED, check->name, gap, "%s are missing or damaged%s%s",
-                           offsets, recover->backups.count > 0 ? ", and the backup cannot supply them" : "",
+                           offsets,
+                           recover->backup_path_count > 0 ? ", and the backup cannot supply them" : "",
                            effect_of_loss(check));
         break;
     case SALVAGE_IN_BACKUP:
@@ -119,13 +154,14 @@ static void print_salvage(void *arg, const struct salvage_finding *finding)
         break;
     case SALVAGE_OUTDATED:
     case SALVAGE_DIVERGED:
-        recover_report(recover, RECOVER_NOTE, check->name, gap,
-                       "the backup's %s are not used, because %s; penstock dump --export %s/%s prints them",
-                       offsets,
-                       finding->kind == SALVAGE_OUTDATED
-                           ? "they are from before a compaction and could bring back deleted keys"
-                           : "the log has given those offsets to other records",
-                       check->backup_dir->path, check->name);
+        recover_report(
+            recover, RECOVER_NOTE, check->name, gap,
+            "the backup's %s are not used, because %s; %spenstock dump --export %s/%s prints them", offsets,
+            finding->kind == SALVAGE_OUTDATED
+                ? "they are from before a compaction and could bring back deleted keys"
+                : "the log has given those offsets to other records",
+            recover->bucket != NULL ? "after penstock restore --rehearse --download URL DIR, " : "",
+            recover->bucket != NULL ? "DIR" : check->backup_dir->path, check->name);
         break;
     }
 }
@@ -196,7 +232,7 @@ static void report_short_end(const struct partition_check *check, const struct m
     struct recover *recover = check->recover;
     const char *advice =
         recover->is_member ? "The broker copies what the leader has"
-        : recover->backups.count > 0
+        : recover->backup_path_count > 0
             ? "The broker goes on without them"
             : "The broker goes on without them; if a backup has them, use --from before you start it";
 
@@ -223,10 +259,7 @@ static void check_records(struct partition_check *check)
     struct recover *recover = check->recover;
     struct salvage salvage = {
         .backup = check->backup.log, .report = recover->execute ? note_salvage : print_salvage, .arg = check};
-    struct mirror mirror = {.workers = recover->workers,
-                            .config = &check->config,
-                            .is_replica = opens_as_replica(recover),
-                            .ignores_topic_id = !opens_as_replica(recover)};
+    struct mirror mirror = mirror_of_check(check);
 
     if (!mirror_open(&mirror, check->dir, check->name)) {
         recover_report(recover, RECOVER_BLOCKED, check->name, NULL, "%s", mirror.reason);
@@ -354,6 +387,7 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
             check_records(&check);
     }
     mirror_close(&check.backup);
+    recover_drop_download(recover);
 }
 
 /* ---- all partitions ---- */

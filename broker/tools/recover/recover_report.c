@@ -68,6 +68,23 @@ static void print_shell_word(const char *word)
     cli_print_escaped(stdout, str_of(word), " !\"#$&'()*;<>?[\\]^`{|}~");
 }
 
+static void print_store_flags(const struct store_flags *store)
+{
+    const char *const flags[][2] = {{"--head", store->heads},
+                                    {"--endpoint", store->settings.endpoint},
+                                    {"--region", store->settings.region},
+                                    {"--ca-file", store->settings.ca_file}};
+
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        if (flags[i][1] == NULL)
+            continue;
+        print_shell_word(flags[i][0]);
+        print_shell_word(flags[i][1]);
+    }
+    if (store->settings.asks_instance_metadata)
+        print_shell_word("--instance-metadata");
+}
+
 static void print_remedy(const struct recover *recover, const char *purpose, const char *flags,
                          bool with_backups)
 {
@@ -76,6 +93,8 @@ static void print_remedy(const struct recover *recover, const char *purpose, con
         fputs(" --from", stdout);
         print_shell_word(recover->backup_paths[i]);
     }
+    if (with_backups)
+        print_store_flags(&recover->store);
     for (int i = 0; i < recover->cli.argc; i++)
         print_shell_word(recover->cli.argv[i]);
     puts("`");
@@ -99,10 +118,12 @@ void recover_print_remedies(const struct recover *recover)
     if (has_damage && recover->is_member)
         puts("If another replica has the records, start the broker. It then copies them, and loses nothing.");
     if (has_damage)
-        print_remedy(recover,
-                     has_backup ? "To try another backup"
-                                : "To repair from a file backup, which keeps everything that is intact",
-                     " --from BACKUP", false);
+        print_remedy(
+            recover,
+            has_backup
+                ? "To try another backup"
+                : "To repair from a file backup or a bucket's URL, which keeps everything that is intact",
+            " --from BACKUP", false);
     if (recover->counts[RECOVER_REPAIRABLE] > 0 && (has_backup || !has_damage))
         print_remedy(recover, "To make the repairs that lose nothing", has_backup ? "" : " --accept-loss",
                      true);

@@ -44,14 +44,21 @@ def a_lack_of_inodes_is_reported():
         return left_out(no_mounts)
     disk, broker = on_a_small_disk("inodes")
     command("mount", "-o", "remount,nr_inodes=100", disk.path)
-    assert not fails(broker, "no_inodes")
+    assert not fails(broker, "no_inodes") and not fails(broker, "inodes_low")
     os.mkdir(disk.path + "/other")
     with contextlib.suppress(OSError):
         for number in itertools.count():
             Path(disk.path, "other", str(number)).touch()
     assert "out of inodes" in status(broker) and fails(broker, "no_inodes")
+    command("mount", "-o", "remount,nr_inodes=1000", disk.path)
+    for number in range(850):
+        Path(disk.path, "other", "more%d" % number).touch()
+    assert "of 1000 inodes left" in status(broker) and fails(broker, "inodes_low") and not fails(broker, "no_inodes")
+    assert "10 % free inodes" in str(broker.get("/overview"))
+    inodes = {name.split("{")[0]: value for name, value in scrape(broker).items()}
+    assert inodes["penstock_log_dir_total_inodes"] == 1000 and 8 < inodes["penstock_log_dir_free_inodes"] < 100
     shutil.rmtree(disk.path + "/other")
-    assert not fails(broker, "no_inodes")
+    assert not fails(broker, "no_inodes") and not fails(broker, "inodes_low")
     broker.stop()
 
 

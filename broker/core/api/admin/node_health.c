@@ -13,8 +13,9 @@
 #include <stdio.h>
 #include <sys/statvfs.h>
 
-#define NODE_DETAIL_BYTES 2048
-#define FREE_INODES_MIN   8 /* what a new partition needs */
+#define NODE_DETAIL_BYTES  2048
+#define FREE_INODES_MIN    8 /* what a new partition needs */
+#define INODES_LOW_PERCENT 10
 
 void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
 {
@@ -31,11 +32,21 @@ void node_problem_add(struct node_health *health, enum health_check check, const
     health->details[check] = kept != NULL ? kept : health_check_name(check);
 }
 
+bool node_count_inodes(struct log_dir *dir, struct inode_counts *ret)
+{
+    struct statvfs info;
+
+    if (log_dir_is_offline(dir) || log_dir_is_stalled(dir) || statvfs(log_dir_path(dir), &info) != 0)
+        return false;
+    *ret = (struct inode_counts){.total = (int64_t)info.f_files, .free = (int64_t)info.f_favail};
+    return ret->total > 0 && ret->free >= 0;
+}
+
 static void find_dir_problems(struct log_dir *dir, struct node_health *health)
 {
     struct stray_folders strays = set_aside_strays(dir);
     const char *path = log_dir_path(dir);
-    struct statvfs info;
+    struct inode_counts inodes;
 
     health->stray_bytes += strays.bytes;
     if (strays.count > 0)
@@ -45,10 +56,14 @@ static void find_dir_problems(struct log_dir *dir, struct node_health *health)
                          "%s/%s`. It may be the only copy, which penstock recover --adopt serves again. If "
                          "you do not need it, run `penstock recover --discard %s/%s`",
                          strays.count, strays.bytes, path, strays.largest, path, strays.largest);
-    /* A file system without a limit reports no inodes at all. */
-    if (!log_dir_is_offline(dir) && !log_dir_is_stalled(dir) && !log_dir_is_full(dir) &&
-        statvfs(path, &info) == 0 && info.f_files > 0 && info.f_ffree < FREE_INODES_MIN)
+    if (!node_count_inodes(dir, &inodes) || log_dir_is_full(dir))
+        return;
+    if (inodes.free < FREE_INODES_MIN)
         node_problem_add(health, CHECK_NO_INODES, "the file system of %s has run out of inodes", path);
+    else if (inodes.free < inodes.total / 100 * INODES_LOW_PERCENT)
+        node_problem_add(health, CHECK_INODES_LOW,
+                         "the file system of %s has %" PRId64 " of %" PRId64 " inodes left", path,
+                         inodes.free, inodes.total);
 }
 
 void node_health_read(const struct api_env *api, struct node_health *health)

@@ -22,4 +22,14 @@ void node_health_read(const struct api_env *api, struct node_health *health);
 void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
+struct log_dir;
+
+struct inode_counts {
+    int64_t total;
+    int64_t free;
+};
+
+/* Returns false if the directory is unusable, or its file system has no limit. May block briefly. */
+bool node_count_inodes(struct log_dir *dir, struct inode_counts *ret);
+
 #endif

@@ -18,6 +18,7 @@
 #define REPAIR_BUFFER_BYTES (256u << 10)
 #define REPAIR_PAGE_BYTES   4096
 #define REPAIR_FILE_SUFFIX  ".repair.tmp" /* removed at the next start */
+#define BACKUP_FILE_SUFFIX  ".backup.tmp"
 
 struct log_repair {
     const struct file_ops *files;
@@ -57,6 +58,7 @@ struct log_repair {
     bool added_txns;
     bool accepts_loss;
     bool is_survey;
+    bool uses_backup;
 };
 
 /* ---- lifecycle ---- */
@@ -455,7 +457,8 @@ static enum pst_status write_repaired(struct log_repair *repair, const uint8_t *
         return PST_NOSPACE;
     log_dir_note_appended(repair->dir, (int64_t)size_bytes);
     if (repair->path == NULL) {
-        repair->path = segment_file_path(repair->dir_path, repair->source->base_offset, REPAIR_FILE_SUFFIX);
+        repair->path = segment_file_path(repair->dir_path, repair->source->base_offset,
+                                         repair->uses_backup ? BACKUP_FILE_SUFFIX : REPAIR_FILE_SUFFIX);
         if (repair->path == NULL)
             return PST_NOMEM;
         repair->files->unlink(repair->path);
@@ -534,6 +537,21 @@ static bool may_replace_damage(const struct log_repair *repair)
 bool log_repair_fits(const struct log_repair *repair, bool exactly)
 {
     return exactly ? fills_gap_exactly(repair) : may_replace_damage(repair);
+}
+
+void log_repair_use_backup(struct log_repair *repair)
+{
+    repair->uses_backup = true;
+}
+
+bool log_repair_is_same_state(const struct log_repair *repair)
+{
+    if (repair->size_bytes == UNKNOWN_SEGMENT_BYTES) /* its end is a guess */
+        return false;
+    if (repair->gap.first <
+        repair->log_start) /* the deleted records were not added, so the size says nothing */
+        return !repair->is_compacted && repair->added_records >= repair->gap.end - repair->log_start;
+    return fills_gap_exactly(repair);
 }
 
 static enum pst_status copy_good_bytes(struct log_repair *repair, int64_t from, int64_t end, int64_t to)

@@ -62,6 +62,14 @@ void log_repair_note_no_copy(struct log *log, const struct log_repair *repair, b
 /* Takes the log directory offline (invariant 6). Call it after PST_IO from any function above. */
 void log_repair_fail(struct log *log);
 
+/* ---- for partition_repair.h ---- */
+
+/* Gives the new file another name, because a repair from a replica may run at the same time. */
+void log_repair_use_backup(struct log_repair *repair);
+/* Whether the added batches, which are all that a backup has in the gap, are the lost ones. A state from
+ * before a compaction has another size. */
+bool log_repair_is_same_state(const struct log_repair *repair);
+
 /* ---- for salvage.h, which finds all damage before it repairs any ---- */
 
 /* The damaged bytes [from, to) of a segment, and their offsets. Both are empty for a wrong index. */

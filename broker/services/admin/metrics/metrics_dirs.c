@@ -1,5 +1,6 @@
 #include "broker/services/admin/metrics/metrics_dirs.h"
 
+#include "broker/core/api/admin/node_health.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/manager/cleaner.h"
@@ -67,6 +68,20 @@ static void write_space(const struct log_manager *logs, struct buf *to, const ch
             continue;
         begin_dir(to, name, log_manager_dir(logs, i));
         metric_value(to, is_free ? free_bytes : total_bytes);
+    }
+}
+
+static void write_inodes(const struct log_manager *logs, struct buf *to, const char *name, const char *help,
+                         bool is_free)
+{
+    struct inode_counts inodes;
+
+    metric_family(to, name, "gauge", help);
+    for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
+        if (!node_count_inodes(log_manager_dir(logs, i), &inodes))
+            continue;
+        begin_dir(to, name, log_manager_dir(logs, i));
+        metric_value(to, is_free ? inodes.free : inodes.total);
     }
 }
 
@@ -173,6 +188,9 @@ void metrics_write_dirs(struct log_manager *logs, struct buf *to)
     }
     write_space(logs, to, "penstock_log_dir_free_bytes", "Free space of the directory's file system.", true);
     write_space(logs, to, "penstock_log_dir_total_bytes", "Size of the directory's file system.", false);
+    write_inodes(logs, to, "penstock_log_dir_free_inodes", "Free inodes of the directory's file system.",
+                 true);
+    write_inodes(logs, to, "penstock_log_dir_total_inodes", "Inodes of the directory's file system.", false);
     metric_family(to, "penstock_log_flush_seconds", "histogram", "Time taken to sync records to disk.");
     for (unsigned i = 0; i < count; i++)
         write_flushes(log_manager_dir(logs, i), to);

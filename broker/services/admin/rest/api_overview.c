@@ -69,8 +69,8 @@ static const char *finding_link(enum health_check check, bool standalone)
         check == CHECK_UPLOAD_BEHIND || check == CHECK_BACKUP_BEHIND || check == CHECK_STRAY_OBJECTS)
         return "#/disk";
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
-        check == CHECK_REQUESTS_FAILING || check == CHECK_NO_INODES || check == CHECK_ACLS_SUSPENDED ||
-        check == CHECK_METADATA_UNPROTECTED || check == CHECK_STRAY_FOLDERS)
+        check == CHECK_REQUESTS_FAILING || check == CHECK_NO_INODES || check == CHECK_INODES_LOW ||
+        check == CHECK_ACLS_SUSPENDED || check == CHECK_METADATA_UNPROTECTED || check == CHECK_STRAY_FOLDERS)
         return NULL;
     return standalone ? "#/topics" : "#/cluster";
 }
