@@ -86,6 +86,20 @@ def test_aborted_records_stay_hidden() -> None:
     broker.stop()
 
 
+def test_a_coordinator_loads_after_the_repair() -> None:
+    broker = BackedUpBroker("groups", SETTINGS).start()
+    create(broker.client(), "t", {})
+    groups = broker.groups()
+    assert alter(broker.client(), TOPIC, "__consumer_offsets", {**TABLE, "internal.segment.bytes": "1024"})[0] == 0
+    for index in range(30):
+        assert groups.commit("g%d" % index, {("t", 0): index}) == 0
+    broker.stop()
+    lose(broker, "__consumer_offsets", 0)
+    broker.start().wait_for_event("backup.repaired")
+    assert broker.positions("g1") == {("t", 0): 1}
+    broker.stop()
+
+
 def test_recover_repairs_segments_ends_and_folders() -> None:
     broker, values = filled("stopped")
     bucket = broker.bucket_files()
@@ -198,4 +212,4 @@ def test_compaction_is_not_undone() -> None:
 
 run(test_the_broker_repairs_from_objects_and_packs, test_aborted_records_stay_hidden, test_recover_repairs_segments_ends_and_folders,
     test_a_damaged_object_is_not_used, test_a_repair_outlasts_an_outage_and_a_kill, test_a_clone_and_an_old_copy_get_only_their_own_records,
-    test_a_new_topic_gets_nothing_from_its_namesake, test_compaction_is_not_undone)
+    test_a_new_topic_gets_nothing_from_its_namesake, test_compaction_is_not_undone, test_a_coordinator_loads_after_the_repair)
