@@ -79,7 +79,7 @@ ELECTION_BUGS = {
 BUCKET_BUGS = {
     "a manifest is sent before it is noted": (
         "test_bucket_model", "broker/services/backup/publisher.c",
-        "explain_note(publisher, bucket_note_save(publisher->files, publisher->dir, note), error)", "explain_note(publisher, PST_OK, error)"),
+        "explain_note(publisher, save_publisher_note(publisher, note), error)", "explain_note(publisher, PST_OK, error)"),
     "a first pack has no manifest before it": (
         "test_bucket_model", "broker/services/backup/sweep.c",
         "    if (series != NULL &&\n", "    if (series != NULL && !series->header.is_empty &&\n"),

@@ -142,6 +142,27 @@ static bool is_image_current(const struct backup_round *round)
     return is_current;
 }
 
+struct log_census {
+    const struct bucket_manifest *manifest;
+    size_t count;
+};
+
+static void count_round_log(struct partition *partition, void *arg)
+{
+    struct log_census *census = arg;
+
+    census->count += bucket_manifest_has_topic(census->manifest, &partition->topic_id);
+}
+
+/* A new partition is in the metadata before its log is open. */
+static bool has_all_logs(const struct backup_round *round)
+{
+    struct log_census census = {&round->manifest, 0};
+
+    partition_table_each(round->settings->partition_table, count_round_log, &census);
+    return census.count == round->count;
+}
+
 static enum pst_status attempt_cut(struct backup_round *round, bool is_exact)
 {
     struct backup_writer *writer = round->writer;
@@ -165,7 +186,7 @@ static enum pst_status attempt_cut(struct backup_round *round, bool is_exact)
     }
     if (is_exact)
         cut = log_begin_cut();
-    manifest->is_one_moment = is_exact && is_image_current(round);
+    manifest->is_one_moment = is_exact && is_image_current(round) && has_all_logs(round);
     for (size_t i = 0; i < round->count && status == PST_OK && manifest->is_one_moment == is_exact; i++)
         if (round->logs[i].plan == PLAN_CAPTURED && !capture_round_log(round, &round->logs[i], cut))
             manifest->is_one_moment = false;

@@ -85,6 +85,29 @@ static enum pst_status load_inherited(struct publisher *publisher, struct store_
                                                                              : status;
 }
 
+static enum pst_status drop_erased_copies(void *context, const struct store_entry *entry)
+{
+    struct bucket_manifest *manifest = context;
+    struct uuid id;
+
+    if (!uuid_parse(tier_key_last_part(entry->key), &id))
+        return PST_OK;
+    for (size_t i = 0; i < manifest->log_count; i++)
+        if (uuid_equal(&manifest->logs[i].topic_id, &id))
+            manifest_log_drop_copy(&manifest->logs[i]);
+    return PST_OK;
+}
+
+/* An old copy of the data may have a topic whose bytes in the packs are zeros by now. */
+static enum pst_status distrust_erased_topics(struct publisher *publisher, struct store_error *error)
+{
+    struct tier_key prefix = tier_key_of("%s/" ERASED_FOLDER, publisher->index.cluster_id);
+    const struct store_listing listing = {
+        .prefix = prefix.text, .visit = drop_erased_copies, .context = &publisher->last};
+
+    return store_list(publisher->index.store, &listing, error);
+}
+
 /* The ancestors come from the data directory. The bucket's newest manifest may be that of a clone. */
 static bool inherit_ancestors(struct publisher *publisher)
 {
@@ -105,6 +128,8 @@ enum pst_status publisher_load(struct publisher *publisher, struct store_error *
         return explain_note(publisher, status, error);
     bucket_manifest_free(&publisher->last);
     status = load_inherited(publisher, error);
+    if (status == PST_OK && publisher->last.header.has_backup)
+        status = distrust_erased_topics(publisher, error);
     publisher->has_last = status == PST_OK;
     if (status != PST_OK)
         bucket_manifest_free(&publisher->last);
@@ -153,6 +178,23 @@ bool publisher_is_overtaken_by(const struct publisher *publisher, const struct m
 
 /* ---- sending ---- */
 
+/* Only a manifest lets segments leave a full disk, so it cannot wait for space. Until the note is saved, the
+ * data directory looks like an old copy. */
+static enum pst_status save_publisher_note(struct publisher *publisher, const struct bucket_note *note)
+{
+    enum pst_status status = bucket_note_save(publisher->files, publisher->dir, note);
+
+    if (status == PST_OK || status == PST_NOSPACE)
+        publisher->owes_note = status == PST_NOSPACE;
+    return status == PST_NOSPACE ? PST_OK : status;
+}
+
+void publisher_retry_note(struct publisher *publisher)
+{
+    if (publisher->owes_note)
+        (void)save_publisher_note(publisher, &publisher->note);
+}
+
 /* A crash may follow the request, or the request may arrive after the crash. Either way the next run replaces
  * it. */
 static enum pst_status note_before_sending(struct publisher *publisher, struct run_id id,
@@ -166,7 +208,7 @@ static enum pst_status note_before_sending(struct publisher *publisher, struct r
     if (note->sent[0].run != id.run)
         memmove(note->sent + 1, note->sent, dropped * sizeof *note->sent);
     note->sent[0] = id;
-    return explain_note(publisher, bucket_note_save(publisher->files, publisher->dir, note), error);
+    return explain_note(publisher, save_publisher_note(publisher, note), error);
 }
 
 /* The caller frees `content`. */
@@ -274,8 +316,8 @@ static enum pst_status note_checked_manifest(struct publisher *publisher, const 
     note.checked = *name;
     if (name->base == name->id.number)
         note.base = *name;
-    status = bucket_note_save(publisher->files, publisher->dir, &note);
-    if (status == PST_OK && publisher->note.checked.id.run != publisher->run)
+    status = save_publisher_note(publisher, &note);
+    if (status == PST_OK && !publisher->owes_note && publisher->note.checked.id.run != publisher->run)
         status = text_file_remove(publisher->files, publisher->dir, BUCKET_RESTORED_FILE);
     if (status == PST_OK)
         publisher->note = note;

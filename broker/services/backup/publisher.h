@@ -25,6 +25,7 @@ struct publisher {
     bool is_open; /* the run may upload packs */
     /* private */
     struct bucket_note note;
+    bool owes_note; /* the disk had no room for it */
     int64_t number;
     struct buf base_content; /* empty if the next manifest must be a full one */
     struct manifest_name *sources;
@@ -50,6 +51,8 @@ MUST_CHECK enum pst_status publisher_open(struct publisher *publisher, struct bu
 MUST_CHECK enum pst_status publisher_publish(struct publisher *publisher, struct bucket_manifest *manifest,
                                              struct store_error *error);
 
+/* Saves the note if a full disk has refused it. */
+void publisher_retry_note(struct publisher *publisher);
 /* Reads this run's last manifest back. If that is lost or damaged, the next one begins a series. */
 MUST_CHECK enum pst_status publisher_read_back(struct publisher *publisher, bool *ret_is_intact,
                                                struct store_error *error);

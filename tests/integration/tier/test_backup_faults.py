@@ -3,6 +3,7 @@ import itertools
 import random
 import re
 import time
+from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.copying import NEVER_CLEANED, SELDOM, CopyingBroker
@@ -10,7 +11,7 @@ from tests.harness.client import Closed
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import Outcome
 from tests.harness.stores import FAULTS, HELD, SILENCE, S3Mock
-from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS
 
 DENIED = 403, "AccessDenied"
 
@@ -167,6 +168,22 @@ def test_a_full_disk_does_not_hold_back_the_last_records():
     broker.stop()
 
 
+def test_segments_leave_a_disk_that_has_no_room_for_the_note():
+    broker = CopyingBroker("no-note", [SELDOM], faults=True).start()
+    wait_for(lambda: broker.backup_age() == 0, "the first round")
+    broker.fail("open", "penstock-bucket", "ENOSPC")
+    broker.create_tiered("t")
+    values = broker.fill("t", 9)
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 8)
+    note = Path(broker.dir, "penstock-bucket")
+    stale = note.read_bytes()
+    broker.work()
+    wait_for(lambda: note.read_bytes() != stale, "the note")
+    broker.kill()
+    assert broker.start().values("t") == values and " tier.data.old " not in broker.text()
+    broker.stop_completely()
+
+
 def test_a_stop_notices_vanished_objects():
     broker = MockedBroker("vanished", [SELDOM]).start()
 
@@ -198,4 +215,4 @@ if __name__ == "__main__":
     run(test_a_kill_at_each_step_leaves_a_whole_copy, test_an_unreliable_store_gets_everything, test_the_age_grows_while_the_store_is_silent,
         test_a_store_that_refuses_deletions_still_gets_copies, test_unsynced_records_are_not_copied,
         test_a_full_disk_does_not_hold_back_the_last_records, test_compaction_during_an_upload_does_not_change_the_copy,
-        test_a_stop_notices_vanished_objects, test_a_start_withdraws_the_clean_stop)
+        test_a_stop_notices_vanished_objects, test_a_start_withdraws_the_clean_stop, test_segments_leave_a_disk_that_has_no_room_for_the_note)

@@ -74,6 +74,23 @@ def an_old_copy_undoes_mistakes_and_both_histories_restore() -> None:
     copy.stop()
 
 
+def an_old_copy_uploads_an_erased_topic_again() -> None:
+    original = CopyingBroker("erased", [WEEK, "penstock.tier.backup=false"]).start()
+    for topic in "kept", "gone":  # they will share a pack
+        create(original.client(), topic)
+        original.fill(topic, 2, tag=topic.encode())
+    original.settings.pop()
+    original.restart().stop_completely()
+    copy = CopyingBroker("erased-copy", [WEEK], bucket=original.bucket)
+    shutil.copytree(original.dir, copy.dir)
+    assert original.start().client().delete_topic("gone") == 0
+    original.stop_completely()
+    original.look("erase", "gone", "--execute")
+    assert b"gone1 " not in copy.packed()
+    copy.start().stop_completely()
+    assert b"gone1 " in copy.packed()
+
+
 def kills_need_no_operator() -> None:
     broker = CopyingBroker("kills", [WEEK], faults=True).start_with_table(NEVER_CLEANED, 3)
     for step in range(0, 30, 3):
@@ -128,4 +145,5 @@ def an_upgrade_on_an_empty_disk_keeps_the_old_backup() -> None:
 
 run(a_clone_that_deletes_everything_harms_nobody, an_old_copy_undoes_mistakes_and_both_histories_restore, kills_need_no_operator,
     a_rehearsal_changes_nothing, an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout,
-    a_period_below_the_interval_does_not_expose_a_running_original, an_upgrade_on_an_empty_disk_keeps_the_old_backup)
+    a_period_below_the_interval_does_not_expose_a_running_original, an_upgrade_on_an_empty_disk_keeps_the_old_backup,
+    an_old_copy_uploads_an_erased_topic_again)

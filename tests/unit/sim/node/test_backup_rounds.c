@@ -85,9 +85,35 @@ static void a_disturbed_cut_is_repeated(void **state)
     }
 }
 
+static struct partition *late_partition;
+
+static void open_late_partition(void)
+{
+    assert_int_equal(partition_table_add(node.env.partition_table, late_partition), PST_OK);
+}
+
+/* The metadata has a new topic before the broker has opened its logs. */
+static void a_log_that_opens_during_a_cut_belongs_to_it(void **state)
+{
+    struct uuid id;
+
+    (void)state;
+    back_up_two_topics(true);
+    node_add_topic("late", "1");
+    assert_true(tier_attach(tiering.tier, node_partition("late", 0)));
+    node_produce("late", 0, "a");
+    id = node_topic_id("late");
+    late_partition = partition_table_take(node.env.partition_table, &id, 0);
+    tiering.after_cut = open_late_partition;
+    assert_int_equal(backup_run_round(tiering.writer, false), PST_OK);
+    assert_int_equal(published()->log_count, 3);
+    assert_true(published()->is_one_moment && copy_of("late")->end_offset == 1);
+}
+
 static void commit_and_compact(void)
 {
-    const struct compaction_settings settings = {.key_map_bytes = 4096, .key_map_load = 0.9, .io_buffer_bytes = 4096};
+    const struct compaction_settings settings = {
+        .key_map_bytes = 4096, .key_map_load = 0.9, .io_buffer_bytes = 4096};
     struct compaction_result result;
     struct log_dirty_range range;
 
@@ -249,6 +275,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TIERING_CASE(what_follows_a_cut_waits_for_the_next_round),
         TIERING_CASE(a_disturbed_cut_is_repeated),
+        TIERING_CASE(a_log_that_opens_during_a_cut_belongs_to_it),
         TIERING_CASE(a_cut_has_the_commit_on_which_compaction_has_relied),
         TIERING_CASE(a_damaged_base_ends_its_series),
         TIERING_CASE(all_logs_share_a_pack_which_is_uploaded_once),
