@@ -130,6 +130,8 @@ BUCKET_BUGS = {
         "node/test_backup_rounds", "broker/services/backup/publisher.c", "note->checked.id.run == publisher->run", "false"),
     "a start reads every series": (
         "test_bucket_model", "broker/services/backup/publisher.c", "skips_replaced = true", "skips_replaced = false"),
+    "a cut ignores a log that has just opened": (
+        "node/test_backup_rounds", "broker/services/backup/cut.c", "census.count == round->count", "true"),
     "a cut ignores deleted records": (
         "node/test_backup_rounds", "broker/services/backup/cut.c", "log->capture.offsets.start == offsets->start", "true"),
     "a cut ignores new metadata": (

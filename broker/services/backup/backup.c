@@ -4,6 +4,7 @@
 #include "broker/core/options/options.h"
 #include "broker/services/backup/backup_round.h"
 #include "broker/services/backup/bucket_repairs.h"
+#include "broker/services/backup/old_deletions.h"
 #include "broker/services/backup/packer.h"
 #include "broker/services/backup/sweep.h"
 #include "broker/services/tier/tier_catalogs.h"
@@ -191,8 +192,10 @@ static void run_sweep_job(struct worker_job *job)
 
     if (tier_may_expire(tier) && backup->final_stage == FINAL_NOT_YET &&
         atomic_exchange(&backup->needs_sweep, false)) {
-        status = bucket_sweep(&index, backup->writer.publisher.run,
-                              backup->settings.options->tier_delete_delay_ms, &error);
+        status = backup_drop_old_deletions(&backup->settings, &error);
+        if (status == PST_OK)
+            status = bucket_sweep(&index, backup->writer.publisher.run,
+                                  backup->settings.options->tier_delete_delay_ms, &error);
         manifest_index_free(&index);
         if (status != PST_OK)
             backup->needs_sweep = true;

@@ -143,7 +143,17 @@ def an_upgrade_on_an_empty_disk_keeps_the_old_backup() -> None:
     broker.stop()
 
 
+def an_upgrade_completes_a_deletion_that_only_the_disk_knows() -> None:
+    broker, _ = unpack("stopped", "noted", ["penstock.tier.delete.delay.ms=0", "penstock.tier.backup.interval.ms=200"])
+    Path(*broker.in_bucket("deleted/*")).unlink()
+    assert broker.objects("deleted")
+    broker.start()
+    wait_for(lambda: not broker.objects("deleted"), "the sweep")
+    assert not Path(broker.dir, "penstock-tier-deleted-topics").exists()
+    broker.stop()
+
+
 run(a_clone_that_deletes_everything_harms_nobody, an_old_copy_undoes_mistakes_and_both_histories_restore, kills_need_no_operator,
     a_rehearsal_changes_nothing, an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout,
     a_period_below_the_interval_does_not_expose_a_running_original, an_upgrade_on_an_empty_disk_keeps_the_old_backup,
-    an_old_copy_uploads_an_erased_topic_again)
+    an_old_copy_uploads_an_erased_topic_again, an_upgrade_completes_a_deletion_that_only_the_disk_knows)

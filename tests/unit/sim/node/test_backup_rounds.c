@@ -105,7 +105,8 @@ static void a_log_that_opens_during_a_cut_belongs_to_it(void **state)
     id = node_topic_id("late");
     late_partition = partition_table_take(node.env.partition_table, &id, 0);
     tiering.after_cut = open_late_partition;
-    assert_int_equal(backup_run_round(tiering.writer, false), PST_OK);
+    assert_int_equal(backup_run_round(tiering.writer, false), PST_AGAIN); /* for its catalog */
+    tiering_tick(1);
     assert_int_equal(published()->log_count, 3);
     assert_true(published()->is_one_moment && copy_of("late")->end_offset == 1);
 }
