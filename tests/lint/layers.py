@@ -115,9 +115,9 @@ LAYERS = {
     "broker/services/lookup": "builds the indexes for lookup by key",
     "broker/services/apply": "applies a file at the start",
     "broker/tools": "what the tools share: data directories and their logs",
-    "broker/tools/recover": "examines and repairs the data of a stopped broker",
     "broker/tools/dump": "`penstock dump`",
     "broker/tools/backup": "`penstock bucket` and `penstock restore`",
+    "broker/tools/recover": "examines and repairs the data of a stopped broker",
     "broker/tools/undelete": "`penstock undelete`",
     "broker/tools/cluster": "prepares a stopped node's directories to found a cluster or a quorum",
     "broker/tools/users": "changes SCRAM credentials in a data directory",
@@ -157,6 +157,7 @@ LOG_OWNERS = (
     "broker/core/partition/",
     "broker/core/server/replica_manager.c",  # opens, configures and deletes logs
     "broker/core/replication/repairs.c",  # rewrites the segments of one log
+    "broker/core/replication/partition_repair.c",  # likewise, from a backup
     "broker/tools/",
 )
 TAKES_LOG = re.compile(r"\bstruct log\b|\bpartition_(pin_log|pin_any_log|log)\(")

@@ -233,7 +233,7 @@ CLUSTER_BUGS = {
 ENDLESS_ABORT = "protocol/aborted_filter.c", "entry->has_ended = true;", "entry->has_ended = false;"
 NODE_BUGS = {
     "a repair from the bucket undoes a compaction": Bug(
-        "tests/integration/tier/test_bucket_repairs.py", "broker/core/partition/partition_repair.c", "!log_repair_is_same_state(repair)", "false"),
+        "tests/integration/tier/test_bucket_repairs.py", "broker/core/replication/partition_repair.c", "!log_repair_is_same_state(repair)", "false"),
     "a fetch under another leader epoch counts": Bug(
         "tests/unit/sim/node/test_leader.c", "broker/core/partition/isr.c",
         "if (error != KAFKA_NONE) return error; if (follower == NULL)", "if (follower == NULL)"),

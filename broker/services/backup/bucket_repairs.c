@@ -1,7 +1,7 @@
 #include "broker/services/backup/bucket_repairs.h"
 
-#include "broker/core/partition/partition_repair.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/replication/partition_repair.h"
 #include "broker/services/backup/publisher.h"
 #include "broker/services/tier/tier.h"
 #include "common/array.h"

@@ -1,4 +1,4 @@
-#include "broker/core/partition/partition_repair.h"
+#include "broker/core/replication/partition_repair.h"
 
 #include "broker/core/partition/partition.h"
 

@@ -1,8 +1,8 @@
 /* Repairs damaged segments from a backup while the broker runs, on a single node or in a cluster.
  *
  * Threads: one at a time, beside the repairs from other replicas. */
-#ifndef PENSTOCK_BROKER_CORE_PARTITION_PARTITION_REPAIR_H
-#define PENSTOCK_BROKER_CORE_PARTITION_PARTITION_REPAIR_H
+#ifndef PENSTOCK_BROKER_CORE_REPLICATION_PARTITION_REPAIR_H
+#define PENSTOCK_BROKER_CORE_REPLICATION_PARTITION_REPAIR_H
 
 #include "broker/core/log/repair/repair.h"
 
