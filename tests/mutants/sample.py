@@ -1,5 +1,6 @@
 """Draws a sample of mutants, and runs against each the cases that reach it."""
 import compileall
+import functools
 import json
 import os
 import random
@@ -55,6 +56,8 @@ class Experiment:
         code = sorted(name for name in files_below(ROOT) if name.endswith((".c", ".h", ".def", ".msg")) and not name.startswith("tests/"))
         self.store = folder / "results" / digest(b"".join((self.tree.folder / name).read_bytes() for name in code))
         self.store.mkdir(parents=True, exist_ok=True)
+        self.failing_alone = set()
+        self.try_case = functools.cache(self.try_case)
         self.locks, self.cases = {test: threading.Lock() for test in tests}, {}
         for test in tests:
             if file_of_cases(self.tree, test, self.store).exists():
@@ -84,7 +87,7 @@ class Experiment:
         The best of all measured cases come first. Then each test offers its best, and is measured when its turn comes. The rest follow."""
         def rank(case):
             in_file, in_function = (len(case.reached & self.neighbors[key]) for key in (mutant.path, (mutant.path, mutant.function)))
-            is_whole_script = case.test.endswith(".py") and not case.name  # for the cases that do not pass alone
+            is_whole_script = case.test.endswith(".py") and not case.name
             return is_whole_script, cost_of(case) / (in_file * in_function) ** 3
 
         def ranked(cases):
@@ -95,6 +98,18 @@ class Experiment:
             yield from ranked(self.measured_cases(test))[:CASES_PER_TURN]
         yield from ranked(self.known_cases())
 
+    def try_case(self, case, number):
+        """Returns the confirmed failure. A case that fails without the mutant may need the earlier cases, so its whole test runs instead."""
+        def run(is_on):
+            failure = failure_of(case.run(self.tree, PENSTOCK_MUTANT=str(number if is_on else -1)))
+            if failure and not is_on:
+                self.failing_alone.add(case.key)
+            return failure
+
+        failure = "" if case.key in self.failing_alone else confirmed_failure(run)
+        whole = next((other for other in self.cases[case.test] if not other.name), case)
+        return self.try_case(whole, number) if case.key in self.failing_alone and whole is not case else failure
+
     def judge(self, mutant, tests, budget):
         """Returns the verdict and its explanation."""
         number, tried = self.numbers[mutant], set()
@@ -103,7 +118,7 @@ class Experiment:
         catchers = [case for case in self.known_cases() if results.get(case.key)]
         for case in catchers or self.cases_for(mutant, tests):
             if case.key not in results:
-                results[case.key] = confirmed_failure(lambda is_on: failure_of(case.run(self.tree, PENSTOCK_MUTANT=str(number if is_on else -1))))
+                results[case.key] = self.try_case(case, number)
                 saved.write_text(json.dumps(results))
             if results[case.key]:
                 return CAUGHT, "%s: %s" % (case, results[case.key])

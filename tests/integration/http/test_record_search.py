@@ -2,7 +2,7 @@
 import struct
 from urllib.parse import urlencode
 
-from tests.harness.batches import batch
+from tests.harness.batches import Sent, batch, batch_of
 from tests.harness.http_api import next_line
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.transactions import Producer
@@ -23,6 +23,13 @@ def search(topic, **query):
 
 def offsets(topic="t", **query):
     return [record["offset"] for record in search(topic, **query)[0]]
+
+
+def a_header_is_found_by_its_name_and_value():
+    headers = [[("trace", b"a:1")], [("other", b"a:1"), ("trace", b"b")], [("trace", None)], [("traces", b"a:1")], []]
+    assert client.create_topic("headers")[0] == 0 and client.produce("headers", batch_of([Sent(b"v", one) for one in headers]))[0] == 0
+    for wanted, expected in ("trace", [0, 1, 2]), ("trace:a:1", [0]), ("trace:b", [1]), ("other:b", []), ("trac", []):
+        assert offsets("headers", header=wanted) == expected, wanted
 
 
 def patterns_match_in_any_bytes():
@@ -106,6 +113,7 @@ def aborted_records_count_for_the_quota():
 broker = Broker("search", ["transaction.state.log.num.partitions=1"], http=True).start()
 client = broker.client()
 assert client.create_topic("t")[0] == 0 and client.produce("t", batch(VALUES)) == (0, 0)
-run(patterns_match_in_any_bytes, text_is_found_behind_json_escapes, paths_reach_into_arrays_and_behind_prefixes,
+run(a_header_is_found_by_its_name_and_value,
+    patterns_match_in_any_bytes, text_is_found_behind_json_escapes, paths_reach_into_arrays_and_behind_prefixes,
     records_that_cannot_be_searched_are_counted, a_number_is_not_taken_for_a_schema, transactions_that_hide_records_are_named,
     hidden_records_cannot_be_filtered, aborted_records_count_for_the_quota)

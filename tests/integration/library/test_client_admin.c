@@ -308,6 +308,32 @@ static void calls_that_make_no_sense_are_refused_here(void **state)
     pst_client_free(client);
 }
 
+static void a_missing_array_is_refused(void **state)
+{
+    struct pst_client *client = client_open(*state, NULL);
+    struct pst_error error;
+
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_create_partitions(client, NULL, 1, false, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_elect_leaders(client, NULL, 1, false, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_alter_configs(client, NULL, 1, false, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_alter_quotas(client, NULL, 1, false, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_delete_topics(client, NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_alter_reassignments(client, NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_list_offsets(client, NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_delete_records(client, NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_delete_groups(client, NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_alter_users(client, NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_create_acls(client, NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_alter_group_offsets(client, "g", NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT,
+              pst_delete_group_offsets(client, "g", NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT,
+              pst_remove_group_members(client, "g", NULL, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT,
+              pst_alter_share_group_offsets(client, "g", NULL, 1, STAGE_WAIT_MS, &error));
+    pst_client_free(client);
+}
+
 /* ---- faults ---- */
 
 static enum proxy_verdict break_first(struct proxy_frame *frame, void *arg)
@@ -355,6 +381,7 @@ int main(int argc, char **argv)
         TEST(a_partitions_producers_are_listed),
         TEST(the_cluster_reports_its_brokers_versions_and_directories),
         TEST(calls_that_make_no_sense_are_refused_here),
+        TEST(a_missing_array_is_refused),
         TEST(a_broken_connection_is_tried_again_until_the_time_is_up),
     };
 

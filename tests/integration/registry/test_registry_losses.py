@@ -33,6 +33,14 @@ def lost_ids_are_reported_and_skipped():
         broker.stop()
 
 
+def without_a_loss_the_log_is_read_only_once():
+    broker, api, _ = start_with_two_schemas("once")
+    broker.restart()
+    assert api.register("third", '"float"') == 3 and len(api.get("/subjects")) == 3
+    assert len(broker.logged_lines(" registry.loaded ")) == 1
+    broker.stop()
+
+
 def a_damaged_file_is_written_again():
     broker, api, _ = start_with_two_schemas("file")
     broker.stop()
@@ -89,4 +97,5 @@ def a_bucket_that_is_older_than_the_topic_skips_ids_too():
 
 
 run(lost_ids_are_reported_and_skipped, a_damaged_file_is_written_again, the_registry_works_after_its_last_batch_was_given_up,
-    a_failed_write_of_the_file_is_reported_and_keeps_the_old_id, a_bucket_that_is_older_than_the_topic_skips_ids_too)
+    a_failed_write_of_the_file_is_reported_and_keeps_the_old_id, a_bucket_that_is_older_than_the_topic_skips_ids_too,
+    without_a_loss_the_log_is_read_only_once)

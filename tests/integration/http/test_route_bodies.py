@@ -1,0 +1,16 @@
+"""Every route of the JSON API and the queue refuses a body with an unknown field, or with a field of the wrong type."""
+from tests.harness.http_routes import JSON_API, QUEUE, RouteBroker
+from tests.harness.penstock import run
+
+
+def a_wrong_field_is_refused():
+    broker = RouteBroker("data").start().prepare()
+    for row in (row for row in JSON_API + QUEUE if row.body):
+        body = row.body(broker) if callable(row.body) else row.body
+        for wrong in [*({"misspelled": value} for value in (1, "a", True, {}, [])), *({name: [[0.5]]} for name in body)]:
+            assert broker.sender_of(row._replace(body=body | wrong))("alice:secret")[0] == 400, (row.request, wrong)
+        assert broker.sender_of(row._replace(body=body))("alice:secret")[0] < 300, row.request
+    broker.stop()
+
+
+run(a_wrong_field_is_refused)
