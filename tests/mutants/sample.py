@@ -108,7 +108,9 @@ class Experiment:
 
         failure = "" if case.key in self.failing_alone else confirmed_failure(run)
         whole = next((other for other in self.cases[case.test] if not other.name), case)
-        return self.try_case(whole, number) if case.key in self.failing_alone and whole is not case else failure
+        if case.key in self.failing_alone and whole is not case and (failure := self.try_case(whole, number)):
+            return failure + " in a run of the whole test"
+        return failure
 
     def judge(self, mutant, tests, budget):
         """Returns the verdict and its explanation."""
