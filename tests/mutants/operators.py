@@ -18,7 +18,7 @@ BOUNDARIES = {"<": "<=", "<=": "<", ">": ">=", ">=": ">"}
 OPPOSITES = {"min_i64": "max_i64", "max_i64": "min_i64", "min_size": "max_size", "max_size": "min_size"}
 KEYWORDS = set("if else for while do switch case default return break continue goto".split())
 # Nothing in the arguments of these is mutated.
-UNTOUCHED = re.compile(r"LOG_[A-Z]+|BUG_ON|_Static_assert|static_assert|sizeof|v?snprintf")
+UNTOUCHED = re.compile(r"LOG_[A-Z]+|BUG_ON|ASSERT\w*|_Static_assert|static_assert|sizeof|v?snprintf")
 # Calls that are never removed. Leaks and races are for the sanitizers to find.
 KEPT_CALLS = re.compile(r"(\w+_)?(free|unref|destroy)|free_\w+|pthread_(mutex|rwlock)_\w+|close|closedir|va_\w+|timer(add|sub)|[A-Z_]+")
 
