@@ -370,7 +370,7 @@ check-integration: all unit-bins $(STATIC) $(IMAGE_PROGRAMS) ## run only the int
 	tests/run --jobs $(JOBS) --build $(BUILD) --only integration
 
 # These tests of the storage read metrics or use another service.
-NEED_SERVICES := append_modes full_disk kill lookup mapped_bounds mapped_faults mapped_file_systems memory_limit node_health stalled_disk
+NEED_SERVICES := append_modes full_disk kill lookup mapped_bounds mapped_faults mapped_file_systems memory_limit node_health produce_syncs stalled_disk
 .PHONY: check-core
 check-core: JOBS = $(shell echo $$((2 * $$(nproc))))
 check-core: $(CORE_BIN) ## run the protocol and storage tests on the broker without services, which make SERVICES=no builds
