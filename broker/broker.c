@@ -22,7 +22,6 @@
 #include "broker/core/security/certificates.h"
 #include "broker/core/server/kafka_remote_logs.h"
 #include "broker/core/server/readiness.h"
-#include "broker/core/server/stalled_stop.h"
 #include "broker/core/share/shares.h"
 #include "broker/core/txn/add_partitions.h"
 #include "broker/services.h"
@@ -410,7 +409,7 @@ static int64_t tick_during_shutdown(void *partition_table)
 
 /* Hands over the leaderships while everything still runs, so that clients are served until then. Returns
  * false if a disk does not respond. */
-static bool begin_broker_stop(struct broker *broker, bool served)
+static bool begin_broker_stop(struct broker *broker)
 {
     broker->shutdown_ticker =
         (struct ticker){.tick = tick_during_shutdown, .arg = broker->api.partition_table};
@@ -418,7 +417,7 @@ static bool begin_broker_stop(struct broker *broker, bool served)
         (void)ticker_start(&broker->shutdown_ticker, "shutdown"); /* the shutdown goes on without it */
     if (in_cluster(broker->api.peers) && broker->api.metadata != NULL) {
         services_stop(&broker->services, SERVICE_LEAVE);
-        if (!broker_leave(broker, served ? LEAVE_MS : 0))
+        if (!broker_leave(broker, broker->has_served ? LEAVE_MS : 0))
             return false;
     }
     if (broker->api.logs != NULL)
@@ -486,9 +485,8 @@ static enum pst_status close_broker_data(struct broker *broker)
     if (broker->api.partition_table != NULL)
         partition_table_each(broker->api.partition_table, forget_partition, NULL);
     if (broker->api.logs != NULL)
-        status = log_manager_close(broker->api.logs);
+        status = log_manager_shut_down(broker->api.logs);
     metadata_close(broker->api.metadata);
-    metadata_home_close(&broker->metadata_home);
     cluster_close(&broker->cluster);
     user_workers_free(broker->api.user_workers);
     workers_close(broker->api.workers);
@@ -498,8 +496,12 @@ static enum pst_status close_broker_data(struct broker *broker)
 
 static void free_broker_parts(struct broker *broker)
 {
-    logins_free(broker->api.logins); /* first, because it ends the threads that refresh OAuth keys */
+    /* The first two end the last threads: those that refresh OAuth keys, and the idle probes. */
+    logins_free(broker->api.logins);
     disk_watch_free(broker->disk_watch);
+    if (broker->api.logs != NULL)
+        log_manager_free(broker->api.logs);
+    metadata_home_close(&broker->metadata_home);
     workers_free(broker->api.control);
     workers_free(broker->api.workers);
     workers_free(broker->api.syncers);
@@ -515,28 +517,55 @@ static void free_broker_parts(struct broker *broker)
     free(broker);
 }
 
-/* A part stops before the parts to which it submits work. This function also cleans up after a failed start,
- * so any part may be missing. */
+/* A part stops before the parts to which it submits work. */
+static void run_stop_stage(void *arg)
+{
+    struct broker *broker = arg;
+
+    switch (broker->stop_stage) {
+    case STOP_SERVICES:
+        services_stop(&broker->services, SERVICE_STOP);
+        break;
+    case STOP_WRITES:
+        stop_request_sources(broker);
+        end_metadata_changes(broker);
+        end_log_writes(broker);
+        break;
+    case STOP_FLUSH:
+        if (broker->has_served)
+            services_stop(&broker->services, SERVICE_FLUSH);
+        break;
+    case STOP_CLOSE:
+        services_stop(&broker->services, SERVICE_CLOSE);
+        end_held_requests(broker);
+        broker->stop_status = close_broker_data(broker);
+        services_stop(&broker->services, SERVICE_EXIT);
+        break;
+    }
+}
+
+/* Returns false if a disk does not respond. The current stage may then still run. */
+static bool run_stop_stages(struct broker *broker)
+{
+    for (; disk_watch_run_stop(broker->disk_watch, run_stop_stage, broker); broker->stop_stage++) {
+        if (broker->stop_stage == STOP_CLOSE)
+            return true;
+    }
+    return false;
+}
+
+/* This function also cleans up after a failed start, so any part may be missing. */
 enum pst_status broker_stop(struct broker *broker)
 {
-    bool served = broker->health.state == HEALTH_SERVING;
     enum pst_status status;
 
+    broker->has_served = broker->health.state == HEALTH_SERVING;
     broker->health.state = HEALTH_STOPPING;
-    if (!begin_broker_stop(broker, served)) {
-        stop_beside_stalled_disk(&broker->network);
+    if (!begin_broker_stop(broker) || !run_stop_stages(broker)) {
+        stop_beside_stalled_disk(&broker->network, broker->stop_stage);
         return PST_TIMEOUT;
     }
-    services_stop(&broker->services, SERVICE_STOP);
-    stop_request_sources(broker);
-    end_metadata_changes(broker);
-    end_log_writes(broker);
-    if (served)
-        services_stop(&broker->services, SERVICE_FLUSH);
-    services_stop(&broker->services, SERVICE_CLOSE);
-    end_held_requests(broker);
-    status = close_broker_data(broker);
-    services_stop(&broker->services, SERVICE_EXIT);
+    status = broker->stop_status;
     free_broker_parts(broker);
     return status;
 }

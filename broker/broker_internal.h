@@ -14,6 +14,7 @@
 #include "broker/core/server/metadata_home.h"
 #include "broker/core/server/replica_manager.h"
 #include "broker/core/server/socket_server.h"
+#include "broker/core/server/stalled_stop.h"
 #include "broker/core/server/txn_watch.h"
 #include "broker/core/service/service.h"
 #include "broker/core/txn/marker_router.h"
@@ -40,6 +41,9 @@ struct broker {
     struct disk_watch *disk_watch;
     struct ticker shutdown_ticker;
     struct services services;
+    enum stop_stage stop_stage;
+    enum pst_status stop_status;
+    bool has_served;          /* set when the stop begins */
     bool has_unreported_loss; /* the logs have lost records, and the controllers may not know */
     uint64_t failed_dirs;     /* a bit for each failed log directory that was reported */
 };

@@ -42,7 +42,7 @@ struct watched_dir {
 /* Unless noted, the plain fields belong to the watch's thread. */
 struct disk_watch {
     struct disk_watch_settings settings;
-    struct workers *probers; /* a thread for each directory, and one for `rescue` */
+    struct workers *probers; /* a thread for each directory, and one for `rescue` or `last_job` */
     struct ticker ticker;
     _Atomic bool is_stopping; /* no further probe begins */
 
@@ -73,6 +73,11 @@ struct disk_watch {
     _Atomic unsigned reset_connections; /* not logged yet */
     bool is_fence_logged;               /* `follow_up` only */
     bool is_behind_logged;              /* `follow_up` only */
+
+    struct worker_job last_job; /* calls `stop` */
+    void (*stop)(void *arg);
+    void *stop_arg;
+    _Atomic bool has_stop_returned;
 
     unsigned dir_count;
     struct watched_dir dirs[];
@@ -394,7 +399,7 @@ bool disk_watch_stop(struct disk_watch *watch)
     if (!await_last_probes(watch))
         return false;
     ticker_stop(&watch->ticker);
-    workers_close(watch->probers);
+    workers_drain(watch->probers);
     for (unsigned i = 0; i < watch->dir_count; i++) {
         was_stalled |= log_dir_is_stalled(watch->dirs[i].probe.dir);
         log_dir_set_stalled(watch->dirs[i].probe.dir, false);
@@ -404,6 +409,52 @@ bool disk_watch_stop(struct disk_watch *watch)
     /* The key puts the call after the last follow-up. */
     if (was_stalled || watch->has_changed || watch->is_following_up)
         workers_call(watch->settings.api->workers, watch->follow_up.ordering_key, resume_after_stop, watch);
+    return true;
+}
+
+static void run_watched_stop(struct worker_job *job)
+{
+    struct disk_watch *watch = CONTAINER_OF(job, struct disk_watch, last_job);
+
+    watch->stop(watch->stop_arg);
+    watch->has_stop_returned = true;
+}
+
+/* The last syncs may saturate a disk, and giving up costs a recovery. So every probe gets the longer time. */
+static bool find_stall_during_stop(struct disk_watch *watch)
+{
+    int64_t threshold_ms = OPTION_NOW(watch->settings.api->options, log_dirs_stall_ms);
+    bool is_found = false;
+
+    for (unsigned i = 0; i < watch->dir_count && threshold_ms > 0; i++) {
+        struct disk_probe *probe = &watch->dirs[i].probe;
+
+        disk_probe_tick(probe, watch->has_stop_returned ? NULL : watch->probers, WATCH_TICK_MS);
+        if (probe->waited_ms >= PROBE_PATIENCE_FACTOR * threshold_ms) {
+            log_dir_set_caching(probe->dir, false);
+            log_dir_set_stalled(probe->dir, true);
+            is_found = true;
+        }
+    }
+    return is_found;
+}
+
+bool disk_watch_run_stop(struct disk_watch *watch, void (*stop)(void *arg), void *arg)
+{
+    if (watch == NULL) {
+        stop(arg);
+        return true;
+    }
+    watch->stop = stop;
+    watch->stop_arg = arg;
+    watch->last_job.run = run_watched_stop;
+    watch->has_stop_returned = false;
+    (void)find_stall_during_stop(watch); /* starts the probes, so that even a short call notices a stall */
+    workers_submit(watch->probers, &watch->last_job);
+    while (!workers_drain_until(watch->probers, next_watch_tick_us())) {
+        if (find_stall_during_stop(watch))
+            return false;
+    }
     return true;
 }
 

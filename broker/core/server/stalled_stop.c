@@ -77,14 +77,16 @@ static struct workers *begin_last_syncs(struct log_manager *logs)
     return start_last_jobs(jobs, count);
 }
 
-void stop_beside_stalled_disk(struct socket_server *network)
+void stop_beside_stalled_disk(struct socket_server *network, enum stop_stage reached)
 {
     struct workers *syncs;
 
     LOG_ERROR("daemon.stop.stalled", "reason=\"a log directory does not respond\" effect=\"the broker syncs "
                                      "the other directories and ends; the next start recovers the logs\"");
-    (void)await_last_jobs(begin_loop_stops(network), LOOP_STOP_US); /* a loop that hangs serves nobody */
+    if (reached < STOP_WRITES)
+        (void)await_last_jobs(begin_loop_stops(network), LOOP_STOP_US); /* a loop that hangs serves nobody */
     syncs = begin_last_syncs(network->api->logs);
-    services_stop(network->api->services, SERVICE_FLUSH);
+    if (reached < STOP_FLUSH)
+        services_stop(network->api->services, SERVICE_FLUSH);
     (void)await_last_jobs(syncs, DIR_SYNC_US);
 }

@@ -7,8 +7,11 @@
 
 struct socket_server;
 
-/* Stops serving clients, syncs the other directories, and flushes the services. Each wait has a deadline. It
- * frees nothing, and the process must end afterwards. */
-void stop_beside_stalled_disk(struct socket_server *network);
+/* The last stage that the orderly stop has begun. */
+enum stop_stage { STOP_SERVICES, STOP_WRITES, STOP_FLUSH, STOP_CLOSE };
+
+/* Syncs the other directories. Also stops the loops and flushes the services, unless the orderly stop has
+ * begun to. Each wait has a deadline. It frees nothing, and the process must end afterwards. */
+void stop_beside_stalled_disk(struct socket_server *network, enum stop_stage reached);
 
 #endif

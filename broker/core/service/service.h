@@ -34,8 +34,8 @@ enum service_start {
     SERVICE_START_STEPS
 };
 
-/* The steps of the stop. Each runs on the main thread, in the reverse order of the table. All except
- * SERVICE_FLUSH also run after a failed start. */
+/* The steps of the stop. Each runs on a thread that may block, in the reverse order of the table. All
+ * except SERVICE_FLUSH also run after a failed start. */
 enum service_stop {
     SERVICE_LEAVE, /* only in a cluster: the broker is about to hand over its leaderships */
     SERVICE_STOP,  /* the service ends its requests and writes; the whole core still runs */

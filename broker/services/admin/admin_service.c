@@ -51,6 +51,7 @@ static void free_admin_service(void *state)
 {
     struct admin *admin = state;
 
+    series_free(admin->series);
     bookmarks_free(admin->bookmarks);
     schema_cache_free(admin->schemas);
     proto_topics_free(admin->proto_topics);

@@ -154,21 +154,49 @@ def a_service_changes_the_metadata_during_its_flush() -> None:
     broker.kill()
 
 
-def a_stalled_directory_does_not_block_the_stop() -> None:
-    broker = TieredBroker("good", ["penstock.tier.backup=true", "penstock.tier.stop.timeout.ms=10000", "penstock.log.dirs.stall.ms=1000",
-                                   "penstock.log.append.mode=write"], http=True, faults=True)
-    good, slow = broker.dir, os.path.join(TMP, "slow")
+def start_with_two_directories(name: str) -> tuple[TieredBroker, str, str]:
+    """Each of the topics "good" and "slow" has one record, and a directory to itself."""
+    broker = TieredBroker(name, ["penstock.tier.backup=true", "penstock.tier.stop.timeout.ms=10000", "penstock.log.dirs.stall.ms=1000",
+                                 "penstock.log.append.mode=write"], http=True, faults=True)
+    good, slow = broker.dir, os.path.join(TMP, "slow-" + name)
     broker.dir = good + "," + slow
     client = broker.start().client()
     for topic, other in ("good", slow), ("slow", good):
         assert alter(client, BROKER, "1", {"cordoned.log.dirs": other})[0] == 0
         create(client, topic)
         assert client.produce(topic, batch([b"first"]))[0] == 0
+    return broker, good, slow
+
+
+def a_stalled_directory_does_not_block_the_stop() -> None:
+    broker, good, slow = start_with_two_directories("before")
+    client = broker.client()
     broker.fail("*", slow, "HOLD")
     client.send_request("Produce", 3, produce_request("slow", batch([b"its loop hangs"])))
     broker.wait_for_event(" log.dir.stalled ")
     assert broker.client().produce("good", batch([b"the last record"]))[0] == 0
     broker.process.terminate()
+    check_stalled_stop(broker, good)
+
+
+def wait_for_next_probe(directory: str) -> None:
+    lock = Path(directory, ".lock")
+    before = lock.stat().st_mtime_ns
+    wait_for(lambda: lock.stat().st_mtime_ns != before, "the next probe")
+
+
+def a_directory_stalls_during_the_stop() -> None:
+    """The stop begins between two probes. Each of its four stages writes to the lock file, and the first or the last one hangs."""
+    for operation, file, passed in ("*", "", 0), ("pwritev", "/.lock", 3):
+        broker, good, slow = start_with_two_directories("stage-%d" % passed)
+        assert broker.client().produce("good", batch([b"the last record"]))[0] == 0
+        wait_for_next_probe(slow)
+        broker.fail(operation, slow + file, "HOLD", passed)
+        broker.process.terminate()
+        check_stalled_stop(broker, good)
+
+
+def check_stalled_stop(broker: TieredBroker, good: str) -> None:
     assert broker.process.wait(60) == 1, broker.text()
     assert " log.dir.synced dir=" + good in broker.text(), broker.text()
     assert any(b"the last record" in path.read_bytes() for path in Path(broker.bucket).rglob("*") if path.is_file()), broker.text()
@@ -179,4 +207,4 @@ def a_stalled_directory_does_not_block_the_stop() -> None:
 
 
 run(an_unused_service_has_no_thread, the_core_refuses_options, the_core_refuses_requests, the_core_refuses_data_and_leaves_it_whole,
-    a_service_changes_the_metadata_during_its_flush, a_stalled_directory_does_not_block_the_stop)
+    a_service_changes_the_metadata_during_its_flush, a_stalled_directory_does_not_block_the_stop, a_directory_stalls_during_the_stop)

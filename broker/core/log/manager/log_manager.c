@@ -37,7 +37,7 @@ struct str log_name(struct str topic, int32_t partition, char to[LOG_NAME_BYTES_
 
 /* ---- lifecycle ---- */
 
-static void manager_free(struct log_manager *manager)
+void log_manager_free(struct log_manager *manager)
 {
     log_manager_each_interrupted_move(manager, NULL, NULL);
     for (unsigned i = 0; i < manager->dir_count; i++) {
@@ -94,7 +94,7 @@ enum pst_status log_manager_new(const struct log_manager_settings *settings, str
     return PST_OK;
 
 fail:
-    manager_free(manager);
+    log_manager_free(manager);
     return status;
 }
 
@@ -372,11 +372,10 @@ static enum pst_status leave_untouched(struct log_manager *manager)
         if (clean_shutdown_write(manager->env.files, log_dir_path(dir->dir), manager->broker_epoch) != PST_OK)
             status = PST_IO;
     }
-    manager_free(manager);
     return status;
 }
 
-enum pst_status log_manager_close(struct log_manager *manager)
+enum pst_status log_manager_shut_down(struct log_manager *manager)
 {
     enum pst_status status = PST_OK;
     enum pst_status checkpointed;
@@ -400,6 +399,13 @@ enum pst_status log_manager_close(struct log_manager *manager)
             continue;
         status = PST_IO;
     }
-    manager_free(manager);
+    return status;
+}
+
+enum pst_status log_manager_close(struct log_manager *manager)
+{
+    enum pst_status status = log_manager_shut_down(manager);
+
+    log_manager_free(manager);
     return status;
 }

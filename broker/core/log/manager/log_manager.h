@@ -58,8 +58,12 @@ void log_manager_set_standalone(struct log_manager *manager);
 /* Announces the shutdown, so that long work on all logs ends early. Any thread. */
 void log_manager_begin_shutdown(struct log_manager *manager);
 /* Closes all logs in parallel, writes the checkpoints and, in each directory without errors, the
- * clean-shutdown file, then frees the manager. If the start failed before any log was opened, the
+ * clean-shutdown file. If the start failed before any log was opened, the
  * directories stay as they were. Blocks. Returns PST_IO if a directory will need recovery. */
+MUST_CHECK enum pst_status log_manager_shut_down(struct log_manager *manager);
+/* Unlocks and frees the directories, which stay valid until then. Call it after log_manager_shut_down. */
+void log_manager_free(struct log_manager *manager);
+/* Calls both of them. */
 MUST_CHECK enum pst_status log_manager_close(struct log_manager *manager);
 
 const char *log_manager_cluster_id(const struct log_manager *manager);

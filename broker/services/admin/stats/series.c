@@ -294,9 +294,14 @@ struct series *series_start(const struct admin *admin)
 
 void series_stop(struct series *series)
 {
+    if (series != NULL)
+        ticker_stop(&series->ticker);
+}
+
+void series_free(struct series *series)
+{
     if (series == NULL)
         return;
-    ticker_stop(&series->ticker);
     forget_topics(&series->topics);
     lag_series_free(series->lags);
     pthread_mutex_destroy(&series->lock);

@@ -34,6 +34,7 @@ enum series_id {
 /* `admin` is borrowed until series_stop. Returns NULL if out of memory or threads. */
 struct series *series_start(const struct admin *admin);
 void series_stop(struct series *series); /* accepts NULL */
+void series_free(struct series *series); /* after series_stop; accepts NULL */
 
 /* Returns the enum series_id with this name, or -1 if there is none. */
 int series_find(struct str name);
