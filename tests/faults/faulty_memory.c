@@ -79,6 +79,7 @@ static bool is_allocation_refused(void)
     }
 
 MAY_FAIL(calloc, (size_t count, size_t size), (count, size))
+MAY_FAIL(principal_new, (struct str type, struct str name, struct str host), (type, name, host))
 MAY_FAIL(strdup, (const char *text), (text))
 MAY_FAIL(arena_alloc, (struct arena * arena, size_t size), (arena, size))
 MAY_FAIL(arena_alloc_zero, (struct arena * arena, size_t size), (arena, size))

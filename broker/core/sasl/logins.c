@@ -113,9 +113,12 @@ const struct login_mechanism *logins_find(const struct listener_logins *logins, 
 
 /* ---- HTTP, which has no SASL exchange ---- */
 
-static struct principal *principal_of(struct str user, struct str host)
+static struct principal *principal_of(struct str user, struct str host, const char **ret_refusal)
 {
-    return is_valid_user_name(user) ? principal_new(STR_LITERAL("User"), user, host) : NULL;
+    if (!is_valid_user_name(user))
+        return NULL;
+    *ret_refusal = NULL;
+    return principal_new(STR_LITERAL("User"), user, host);
 }
 
 /* Higher is better.  In order of weight, a listener authenticates its clients, is not SSL (so that adding a
@@ -190,7 +193,7 @@ struct principal *logins_check_password(struct logins *logins, unsigned listener
         return NULL;
     if ((plain != NULL && sasl_plain_check(plain->sasl, user, password)) ||
         (scram != 0 && scram_accounts_check(logins->scram, scram, user, password)))
-        return principal_of(user, host);
+        return principal_of(user, host, ret_refusal);
     return NULL;
 }
 
@@ -224,8 +227,10 @@ struct principal *logins_check_token(struct logins *logins, unsigned listener, s
     struct oauth_grant grant = {0};
 
     *ret_refusal = oauth == NULL ? "the listener has no OAUTHBEARER" : "the token is not valid";
-    if (arena != NULL && sasl_oauth_check(oauth->sasl, token, clock_wall_ms(&real_clock), arena, &grant))
-        principal = principal_of(grant.user, host);
+    if (oauth != NULL && arena == NULL)
+        *ret_refusal = NULL;
+    else if (arena != NULL && sasl_oauth_check(oauth->sasl, token, clock_wall_ms(&real_clock), arena, &grant))
+        principal = principal_of(grant.user, host, ret_refusal);
     else if (grant.refusal != NULL)
         *ret_refusal = arena_str_dup(texts, str_of(grant.refusal));
     arena_free(arena);

@@ -62,7 +62,7 @@ MUST_CHECK enum pst_status logins_http_listener(const struct broker_options *opt
                                                 struct buf *reason);
 /* Checks a password with the listener's PLAIN and SCRAM mechanisms. Hashing takes milliseconds unless the
  * password is cached, so never call it on an event loop. Returns NULL on failure, and sets *ret_refusal to
- * the reason for the log. */
+ * the reason for the log, or to NULL if out of memory. */
 struct principal *logins_check_password(struct logins *logins, unsigned listener, struct str user,
                                         struct str password, struct str host, const char **ret_refusal);
 /* Whether logins_check_password would have to hash this password now. Takes microseconds. */

@@ -105,14 +105,17 @@ struct attempt {
     const char *mechanism;
     bool checked_login;  /* any certificate was accepted, and a password or token was checked */
     bool in_session;     /* `principal` comes from a session cookie */
+    bool lacks_memory;   /* the refusal says nothing about the credentials */
     struct str user;     /* the claimed name; null if unknown */
     const char *refusal; /* the reason, for the log */
     const char *advice;  /* the message for the client, which must not learn more */
 };
 
+/* A `refusal` of NULL means that memory has run out. */
 static void refuse_attempt(struct attempt *attempt, const char *refusal, const char *advice)
 {
     attempt->refusal = refusal == NULL ? "out of memory" : refusal;
+    attempt->lacks_memory = refusal == NULL;
     attempt->advice = advice;
 }
 
@@ -150,17 +153,22 @@ static bool check_certificate(struct attempt *attempt, enum tls_client_auth clie
 static void map_certificate(struct attempt *attempt)
 {
     const struct http_call *call = &attempt->exchange->call;
+    enum pst_status status = PST_NOMEM;
     struct buf name;
+    bool is_mapped;
 
     buf_init(&name, NAME_BYTES_MAX);
-    if (!str_is_null(attempt->user) &&
-        certificates_user(call->admin->api->certificates, attempt->rules->listener, attempt->user, &name) ==
-            PST_OK &&
-        is_valid_user_name(buf_view(&name)))
+    if (!str_is_null(attempt->user))
+        status =
+            certificates_user(call->admin->api->certificates, attempt->rules->listener, attempt->user, &name);
+    is_mapped = status == PST_OK && is_valid_user_name(buf_view(&name));
+    if (is_mapped)
         attempt->principal = principal_new(STR_LITERAL("User"), buf_view(&name), call->principal->host);
-    if (attempt->principal == NULL)
+    if (!is_mapped && status != PST_NOMEM)
         refuse_attempt(attempt, "no rule of ssl.principal.mapping.rules matches the subject",
                        "the client certificate maps to no user; see ssl.principal.mapping.rules");
+    else if (attempt->principal == NULL)
+        refuse_attempt(attempt, NULL, NULL);
     buf_free(&name);
 }
 
@@ -181,29 +189,33 @@ struct login_form {
     struct str password;
 };
 
-static bool decode_basic_login(struct str encoded, struct arena *arena, struct login_form *ret)
+static enum pst_status decode_basic_login(struct str encoded, struct arena *arena, struct login_form *ret)
 {
     char *text = arena_str_dup(arena, encoded);
     const char *colon = NULL;
     size_t length;
 
-    if (text != NULL && base64_decode(text, encoded.length, &length))
+    if (text == NULL)
+        return PST_NOMEM;
+    if (base64_decode(text, encoded.length, &length))
         colon = memchr(text, ':', length);
     if (colon == NULL)
-        return false;
+        return PST_INVALID;
     ret->user = str_of_bytes(text, (size_t)(colon - text));
     ret->password = str_of_bytes(colon + 1, length - ret->user.length - 1);
-    return true;
+    return PST_OK;
 }
 
 static void check_basic(struct attempt *attempt, struct str encoded)
 {
     const struct http_call *call = &attempt->exchange->call;
-    const char *refusal = "the Authorization header is not USER:PASSWORD in base64";
     struct login_form form;
+    enum pst_status status = decode_basic_login(encoded, attempt->arena, &form);
+    const char *refusal =
+        status == PST_NOMEM ? NULL : "the Authorization header is not USER:PASSWORD in base64";
 
     attempt->mechanism = "HTTP-Basic";
-    if (decode_basic_login(encoded, attempt->arena, &form)) {
+    if (status == PST_OK) {
         attempt->user = form.user;
         attempt->principal = logins_check_password(call->admin->api->logins, attempt->rules->listener,
                                                    form.user, form.password, call->principal->host, &refusal);
@@ -263,19 +275,22 @@ static struct str session_token(const struct http_exchange *exchange)
     return http_cookie_find(str_of(exchange->cookies), str_of(name));
 }
 
-/* Returns the user of the request's session, or a null string if there is no session or it has ended. */
-static struct str session_user(const struct http_exchange *exchange, struct arena *arena)
+/* Gets the user of the request's session, or a null string if there is no session or it has ended.
+ * Returns false if out of memory. */
+static bool find_session_user(const struct http_exchange *exchange, struct arena *arena, struct str *ret)
 {
     const struct api_env *env = exchange->call.admin->api;
     struct http_sessions *sessions = &exchange->server->sessions;
     struct str token = session_token(exchange);
     uint64_t stamp = 0;
-    struct str user = http_sessions_use(sessions, token, clock_monotonic_us(env->clock), arena, &stamp);
 
-    if (str_is_null(user) || stamp == logins_password_stamp(env->logins, user))
-        return user;
-    http_sessions_close(sessions, token);
-    return str_null();
+    if (!http_sessions_use(sessions, token, clock_monotonic_us(env->clock), arena, ret, &stamp))
+        return false;
+    if (!str_is_null(*ret) && stamp != logins_password_stamp(env->logins, *ret)) {
+        http_sessions_close(sessions, token);
+        *ret = str_null();
+    }
+    return true;
 }
 
 static void accept_session(struct attempt *attempt, struct str user)
@@ -283,7 +298,7 @@ static void accept_session(struct attempt *attempt, struct str user)
     attempt->in_session = true;
     attempt->principal = principal_new(STR_LITERAL("User"), user, attempt->exchange->call.principal->host);
     if (attempt->principal == NULL)
-        refuse_attempt(attempt, NULL, "out of memory");
+        refuse_attempt(attempt, NULL, NULL);
 }
 
 static void check_login_form(struct attempt *attempt, const struct login_form *form)
@@ -312,11 +327,14 @@ static struct attempt authenticate(const struct http_exchange *exchange, const s
         "this broker requires a client certificate, at penstock.http.listener=https://HOST:PORT";
     const struct http_login_rules *rules = &exchange->server->login_rules;
     struct attempt attempt = {.exchange = exchange, .rules = rules, .arena = arena, .mechanism = "none"};
-    struct str user = form == NULL ? session_user(exchange, arena) : str_null();
+    struct str user = str_null();
+    bool has_memory = form != NULL || find_session_user(exchange, arena, &user);
     bool has_login =
         uses_sasl(exchange) && (form != NULL || !str_is_null(user) || exchange->authorization != NULL);
     bool is_certified;
 
+    if (!has_memory)
+        refuse_attempt(&attempt, NULL, NULL);
     if (rules->https_client_auth == TLS_CLIENT_AUTH_REQUIRED && exchange->certificate == NULL)
         refuse_attempt(&attempt, "no client certificate", needs_certificate);
     check_certificate(&attempt, rules->https_client_auth, exchange->server->certificates, 0);
@@ -432,11 +450,19 @@ static bool require_own_page(struct http_exchange *exchange)
     return false;
 }
 
+static bool fail_login_for_memory(struct http_call *call)
+{
+    http_problem(call, 500, NULL, NULL, "out of memory");
+    return false;
+}
+
 static bool admit_request(struct http_exchange *exchange, const struct login_form *form)
 {
     struct http_call *call = &exchange->call;
     struct attempt attempt = authenticate(exchange, form, call->arena);
 
+    if (attempt.lacks_memory)
+        return fail_login_for_memory(call);
     if (attempt.refusal != NULL) {
         log_attempt(&attempt);
         http_delay_response(call);
@@ -463,17 +489,20 @@ bool http_login_may_hash(struct http_call *call)
     struct str encoded;
 
     if (exchange->authorization == NULL || !has_scheme(exchange->authorization, "Basic", &encoded) ||
-        !decode_basic_login(encoded, call->arena, &form))
+        decode_basic_login(encoded, call->arena, &form) != PST_OK)
         return false;
     return logins_must_hash(call->admin->api->logins, exchange->server->login_rules.listener, form.user,
                             form.password);
 }
 
-bool http_login_is_still_valid(struct http_call *call)
+static bool repeat_login(struct http_call *call, bool *ret_lacks_memory)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
     struct attempt attempt = authenticate(exchange, NULL, call->arena);
 
+    *ret_lacks_memory = attempt.lacks_memory;
+    if (attempt.lacks_memory)
+        return false;
     if (attempt.refusal != NULL) {
         log_attempt(&attempt);
         return false;
@@ -484,12 +513,22 @@ bool http_login_is_still_valid(struct http_call *call)
     return attempt.in_session == exchange->in_session;
 }
 
+bool http_login_is_still_valid(struct http_call *call)
+{
+    bool lacks_memory;
+
+    return repeat_login(call, &lacks_memory);
+}
+
 bool http_login_again(struct http_call *call)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
+    bool lacks_memory;
 
-    if (http_login_is_still_valid(call))
+    if (repeat_login(call, &lacks_memory))
         return true;
+    if (lacks_memory)
+        return fail_login_for_memory(call);
     respond_refused(exchange, uses_sasl(exchange), "the credentials are no longer valid");
     return false;
 }
@@ -532,10 +571,8 @@ bool http_login_start_session(struct http_call *call, struct str user, struct st
         return false;
     }
     http_sessions_close(sessions, session_token(exchange));
-    if (!http_sessions_open(sessions, user, stamp, clock_monotonic_us(env->clock), token)) {
-        http_problem(call, 500, NULL, NULL, "out of memory");
-        return false;
-    }
+    if (!http_sessions_open(sessions, user, stamp, clock_monotonic_us(env->clock), token))
+        return fail_login_for_memory(call);
     audit_change(call->principal, "session.started", "peer=%s", exchange->peer);
     set_session_cookie(exchange, token);
     return true;
@@ -548,7 +585,8 @@ bool http_login_end_session(struct http_call *call)
 
     if (!require_own_page(exchange))
         return false;
-    ended.name = session_user(exchange, call->arena);
+    if (!find_session_user(exchange, call->arena, &ended.name))
+        ended.name = STR_LITERAL("?"); /* the session ends even without memory */
     http_sessions_close(&exchange->server->sessions, session_token(exchange));
     if (!str_is_null(ended.name))
         audit_change(&ended, "session.ended", "peer=%s", exchange->peer);

@@ -111,15 +111,16 @@ static struct http_session *find_http_session(struct http_sessions *sessions,
     return NULL;
 }
 
-struct str http_sessions_use(struct http_sessions *sessions, struct str token, int64_t now_us,
-                             struct arena *arena, uint64_t *ret_stamp)
+bool http_sessions_use(struct http_sessions *sessions, struct str token, int64_t now_us, struct arena *arena,
+                       struct str *ret_user, uint64_t *ret_stamp)
 {
     uint8_t digest[DIGEST_BYTES];
     struct http_session *session;
-    struct str user = str_null();
+    bool has_memory = true;
 
+    *ret_user = str_null();
     if (!digest_session_token(token, digest))
-        return user;
+        return true;
     pthread_mutex_lock(&sessions->lock);
     session = find_http_session(sessions, digest);
     if (session != NULL && has_session_expired(session, now_us)) {
@@ -128,12 +129,13 @@ struct str http_sessions_use(struct http_sessions *sessions, struct str token, i
         session->used_us = now_us;
         list_remove(&session->link);
         list_push_front(&sessions->all, &session->link);
-        user.at = arena_str_dup(arena, str_of_bytes(session->user, session->user_length));
-        user.length = user.at == NULL ? 0 : session->user_length;
+        ret_user->at = arena_str_dup(arena, str_of_bytes(session->user, session->user_length));
+        has_memory = ret_user->at != NULL;
+        ret_user->length = has_memory ? session->user_length : 0;
         *ret_stamp = session->stamp;
     }
     pthread_mutex_unlock(&sessions->lock);
-    return user;
+    return has_memory;
 }
 
 void http_sessions_close(struct http_sessions *sessions, struct str token)

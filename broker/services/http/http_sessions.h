@@ -29,10 +29,10 @@ void http_sessions_destroy(struct http_sessions *sessions);
  * out of memory or randomness. */
 MUST_CHECK bool http_sessions_open(struct http_sessions *sessions, struct str user, uint64_t stamp,
                                    int64_t now_us, char ret_token[HTTP_SESSION_TOKEN_LENGTH + 1]);
-/* Returns the session's user, in the arena, and counts as a use. Returns a null string if the token is
- * unknown or has expired, or if out of memory. */
-struct str http_sessions_use(struct http_sessions *sessions, struct str token, int64_t now_us,
-                             struct arena *arena, uint64_t *ret_stamp);
+/* Gets the session's user, in the arena, and counts as a use. The user is a null string if the token is
+ * unknown or has expired. Returns false if out of memory. */
+MUST_CHECK bool http_sessions_use(struct http_sessions *sessions, struct str token, int64_t now_us,
+                                  struct arena *arena, struct str *ret_user, uint64_t *ret_stamp);
 /* Does nothing if the token is unknown. */
 void http_sessions_close(struct http_sessions *sessions, struct str token);
 

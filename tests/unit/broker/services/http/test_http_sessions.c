@@ -31,7 +31,9 @@ static bool is_valid(const char *token, int64_t now_us)
 {
     struct arena *arena = arena_new(4096);
     uint64_t stamp = 0;
-    bool valid = !str_is_null(http_sessions_use(&sessions, str_of(token), now_us, arena, &stamp));
+    struct str user;
+    bool valid =
+        http_sessions_use(&sessions, str_of(token), now_us, arena, &user, &stamp) && !str_is_null(user);
 
     arena_free(arena);
     return valid && stamp == 7;
