@@ -81,10 +81,11 @@ class Experiment:
     def known_cases(self):
         return [case for cases in list(self.cases.values()) for case in cases]
 
-    def cases_for(self, mutant, tests):
+    def cases_for(self, mutant, tests, has_budget):
         """Yields the cases that reach the mutant. The best are the cheap ones that reach most of the mutant's function and file.
 
-        The best of all measured cases come first. Then each test offers its best, and is measured when its turn comes. The rest follow."""
+        The best of all measured cases come first. Then each test offers its best, and is measured when its turn comes. The rest follow.
+        Even without budget each test offers one case, so that a wrong guess of the order cannot hide the right test."""
         def rank(case):
             in_file, in_function = (len(case.reached & self.neighbors[key]) for key in (mutant.path, (mutant.path, mutant.function)))
             is_whole_script = case.test.endswith(".py") and not case.name
@@ -95,8 +96,8 @@ class Experiment:
 
         yield from ranked(self.known_cases())[:CASES_PER_TURN]
         for test in tests:
-            yield from ranked(self.measured_cases(test))[:CASES_PER_TURN]
-        yield from ranked(self.known_cases())
+            yield from ranked(self.measured_cases(test))[:CASES_PER_TURN if has_budget() else 1]
+        yield from (case for case in ranked(self.known_cases()) if has_budget())
 
     def try_case(self, case, number):
         """Returns the confirmed failure. A case that fails without the mutant may need the earlier cases, so its whole test runs instead."""
@@ -118,16 +119,15 @@ class Experiment:
         saved = self.store / ("%d.json" % number)
         results = json.loads(saved.read_text()) if saved.exists() else {}
         catchers = [case for case in self.known_cases() if results.get(case.key)]
-        for case in catchers or self.cases_for(mutant, tests):
+        for case in catchers or self.cases_for(mutant, tests, lambda: sum(map(cost_of, tried)) <= budget):
             if case.key not in results:
                 results[case.key] = self.try_case(case, number)
                 saved.write_text(json.dumps(results))
             if results[case.key]:
                 return CAUGHT, "%s: %s" % (case, results[case.key])
             tried.add(case)
-            if sum(map(cost_of, tried)) > budget:
-                return SURVIVED, "%d cases used up the budget" % len(tried)
-        return (SURVIVED, "%d cases" % len(tried)) if tried else (NOT_REACHED, "")
+        reaching = sum(number in case.reached for case in self.known_cases())
+        return (SURVIVED, "%d of %d cases" % (len(tried), reaching)) if tried else (NOT_REACHED, "")
 
 
 def draw(name, mutants, seed, count):
@@ -159,9 +159,7 @@ def run_sample(options):
 
     def judge(item):
         name, mutant = item
-        ordered = likeliest_first(mutant, tests[name])
-        unlikely = [test for test in ordered if "/integration/" in test][options.likeliest:]
-        return experiment.judge(mutant, [test for test in ordered if test not in unlikely], options.budget)
+        return experiment.judge(mutant, likeliest_first(mutant, tests[name]), options.budget)
 
     with ThreadPoolExecutor(options.jobs) as pool:
         for (name, mutant), (verdict, reason) in zip(chosen, pool.map(judge, chosen)):

@@ -1,14 +1,16 @@
 """The mutation tool (tests/mutants) changes only what it says, and its listed bugs still fit the code."""
 import os
 import subprocess
+from unittest.mock import Mock
 
 from tests import ROOT
 from tests.harness.penstock import TMP, run
 from tests.mutants.areas import AREAS, find_sources, find_tests, sources_of
 from tests.mutants.bugs import BUGS
+from tests.mutants.cases import Case
 from tests.mutants.listed import text_with
 from tests.mutants.operators import find_mutants, with_mutants
-from tests.mutants.sample import confirmed_failure
+from tests.mutants.sample import Experiment, confirmed_failure
 
 SOURCE = """int main(void)
 {
@@ -41,6 +43,15 @@ def a_broken_or_flaky_test_catches_nothing():
     assert not verdict("") and not verdict("a", "a") and not verdict("a", "", "") and not verdict("a", "", "b", "", "")
 
 
+def the_budget_leaves_out_no_test():
+    mutant = next(iter(find_mutants("main.c", SOURCE)))
+    cases = {test: [Case(test, name, "", reached=frozenset([0])) for name in "12345"] for test in "abc"}
+    experiment = Mock(numbers={mutant: 0}, neighbors={mutant.path: {0}, (mutant.path, mutant.function): {0}}, measured_cases=cases.get,
+                      known_cases=lambda: sum(cases.values(), []))
+    assert {str(case) for case in Experiment.cases_for(experiment, mutant, "abc", lambda: False)} == {"a 1", "a 2", "a 3", "b 1", "c 1"}
+    assert len(set(Experiment.cases_for(experiment, mutant, "abc", lambda: True))) == 15
+
+
 def every_service_and_the_library_have_an_area():
     wanted = set(find_sources(["broker/services/*/**/*.c", "client"])) - set(find_sources(["client/cli", "client/examples"]))
     assert wanted and not wanted.difference(*map(sources_of, AREAS)), "add the folder to tests/mutants/areas.py"
@@ -58,4 +69,4 @@ def the_listed_bugs_fit_the_code():
 
 
 run(each_mutant_acts_only_when_it_is_switched_on, a_broken_or_flaky_test_catches_nothing, every_service_and_the_library_have_an_area,
-    every_pattern_of_an_area_matches, the_listed_bugs_fit_the_code)
+    the_budget_leaves_out_no_test, every_pattern_of_an_area_matches, the_listed_bugs_fit_the_code)
