@@ -1,5 +1,6 @@
 """Draws a sample of mutants, and runs against each the cases that reach it."""
 import compileall
+import functools
 import json
 import os
 import random
@@ -55,6 +56,8 @@ class Experiment:
         code = sorted(name for name in files_below(ROOT) if name.endswith((".c", ".h", ".def", ".msg")) and not name.startswith("tests/"))
         self.store = folder / "results" / digest(b"".join((self.tree.folder / name).read_bytes() for name in code))
         self.store.mkdir(parents=True, exist_ok=True)
+        self.failing_alone = set()
+        self.try_case = functools.cache(self.try_case)
         self.locks, self.cases = {test: threading.Lock() for test in tests}, {}
         for test in tests:
             if file_of_cases(self.tree, test, self.store).exists():
@@ -78,13 +81,14 @@ class Experiment:
     def known_cases(self):
         return [case for cases in list(self.cases.values()) for case in cases]
 
-    def cases_for(self, mutant, tests):
+    def cases_for(self, mutant, tests, has_budget):
         """Yields the cases that reach the mutant. The best are the cheap ones that reach most of the mutant's function and file.
 
-        The best of all measured cases come first. Then each test offers its best, and is measured when its turn comes. The rest follow."""
+        The best of all measured cases come first. Then each test offers its best, and is measured when its turn comes. The rest follow.
+        Even without budget each test offers one case, so that a wrong guess of the order cannot hide the right test."""
         def rank(case):
             in_file, in_function = (len(case.reached & self.neighbors[key]) for key in (mutant.path, (mutant.path, mutant.function)))
-            is_whole_script = case.test.endswith(".py") and not case.name  # for the cases that do not pass alone
+            is_whole_script = case.test.endswith(".py") and not case.name
             return is_whole_script, cost_of(case) / (in_file * in_function) ** 3
 
         def ranked(cases):
@@ -92,8 +96,22 @@ class Experiment:
 
         yield from ranked(self.known_cases())[:CASES_PER_TURN]
         for test in tests:
-            yield from ranked(self.measured_cases(test))[:CASES_PER_TURN]
-        yield from ranked(self.known_cases())
+            yield from ranked(self.measured_cases(test))[:CASES_PER_TURN if has_budget() else 1]
+        yield from (case for case in ranked(self.known_cases()) if has_budget())
+
+    def try_case(self, case, number):
+        """Returns the confirmed failure. A case that fails without the mutant may need the earlier cases, so its whole test runs instead."""
+        def run(is_on):
+            failure = failure_of(case.run(self.tree, PENSTOCK_MUTANT=str(number if is_on else -1)))
+            if failure and not is_on:
+                self.failing_alone.add(case.key)
+            return failure
+
+        failure = "" if case.key in self.failing_alone else confirmed_failure(run)
+        whole = next((other for other in self.cases[case.test] if not other.name), case)
+        if case.key in self.failing_alone and whole is not case and (failure := self.try_case(whole, number)):
+            return failure + " in a run of the whole test"
+        return failure
 
     def judge(self, mutant, tests, budget):
         """Returns the verdict and its explanation."""
@@ -101,16 +119,15 @@ class Experiment:
         saved = self.store / ("%d.json" % number)
         results = json.loads(saved.read_text()) if saved.exists() else {}
         catchers = [case for case in self.known_cases() if results.get(case.key)]
-        for case in catchers or self.cases_for(mutant, tests):
+        for case in catchers or self.cases_for(mutant, tests, lambda: sum(map(cost_of, tried)) <= budget):
             if case.key not in results:
-                results[case.key] = confirmed_failure(lambda is_on: failure_of(case.run(self.tree, PENSTOCK_MUTANT=str(number if is_on else -1))))
+                results[case.key] = self.try_case(case, number)
                 saved.write_text(json.dumps(results))
             if results[case.key]:
                 return CAUGHT, "%s: %s" % (case, results[case.key])
             tried.add(case)
-            if sum(map(cost_of, tried)) > budget:
-                return SURVIVED, "%d cases used up the budget" % len(tried)
-        return (SURVIVED, "%d cases" % len(tried)) if tried else (NOT_REACHED, "")
+        reaching = sum(number in case.reached for case in self.known_cases())
+        return (SURVIVED, "%d of %d cases" % (len(tried), reaching)) if tried else (NOT_REACHED, "")
 
 
 def draw(name, mutants, seed, count):
@@ -142,9 +159,7 @@ def run_sample(options):
 
     def judge(item):
         name, mutant = item
-        ordered = likeliest_first(mutant, tests[name])
-        unlikely = [test for test in ordered if "/integration/" in test][options.likeliest:]
-        return experiment.judge(mutant, [test for test in ordered if test not in unlikely], options.budget)
+        return experiment.judge(mutant, likeliest_first(mutant, tests[name]), options.budget)
 
     with ThreadPoolExecutor(options.jobs) as pool:
         for (name, mutant), (verdict, reason) in zip(chosen, pool.map(judge, chosen)):
