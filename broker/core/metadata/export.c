@@ -136,7 +136,7 @@ enum pst_status metadata_export(const struct metadata_image *image, int32_t node
     struct export export;
 
     begin_export(&export, image);
-    if (export.status == PST_OK)
+    if (export.status == PST_OK && node_id >= 0)
         export_brokers(&export, node_id);
     if (export.status == PST_OK)
         metadata_topic_each(image, export_topic, &export);

@@ -11,7 +11,7 @@
 
 /* Appends the image to `out` as such a snapshot. No partition has a leader, and no feature is at a higher
  * level than the broker needs. The broker regains leadership when it joins with the same node id. Other
- * brokers are omitted.
+ * brokers are omitted. `node_id` is -1 for a restored image, which has no brokers.
  *
  * Fails with PST_NOT_FOUND if the node has never registered, with PST_CORRUPT and a `reason`, or with
  * PST_NOMEM or PST_FULL. */

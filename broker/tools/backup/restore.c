@@ -76,6 +76,8 @@ static const struct cli_flag restore_flags[] = {
      "download all records, so that the broker does not need the bucket"},
     {'t', "topic", "TOPIC", CLI_CALL(add_restored_topic_name), NULL,
      "leave out the other topics; may be repeated, and implies --rehearse"},
+    {0, "promote", NULL, CLI_SWITCH(struct restore, files.founds_cluster), NULL,
+     "make the first node of a new cluster, instead of a single node"},
     {0, "node-id", "N", CLI_NUMBER(struct restore, node_id, 0, INT32_MAX), NULL,
      "the new broker's node.id (default: the lowest of the old brokers)"},
     {0, "accept-loss", NULL, CLI_SWITCH(struct restore, accepts_loss), NULL,
@@ -226,8 +228,8 @@ static void print_steps_after_restore(const struct restore *restore)
     printf("\n1. %s\n", files->is_rehearsal
                             ? "The old brokers may keep running, because this one never writes to the bucket."
                             : "Stop the old brokers and all clients.");
-    puts("2. Start penstockd as a single node, with the old settings for security, retention and the store, "
-         "and:");
+    printf("2. Start penstockd as %s, with the old settings for security, retention and the store, and:\n",
+           files->founds_cluster ? "a broker and controller" : "a single node");
     cli_printf(stdout, "     log.dirs=%s\n", restore->dir.path);
     printf("     node.id=%" PRId64 "\n", restore->node_id);
     if (!files->is_rehearsal || !files->downloads_all)
@@ -236,6 +238,13 @@ static void print_steps_after_restore(const struct restore *restore)
         puts("     penstock.tier.backup=true");
     if (restore->bucket.metadata.has_authorizer)
         puts("     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    if (files->founds_cluster)
+        cli_printf(stdout,
+                   "   Start the other nodes with empty directories and penstock.cluster.id=%s, and run:\n"
+                   "     penstock cluster upgrade --execute\n"
+                   "     penstock partitions replicate --all -r 3 --execute\n"
+                   "     penstock partitions rebalance --execute\n",
+                   files->properties.cluster_id);
     puts("3. Retention and compaction are paused. Check the topics' settings, and resume them:\n"
          "     " CLEANUP_RESUME_COMMAND);
 }
@@ -281,6 +290,20 @@ static bool accept_tiered_only(struct restore *restore)
     restore->takes_unknown_topics = true;
     bucket->metadata.image = image_new();
     return bucket->metadata.image != NULL || bucket_lacks_memory(bucket);
+}
+
+/* A cluster would ignore the suspension. */
+static bool check_restored_acls(const struct restore *restore)
+{
+    const struct metadata_configs *defaults =
+        metadata_configs_find(restore->bucket.metadata.image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+
+    if (!restore->files.founds_cluster ||
+        !str_equal_text(metadata_config_get(defaults, STR_LITERAL(ACLS_SUSPENDED_KEY)), "true"))
+        return true;
+    cli_error(&restore->cli, "the broker had lost metadata; restore it without --promote, check its ACLs and "
+                             "users, and run `" ACLS_RESUME_COMMAND "`");
+    return false;
 }
 
 static bool read_restored_histories(struct restore *restore)
@@ -331,7 +354,7 @@ static bool plan_restore(struct restore *restore)
 
     if (!bucket_contents_read(bucket) || (!bucket->metadata.has_backup && !accept_tiered_only(restore)) ||
         !legacy_require_timeline(bucket) || !require_requested_topics(restore) ||
-        !read_restored_histories(restore))
+        !check_restored_acls(restore) || !read_restored_histories(restore))
         return false;
     restore->histories.damaged_count += restore->decided.states.damaged_count;
     restore->files.is_one_moment = bucket_is_one_moment(bucket) && restore->histories.damaged_count == 0;
@@ -370,6 +393,10 @@ static int run_restore(struct restore *restore)
 
     if (restore->cli.argc != 2)
         return cli_usage(&restore->cli, "expected the bucket's URL and an empty directory");
+    if (restore->files.founds_cluster && restore->files.is_rehearsal)
+        return cli_usage(&restore->cli,
+                         "--rehearse and --topic need a single node, because a cluster's other "
+                         "nodes would write to the bucket; leave out --promote");
     restore->dir.path = restore->cli.argv[1];
     logger_set_level_of(0, LOGGER_ERROR - 1); /* the output replaces the logs' messages */
     if (!ownership_begin(&restore->cli, restore->dir.path, &restore->ownership))

@@ -3,6 +3,7 @@
 #include "broker/core/log/files/restore_marks.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/trash.h"
+#include "broker/core/metadata/export.h"
 #include "broker/core/metadata/files/names.h"
 #include "broker/services/backup/bucket_note.h"
 
@@ -84,7 +85,7 @@ static bool lock_restore_dir(struct restore_dir *dir)
 static bool remove_unfinished_restore(const struct restore_dir *dir)
 {
     static const char *const names[] = {METADATA_DIR_NAME, METADATA_COPY_FILE, NEEDS_AUTHORIZER_FILE,
-                                        BUCKET_REHEARSAL_FILE};
+                                        BUCKET_REHEARSAL_FILE, BOOTSTRAP_FILE};
     char path[PATH_MAX];
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {

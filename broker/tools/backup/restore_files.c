@@ -3,8 +3,10 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/restore_marks.h"
+#include "broker/core/log/files/trash.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/export.h"
+#include "broker/core/metadata/incarnation.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/services/backup/bucket_note.h"
 #include "broker/services/schemas/schema_state.h"
@@ -24,6 +26,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define DELIVERY_MS_MAX 3600000 /* from a batch's announcement to its arrival */
 
@@ -475,6 +478,45 @@ static bool write_restore_marks(struct restore_writer *writer)
                               "While this file exists, penstockd starts only with authorizer.class.name.\n");
 }
 
+static enum pst_status drop_standalone_metadata(const char *dir)
+{
+    char path[PATH_MAX];
+    enum pst_status status;
+
+    snprintf(path, sizeof path, "%s/" METADATA_COPY_FILE, dir);
+    if (unlink(path) != 0 && errno != ENOENT)
+        return pst_status_of_errno(errno);
+    snprintf(path, sizeof path, "%s/" METADATA_DIR_NAME, dir);
+    trash_remove_now(&posix_files, path);
+    status = make_restored_folder(path);
+    if (status != PST_OK)
+        return status;
+    incarnation_forget(&posix_files, path);
+    return incarnation_was_here(path) ? PST_OK : PST_IO;
+}
+
+/* Leaves the files that penstock cluster promote would, but nothing outside the directory. */
+static bool write_restored_bootstrap(struct restore_writer *writer)
+{
+    struct buf bootstrap, reason;
+    char path[PATH_MAX];
+    enum pst_status status;
+    char *text;
+
+    buf_init(&bootstrap, INT32_MAX);
+    buf_init(&reason, METADATA_REASON_MAX);
+    snprintf(path, sizeof path, "%s/" BOOTSTRAP_FILE, writer->files->path);
+    status = metadata_export(writer->groups.image, -1, &bootstrap, &reason);
+    if (status == PST_OK)
+        status = file_replace(&posix_files, path, buf_view(&bootstrap));
+    if (status == PST_OK)
+        status = drop_standalone_metadata(writer->files->path);
+    text = reason.length > 0 ? str_dup(buf_view(&reason)) : NULL;
+    buf_free(&bootstrap);
+    buf_free(&reason);
+    return check_restore_step(writer, path, status, text);
+}
+
 /* A log with a gap is on the disk, and the broker uploads it again with objects that span the gap. */
 static bool add_restored_objects(struct bucket_manifest *manifest, const struct partition_history *history)
 {
@@ -560,7 +602,8 @@ bool restore_files_write(struct restore_files *files)
                  write_restored_metadata(&writer) && write_restored_logs(&writer, STAGE_SHARE_STATE) &&
                  write_restored_logs(&writer, STAGE_OTHERS) && write_restored_logs(&writer, STAGE_WAITING) &&
                  write_restored_checkpoints(&writer) && write_restored_manifest(&writer) &&
-                 write_restore_marks(&writer);
+                 write_restore_marks(&writer) &&
+                 (!files->founds_cluster || write_restored_bootstrap(&writer));
     cli_progress_end(&writer.progress);
     workers_free(writer.env.workers);
     metadata_release(writer.groups.image);

@@ -12,6 +12,7 @@ struct restore_files {
     bool is_one_moment; /* so the logs agree with each other */
     bool downloads_all;
     bool is_rehearsal;
+    bool founds_cluster;
     bool has_all_topics;
     const char *path;
     struct meta_properties properties;

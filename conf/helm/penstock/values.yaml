@@ -58,6 +58,22 @@ quotas: []
 # Broker options, such as {log.retention.hours: 24}. They override the chart's, except node.id, process.roles and listeners.
 config: {}
 
+# A continuous backup to a bucket.
+backup:
+  # Such as s3://BUCKET/PREFIX. With "", there is no backup.
+  url: ""
+  # The defaults are Amazon's server and us-east-1.
+  endpoint: ""
+  region: ""
+  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Pods that have a role need none; see serviceAccountName.
+  secretName: ""
+
+restore:
+  # With true, a new release runs no nodes, but a Job that fills the first volume from backup.url. Set it to false after that Job.
+  enabled: false
+  # Further flags of `penstock restore`, such as [--download, "--at=2026-05-01T13:00"].
+  flags: []
+
 # A listener for clients outside Kubernetes, with a Service for each pod.
 external:
   # NodePort or LoadBalancer
@@ -109,7 +125,7 @@ podLabels: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
-# An existing ServiceAccount for the pods, such as one whose role may use the bucket of penstock.tier.url.
+# An existing ServiceAccount for the pods, such as one whose role may use the bucket.
 serviceAccountName: ""
 extraEnv: []
 extraVolumes: []

@@ -32,6 +32,28 @@ secured={{ .Values.secured }}
 {{- end }}
 {{- end }}
 
+{{- /* What the pods of the nodes and of the restore share. */}}
+{{- define "penstock.pod" -}}
+enableServiceLinks: false
+automountServiceAccountToken: false
+terminationGracePeriodSeconds: 300
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+{{- range $key, $value := set (pick .Values "nodeSelector" "tolerations" "priorityClassName") "imagePullSecrets" .Values.image.pullSecrets }}
+{{- if $value }}
+{{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "penstock.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.storage.className }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests: {storage: {{ .Values.storage.size }}}
+{{- end }}
+
 {{- define "penstock.container" }}
 {{- $suffix := include "penstock.isCluster" . | empty | ternary "" "-controller" -}}
 image: {{ .Values.image.repository }}:{{ .Values.image.tag | default (print .Chart.AppVersion $suffix) }}

@@ -43,6 +43,14 @@ penstock.http.auth.listener: SASL_SSL
 listener.security.protocol.map: PLAINTEXT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
 {{- end }}
 
+{{- if (.Values.backup).url }}
+penstock.tier.backup: true
+{{- range $key, $value := pick .Values.backup "url" "endpoint" "region" }}
+{{- if $value }}
+penstock.tier.{{ $key }}: {{ quote $value }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- if .Values.racks.enabled }}
 broker.rack: ${dir:/run/penstock/rack:rack}
 {{- end }}

@@ -41,6 +41,26 @@
 {{- fail (printf "config.%s must be a string, a number or a boolean; with --set, write each dot in an option's name as \\." $key) }}
 {{- end }}
 {{- end }}
+{{- if and (not (.Values.backup).url) (or (.Values.restore).enabled (.Values.backup | default dict | values | compact)) }}
+{{- fail "set backup.url to the bucket, such as s3://BUCKET/PREFIX" }}
+{{- end }}
+{{- if (.Values.restore).enabled }}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- fail "a restore needs a new release; set restore.enabled=false, or uninstall this release and delete its claims" }}
+{{- end }}
+{{- range untilStep 1 (int .Values.replicas) 1 }}
+{{- $claim := printf "data-%s-%d" $.Release.Name . }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
+{{- fail (printf "a restore needs empty volumes; delete the claim %s, or choose another name for the release" $claim) }}
+{{- end }}
+{{- end }}
+{{- else if (.Values.backup).url }}
+{{- with lookup "batch/v1" "Job" .Release.Namespace (print .Release.Name "-restore") }}
+{{- if not (.status).succeeded }}
+{{- fail (printf "the Job %s has not succeeded; wait for it, or read its log" .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- $wanted := include "penstock.fixedValues" . }}
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "metadata" "annotations" "penstock/fixed-values" $wanted }}
 {{- if ne $installed $wanted }}

@@ -1,3 +1,4 @@
+{{- if not (.Values.restore).enabled }}
 {{- $name := .Release.Name }}
 {{- $isCluster := include "penstock.isCluster" . }}
 {{- $scheme := .Values.secured | ternary "HTTPS" "HTTP" }}
@@ -33,15 +34,7 @@ spec:
       labels: {{- merge (dict "app" $name) .Values.podLabels | toYaml | nindent 8 }}
       annotations: {{- toYaml $annotations | nindent 8 }}
     spec:
-      enableServiceLinks: false
-      automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 300
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- range $key, $value := set (pick .Values "nodeSelector" "tolerations" "priorityClassName") "imagePullSecrets" .Values.image.pullSecrets }}
-      {{- if $value }}
-      {{ $key }}: {{ toJson $value }}
-      {{- end }}
-      {{- end }}
+      {{- include "penstock.pod" . | nindent 6 }}
       {{- if $isCluster }}
       {{- if not .Values.shareMachines }}
       affinity:
@@ -80,6 +73,9 @@ spec:
         - name: penstock
           {{- include "penstock.container" . | nindent 10 }}
           args: [-c, /etc/penstock/$(POD).properties]
+          {{- with (.Values.backup).secretName }}
+          envFrom: [{secretRef: {name: {{ quote . }}}}]
+          {{- end }}
           env:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -150,10 +146,5 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests: {storage: {{ .Values.storage.size }}}
+      spec: {{- include "penstock.claim" . | nindent 8 }}
+{{- end }}

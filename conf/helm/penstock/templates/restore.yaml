@@ -1,0 +1,64 @@
+{{- /* An init container would restore again whenever the first pod gets a new volume, beside nodes that have gone on. */}}
+{{- if (.Values.restore).enabled }}
+{{- $name := .Release.Name }}
+{{- $isCluster := include "penstock.isCluster" . -}}
+# The StatefulSet later finds this claim by its name.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: data-{{ $name }}-0
+  labels: {app: {{ $name }}}
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+spec: {{- include "penstock.claim" . | nindent 2 }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-restore
+  labels: {app: {{ $name }}}
+spec:
+  template:
+    metadata:
+      labels: {{- merge (dict "app" (print $name "-restore")) .Values.podLabels | toYaml | nindent 8 }}
+      annotations: {{- toYaml .Values.podAnnotations | nindent 8 }}
+    spec:
+      restartPolicy: Never # a failed pod keeps its log, and the next one resumes the download
+      {{- include "penstock.pod" . | nindent 6 }}
+      {{- if or .Values.serviceAccountName .Values.racks.enabled }}
+      serviceAccountName: {{ .Values.serviceAccountName | default $name }}
+      {{- end }}
+      containers:
+        - name: restore
+          {{- include "penstock.container" . | nindent 10 }}
+          command: [penstock, restore, {{ quote .Values.backup.url }}, /var/lib/penstock]
+          args:
+            {{- if $isCluster }}
+            - --promote
+            {{- end }}
+            - --node-id={{ if $isCluster }}0{{ else }}1{{ end }}
+            {{- if or $isCluster .Values.clusterId }}
+            - {{ include "penstock.clusterId" . | print "--cluster=" | quote }}
+            {{- end }}
+            {{- range $key, $value := pick .Values.backup "endpoint" "region" }}
+            {{- if $value }}
+            - {{ printf "--%s=%s" $key $value | quote }}
+            {{- end }}
+            {{- end }}
+            {{- range .Values.restore.flags }}
+            - {{ quote . }}
+            {{- end }}
+          {{- with .Values.backup.secretName }}
+          envFrom: [{secretRef: {name: {{ quote . }}}}]
+          {{- end }}
+          env: {{ toJson .Values.extraEnv }}
+          volumeMounts: {{ prepend .Values.extraVolumeMounts (dict "name" "data" "mountPath" "/var/lib/penstock") | toJson }}
+      volumes:
+        - name: data
+          persistentVolumeClaim: {claimName: data-{{ $name }}-0}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+{{- end }}
