@@ -5,7 +5,8 @@ reading from a local S3 server; producers' latency during uploads; and the start
   tests/bench/tiered.py                        a few minutes; the tables go to standard output
   tests/bench/tiered.py --record               and into tests/bench/DETAILS.md
   tests/bench/tiered.py --parts s3 latency     only these parts
-  tests/bench/tiered.py --before OLD_BUILD     also compares a broker without a bucket with another build"""
+  tests/bench/tiered.py --before OLD_BUILD     also compares a broker without a bucket with another build
+  tests/bench/tiered.py --before OLD_BUILD --parts builds --minutes 2 --passes 20      only uploads and reads, beside that build"""
 import argparse
 import contextlib
 import functools
@@ -27,7 +28,8 @@ from tests.clients import install
 from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import batch
 from tests.harness.client import Client
-from tests.harness.real_stores import Garage, MinIO, RealServer
+from tests.harness.real_stores import Garage, MinIO, RealServer, SeaweedFS
+from tests.harness.stores import BUCKET, PREFIX
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, LATEST_TIERED, listed_offset
 from tests.harness.unreliable_store import drop_cloud_variables
 
@@ -35,6 +37,9 @@ RECORD_BYTES, BATCH_RECORDS, SEGMENTS = 1024, 64, 4
 PROMPT = ["remote.log.manager.task.interval.ms=200", "log.retention.check.interval.ms=200",
           "log.segment.delete.delay.ms=0"]
 OURS = [*PROMPT, "penstock.tier.delete.delay.ms=0", "penstock.log.scrub.bytes.per.second=0"]
+# An upload begins at once, so that its time is a speed, and objects stay for as long as they usually do.
+STEADY = ["remote.log.manager.task.interval.ms=20", "penstock.tier.delete.delay.ms=604800000"]
+IN_DIRECTORY, IN_S3 = "directory: ", "S3: "
 PLUGIN = ["log.initial.task.delay.ms=0", "remote.log.storage.system.enable=true", "remote.log.metadata.manager.listener.name=PLAINTEXT",
           "remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
           "remote.log.storage.manager.class.path=%s/*" % os.path.join(install.CACHE, "tiered-plugin", "libs"),
@@ -42,7 +47,7 @@ PLUGIN = ["log.initial.task.delay.ms=0", "remote.log.storage.system.enable=true"
 UPLOAD, READ, S3, LATENCY, START, PLAIN = "upload", "read history", "s3", "latency", "start", "without a bucket"
 PRODUCE_RATE, BULK_RATE = 1000, 500  # requests a second, of one record and of one batch
 WAIT_SECONDS = 300
-SERVERS = {"MinIO": MinIO, "Garage": Garage}
+SERVERS = {"MinIO": MinIO, "Garage": Garage, "SeaweedFS": SeaweedFS}
 
 
 def wait_until(condition: Callable[[], bool], what: str, pause: float = 0.1) -> None:
@@ -90,10 +95,11 @@ class History:
     def upload(self) -> dict:
         level_ground(self.bytes)
         self.broker.cache(self.topic)
-        meter = Meter(self.broker)
+        meter, began = Meter(self.broker), time.monotonic()
         self.configure({"remote.storage.enable": "true"})
-        wait_until(lambda: listed_offset(self.client, self.topic, LATEST_TIERED) >= self.end - 1, "the uploads")
-        return meter.stop(1e12 / self.bytes)
+        wait_until(lambda: listed_offset(self.client, self.topic, LATEST_TIERED) >= self.end - 1, "the uploads", 0.02)
+        speed = self.bytes / 1e6 / (time.monotonic() - began)
+        return meter.stop(1e12 / self.bytes) | {"MB/s": speed}
 
     def leave_disk(self) -> None:
         self.configure({"local.retention.bytes": 1})
@@ -172,18 +178,50 @@ class Bench:
             self.series.measure(who, S3, readers[who])
         history.delete()
 
-    def s3(self) -> None:
+    @contextlib.contextmanager
+    def s3_server(self) -> Iterator[RealServer]:
         server = SERVERS[self.options.server](tls=False)
-        broker = self.penstock([*OURS, *server.settings()])
         self.series.notes.append("The S3 server is %s." % self.options.server)
         try:
             with server:
                 drop_cloud_variables(os.environ)
-                with running(broker):
-                    for _ in self.turns():
-                        self.s3_pass(server, broker)
+                yield server
         finally:
             shutil.rmtree(server.folder)
+
+    def s3(self) -> None:
+        with self.s3_server() as server:
+            broker = self.penstock([*OURS, *server.settings()])
+            with running(broker):
+                for _ in self.turns():
+                    self.s3_pass(server, broker)
+
+    # ---- two builds ----
+
+    def fresh_costs(self, who: str, store: str, settings: list[str]) -> dict:
+        """Each pass has a new broker, so that nothing is deleted in the background."""
+        program = os.path.join(self.options.before if who == "before" else self.options.build, "penstockd")
+        broker = Penstock(who, program, self.conditions, [*OURS, *STEADY, *settings])
+        with running(broker):
+            history = History(broker, next(self.topics), self.size_bytes)
+            return {store + UPLOAD: history.upload(), store + READ: history.read()}
+
+    def builds_pass(self, server: RealServer) -> None:
+        order = self.series.in_order(["penstock", "before"])
+        for who in order:
+            folder = self.folder("builds-store")
+            self.series.measure(who, "tiering", functools.partial(self.fresh_costs, who, IN_DIRECTORY, ["penstock.tier.url=file://" + folder]))
+            shutil.rmtree(folder)
+        for who in order:
+            self.series.measure(who, S3, functools.partial(self.fresh_costs, who, IN_S3, server.settings()))
+            for key in server.keys():
+                server.request("DELETE", "/%s/%s/%s" % (BUCKET, PREFIX, key)).read()
+
+    def builds(self) -> None:
+        if self.options.before:
+            with self.s3_server() as server:
+                for _ in self.turns():
+                    self.builds_pass(server)
 
     # ---- producers during uploads ----
 
@@ -275,6 +313,8 @@ class Bench:
                    (many + ", ms to the first response", START, "ms", ""), (many + ", ms until they are listed", START, "listed ms", ""),
                    (many + ", peak MB", START, "MB", ""), (PLAIN + ", ms to the first response", PLAIN, "ms", "before"),
                    (PLAIN + ", idle MB", PLAIN, "MB", "before"), (PLAIN + ", CPU-ms/GB to produce and consume", PLAIN, "process", "before")]
+        figures += [(store + row + label, store + row, key, "before") for store in (IN_DIRECTORY, IN_S3) for row in (UPLOAD, READ)
+                    for label, key in ((", CPU-ms/GB", "process"), (", MB/s", "MB/s"))]
         rows = [[label, spread(series.values(row, "penstock", key)), other, spread(series.values(row, other, key)),
                  spread(series.ratios(row, "penstock", other, key), 2)] for label, row, key, other in figures if series.values(row, "penstock", key)]
         return "%s\n\n%s A pass has %d MiB." % (table([["figure", "Penstock", "compared with", "its figure", "ratio"], *rows]),
@@ -282,13 +322,13 @@ class Bench:
 
 
 def main() -> int:
-    parts = ["cpu", "s3", "latency", "start", "plain"]
+    parts = ["cpu", "s3", "latency", "start", "plain", "builds"]
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=5)
     parser.add_argument("--parts", nargs="+", choices=parts, default=parts)
     parser.add_argument("--megabytes", type=int, default=512, help="the size of the history in a pass (default %(default)s)")
-    parser.add_argument("--server", choices=SERVERS, default="MinIO", help="for the part s3 (default %(default)s)")
-    parser.add_argument("--before", metavar="BUILD", help="the folder with the other penstockd, for the part plain")
+    parser.add_argument("--server", choices=SERVERS, default="MinIO", help="for the parts s3 and builds (default %(default)s)")
+    parser.add_argument("--before", metavar="BUILD", help="the folder with the other penstockd, for the parts plain and builds")
     options = parser.parse_args()
     with Conditions(tune=not options.quick) as conditions:
         conditions.on_client_cpu()

@@ -77,6 +77,15 @@ def installed(name, sources, steps, build=None):
         os.close(lock)
 
 
+def conda_programs(name: str) -> str:
+    """Installs the packages that NAME.txt pins, and returns the folder of their programs. Raises Skip if it cannot."""
+    if not shutil.which("micromamba") or os.uname().machine != "x86_64":
+        raise Skip("needs micromamba on x86-64, to install " + name)
+    folder = os.path.join(CACHE, name)
+    installed(name, [name + ".txt"], [(["micromamba", "create", "-y", "-r", folder, "-n", name, "-f", os.path.join(HERE, name + ".txt")], None)])
+    return os.path.realpath(os.path.join(folder, "envs", name, "bin"))
+
+
 def install_unless_stamped(name, sources, steps, build):
     digest = hashlib.sha256(sys.version.encode())
     for source in sources:

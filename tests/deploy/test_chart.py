@@ -64,6 +64,7 @@ def mistakes_are_explained():
                             ("tls.issuerRef.name=a", "needs tls.source"), ("secured=false,users.secrets={a}", "need secured=true"),
                             ("secured=null", "expected bool"), ("networkPolicy.enabled=null", "must not be empty"),
                             ("secured=false,external.type=LoadBalancer,external.domain=a", "set external.sourceRanges"),
+                            ("restore.enabled=true", "set backup.url"), ("backup.secretName=a", "set backup.url"),
                             ("config.num.partitions=3", "write each dot"), ("config.listeners=a", "remove listeners")):
         done = template(values)
         assert done.returncode != 0 and message in done.stderr, (values, done.stderr)

@@ -101,12 +101,13 @@ class S3Server:
 
     def keys(self) -> list[str]:
         found: list[str] = []
+        more = ""
         while True:
-            after = quote("%s/%s" % (PREFIX, found[-1] if found else ""), "")
-            page = self.request("GET", "/%s?list-type=2&start-after=%s" % (BUCKET, after)).read().decode()
+            page = self.request("GET", "/%s?list-type=2&prefix=%s%%2F%s" % (BUCKET, PREFIX, more)).read().decode()
             found += re.findall("<Key>%s/(.*?)</Key>" % PREFIX, page)
             if "<IsTruncated>true" not in page:
                 return found
+            more = "&continuation-token=" + quote(re.findall("<NextContinuationToken>(.*?)<", page)[0], "")
 
 
 @dataclass

@@ -238,13 +238,14 @@ static void print_steps_after_restore(const struct restore *restore)
         puts("     penstock.tier.backup=true");
     if (restore->bucket.metadata.has_authorizer)
         puts("     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
-    if (files->founds_cluster)
+    if (files->founds_cluster) {
         cli_printf(stdout,
-                   "   Start the other nodes with empty directories and penstock.cluster.id=%s, and run:\n"
-                   "     penstock cluster upgrade --execute\n"
-                   "     penstock partitions replicate --all -r 3 --execute\n"
-                   "     penstock partitions rebalance --execute\n",
+                   "   Start the other nodes with empty directories and penstock.cluster.id=%s, and run:\n",
                    files->properties.cluster_id);
+        puts("     penstock cluster upgrade --execute\n"
+             "     penstock partitions replicate --all -r 3 --execute\n"
+             "     penstock partitions rebalance --execute");
+    }
     puts("3. Retention and compaction are paused. Check the topics' settings, and resume them:\n"
          "     " CLEANUP_RESUME_COMMAND);
 }

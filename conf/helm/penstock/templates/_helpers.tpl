@@ -37,12 +37,23 @@ secured={{ .Values.secured }}
 enableServiceLinks: false
 automountServiceAccountToken: false
 terminationGracePeriodSeconds: 300
-securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{- range $key, $value := set (pick .Values "nodeSelector" "tolerations" "priorityClassName") "imagePullSecrets" .Values.image.pullSecrets }}
 {{- if $value }}
 {{ $key }}: {{ toJson $value }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{- /* The store's variables and the user's, as JSON. Unlike options, they also reach the commands in a pod. */}}
+{{- define "penstock.variables" }}
+{{- $variables := .Values.extraEnv | default list }}
+{{- range $name, $value := dict "AWS_ENDPOINT_URL" (.Values.backup).endpoint "AWS_REGION" (.Values.backup).region }}
+{{- if $value }}
+{{- $variables = prepend $variables (dict "name" $name "value" $value) }}
+{{- end }}
+{{- end }}
+{{- toJson $variables }}
 {{- end }}
 
 {{- define "penstock.claim" -}}

@@ -45,11 +45,7 @@ listener.security.protocol.map: PLAINTEXT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLE
 
 {{- if (.Values.backup).url }}
 penstock.tier.backup: true
-{{- range $key, $value := pick .Values.backup "url" "endpoint" "region" }}
-{{- if $value }}
-penstock.tier.{{ $key }}: {{ quote $value }}
-{{- end }}
-{{- end }}
+penstock.tier.url: {{ quote .Values.backup.url }}
 {{- end }}
 {{- if .Values.racks.enabled }}
 broker.rack: ${dir:/run/penstock/rack:rack}

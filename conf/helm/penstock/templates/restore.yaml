@@ -42,18 +42,13 @@ spec:
             {{- if or $isCluster .Values.clusterId }}
             - {{ include "penstock.clusterId" . | print "--cluster=" | quote }}
             {{- end }}
-            {{- range $key, $value := pick .Values.backup "endpoint" "region" }}
-            {{- if $value }}
-            - {{ printf "--%s=%s" $key $value | quote }}
-            {{- end }}
-            {{- end }}
             {{- range .Values.restore.flags }}
             - {{ quote . }}
             {{- end }}
           {{- with .Values.backup.secretName }}
           envFrom: [{secretRef: {name: {{ quote . }}}}]
           {{- end }}
-          env: {{ toJson .Values.extraEnv }}
+          env: {{ include "penstock.variables" . }}
           volumeMounts: {{ prepend .Values.extraVolumeMounts (dict "name" "data" "mountPath" "/var/lib/penstock") | toJson }}
       volumes:
         - name: data

@@ -85,7 +85,7 @@ spec:
             {{- if or $isCluster .Values.clusterId }}
             - {name: CLUSTER_ID, value: {{ include "penstock.clusterId" . | quote }}}
             {{- end }}
-            {{- range .Values.extraEnv }}
+            {{- range include "penstock.variables" . | fromJsonArray }}
             - {{ toJson . }}
             {{- end }}
             {{- include "penstock.optionVariables" . | trim | nindent 12 }}
