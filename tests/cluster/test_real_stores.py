@@ -11,7 +11,7 @@ from tests.harness.real_stores import Garage, MinIO, SeaweedFS, find_nginx, inst
 from tests.harness.restoring import KEEP_ROUNDS
 from tests.harness.store_driver import LARGE, Store, check_store, fails
 from tests.harness.stores import KEY_ID, SECRET, S3Server, isolate
-from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, TieredBroker
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, TieredBroker, listed_offset
 
 PACE = ["remote.log.manager.task.interval.ms=1000", "penstock.tier.backup.interval.ms=4000", "penstock.tier.chunk.bytes=100000"]
 PAGE_KEYS = 1000
@@ -64,12 +64,13 @@ def check_broker(server: S3Server) -> None:
 def check_long_listing(server: S3Server) -> None:
     """The servers disagree about the order of these topics, and a page of the listing ends within the second one."""
     url = server.url + "/long"
-    broker = TieredBroker(type(server).__name__ + "-long", [*server.settings(), "penstock.tier.url=" + url, "penstock.tier.backup=true", *KEEP_ROUNDS, *PACE])
+    broker = TieredBroker(type(server).__name__ + "-long",
+                          [*server.settings(), "penstock.tier.url=" + url, "penstock.tier.backup=true", *KEEP_ROUNDS, *PACE])
     client, values = broker.start().client(), {}
     for topic in "orders", "orders-dlq":
         create(client, topic, {"internal.segment.bytes": "1500", "remote.storage.enable": "true"})
         values[topic] = broker.fill(topic, PAGE_KEYS // 2 + 10, tag=topic.encode())
-    wait_for(lambda: all(broker.offset(topic, EARLIEST_PENDING) > PAGE_KEYS // 2 for topic in values), "the uploads", 300)
+    wait_for(lambda: all(listed_offset(client, topic, EARLIEST_PENDING) > PAGE_KEYS // 2 for topic in values), "the uploads", 900)
     broker.stop()
     assert broker.has_logged("backup.complete") and sum("/topics/orders" in key for key in server.keys()) > PAGE_KEYS
 

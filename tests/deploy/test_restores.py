@@ -47,7 +47,6 @@ class Release:
         host.run("kubectl -n shop create secret generic bucket-keys --from-env-file=/dev/stdin", KEYS)
 
     def shell(self, script: str) -> str:
-        print(script, flush=True)
         return self.host.run(ADMIN + "\n" + script, seconds=900)
 
     def follow(self, words: str) -> None:
