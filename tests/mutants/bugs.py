@@ -116,6 +116,12 @@ BUCKET_BUGS = {
         "test_bucket_model", "broker/services/backup/sweep.c", "!is_named && hashmap_get(sweep->dropped, id) != NULL", "!is_named"),
     "an earlier release's objects are swept at once": (
         "test_bucket_model", "broker/services/backup/sweep.c", "sweep->old_layout_ms != 0", "false"),
+    "an earlier release's kept copy is swept": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "object->old.kind == BACKUP_KEEP", "false"),
+    "an earlier release's only copy is swept": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "bucket_needs_has_copy(&sweep->needs, &object->place)", "is_named"),
+    "an earlier release's next report is not awaited": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "< sweep->silence_ms", "< 0"),
     "a lost disk's head goes with its records": (
         "test_bucket_model", "broker/services/backup/peer_manifests.c", "manifest_log_saved_end(log) > log->start_offset", "false"),
     "ancestors are never dropped": (

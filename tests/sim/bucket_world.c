@@ -169,7 +169,8 @@ static struct bucket_manifest describe_node(const struct world_node *node)
                                        .header = {.node_id = (int32_t)id_of(node),
                                                   .is_standalone = history->node_count == 1,
                                                   .has_backup = true,
-                                                  .period_ms = history->period_ms}};
+                                                  .period_ms = history->period_ms,
+                                                  .silence_ms = history->silence_ms}};
 
     for (unsigned i = 0; i < history->node_count; i++)
         assert_true(i == id_of(node) || run_ids_add(&manifest.header.registered,

@@ -38,6 +38,7 @@ struct world_history {
     unsigned node_count; /* 0: the history is not in use */
     struct world_topic topics[WORLD_TOPICS];
     int64_t period_ms;
+    int64_t silence_ms;
     int64_t metadata_offset;
     bool was_silent; /* for longer than its manifests last, so a clone may have let its segments go */
 };

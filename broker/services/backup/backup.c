@@ -276,6 +276,8 @@ static enum pst_status write_what_is_due(struct backup *backup, bool is_final)
     enum pst_status status = PST_OK;
 
     publisher_retry_note(&backup->writer.publisher);
+    if (atomic_exchange(&backup->repairs.has_repaired, false)) /* the last round may have left that log out */
+        backup->wishes |= TIER_WANTS_MANIFEST;
     backup->wishes |= tier_take_wishes(backup->settings.tier);
     if (!backup->is_in_round && !tier_is_rehearsal(backup->settings.tier) &&
         (is_final || is_round_due(backup))) {

@@ -199,6 +199,7 @@ static enum pst_status repair_from_bucket(struct bucket_repairs *repairs, struct
                  "topic=%s partition=%d first_offset=%" PRId64 " end_offset=%" PRId64 " bucket=%s",
                  partition->topic, partition->index, gap.first, gap.end,
                  store_url(supply->noted.index.store));
+        repairs->has_repaired = true;
         before = gap;
     }
     return status == PST_OK ? PST_AGAIN : status;
@@ -209,9 +210,9 @@ static void report_bucket_repair(const struct bucket_supply *supply, const struc
 {
     const char *reason = status == PST_BUSY        ? supply->error.text
                          : status == PST_NOT_FOUND ? "this broker's last round lacks some of these records"
-                         : status == PST_INVALID
-                             ? "the bucket's records may differ from the lost ones, as after a compaction"
-                             : pst_status_text(status);
+                         : status == PST_INVALID   ? "the bucket's records may differ from the lost ones, as "
+                                                     "after a compaction or at the end of a log"
+                                                   : pst_status_text(status);
 
     LOG_WARN(
         "backup.repair.failed",

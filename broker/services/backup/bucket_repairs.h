@@ -13,6 +13,7 @@
 struct bucket_repairs {
     const struct backup_settings *settings;
     _Atomic bool stop;
+    _Atomic bool has_repaired; /* any thread may clear it */
     /* private */
     struct damaged_segment *segments;
     size_t count;

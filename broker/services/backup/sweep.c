@@ -31,8 +31,8 @@ struct sweep {
     int64_t first_round_ms;
     int64_t silence_ms; /* the longest of all manifests */
     bool has_backup;
-    bool has_unknown_topic;       /* it has objects, and was neither in a manifest nor deleted */
-    struct hashmap *kept_folders; /* those with a keep- object */
+    bool has_unknown_topic;    /* it has objects, and was neither in a manifest nor deleted */
+    struct hashmap *kept_keys; /* the folders with a keep- object, and the segments with a stray- object */
 };
 
 static struct str bytes_of_topic_id(const struct uuid *id)
@@ -195,6 +195,7 @@ enum swept_kind {
     SWEPT_ERASED,
     SWEPT_OLD_DELETED, /* this and the rest are from releases without manifests */
     SWEPT_OLD_FLAG,
+    SWEPT_OLD_STRAY,
     SWEPT_OLD_COPY,
     SWEPT_OLD_STATE,
 };
@@ -217,8 +218,9 @@ static enum swept_kind kind_in_partition(struct swept_object *object)
         return backup_object_parse(name, &object->old) ? SWEPT_OLD_COPY : SWEPT_NEVER;
     if (tier_object_parse(name, &object->segment))
         return SWEPT_SEGMENT;
-    return tier_parse_start(name, &marker) || str_take_prefix(&name, TIER_STRAY_PREFIX) ? SWEPT_OLD_FLAG
-                                                                                        : SWEPT_NEVER;
+    if (str_take_prefix(&name, TIER_STRAY_PREFIX) && tier_object_parse(name, &object->segment))
+        return SWEPT_OLD_STRAY;
+    return tier_parse_start(name, &marker) ? SWEPT_OLD_FLAG : SWEPT_NEVER;
 }
 
 static enum swept_kind kind_in_cluster(struct str path, struct swept_object *object)
@@ -269,6 +271,14 @@ static bool is_old_layout_retained(const struct sweep *sweep)
             sweep->now_ms - sweep->old_layout_ms < sweep->silence_ms);
 }
 
+static struct tier_key swept_segment_key(const struct swept_object *object)
+{
+    char name[TIER_OBJECT_NAME_BYTES];
+
+    tier_object_format(&object->segment, name);
+    return tier_key_of("%.*s%s", STR_FORMAT(object->folder), name);
+}
+
 static bool is_object_garbage(const struct sweep *sweep, const struct swept_object *object)
 {
     struct str id = bytes_of_topic_id(&object->place.id);
@@ -281,16 +291,19 @@ static bool is_object_garbage(const struct sweep *sweep, const struct swept_obje
     case SWEPT_PACK:
         return !is_pack_needed(sweep, object->pack);
     case SWEPT_SEGMENT:
-        return is_dropped || !bucket_needs_object(&sweep->needs, &object->place, &object->segment);
+        return is_dropped || (!bucket_needs_object(&sweep->needs, &object->place, &object->segment) &&
+                              hashmap_get(sweep->kept_keys, str_of(swept_segment_key(object).text)) == NULL);
     case SWEPT_DROPPED:
     case SWEPT_ERASED:
     case SWEPT_OLD_DELETED:
         return !is_named && hashmap_get(sweep->stored, id) == NULL;
     case SWEPT_OLD_FLAG:
         return is_dropped || is_named;
+    case SWEPT_OLD_STRAY:
+        return is_dropped;
     case SWEPT_OLD_COPY:
         return is_dropped || (bucket_needs_has_copy(&sweep->needs, &object->place) &&
-                              hashmap_get(sweep->kept_folders, object->folder) == NULL);
+                              hashmap_get(sweep->kept_keys, object->folder) == NULL);
     case SWEPT_OLD_STATE:
         return sweep->has_backup && !(sweep->has_unknown_topic && object->old.kind == BACKUP_SNAPSHOT);
     case SWEPT_NEVER:
@@ -307,7 +320,10 @@ static enum pst_status note_swept_object(struct sweep *sweep, const struct swept
     if (object->kind == SWEPT_DROPPED || object->kind == SWEPT_OLD_DELETED)
         return add_to_sweep_set(sweep, sweep->dropped, id);
     if (object->kind == SWEPT_OLD_COPY && object->old.kind == BACKUP_KEEP &&
-        add_to_sweep_set(sweep, sweep->kept_folders, object->folder) != PST_OK)
+        add_to_sweep_set(sweep, sweep->kept_keys, object->folder) != PST_OK)
+        return PST_NOMEM;
+    if (object->kind == SWEPT_OLD_STRAY &&
+        add_to_sweep_set(sweep, sweep->kept_keys, str_of(swept_segment_key(object).text)) != PST_OK)
         return PST_NOMEM;
     return object->place.name.length > 0 ? add_to_sweep_set(sweep, sweep->stored, id) : PST_OK;
 }
@@ -409,9 +425,9 @@ enum pst_status bucket_sweep(struct manifest_index *index, uint64_t run, int64_t
                           .counted = hashmap_new(),
                           .dropped = hashmap_new(),
                           .stored = hashmap_new(),
-                          .kept_folders = hashmap_new()};
+                          .kept_keys = hashmap_new()};
     bool has_memory = bucket_needs_init(&sweep.needs) && sweep.counted != NULL && sweep.dropped != NULL &&
-                      sweep.stored != NULL && sweep.kept_folders != NULL;
+                      sweep.stored != NULL && sweep.kept_keys != NULL;
     enum pst_status status = has_memory ? manifest_index_read(index, error) : manifests_lack_memory(error);
 
     if (status == PST_OK && manifest_index_last_of_run(index, run) == NULL)
@@ -428,6 +444,6 @@ enum pst_status bucket_sweep(struct manifest_index *index, uint64_t run, int64_t
     hashmap_free(sweep.counted);
     hashmap_free(sweep.dropped);
     hashmap_free(sweep.stored);
-    hashmap_free(sweep.kept_folders);
+    hashmap_free(sweep.kept_keys);
     return status;
 }

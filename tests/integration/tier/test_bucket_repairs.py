@@ -1,4 +1,5 @@
 """A broker and penstock recover repair segments from the bucket, but never with records of another history or an earlier state."""
+import contextlib
 import shutil
 from pathlib import Path
 
@@ -136,6 +137,17 @@ def test_a_damaged_object_is_not_used() -> None:
     broker.stop()
 
 
+def test_a_round_follows_a_repair() -> None:
+    broker, _ = filled("followed")
+    lose(broker, "table", 0)
+    with contextlib.ExitStack() as stack:
+        for pack in broker.in_bucket("packs/*"):
+            stack.enter_context(changed(pack, lambda data: bytes(len(data))))
+        broker.start().wait_for_event(" backup.failed ")
+    wait_for(lambda: scrape(broker).get("penstock_backup_age_seconds") == 0, "a complete backup")
+    broker.stop()
+
+
 def test_a_repair_outlasts_an_outage_and_a_kill() -> None:
     store = S3Mock()
     broker, values = filled("outage", store)
@@ -212,4 +224,4 @@ def test_compaction_is_not_undone() -> None:
 
 run(test_the_broker_repairs_from_objects_and_packs, test_aborted_records_stay_hidden, test_recover_repairs_segments_ends_and_folders,
     test_a_damaged_object_is_not_used, test_a_repair_outlasts_an_outage_and_a_kill, test_a_clone_and_an_old_copy_get_only_their_own_records,
-    test_a_new_topic_gets_nothing_from_its_namesake, test_compaction_is_not_undone, test_a_coordinator_loads_after_the_repair)
+    test_a_new_topic_gets_nothing_from_its_namesake, test_a_round_follows_a_repair, test_compaction_is_not_undone, test_a_coordinator_loads_after_the_repair)

@@ -523,6 +523,32 @@ static void an_earlier_release_keeps_its_objects_while_it_writes(void **state)
     close_model();
 }
 
+static void put_old_copy(unsigned topic, int32_t partition, enum backup_kind kind)
+{
+    struct tier_key prefix =
+        backup_copy_prefix(WORLD_CLUSTER, STR_LITERAL("t"), &original->topics[topic].id, partition);
+
+    memory_store_put(backup_object_key(prefix.text, &(struct backup_object){.kind = kind}).text,
+                     STR_LITERAL(""));
+}
+
+static void an_old_copy_stays_while_nothing_replaces_it(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    original->silence_ms = 2 * WORLD_PERIOD_MS;
+    world_restart(&original->nodes[0]);
+    put_old_copy(0, 0, BACKUP_LIST);
+    put_old_copy(0, 1, BACKUP_LIST);
+    put_old_copy(1, 0, BACKUP_LIST);
+    put_old_copy(1, 0, BACKUP_KEEP);
+    run_for_days(original, 10);
+    assert_int_equal(memory_store_count("*/copies/*"), 4);
+    run_for_days(original, 10);
+    assert_int_equal(memory_store_count("*/copies/*"), 3);
+    close_model();
+}
+
 static void a_replaced_disk_leaves_a_head_only_while_its_records_are_missing(void **state)
 {
     struct run_ids chosen;
@@ -647,6 +673,7 @@ int main(void)
         cmocka_unit_test(an_unreadable_manifest_stops_the_sweep),
         cmocka_unit_test(a_kept_manifest_stays_until_it_is_forgotten_and_holds_nothing_later),
         cmocka_unit_test(an_earlier_release_keeps_its_objects_while_it_writes),
+        cmocka_unit_test(an_old_copy_stays_while_nothing_replaces_it),
         cmocka_unit_test(a_replaced_disk_leaves_a_head_only_while_its_records_are_missing),
         cmocka_unit_test(a_start_does_not_read_every_series),
         cmocka_unit_test(a_time_chooses_a_round_of_the_heads_own_history),

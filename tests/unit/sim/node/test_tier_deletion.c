@@ -297,6 +297,24 @@ static void a_stray_counts_again_if_it_fits_and_nothing_replaces_it(void **state
     assert_int_equal(tiering_status().remote_bytes, twin.log_bytes);
 }
 
+static void the_stray_of_an_earlier_release_stays_with_its_flag(void **state)
+{
+    struct tier_object stray;
+
+    (void)state;
+    tiering_move(2);
+    stray = tiering_object(0, 1);
+    tiering_put(stray);
+    flag_stray(stray);
+    node_delete_records("t", 0, 2);
+    tiering_upgrade();
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-1 2-4 stray-0-1");
+    node_delete_topic("t");
+    tiering_tick(MANY_TICKS);
+    assert_objects("");
+}
+
 /* ---- turning tiering off ---- */
 
 static void turn_off(void)
@@ -568,6 +586,7 @@ int main(void)
         TIERING_CASE(the_flag_of_another_generation_hides_no_loss),
         TIERING_CASE(what_an_election_has_cut_off_stays_until_it_is_forgotten),
         TIERING_CASE(a_stray_counts_again_if_it_fits_and_nothing_replaces_it),
+        TIERING_CASE(the_stray_of_an_earlier_release_stays_with_its_flag),
         TIERING_CASE(turning_tiering_on_again_calls_off_the_deletion),
         TIERING_CASE(a_follower_forgets_the_objects_when_tiering_is_turned_off),
         TIERING_CASE(a_backup_keeps_the_objects_of_local_segments),
