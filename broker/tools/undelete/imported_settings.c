@@ -12,6 +12,7 @@ static const struct pst_setting during_import[] = {
     {"retention.bytes", "-1"},
     {"cleanup.policy", "delete"},
     {"max.message.bytes", "2147483647"},
+    {"segment.bytes", "1073741824"}, /* it also limits a batch */
     {"message.timestamp.type", "CreateTime"},
     {"message.timestamp.before.max.ms", "9223372036854775807"},
     {"message.timestamp.after.max.ms", "9223372036854775807"},
@@ -123,18 +124,20 @@ static bool create_imported_topic(const struct topic_import *import)
                              &error, &topic.outcome);
 }
 
-/* The caller frees *ret after a failure too. */
-static bool describe_imported_topic(const struct topic_import *import, const struct pst_configs **ret)
+/* A missing topic has no settings. The caller frees *ret after a failure too. */
+static bool describe_live_settings(const struct topic_import *import, const char *name,
+                                   const struct pst_configs **ret)
 {
-    struct pst_resource topic = {PST_RESOURCE_TOPIC, import->name};
+    struct pst_resource topic = {PST_RESOURCE_TOPIC, name};
     struct pst_error error;
     pst_err_t code =
         pst_describe_configs(import->cli->client, &topic, 1, true, false, CLI_TIMEOUT_MS, ret, &error);
 
     if (code != 0)
-        cli_report_error(import->cli, import->name, &error);
-    else if ((code = (*ret)->resources[0].code) != 0)
-        cli_report_code(import->cli, code, (*ret)->resources[0].text, "%s", import->name);
+        cli_report_error(import->cli, name, &error);
+    else if ((*ret)->resources[0].code != PST_KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+             (code = (*ret)->resources[0].code) != 0)
+        cli_report_code(import->cli, code, (*ret)->resources[0].text, "%s", name);
     return code == 0;
 }
 
@@ -142,7 +145,7 @@ static bool describe_imported_topic(const struct topic_import *import, const str
 static bool refuse_repeating_settings(const struct topic_import *import)
 {
     const struct pst_configs *found = NULL;
-    bool fits = describe_imported_topic(import, &found);
+    bool fits = describe_live_settings(import, import->name, &found);
 
     for (size_t i = 0; fits && i < found->resources[0].value_count; i++) {
         const struct pst_config_value *setting = &found->resources[0].values[i];
@@ -159,11 +162,70 @@ static bool refuse_repeating_settings(const struct topic_import *import)
     return fits;
 }
 
+struct derived_search {
+    const struct topic_import *import;
+    bool fits;
+};
+
+static bool check_derived_topic(void *arg, const struct metadata_topic *topic)
+{
+    struct derived_search *search = arg;
+    const struct topic_import *import = search->import;
+    const struct bucket_contents *bucket = import->partitions[0].history->bucket;
+    const char *name = bucket_find_topic(bucket, &topic->id)->name;
+    const struct pst_configs *found = NULL;
+
+    if (!str_equal_text(extra_config_text(bucket->metadata.image, EXTRA_TOPIC_COPY_OF, str_of(name)),
+                        import->name))
+        return true;
+    search->fits = describe_live_settings(import, name, &found);
+    for (size_t i = 0; search->fits && i < found->resources[0].value_count; i++) {
+        const struct pst_config_value *setting = &found->resources[0].values[i];
+
+        search->fits = strcmp(setting->name, "penstock.copy.of") != 0 ||
+                       !str_equal_text(str_of(setting->value), import->name);
+        if (!search->fits)
+            cli_error(import->cli,
+                      "the derived topic %s would get all records a second time; delete that topic or its "
+                      "penstock.copy.of, or choose another name with --as",
+                      name);
+    }
+    pst_result_free(found);
+    return search->fits;
+}
+
+/* A user who gives up an import deletes its topic, which is then the last deleted one of that name. */
+static bool refuse_unfinished_import(const struct topic_import *import)
+{
+    const struct partition_history *history = import->partitions[0].history;
+    char when[ROUND_TIME_BYTES];
+
+    if (history->bucket->flags->at != NULL)
+        return true;
+    for (size_t i = 0; i < sizeof during_import / sizeof during_import[0]; i++)
+        if (!str_equal_text(value_in_backup(import, config_row_find(METADATA_RESOURCE_TOPIC,
+                                                                    str_of(during_import[i].name))),
+                            during_import[i].value))
+            return true;
+    cli_error(import->cli, "the topic %s of %s is from an unfinished undelete; choose a round with --at",
+              history->topic->name, bucket_round_time(history->bucket->metadata.time_ms, when));
+    return false;
+}
+
+bool imported_settings_check(const struct topic_import *import, bool topic_exists)
+{
+    struct derived_search search = {import, true};
+
+    metadata_topic_each(import->partitions[0].history->bucket->metadata.image, check_derived_topic, &search);
+    return search.fits && refuse_unfinished_import(import) &&
+           (!topic_exists || refuse_repeating_settings(import));
+}
+
 /* The first synonym is the import's own value, and the second one applies without it. */
 static bool find_inherited_size_limit(struct topic_import *import)
 {
     const struct pst_configs *found = NULL;
-    bool is_read = describe_imported_topic(import, &found);
+    bool is_read = describe_live_settings(import, import->name, &found);
 
     for (size_t i = 0; is_read && i < found->resources[0].value_count; i++) {
         const struct pst_config_value *setting = &found->resources[0].values[i];
@@ -177,8 +239,7 @@ static bool find_inherited_size_limit(struct topic_import *import)
 
 bool imported_settings_begin(const struct topic_import *import, bool topic_exists)
 {
-    return topic_exists ? refuse_repeating_settings(import) && alter_imported_topic(import, false)
-                        : create_imported_topic(import);
+    return topic_exists ? alter_imported_topic(import, false) : create_imported_topic(import);
 }
 
 static void print_withheld_setting(const struct topic_import *import, const struct config_row *row)

@@ -5,6 +5,8 @@
 
 #include "broker/tools/undelete/topic_import.h"
 
+/* Refuses an import that would repeat records, or whose source is an unfinished import. Changes nothing. */
+bool imported_settings_check(const struct topic_import *import, bool topic_exists);
 /* Creates or changes the topic, so that it accepts and keeps every record as it was. */
 bool imported_settings_begin(const struct topic_import *import, bool topic_exists);
 /* Applies the old settings, and prints those that it leaves to the operator. */

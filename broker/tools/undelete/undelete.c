@@ -282,7 +282,8 @@ static int run_undelete(struct undelete *command)
         !connect_for_import(cli) || !find_deleted_topic(command, cli->argv[1]) ||
         !read_deleted_topic(command) || !describe_existing_topic(cli, command->import.name, &existing))
         return CLI_FAILED;
-    if (existing.partition_count > 0 && !check_existing_topic(command, &existing))
+    if ((existing.partition_count > 0 && !check_existing_topic(command, &existing)) ||
+        !imported_settings_check(&command->import, existing.partition_count > 0))
         return CLI_FAILED;
     return command->dry_run || import_deleted_topic(command, existing.partition_count > 0) ? CLI_OK
                                                                                            : CLI_FAILED;

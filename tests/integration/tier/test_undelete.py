@@ -99,7 +99,8 @@ def test_an_erased_topic_is_gone_from_every_round():
 def test_a_size_limit_is_withheld():
     for topic, settings in ("limited", {"retention.bytes": "100000"}), ("inheriting", {}):
         create(broker.client(), topic, {**settings, "cleanup.policy": "compact,delete", "segment.bytes": "1048576"})
-        broker.cli("produce", "-t", topic, "-K", ":", "-z", "zstd", stdin="".join("%d:%s\n" % (key, "x" * 900000) for key in range(4)))
+        broker.cli("produce", "-t", topic, "-K", ":", "-z", "zstd", "-X", "max.request.size=2000000",
+                   stdin="".join("%d:%s\n" % (key, "x" * 1100000) for key in range(4)))
         before = records(topic, 0)
         delete(topic)
         assert alter(broker.client(), BROKER, "", {"log.retention.bytes": None if settings else "100000"})[0] == 0
@@ -116,6 +117,29 @@ def test_a_new_waiting_topic_delivers_nothing_again():
     delete("later")
     create(broker.client(), "later", {"penstock.deliver.to": "jobs"})
     assert "would repeat records" in broker.undelete("later", code=1).errors and broker.offset("later", LATEST) == 0
+
+
+def test_a_derived_topic_copies_nothing_again():
+    create(broker.client(), "source")
+    create(broker.client(), "derived", {"penstock.copy.of": "source"})
+    wanted = broker.fill("source", 2)
+    delete("source")
+    assert "a second time" in broker.undelete("source", code=1).errors
+    assert broker.client().delete_topic("derived") == 0
+    broker.undelete("source")
+    assert broker.values("source") == wanted
+
+
+def test_an_abandoned_run_is_not_taken_for_the_topic():
+    broker.create_tiered("abandoned")
+    wanted = broker.fill("abandoned", 10)
+    broker.wait_for_offset("abandoned", EARLIEST_LOCAL, 8)
+    delete("abandoned")
+    with changed(broker.objects("abandoned")[1], flipped(100)):
+        broker.undelete("abandoned", code=1)
+    delete("abandoned")
+    broker.undelete("abandoned", "--at", broker.undelete("abandoned", code=1).errors.split("--at ")[1].split()[0])
+    assert broker.values("abandoned") == wanted
 
 
 def test_a_damaged_manifest_hides_no_record():
@@ -160,6 +184,7 @@ def test_an_erased_topic_that_returns_is_backed_up():
 try:
     run(test_records_settings_and_groups_come_back, test_a_second_run_continues_the_first, test_a_new_topic_of_that_name_is_left_alone,
         test_an_erased_topic_is_gone_from_every_round, test_a_size_limit_is_withheld, test_a_new_waiting_topic_delivers_nothing_again,
-        test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up)
+        test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up,
+        test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic)
 finally:
     broker.stop()
