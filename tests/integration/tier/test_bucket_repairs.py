@@ -165,6 +165,25 @@ def test_a_repair_outlasts_an_outage_and_a_kill() -> None:
     broker.stop()
 
 
+def test_a_repair_outlasts_a_full_or_failing_disk() -> None:
+    stopped, values = filled("disk")
+    broker = BackedUpBroker("disk", SETTINGS, http=True, faults=True)
+    for error in "ENOSPC", "EIO":
+        lose(broker, "plain", 4)
+        with changed(stopped.objects("plain")[1], flipped(7)):
+            broker.start().wait_for_event(".seg is damaged")
+            broker.fail("*", "backup.tmp", error, after=3)
+        if error == "ENOSPC":
+            broker.wait_for_event("make room for one segment")
+        else:
+            broker.process.wait(60)
+        assert not segment(broker, "plain", 4).exists()
+        broker.work()
+        wait_until_intact(broker if error == "ENOSPC" else broker.start())
+        assert broker.values("plain") == values
+        broker.stop()
+
+
 def assert_refused(broker: BackedUpBroker, topic: str, base: int, reason: str) -> None:
     lose(broker, topic, base)
     assert "the backup cannot supply them" in recover(broker, code=1)
@@ -224,4 +243,5 @@ def test_compaction_is_not_undone() -> None:
 
 run(test_the_broker_repairs_from_objects_and_packs, test_aborted_records_stay_hidden, test_recover_repairs_segments_ends_and_folders,
     test_a_damaged_object_is_not_used, test_a_repair_outlasts_an_outage_and_a_kill, test_a_clone_and_an_old_copy_get_only_their_own_records,
-    test_a_new_topic_gets_nothing_from_its_namesake, test_a_round_follows_a_repair, test_compaction_is_not_undone, test_a_coordinator_loads_after_the_repair)
+    test_a_new_topic_gets_nothing_from_its_namesake, test_a_round_follows_a_repair, test_a_repair_outlasts_a_full_or_failing_disk,
+    test_compaction_is_not_undone, test_a_coordinator_loads_after_the_repair)

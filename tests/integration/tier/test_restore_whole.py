@@ -18,7 +18,7 @@ SECURED = ["super.users=User:ANONYMOUS", AUTHORIZER]
 
 
 def test_nothing_is_missing_after_a_clean_stop():
-    broker = BackedUpBroker("clean", SECURED, http=True).start()
+    broker = BackedUpBroker("clean", [*SECURED, "penstock.tier.backup.interval.ms=2000"], http=True).start()  # its last round stays for three intervals
     client = broker.client()
     broker.create_tiered("tiered")
     create(client, "plain", SMALL_SEGMENTS, 2)
