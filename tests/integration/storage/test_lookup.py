@@ -268,10 +268,20 @@ def a_moved_partition_gets_a_new_index() -> None:
     assert found("t", "key=a") == [0]
 
 
+def a_page_ends_at_its_limit() -> None:
+    create("paged")
+    append("paged", keyed_batch([b"k"] * 3))
+    for limit, count in (1, 1), (2, 2), (4, 3):
+        page = broker.get("/topics/paged/find?key=k&limit=%d" % limit)
+        assert (len(page["records"]), page["next"] is None) == (count, count == 3), page
+    wait_until_indexed("paged")
+
+
 orders: list[bytes | None] = []
 broker = Node().start()
 try:
-    run(records_are_found_before_and_after_they_are_indexed, a_lookup_reads_only_the_batches_that_the_index_names, damaged_indexes_are_built_again,
+    run(a_page_ends_at_its_limit,
+        records_are_found_before_and_after_they_are_indexed, a_lookup_reads_only_the_batches_that_the_index_names, damaged_indexes_are_built_again,
         a_kill_while_an_index_is_written_loses_nothing, an_index_of_other_records_is_not_believed, write_errors_leave_the_log_online,
         indexes_follow_compaction_retention_and_the_setting, transactions_and_partitions_are_treated_as_by_consumers,
         mistakes_and_missing_permissions_are_refused, a_moved_partition_gets_a_new_index)

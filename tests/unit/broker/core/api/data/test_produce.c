@@ -1,4 +1,8 @@
 /* The rules and bounds that Produce applies before a batch reaches the log. */
+#define partition_is_stalled fake_partition_is_stalled
+#define partition_unref      fake_partition_unref
+#define call_on_worker       fake_call_on_worker
+#define call_on_loop         fake_call_on_loop
 #include "broker/core/api/data/produce.c"
 
 #include "common/bytes.h"
@@ -91,12 +95,71 @@ static void a_delayed_request_keeps_nothing_in_the_read_buffer(void **state)
     arena_free(call.arena);
 }
 
+static bool is_stalled;
+static api_handler next_step;
+
+bool partition_is_stalled(struct partition *partition)
+{
+    (void)partition;
+    return is_stalled;
+}
+
+void partition_unref(struct partition *partition)
+{
+    (void)partition;
+}
+
+void call_on_worker(struct call *call, api_handler handler)
+{
+    (void)call;
+    next_step = handler;
+}
+
+void call_on_loop(struct call *call, api_handler handler)
+{
+    call_on_worker(call, handler);
+}
+
+static void a_waiting_batch_times_out_only_on_a_stalled_leader(void **state)
+{
+    static const struct {
+        int64_t waited_ms;
+        bool is_led, is_stalled, is_dropped;
+    } rows[] = {
+        {101, true, true, true},
+        {100, true, true, false},
+        {101, false, true, false},
+        {101, true, false, false},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct manual_clock manual;
+        struct api_env env = {.clock = &manual.clock};
+        struct partition partition = {.is_led = rows[i].is_led};
+        struct produce_delayed batch = {.partition = &partition};
+        struct call call = {.env = &env, .principal = &principal_anonymous};
+        struct produce produce = {.call = &call, .timeout_ms = 100, .moving = &batch};
+
+        manual_clock_init(&manual, 0);
+        call.begun_us = manual.now_us;
+        call.state = &produce;
+        manual_clock_advance_ms(&manual, rows[i].waited_ms);
+        is_stalled = rows[i].is_stalled;
+        append_moved(&call);
+        assert_int_equal(produce.failed, rows[i].is_dropped);
+        assert_true(next_step == (rows[i].is_dropped ? end_delayed_appends : append_delayed));
+        assert_null(produce.moving);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_partition_gets_exactly_one_valid_batch),
         cmocka_unit_test(only_a_request_without_acks_outlives_its_connection),
         cmocka_unit_test(a_delayed_request_keeps_nothing_in_the_read_buffer),
+        cmocka_unit_test(a_waiting_batch_times_out_only_on_a_stalled_leader),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,6 +7,8 @@
 #define partition_await_retry      fake_partition_await_retry
 #define partition_appends_hang     fake_partition_appends_hang
 #define partition_txn_of           fake_partition_txn_of
+#define partition_topic            fake_partition_topic
+#define partition_txn_floor        fake_partition_txn_floor
 #include "broker/core/api/data/produce_txn.c"
 
 #include "common/bytes.h"
@@ -213,12 +215,47 @@ static void each_version_gets_an_error_that_it_knows(void **state)
     }
 }
 
+struct str partition_topic(const struct partition *partition)
+{
+    (void)partition;
+    return STR_LITERAL("topic");
+}
+
+int64_t partition_txn_floor(struct partition *partition, int64_t producer_id, int16_t producer_epoch)
+{
+    (void)partition, (void)producer_id, (void)producer_epoch;
+    return 40;
+}
+
+static void the_coordinator_verifies_for_old_clients_and_adds_for_new_ones(void **state)
+{
+    (void)state;
+    for (int16_t version = 11; version <= 12; version++) {
+        struct record_batch_header header = batch_of(3, 4);
+        struct call call = {.version = version, .arena = arena_new(1 << 20)};
+        struct produce_delayed batch = {.append = {.bytes = (void *)&header, .size_bytes = sizeof header},
+                                        .index = 5};
+        struct produce produce = {.call = &call, .unverified = &batch, .txn_id = STR_LITERAL("t")};
+        const struct txn_partitions_wanted *wanted = &verification_new(&produce)->txn_request.wanted;
+
+        assert_true(str_equal_text(wanted->txn_id, "t") && wanted->producer_id == 3 &&
+                    wanted->producer_epoch == 4);
+        assert_true(wanted->count == 1 && str_equal_text(wanted->partitions->topic, "topic") &&
+                    wanted->partitions->index == 5);
+        assert_int_equal(wanted->verify_only, version == 11);
+        assert_int_equal(wanted->version, version == 11 ? 0 : TXN_VERSION_EPOCHS);
+        assert_int_equal(wanted->partitions->floor_offset, version == 11 ? 40 : -1);
+        arena_free(call.arena);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_request_has_one_authorized_producer),
         cmocka_unit_test(the_partition_and_the_version_decide_on_verification),
         cmocka_unit_test(each_version_gets_an_error_that_it_knows),
+        cmocka_unit_test(the_coordinator_verifies_for_old_clients_and_adds_for_new_ones),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
