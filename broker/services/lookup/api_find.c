@@ -209,7 +209,7 @@ static bool put_next_finds(struct find *find, const int64_t **next, const int64_
 /* Sends one request for the partition at the position, and moves the position. */
 static void continue_find(struct find *find)
 {
-    struct list_offsets_response_partition_response found;
+    struct list_offsets_response_partition_response found = {0};
     enum kafka_error error = find_at_leader(find, &found);
 
     if (error == KAFKA_NONE && found.found_offsets_count > 0) {
