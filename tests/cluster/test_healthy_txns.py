@@ -20,7 +20,7 @@ def restart_second(*settings: str) -> None:
 
 
 def await_state_replicas() -> None:
-    eventually(lambda: len(routes.ask_any("Metadata", 9, {"topics": [{"name": STATE}]})["topics"][0]["partitions"][0]["isrNodes"]) == 2, PATIENCE_SECONDS)
+    eventually(lambda: len(routes.ask(1, "Metadata", 9, {"topics": [{"name": STATE}]})["topics"][0]["partitions"][0]["isrNodes"]) == 2, PATIENCE_SECONDS)
 
 
 def lose_power(*brokers: Broker) -> None:
@@ -74,6 +74,7 @@ def the_power_loss_of_one_replica_aborts_nothing() -> None:
     lose_power(first)
     eventually(lambda: routes.coordinator("one", TXN) == 2, PATIENCE_SECONDS)
     first.start()
+    await_state_replicas()  # broker 1 must see itself in the ISR before it sees the election, or it aborts to be safe
     eventually(is_coordinator_again, PATIENCE_SECONDS)
     producer.end()
     await_committed(routes, "one", 0, [b"entry"])
