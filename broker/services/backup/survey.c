@@ -136,6 +136,7 @@ static enum pst_status look_for_later_history(struct backup_writer *writer)
 
         if (!manifest_series_is_head(head) || !publisher_is_overtaken_by(&writer->publisher, head))
             continue;
+        tier_note_rival(writer->settings->tier);
         tier_pause_cleanup(writer->settings->tier,
                            tier_key_of("head=%s", run_id_text(head->last->name.id).text).text);
         status = manifest_index_get(index, head->last->name.id, &later, &writer->error);
@@ -172,6 +173,7 @@ static void report_rival(struct backup_writer *writer, const struct manifest_ser
     bool is_restored = rival->header.generation > own->header.generation;
     bool is_new = writer->rival[0] == '\0';
 
+    tier_note_rival(writer->settings->tier);
     snprintf(writer->rival, sizeof writer->rival, "%s on %s has written the head %.40s",
              is_restored ? "a restored broker" : "another copy of the data", rival->header.host,
              run_id_text(rival->last->name.id).text);

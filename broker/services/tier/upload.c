@@ -1,6 +1,7 @@
 /* Uploads one segment of a partition. The next one joins the end of the queue, so partitions take turns. */
 #include "broker/services/tier/tier_internal.h"
 
+#include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
@@ -26,6 +27,30 @@ void tier_lower_priority(void)
                       getpriority(PRIO_PROCESS, (id_t)gettid()) + UPLOAD_NICENESS);
 }
 
+/* A name covers only the last batch, so another history may have used it for other records. The CRC that ends
+ * the tail covers them all. A lower uploader's epoch gives another name, which counts just as well. */
+static enum pst_status avoid_rival_objects(struct tier_task *task, struct str tail,
+                                           struct tier_object *object, struct store_error *error)
+{
+    const int64_t crc_bytes = sizeof(uint32_t);
+    uint32_t own_crc = crc32c(0, tail.at + tail.length - crc_bytes, sizeof(uint32_t));
+
+    for (; object->uploader_epoch >= -1; object->uploader_epoch--) {
+        struct store_download end = {
+            .position = object->size_bytes - crc_bytes, .length = crc_bytes, .fd = -1, .is_unmetered = true};
+        enum pst_status status =
+            store_get(task->tier->env.store, remote_log_key(&task->remote, object).text, &end, error);
+
+        if (status == PST_NOT_FOUND || status == PST_OUT_OF_RANGE)
+            return PST_OK;
+        if (status != PST_OK || end.crc == own_crc)
+            return status;
+    }
+    return store_fail(error, PST_BUSY, "stop the other copies of this data, and restart the broker",
+                      "other histories have taken all names for the segment %" PRId64 " of %s-%d",
+                      object->first_offset, task->partition->topic, task->partition->index);
+}
+
 static enum pst_status put_segment_object(struct tier_task *task, const struct log_upload *upload,
                                           struct store_error *error)
 {
@@ -34,14 +59,18 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
                                     .tail = buf_view(&upload->encoded_tail),
                                     .has_crc = true,
                                     .crc = upload->crc};
-    struct tier_key key = remote_log_key(&task->remote, &upload->object);
+    struct tier_object object = upload->object;
     enum pst_status status = tier_check_store(task->tier, error);
+    struct tier_key key;
 
+    if (status == PST_OK && task->tier->has_rival)
+        status = avoid_rival_objects(task, body.tail, &object, error);
+    key = remote_log_key(&task->remote, &object);
     if (status == PST_OK)
         status = store_put(task->tier->env.store, key.text, &body, error);
     if (status != PST_OK)
         return status;
-    task->uploaded = upload->object;
+    task->uploaded = object;
     LOG_DEBUG("tier.uploaded", "key=%s", key.text);
     return PST_OK;
 }

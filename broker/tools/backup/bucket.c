@@ -121,6 +121,34 @@ static int show_bucket(void *arg)
     return examine_partitions(command, HISTORY_NAMES) ? CLI_OK : CLI_FAILED;
 }
 
+static bool awaits_first_backup(const struct bucket_contents *bucket, const struct manifest_series *opening)
+{
+    if (!opening->header.is_empty || !opening->header.has_backup ||
+        opening->replaced_ms != MANIFEST_NOT_REPLACED)
+        return false;
+    for (size_t i = 0; i < bucket->round_count; i++) {
+        const struct bucket_manifest *round = &bucket->rounds[i];
+
+        if (round->header.node_id == opening->header.node_id)
+            return !round->header.has_backup && round->name.time_ms <= opening->first->name.time_ms;
+    }
+    return !bucket->metadata.has_backup;
+}
+
+/* Until then, a broker's head is from the time when it only tiered, and lacks nothing by that measure. */
+static bool require_first_backups(const struct bucket_contents *bucket)
+{
+    for (size_t i = 0; i < bucket->index.series_count; i++) {
+        if (!awaits_first_backup(bucket, &bucket->index.series[i]))
+            continue;
+        cli_error(bucket->cli,
+                  "broker %d has not finished its first backup; keep its data directory, and let it run",
+                  bucket->index.series[i].header.node_id);
+        return false;
+    }
+    return true;
+}
+
 static int verify_bucket(void *arg)
 {
     struct bucket_command *command = arg;
@@ -132,8 +160,10 @@ static int verify_bucket(void *arg)
     if (!bucket_contents_read(bucket) ||
         (command->cli.argc == FIRST_TOPIC_ARGUMENT && !decided_txns_read(bucket, &command->decided)))
         return CLI_FAILED;
-    return examine_partitions(command, HISTORY_ALL) && command->histories.unfinished_count == 0 ? CLI_OK
-                                                                                                : CLI_FAILED;
+    return examine_partitions(command, HISTORY_ALL) && command->histories.unfinished_count == 0 &&
+                   require_first_backups(bucket)
+               ? CLI_OK
+               : CLI_FAILED;
 }
 
 /* ---- forget and erase ---- */

@@ -225,8 +225,13 @@ static enum pst_status require_legacy_snapshot(const struct bucket_contents *buc
 static enum pst_status use_legacy_snapshot(struct bucket_contents *bucket, const struct backup_object *object,
                                            struct store_error *error)
 {
+    bool has_authorizer = bucket->metadata.has_authorizer; /* a manifest of this history may say so */
+    enum pst_status status;
+
     metadata_release(bucket->metadata.image);
-    return read_legacy_snapshot(bucket, object, &bucket->metadata, error);
+    status = read_legacy_snapshot(bucket, object, &bucket->metadata, error);
+    bucket->metadata.has_authorizer |= has_authorizer;
+    return status;
 }
 
 /* Counts the topics that the last metadata lacks and this timeline has, or may have if it cannot be read. */

@@ -533,21 +533,32 @@ static bool add_restored_objects(struct bucket_manifest *manifest, const struct 
     return true;
 }
 
+/* A manifest with lost records stays only while a later one names it. */
+static bool succeed_restored_head(const struct manifest_index *index, struct run_id head,
+                                  struct manifest_header *to)
+{
+    const struct manifest_header *from = &manifest_index_series_of(index, head)->header;
+
+    for (size_t i = 0; i < from->kept.count; i++) {
+        const struct manifest_series *series = manifest_index_series_of(index, from->kept.at[i]);
+
+        if (series != NULL && series->is_kept && !run_ids_add(&to->kept, from->kept.at[i]))
+            return false;
+    }
+    return run_ids_raise(&to->ancestors, head) && run_ids_raise_all(&to->ancestors, &from->ancestors);
+}
+
 /* Tells the broker which objects it has, and which heads its first manifest replaces. */
 static bool write_restored_manifest(struct restore_writer *writer)
 {
     const struct restore_files *files = writer->files;
     const struct run_ids *heads = &files->bucket->heads;
     struct bucket_manifest manifest = {0};
-    struct run_ids *ancestors = &manifest.header.ancestors;
     enum pst_status status;
     bool has_room = true;
 
     for (size_t i = 0; i < heads->count && !files->is_rehearsal; i++)
-        has_room &=
-            run_ids_raise(ancestors, heads->at[i]) &&
-            run_ids_raise_all(
-                ancestors, &manifest_index_series_of(&files->bucket->index, heads->at[i])->header.ancestors);
+        has_room &= succeed_restored_head(&files->bucket->index, heads->at[i], &manifest.header);
     for (size_t i = 0; i < files->histories->count; i++)
         has_room &= add_restored_objects(&manifest, &files->histories->at[i]);
     bucket_manifest_sort(&manifest);

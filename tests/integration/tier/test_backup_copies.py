@@ -118,6 +118,13 @@ def test_an_accepted_loss_keeps_the_good_copy():
     broker.start().update(1)
     kept = broker.manifest_in("stray_objects")
     broker.restart().let_rounds_pass()
+    broker.stop()
+    replaced = broker.in_bucket("manifests/*")[-1]
+    broker.come_back()
+    broker.resume_cleanup()
+    wait_for(lambda: not os.path.exists(replaced), "the sweep")
+    broker.let_rounds_pass()
+    assert broker.in_bucket("manifests/*%s*" % kept[:16]) and broker.manifest_in("stray_objects") == kept
     broker.come_back("--head", kept)
     assert broker.batches("table") == good
     broker.stop()

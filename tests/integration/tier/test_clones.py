@@ -1,12 +1,13 @@
 """Clones, old copies, rehearsals and upgrades share a bucket with the original, and cannot harm it."""
 import shutil
+import time
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.copying import NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.old_buckets import state_of, unpack
 from tests.harness.penstock import run, wait_for
-from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING
 
 
 def with_copy(name: str, *settings: str) -> tuple[CopyingBroker, CopyingBroker, list[bytes]]:
@@ -39,6 +40,25 @@ def a_clone_that_deletes_everything_harms_nobody() -> None:
     original.come_back()
     assert original.values("t") == values and len(original.values("table")) == 3
     original.stop()
+
+
+def a_clone_does_not_overwrite_a_segment_with_the_same_last_batch() -> None:
+    original, clone, common = with_copy("twin", WEEK)
+    now_ms = int(time.time() * 1000)
+
+    def replay(broker: CopyingBroker, tag: bytes) -> list[bytes]:
+        values = broker.fill("t", 2, tag=tag, timestamp=now_ms) + broker.fill("t", 2, timestamp=now_ms)
+        broker.wait_for_offset("t", EARLIEST_PENDING, 12)
+        return common + values
+
+    wanted = replay(original.start(), b"o")
+    original.wait_for_offset("t", EARLIEST_LOCAL, 12)
+    cloned = replay(clone.start(), b"c")
+    clone.resume_cleanup()
+    clone.wait_for_offset("t", EARLIEST_LOCAL, 12)
+    assert original.values("t") == wanted and clone.restart().values("t") == cloned
+    original.stop()
+    clone.stop()
 
 
 def a_period_below_the_interval_does_not_expose_a_running_original() -> None:
@@ -156,4 +176,5 @@ def an_upgrade_completes_a_deletion_that_only_the_disk_knows() -> None:
 run(a_clone_that_deletes_everything_harms_nobody, an_old_copy_undoes_mistakes_and_both_histories_restore, kills_need_no_operator,
     a_rehearsal_changes_nothing, an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout,
     a_period_below_the_interval_does_not_expose_a_running_original, an_upgrade_on_an_empty_disk_keeps_the_old_backup,
-    an_old_copy_uploads_an_erased_topic_again, an_upgrade_completes_a_deletion_that_only_the_disk_knows)
+    an_old_copy_uploads_an_erased_topic_again, an_upgrade_completes_a_deletion_that_only_the_disk_knows,
+    a_clone_does_not_overwrite_a_segment_with_the_same_last_batch)

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import shutil
+import time
 from pathlib import Path
 
 from tests.harness.old_buckets import records_of, state_of, unpack
@@ -86,6 +87,16 @@ def test_an_upgrade_on_an_empty_disk_needs_a_choice():
     for outcome in broker.restore(code=1), broker.look("verify", code=1), broker.look("show"):
         assert "legacy-1-0" in outcome.errors
     check_restore(broker, state, "--head", "legacy-1-0")
+
+
+def test_a_time_before_the_upgrade_needs_the_later_authorizer():
+    broker, _ = unpack("cluster", "secured")  # the cluster had no authorizer, and this broker has one
+    before = "--dry-run", "--at", str(int(time.time() * 1000))
+    assert not broker.come_back().lines[-1]["needsAuthorizer"]
+    broker.stop()
+    broker.lose_disk()
+    summary = broker.restore(*before).lines[-1]
+    assert summary["needsAuthorizer"] and not summary["isOneMoment"]
 
 
 def test_an_upgraded_copy_does_not_hide_the_original():
@@ -173,4 +184,5 @@ run(test_an_upgraded_broker_serves_and_continues_its_bucket, test_a_restore_give
     test_a_start_on_an_empty_disk_needs_a_choice, test_an_upgraded_copy_does_not_hide_the_original,
     test_tiered_records_come_back_without_a_backup_or_an_owner, test_verify_finds_each_missing_or_changed_object,
     test_a_loss_takes_only_its_own_records, test_the_metadata_of_an_earlier_generation_needs_consent,
-    test_a_clock_that_was_ahead_hides_no_loss, test_the_metadata_is_older_than_the_topics, test_an_upgrade_on_an_empty_disk_needs_a_choice)
+    test_a_clock_that_was_ahead_hides_no_loss, test_the_metadata_is_older_than_the_topics, test_an_upgrade_on_an_empty_disk_needs_a_choice,
+    test_a_time_before_the_upgrade_needs_the_later_authorizer)

@@ -2,6 +2,7 @@
 
 $PENSTOCK_SEED chooses the accidents and their moments, and $PENSTOCK_ROUNDS their number. The broker's threads do not repeat exactly."""
 import contextlib
+import itertools
 import os
 import random
 import re
@@ -10,6 +11,7 @@ import sys
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from types import SimpleNamespace
 
 from tests.cluster.drives import LoopDrive
@@ -17,8 +19,9 @@ from tests.harness.admin import create
 from tests.harness.batches import batch, parse_batches
 from tests.harness.client import Closed
 from tests.harness.file_systems import Unavailable, enter_mount_namespace
+from tests.harness.metrics import scrape
 from tests.harness.penstock import run, wait_for
-from tests.harness.restoring import BackedUpBroker
+from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, LATEST, SMALL_SEGMENTS, listed_offset
 from tests.harness.transactions import AGAIN, Producer, fetch, read_committed
 
@@ -214,6 +217,70 @@ def a_backup_and_its_restore_survive_too():
     trial.broker.stop()
 
 
-run(no_synced_or_uploaded_record_is_lost, a_backup_and_its_restore_survive_too)
+def with_backup(name: str) -> tuple[BackedUpBroker, list[bytes]]:
+    broker = BackedUpBroker(name, KEEP_ROUNDS, faults=True, http=True)
+    broker.dir = os.path.join(DATA.disk.path, name)
+    create(broker.start().client(), "t", SMALL_SEGMENTS)
+    values = broker.fill("t", 14)
+    broker.wait_for_offset("t", EARLIEST_PENDING, 12)
+    broker.stop()
+    return broker, values
+
+
+def lose_unsynced_data() -> None:
+    """The journal is committed first, so that files keep their names and lose their bytes."""
+    def remount() -> bool:
+        with contextlib.suppress(AssertionError):
+            DATA.restore_power(random.Random(SEED))
+            return True
+        return False
+
+    with open(os.path.join(DATA.disk.path, "journal"), "ab", buffering=0) as file:
+        file.write(b".")
+        os.fsync(file.fileno())
+    DATA.cut_power()
+    wait_for(remount, "the kernel to release the disk")
+
+
+def a_restore_survives_in_its_middle_and_at_its_end() -> None:
+    broker, values = with_backup("restore")
+    broker.lose_disk()
+    broker.restore("--download", code=-signal.SIGXFSZ, wrapper=("bash", "-c", 'ulimit -c 0 -f 3; exec "$@"', "-"))
+    lose_unsynced_data()
+    assert broker.launch().process.wait(60) != 0 and "run penstock restore again" in broker.text(broker.log_offset)
+    broker.restore("--download")
+    lose_unsynced_data()
+    broker.offline("recover", broker.dir)
+    assert broker.start().values("t") == values
+    broker.stop()
+
+
+def a_repair_survives_at_each_step() -> None:
+    broker, values = with_backup("repair")
+    segment = Path(broker.dir, "t-0", "%020d.log" % 4)
+    wanted = segment.read_bytes()
+    for step in itertools.count():
+        segment.unlink()
+        with changed(broker.objects("t")[1], flipped(-9)):
+            broker.start().wait_for_event(".seg is damaged")
+            broker.fail("*", "backup.tmp", "KILL", after=step)
+        wait_for(lambda: not broker.is_alive() or broker.has_logged("backup.repaired"), "the repair")
+        is_done = broker.has_logged("backup.repaired")
+        broker.kill()
+        broker.work()
+        lose_unsynced_data()
+        if is_done or segment.exists():
+            assert segment.read_bytes() == wanted
+        broker.start()
+        wait_for(lambda: scrape(broker)["penstock_damaged_replicas"] == 0, "the second repair")
+        assert broker.values("t") == values
+        broker.stop()
+        if is_done:
+            assert step > 0
+            return
+
+
+run(no_synced_or_uploaded_record_is_lost, a_backup_and_its_restore_survive_too, a_restore_survives_in_its_middle_and_at_its_end,
+    a_repair_survives_at_each_step)
 for each in DATA, STORE:
     each.close(keep=False)

@@ -53,6 +53,24 @@ def test_verify_finds_each_missing_or_changed_object():
     assert [line["topic"] for line in broker.look("verify", "-q", code=1).of("partition")] == ["table"]
 
 
+def test_verify_fails_until_a_tiering_broker_has_made_its_first_backup():
+    broker = BackedUpBroker("first", [*KEEP_ROUNDS, "penstock.tier.backup=false"]).start()
+    create(broker.client(), "orders")
+    broker.fill("orders", 1)
+    wait_for(lambda: len(broker.in_bucket("manifests/*")) > 1, "a round")
+    broker.stop()
+    broker.look("verify")
+    broker.settings.pop()
+    broker.start().stop()
+    its_run = broker.heads()[-1][:16]
+    with contextlib.ExitStack() as stack:
+        for path in broker.in_bucket("manifests/*%s*" % its_run):
+            if not path.endswith("-1-1"):  # only the opening has arrived
+                stack.enter_context(changed(path, lambda _: None))
+        assert "first backup" in broker.look("verify", code=1).errors
+    assert broker.look("verify").partition("orders")["endOffset"] == 1
+
+
 def test_a_loss_needs_consent_and_leaves_a_gap():
     broker = with_that_backup("gap")
     os.unlink(broker.objects("orders")[1])
@@ -102,6 +120,32 @@ def test_an_interrupted_restore_starts_no_broker():
     broker.kill()
 
 
+def test_an_interrupted_promotion_can_end_either_way():
+    broker = with_that_backup("promoted")
+    broker.restore()
+    single = sorted(os.listdir(broker.dir))
+    broker.lose_disk()
+    broker.restore("--promote")
+    promoted = sorted(os.listdir(broker.dir))
+    for flags in ("--promote",), ():
+        Path(broker.dir, "meta.properties").write_text("version=restoring\n")  # as before the last step
+        broker.restore(*flags)
+        assert sorted(os.listdir(broker.dir)) == (promoted if flags else single)
+    assert broker.start().batches("orders") == ORDERS
+    broker.kill()
+
+
+def test_a_promotion_does_not_lift_suspended_acls():
+    broker = BackedUpBroker("suspended").start()
+    broker.cli("cluster", "defaults", "penstock.acls.suspended=true", "--execute")
+    broker.stop()
+    broker.lose_disk()
+    assert "without --promote" in broker.restore("--promote", code=1).errors and not os.path.exists(broker.dir)
+    broker.come_back()
+    assert "penstock.acls.suspended" in broker.cli("cluster", "defaults")
+    broker.kill()
+
+
 def test_overlapping_objects_make_one_history():
     broker = with_that_backup("overlapping")
     shutil.copytree(original.dir, broker.dir)
@@ -144,4 +188,6 @@ def test_wrong_command_lines():
 
 
 run(test_verify_finds_each_missing_or_changed_object, test_a_loss_needs_consent_and_leaves_a_gap, test_a_lost_part_reveals_no_aborted_record,
-    test_an_interrupted_restore_starts_no_broker, test_overlapping_objects_make_one_history, test_wrong_command_lines)
+    test_an_interrupted_restore_starts_no_broker, test_overlapping_objects_make_one_history, test_wrong_command_lines,
+    test_an_interrupted_promotion_can_end_either_way, test_a_promotion_does_not_lift_suspended_acls,
+    test_verify_fails_until_a_tiering_broker_has_made_its_first_backup)
