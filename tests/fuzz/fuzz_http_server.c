@@ -12,12 +12,12 @@
  * With a, u, n and o, the target adds Content-Length and "Connection: close" after the request line. */
 #include "broker/broker_internal.h"
 #include "broker/services/http/http.h"
+#include "broker/services/http/http_service.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/talk.h"
 #include "tests/support/temp_dir.h"
-#include "broker/services/http/http_service.h"
 
 #include <errno.h>
 #include <fcntl.h>

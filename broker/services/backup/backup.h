@@ -1,5 +1,5 @@
-/* Publishes the broker's manifests, and sweeps the bucket. With penstock.tier.backup, the manifests also have all that
- * the uploads of segments leave out. README.md has the design. */
+/* Publishes the broker's manifests, and sweeps the bucket. With penstock.tier.backup, the manifests also have
+ * all that the uploads of segments leave out. README.md has the design. */
 #ifndef PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_H
 #define PENSTOCK_BROKER_SERVICES_BACKUP_BACKUP_H
 
@@ -29,7 +29,7 @@ struct backup_status {
      * is none. -1: unknown. */
     int64_t age_ms;
     int64_t unknown_ms;           /* for how long the age has been unknown, or 0 */
-    bool is_on; /* the broker backs up; otherwise only the next two fields apply */
+    bool is_on;                   /* the broker backs up; otherwise only the next two fields apply */
     char rival[TIER_ERROR_BYTES]; /* describes the head of another history; or empty */
     char kept[TIER_ERROR_BYTES];  /* describes a manifest with records that this broker has lost; or empty */
     char error[TIER_ERROR_BYTES]; /* a failure that still lasts, with advice; or empty */

@@ -29,7 +29,9 @@ static uint64_t registered_run_of(const struct manifest_header *header, int32_t 
 }
 
 /* A peer that has just started continues its node's head. If the node has two, it is unknown which. */
-static const struct manifest_series *series_of_peer(struct peer_manifests *peers, const struct manifest_index *index, const struct manifest_header *own, struct run_id peer)
+static const struct manifest_series *series_of_peer(struct peer_manifests *peers,
+                                                    const struct manifest_index *index,
+                                                    const struct manifest_header *own, struct run_id peer)
 {
     const struct manifest_series *found = manifest_index_last_of_run(index, peer.run);
     bool has_published = false;
@@ -50,7 +52,8 @@ static const struct manifest_series *series_of_peer(struct peer_manifests *peers
     return heads == 1 && manifest_of_peer(peers, peer.number) == NULL ? found : NULL;
 }
 
-static enum pst_status update_peer_manifest(struct peer_manifests *peers, const struct manifest_index *index, const struct manifest_series *series, struct store_error *error)
+static enum pst_status update_peer_manifest(struct peer_manifests *peers, const struct manifest_index *index,
+                                            const struct manifest_series *series, struct store_error *error)
 {
     struct peer_manifest *known = manifest_of_peer(peers, series->header.node_id);
     struct peer_manifest peer = {.base = series->first->name};
@@ -71,14 +74,16 @@ static enum pst_status update_peer_manifest(struct peer_manifests *peers, const 
     return PST_OK;
 }
 
-enum pst_status peer_manifests_update(struct peer_manifests *peers, const struct manifest_index *index, const struct manifest_header *own, struct store_error *error)
+enum pst_status peer_manifests_update(struct peer_manifests *peers, const struct manifest_index *index,
+                                      const struct manifest_header *own, struct store_error *error)
 {
     enum pst_status status = PST_OK;
 
     for (size_t i = peers->count; i > 0; i--) {
         struct peer_manifest *peer = &peers->at[i - 1];
 
-        if (registered_run_of(own, peer->manifest.header.node_id) == 0 || manifest_index_find(index, peer->base.id) == NULL) {
+        if (registered_run_of(own, peer->manifest.header.node_id) == 0 ||
+            manifest_index_find(index, peer->base.id) == NULL) {
             bucket_manifest_free(&peer->manifest);
             *peer = peers->at[--peers->count];
         }
@@ -93,13 +98,16 @@ enum pst_status peer_manifests_update(struct peer_manifests *peers, const struct
     return status;
 }
 
-const struct manifest_log *peer_manifests_best(const struct peer_manifests *peers, const struct manifest_log *like, bool needs_copy, const struct peer_manifest **ret_peer)
+const struct manifest_log *peer_manifests_best(const struct peer_manifests *peers,
+                                               const struct manifest_log *like, bool needs_copy,
+                                               const struct peer_manifest **ret_peer)
 {
     const struct manifest_log *best = NULL;
 
     *ret_peer = NULL;
     for (size_t i = 0; i < peers->count; i++) {
-        const struct manifest_log *log = bucket_manifest_find(&peers->at[i].manifest, &like->topic_id, like->partition);
+        const struct manifest_log *log =
+            bucket_manifest_find(&peers->at[i].manifest, &like->topic_id, like->partition);
 
         if (log != NULL && (log->has_copy || !needs_copy) && manifest_log_outranks(log, best)) {
             best = log;
@@ -111,16 +119,20 @@ const struct manifest_log *peer_manifests_best(const struct peer_manifests *peer
 
 /* ---- heads that no run continues ---- */
 
-/* Whether the head knows this node by a run that this one continues. In a cloned cluster that run may still go on. */
+/* Whether the head knows this node by a run that this one continues. In a cloned cluster that run may still
+ * go on. */
 static bool was_peer_of(const struct publisher *publisher, const struct manifest_series *head)
 {
     uint64_t run = registered_run_of(&head->header, publisher->last.header.node_id);
     const struct manifest_series *known = manifest_index_last_of_run(&publisher->index, run);
 
-    return run == publisher->run || run_ids_reach(&publisher->ancestors, known != NULL ? known->last->name.id : (struct run_id){run, 0});
+    return run == publisher->run ||
+           run_ids_reach(&publisher->ancestors,
+                         known != NULL ? known->last->name.id : (struct run_id){run, 0});
 }
 
-static bool has_left_cluster(const struct peer_manifests *peers, const struct publisher *publisher, const struct manifest_series *head)
+static bool has_left_cluster(const struct peer_manifests *peers, const struct publisher *publisher,
+                             const struct manifest_series *head)
 {
     const struct peer_manifest *successor = manifest_of_peer(peers, head->header.node_id);
     uint64_t run = registered_run_of(&publisher->last.header, head->header.node_id);
@@ -132,17 +144,20 @@ static bool has_left_cluster(const struct peer_manifests *peers, const struct pu
 
 static bool reaches_end_of(const struct manifest_log *log, const struct manifest_log *old)
 {
-    return log != NULL && (log->has_copy || !old->has_copy) && manifest_log_saved_end(log) >= manifest_log_saved_end(old);
+    return log != NULL && (log->has_copy || !old->has_copy) &&
+           manifest_log_saved_end(log) >= manifest_log_saved_end(old);
 }
 
 /* A head with later metadata may be from a run that has registered since this broker's last manifest. */
-static bool is_manifest_redundant(const struct peer_manifests *peers, const struct bucket_manifest *own, const struct bucket_manifest *old)
+static bool is_manifest_redundant(const struct peer_manifests *peers, const struct bucket_manifest *own,
+                                  const struct bucket_manifest *old)
 {
     for (size_t i = 0; i < old->log_count; i++) {
         const struct manifest_log *log = &old->logs[i];
         const struct peer_manifest *peer;
 
-        if (bucket_manifest_has_topic(own, &log->topic_id) && manifest_log_saved_end(log) > log->start_offset &&
+        if (bucket_manifest_has_topic(own, &log->topic_id) &&
+            manifest_log_saved_end(log) > log->start_offset &&
             !reaches_end_of(bucket_manifest_find(own, &log->topic_id, log->partition), log) &&
             !reaches_end_of(peer_manifests_best(peers, log, log->has_copy, &peer), log))
             return false;
@@ -150,7 +165,8 @@ static bool is_manifest_redundant(const struct peer_manifests *peers, const stru
     return old->metadata_offset < own->metadata_offset;
 }
 
-enum pst_status peer_manifests_retire(const struct peer_manifests *peers, struct publisher *publisher, struct store_error *error)
+enum pst_status peer_manifests_retire(const struct peer_manifests *peers, struct publisher *publisher,
+                                      struct store_error *error)
 {
     enum pst_status status = PST_OK;
 
@@ -160,11 +176,13 @@ enum pst_status peer_manifests_retire(const struct peer_manifests *peers, struct
         const struct manifest_series *head = &publisher->index.series[i];
         struct bucket_manifest old;
 
-        if (!manifest_series_is_head(head) || head->header.kept.count > 0 || !has_left_cluster(peers, publisher, head))
+        if (!manifest_series_is_head(head) || head->header.kept.count > 0 ||
+            !has_left_cluster(peers, publisher, head))
             continue;
         status = manifest_index_get(&publisher->index, head->last->name.id, &old, error);
         if (status == PST_OK && is_manifest_redundant(peers, &publisher->last, &old) &&
-            (!run_ids_raise_all(&publisher->ancestors, &old.header.ancestors) || !run_ids_raise(&publisher->ancestors, old.name.id)))
+            (!run_ids_raise_all(&publisher->ancestors, &old.header.ancestors) ||
+             !run_ids_raise(&publisher->ancestors, old.name.id)))
             status = manifests_lack_memory(error);
         bucket_manifest_free(&old);
     }
