@@ -17,7 +17,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define FRAMES_COMPARED 5
+#define FRAMES_COMPARED 3 /* from the caller of the allocating function on */
+#define FRAMES_MAX      8
 #define PLACES_MAX      8192u
 
 struct allocation_order {
@@ -41,20 +42,22 @@ __attribute__((constructor)) static void map_memory_order(void)
     close(fd);
 }
 
-static bool is_allocation_refused(void)
+static bool is_allocation_refused(const void *caller)
 {
-    void *frames[FRAMES_COMPARED];
+    void *frames[FRAMES_MAX];
     char thread[16] = "";
     uintptr_t place = 0;
-    int depth;
+    int depth, first = 0;
 
     if (allocations == NULL || !allocations->is_armed)
         return false;
     prctl(PR_GET_NAME, thread);
     if (fnmatch(allocations->threads, thread, FNM_EXTMATCH) != 0)
         return false;
-    depth = backtrace(frames, FRAMES_COMPARED);
-    for (int i = 0; i < depth; i++)
+    depth = backtrace(frames, FRAMES_MAX);
+    while (first < depth && frames[first] != caller) /* a sanitizer adds a frame of its own */
+        first++;
+    for (int i = first; i < depth && i < first + FRAMES_COMPARED; i++)
         place = place * 1000003 + (uintptr_t)frames[i];
     for (unsigned i = 0; i < failed_count; i++)
         if (failed_places[i] == place)
@@ -75,7 +78,7 @@ static bool is_allocation_refused(void)
     void *__wrap_##name parameters;                                                                          \
     void *__wrap_##name parameters                                                                           \
     {                                                                                                        \
-        return is_allocation_refused() ? NULL : __real_##name arguments;                                     \
+        return is_allocation_refused(__builtin_return_address(0)) ? NULL : __real_##name arguments;          \
     }
 
 MAY_FAIL(calloc, (size_t count, size_t size), (count, size))
