@@ -19,8 +19,8 @@ static void check_logs(const struct bucket_manifest *manifest)
 
         BUG_ON(bucket_manifest_find(manifest, &log->topic_id, log->partition) == NULL);
         BUG_ON(manifest_log_outranks(log, manifest->logs) && manifest_log_outranks(manifest->logs, log));
-        for (size_t k = 0; k < log->copy.part_count; k++) {
-            const struct copy_part *part = &log->copy.parts[k];
+        for (size_t k = 0; k < manifest_log_part_count(log); k++) {
+            const struct copy_part *part = manifest_log_part(log, k);
 
             BUG_ON(!bucket_needs_pack(&needs, part->pack) ||
                    part->pack_position + part->object.size_bytes > part->pack_bytes);

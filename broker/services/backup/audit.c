@@ -64,8 +64,8 @@ static enum pst_status audit_log(struct backup_writer *writer, const struct buck
         remote_log_note_missing(partition->remote);
         partition_unref(partition);
     }
-    for (size_t i = 0; i < log->copy.part_count; i++) {
-        const struct copy_part *part = &log->copy.parts[i];
+    for (size_t i = 0; i < manifest_log_part_count(log); i++) {
+        const struct copy_part *part = manifest_log_part(log, i);
 
         if ((uintptr_t)hashmap_get(audit->packs, str_of_bytes(&part->pack, sizeof part->pack)) ==
             (uintptr_t)part->pack_bytes)

@@ -257,7 +257,7 @@ static enum pst_status publish_round(struct backup *backup, bool is_final)
 
     if (status != PST_OK)
         return status;
-    backup->is_in_round = false;
+    backup->is_in_round = backup->writer.has_postponed;
     backup->round_us = began_us;
     backup->wishes &= ~(unsigned)TIER_WANTS_MANIFEST;
     pthread_mutex_lock(&backup->lock);
@@ -350,9 +350,9 @@ static void run_write_job(struct worker_job *job)
         completion_signal(&backup->finished);
     pause_ms =
         is_final ? FINAL_PAUSE_MS : clamp_i64((int64_t)backup->failures * PASS_MS, PASS_MS, RETRY_PAUSE_MS);
-    workers_submit_after(
-        backup->pool, job,
-        shortened_us(backup, status == PST_AGAIN && backup->failures == 0 ? QUICK_PASS_MS : pause_ms));
+    if (backup->failures == 0 && (status == PST_AGAIN || backup->writer.has_postponed))
+        pause_ms = QUICK_PASS_MS;
+    workers_submit_after(backup->pool, job, shortened_us(backup, pause_ms));
 }
 
 /* ---- lifecycle ---- */

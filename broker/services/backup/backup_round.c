@@ -87,6 +87,8 @@ static enum pst_status publish_cut(struct backup_round *round)
         status = publisher_publish(&writer->publisher, &round->manifest, &writer->error);
     if (status == PST_OK)
         announce_round(round);
+    if (status == PST_OK && writer->has_postponed) /* the steps must outgrow what the producers add */
+        writer->step_bytes = 2 * round->packed_bytes;
     if (status == PST_OK || status == PST_NOT_FOUND || status == PST_INVALID) {
         bucket_manifest_free(&writer->attempt);
     } else if (round->manifest.log_count >= writer->attempt.log_count) {

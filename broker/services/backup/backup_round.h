@@ -39,6 +39,7 @@ struct backup_round {
     size_t count;
     size_t capacity;
     bool lacks_memory;
+    int64_t packed_bytes;
     struct packer packer;
     struct bucket_manifest manifest;
 };

@@ -21,6 +21,7 @@ struct backup_writer {
     struct peer_manifests peers;
     struct bucket_manifest attempt; /* of a failed round, whose packs the next one uses */
     struct run_ids lost_packs;
+    int64_t step_bytes; /* what a round packs while the backup catches up */
     bool is_loaded;
     int64_t registered_offset; /* of this run's first metadata record */
     int64_t audited_ms;        /* this and the next two: on the wall clock */
@@ -33,6 +34,7 @@ struct backup_writer {
     char problem[TIER_ERROR_BYTES]; /* why some log could not be saved; waiting does not help; or empty */
     unsigned gaps;                  /* logs of which the store has lost records */
     unsigned unfinished;            /* logs that a later round will complete */
+    bool has_postponed;             /* some of them only because of step_bytes, so the next round is due */
 };
 
 /* ---- survey.c ---- */

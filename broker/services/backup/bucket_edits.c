@@ -117,8 +117,8 @@ static enum pst_status spare_other_topics(struct erasure *erasure, struct run_id
 
         if (hashmap_get(erasure->erased, str_of_bytes(&log->topic_id, sizeof log->topic_id)) != NULL)
             continue;
-        for (size_t k = 0; k < log->copy.part_count && status == PST_OK; k++)
-            if (!spare_packed_part(erasure, &log->copy.parts[k]))
+        for (size_t k = 0; k < manifest_log_part_count(log) && status == PST_OK; k++)
+            if (!spare_packed_part(erasure, manifest_log_part(log, k)))
                 status = manifests_lack_memory(erasure->error);
     }
     bucket_manifest_free(&manifest);

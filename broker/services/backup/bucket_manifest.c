@@ -139,6 +139,7 @@ void manifest_log_drop_copy(struct manifest_log *log)
 {
     free(log->copy_texts);
     copy_list_free(&log->copy);
+    copy_list_free(&log->pending);
     log->copy_texts = NULL;
     log->has_copy = log->is_final = false;
 }
@@ -222,6 +223,39 @@ bool manifest_log_set_copy(struct manifest_log *log, const struct copy_list *cop
     own->producers = str_of_bytes(log->copy_texts + copy->epochs.length, copy->producers.length);
     log->has_copy = true;
     return true;
+}
+
+bool manifest_log_set_pending(struct manifest_log *log, const struct copy_list *list)
+{
+    struct copy_list own = *list;
+
+    if (list->part_count == 0)
+        return true;
+    own.epochs = own.producers = STR_LITERAL("");
+    own.aborted = (struct txn_index_found){0};
+    own.parts = duplicate_with_room(list->parts, list->part_count * sizeof *list->parts, 0);
+    own.part_capacity = list->part_count;
+    if (own.parts != NULL)
+        log->pending = own;
+    return own.parts != NULL;
+}
+
+size_t manifest_log_part_count(const struct manifest_log *log)
+{
+    return log->copy.part_count + log->pending.part_count;
+}
+
+struct copy_part *manifest_log_part(const struct manifest_log *log, size_t index)
+{
+    return index < log->copy.part_count ? &log->copy.parts[index]
+                                        : &log->pending.parts[index - log->copy.part_count];
+}
+
+const struct copy_list *manifest_log_latest_parts(const struct manifest_log *log)
+{
+    if (log != NULL && log->pending.part_count > 0)
+        return &log->pending;
+    return log != NULL && log->has_copy ? &log->copy : NULL;
 }
 
 static int compare_manifest_topics(const void *a, const void *b)

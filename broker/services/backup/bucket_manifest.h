@@ -76,6 +76,9 @@ struct manifest_log {
     int32_t leader_epoch; /* in which the copy was made */
     struct copy_list copy;
     char *copy_texts; /* holds the copy's epochs and producers */
+    /* The parts that the next copy has so far, without its texts and transactions. Segments may be missing
+     * anywhere, so nothing can be restored from them. */
+    struct copy_list pending;
     /* These are not stored. */
     int64_t local_bytes;    /* the size of the log from which this run has made the copy, or -1 */
     int64_t copied_from;    /* where the objects ended then */
@@ -119,7 +122,13 @@ void bucket_manifest_free(struct bucket_manifest *manifest);
 void manifest_header_free(struct manifest_header *header);
 void manifest_log_free(struct manifest_log *log);
 
-void manifest_log_drop_copy(struct manifest_log *log);
+void manifest_log_drop_copy(struct manifest_log *log); /* with the pending parts */
+
+/* These cover all that the entry needs from packs: the parts of its copy, and then the pending ones. */
+size_t manifest_log_part_count(const struct manifest_log *log);
+struct copy_part *manifest_log_part(const struct manifest_log *log, size_t index);
+/* Returns the list on which the next copy builds, or NULL. `log` may be NULL. */
+const struct copy_list *manifest_log_latest_parts(const struct manifest_log *log);
 
 /* These return NULL or false if out of memory. Call bucket_manifest_sort after the last addition. */
 struct manifest_log *bucket_manifest_add_log(struct bucket_manifest *manifest, const struct uuid *topic_id,
@@ -128,6 +137,8 @@ MUST_CHECK bool bucket_manifest_add_topic(struct bucket_manifest *manifest, cons
 MUST_CHECK bool manifest_log_add_object(struct manifest_log *log, const struct tier_object *object);
 /* Duplicates the copy. The log must have none. */
 MUST_CHECK bool manifest_log_set_copy(struct manifest_log *log, const struct copy_list *copy);
+MUST_CHECK bool manifest_log_set_pending(struct manifest_log *log,
+                                         const struct copy_list *list); /* likewise */
 void bucket_manifest_sort(struct bucket_manifest *manifest);
 
 struct manifest_log *bucket_manifest_find(const struct bucket_manifest *manifest, const struct uuid *topic_id,

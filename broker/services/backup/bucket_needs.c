@@ -81,9 +81,9 @@ static bool add_needed_log(struct bucket_needs *needs, const struct manifest_log
         }
     }
     partition->has_copy |= log->has_copy;
-    for (size_t i = 0; i < log->copy.part_count; i++)
-        if (hashmap_put(needs->packs, str_of_bytes(&log->copy.parts[i].pack, sizeof(struct run_id)), needs) !=
-            PST_OK)
+    for (size_t i = 0; i < manifest_log_part_count(log); i++)
+        if (hashmap_put(needs->packs, str_of_bytes(&manifest_log_part(log, i)->pack, sizeof(struct run_id)),
+                        needs) != PST_OK)
             return false;
     return add_needed_range(partition, log->needed_from, end);
 }

@@ -8,7 +8,8 @@
 #include <limits.h>
 #include <sys/stat.h>
 
-#define PART_BUFFER_BYTES (128u << 10)
+#define PART_BUFFER_BYTES   (128u << 10)
+#define SMALL_BACKLOG_BYTES (1 << 20) /* a log may pack this much in any round */
 #define SMALL_PART_BYTES                                                                                     \
     (4 << 20) /* a smaller part may be uploaded again, together with the bytes after it */
 
@@ -176,9 +177,28 @@ static enum pst_status pack_segment_parts(struct copy_upload *upload, const stru
         if (packer_may_reuse(upload->packer, part))
             continue;
         segment_note_read(source->captured->segment, part->object.position, part->object.size_bytes);
+        upload->packed_bytes += part->object.size_bytes;
         status = packer_add(upload->packer, part, source->captured->segment->fd);
     }
     return status;
+}
+
+/* Returns true if the segment must wait for a later round. The list then keeps what the bucket has of it. */
+static bool postpone_segment(struct copy_upload *upload, const struct part_source *source)
+{
+    struct copy_list *list = &upload->list;
+    int64_t missing_bytes = source->captured->size_bytes;
+    size_t count = source->first_part;
+
+    if (upload->packed_bytes < upload->allowed_bytes)
+        return false;
+    for (; count < list->part_count && packer_may_reuse(upload->packer, &list->parts[count]); count++)
+        missing_bytes -= list->parts[count].object.size_bytes;
+    if (missing_bytes == 0 || upload->packed_bytes + missing_bytes <= SMALL_BACKLOG_BYTES)
+        return false;
+    list->part_count = count;
+    upload->is_partial = true;
+    return true;
 }
 
 static enum pst_status copy_captured_segment(struct copy_upload *upload, unsigned index)
@@ -200,8 +220,9 @@ static enum pst_status copy_captured_segment(struct copy_upload *upload, unsigne
     source.inode = file.st_ino;
     if (status == PST_OK)
         status = reuse_parts(upload, &source);
-    if (status == PST_OK)
-        status = add_new_bytes(upload, &source);
+    if (status != PST_OK || postpone_segment(upload, &source))
+        return status;
+    status = add_new_bytes(upload, &source);
     return status == PST_OK ? pack_segment_parts(upload, &source) : status;
 }
 

@@ -12,10 +12,14 @@ struct copy_upload {
     const struct copy_list *previous; /* zeroed if there is none */
     struct log_capture *capture;      /* its segments are released one by one */
     int32_t node_id;
+    int64_t
+        allowed_bytes; /* it begins no segment after packing this much, unless the log needs very little */
     /* out */
     struct copy_list list; /* points into the capture; the owner frees it, also after a failure */
     size_t current_count;  /* of the previous parts that the log still has */
     int64_t failed_offset;
+    int64_t packed_bytes;
+    bool is_partial; /* the list lacks some segments because of allowed_bytes */
     /* private */
     size_t next_previous;
 };

@@ -161,16 +161,26 @@ static const struct copy_list *previous_copy_of(struct backup_round *round, cons
 {
     static const struct copy_list none;
     struct backup_writer *writer = round->writer;
-    const struct manifest_log *own =
-        bucket_manifest_find(&writer->attempt, &entry->topic_id, entry->partition);
+    const struct copy_list *own =
+        manifest_log_latest_parts(bucket_manifest_find(&writer->attempt, &entry->topic_id, entry->partition));
     const struct peer_manifest *peer;
     const struct manifest_log *best = peer_manifests_best(&writer->peers, entry, true, &peer);
 
-    if (own == NULL || !own->has_copy)
-        own = log->earlier;
-    if (own != NULL && own->has_copy)
-        return &own->copy;
+    if (own == NULL)
+        own = manifest_log_latest_parts(log->earlier);
+    if (own != NULL)
+        return own;
     return best != NULL && publisher_add_source(&writer->publisher, &peer->base) ? &best->copy : &none;
+}
+
+/* A manifest with an unfinished log must not replace a better one, unless a whole run was too short for a
+ * round. */
+static bool may_postpone_logs(const struct publisher *publisher)
+{
+    if (publisher_lacks_replaced_copies(publisher))
+        return false;
+    return !publisher->last.is_one_moment ||
+           (publisher->follows_unfinished_run && publisher->last.name.id.run != publisher->run);
 }
 
 static enum pst_status copy_round_log(struct backup_round *round, struct round_log *log,
@@ -181,10 +191,22 @@ static enum pst_status copy_round_log(struct backup_round *round, struct round_l
     struct copy_upload upload = {.packer = &round->packer,
                                  .previous = previous_copy_of(round, log, entry),
                                  .capture = &log->capture,
-                                 .node_id = round->settings->node_id};
+                                 .node_id = round->settings->node_id,
+                                 .allowed_bytes = may_postpone_logs(&writer->publisher)
+                                                      ? writer->step_bytes - round->packed_bytes
+                                                      : INT64_MAX};
     enum pst_status status = copy_upload_parts(&upload);
 
-    if (status == PST_OK && log->earlier != NULL && upload.current_count < upload.previous->part_count &&
+    round->packed_bytes += upload.packed_bytes;
+    if (status == PST_OK && upload.is_partial) {
+        log->plan = PLAN_UNFINISHED;
+        writer->has_postponed = true;
+        round->lacks_memory |= !manifest_log_set_pending(entry, &upload.list);
+        copy_list_free(&upload.list);
+        return PST_OK;
+    }
+    if (status == PST_OK && log->earlier != NULL &&
+        (upload.previous != &log->earlier->copy || upload.current_count < upload.previous->part_count) &&
         was_source_given_up(partition, &log->earlier->copy))
         keep_manifest(round, partition, log->earlier, writer->publisher.last.name.id);
     if (status == PST_OK || round->packer.status != PST_OK) /* the next attempt uses what has arrived */
@@ -232,6 +254,19 @@ static void enter_usable_log(struct backup_round *round, struct round_log *log, 
         enter_without_new_copy(round, log, entry);
 }
 
+/* A restarted broker of a cluster publishes before it leads again. */
+static void carry_pending_parts(struct backup_round *round, const struct round_log *log,
+                                struct manifest_log *entry)
+{
+    const struct peer_manifest *peer;
+
+    if (log->earlier == NULL || log->earlier->pending.part_count == 0 || entry->pending.part_count > 0 ||
+        log->plan == PLAN_CAPTURED || !round->manifest.header.has_backup)
+        return;
+    if (log->duty.is_responsible || peer_manifests_best(&round->writer->peers, entry, true, &peer) == NULL)
+        round->lacks_memory |= !manifest_log_set_pending(entry, &log->earlier->pending);
+}
+
 static void enter_round_log(struct backup_round *round, struct round_log *log)
 {
     struct backup_writer *writer = round->writer;
@@ -246,6 +281,8 @@ static void enter_round_log(struct backup_round *round, struct round_log *log)
         carry_entry(round, entry, log->earlier, INT64_MAX);
     else
         entry->end_offset = INT64_MAX - 1; /* it may need any object */
+    if (entry != NULL)
+        carry_pending_parts(round, log, entry);
     writer->unfinished += log->plan == PLAN_UNFINISHED;
     round->manifest.is_one_moment &= log->plan == PLAN_CAPTURED || log->plan == PLAN_UNCHANGED;
     if (!log->duty.is_responsible || log->partition->deleted)
@@ -291,6 +328,7 @@ enum pst_status backup_enter_logs(struct backup_round *round)
     backup_await_disks(round, PLAN_CAPTURED); /* after a power cut, no log may be shorter than its backup */
     round->writer->problem[0] = '\0';
     round->writer->unfinished = round->writer->gaps = 0;
+    round->writer->has_postponed = false;
     for (size_t i = 0; i < round->count && round->packer.status == PST_OK && !round->lacks_memory; i++)
         enter_round_log(round, &round->logs[i]);
     status = packer_finish(&round->packer, &round->manifest);

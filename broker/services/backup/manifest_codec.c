@@ -15,6 +15,8 @@
 #define FAR_BASE_BYTES      (1 << 18) /* the ordinary search forgets the start of a larger base */
 #define TIME_OF_MANIFEST    (-2)      /* as a copy's time, so that an idle log's bytes stay the same */
 
+enum { ENTRY_HAS_COPY = 1, ENTRY_HAS_PENDING = 2 };
+
 /* ---- encoding ---- */
 
 static void put_field(struct buf *to, int64_t number)
@@ -68,14 +70,10 @@ static void put_manifest_object(struct buf *to, const struct tier_object *object
     put_field(to, object->last_crc);
 }
 
-static void put_manifest_copy(struct buf *to, const struct manifest_log *log, int64_t manifest_ms)
+static void put_packed_list(struct buf *to, struct copy_list copy)
 {
-    struct copy_list copy = log->copy;
     struct buf list;
 
-    put_field(to, log->is_final);
-    put_field(to, log->leader_epoch);
-    put_field(to, copy.time_ms == manifest_ms ? TIME_OF_MANIFEST : copy.time_ms);
     copy.time_ms = 0;
     copy_list_encode(&copy, &list);
     put_sized_text(to, buf_view(&list));
@@ -89,6 +87,14 @@ static void put_manifest_copy(struct buf *to, const struct manifest_log *log, in
     }
 }
 
+static void put_manifest_copy(struct buf *to, const struct manifest_log *log, int64_t manifest_ms)
+{
+    put_field(to, log->is_final);
+    put_field(to, log->leader_epoch);
+    put_field(to, log->copy.time_ms == manifest_ms ? TIME_OF_MANIFEST : log->copy.time_ms);
+    put_packed_list(to, log->copy);
+}
+
 static void put_manifest_log(struct buf *to, const struct manifest_log *log, int64_t manifest_ms)
 {
     buf_append(to, &log->topic_id, sizeof log->topic_id);
@@ -99,9 +105,12 @@ static void put_manifest_log(struct buf *to, const struct manifest_log *log, int
     buf_put_be64(to, log->object_count);
     for (size_t i = 0; i < log->object_count; i++)
         put_manifest_object(to, &log->objects[i]);
-    put_field(to, log->has_copy);
+    put_field(to,
+              (log->has_copy ? ENTRY_HAS_COPY : 0) | (log->pending.part_count > 0 ? ENTRY_HAS_PENDING : 0));
     if (log->has_copy)
         put_manifest_copy(to, log, manifest_ms);
+    if (log->pending.part_count > 0)
+        put_packed_list(to, log->pending);
 }
 
 enum pst_status bucket_manifest_encode(const struct bucket_manifest *manifest, struct buf *content)
@@ -212,21 +221,14 @@ static void read_manifest_object(struct wire_reader *reader, struct manifest_log
         wire_fail(reader, PST_NOMEM);
 }
 
-static void read_manifest_copy(struct wire_reader *reader, struct manifest_log *log, int64_t manifest_ms)
+static void read_packed_list(struct wire_reader *reader, struct copy_list *ret)
 {
-    struct copy_list copy;
-    enum pst_status status;
-    int64_t time_ms;
+    enum pst_status status = copy_list_decode(read_sized_text(reader, BACKUP_OBJECT_BYTES_MAX), ret);
 
-    log->is_final = read_flag_field(reader);
-    log->leader_epoch = (int32_t)backup_read_number(reader, -1, INT32_MAX);
-    time_ms = backup_read_number(reader, TIME_OF_MANIFEST, MANIFEST_NUMBER_MAX);
-    status = copy_list_decode(read_sized_text(reader, BACKUP_OBJECT_BYTES_MAX), &copy);
     if (status != PST_OK)
         wire_fail(reader, status);
-    copy.time_ms = time_ms == TIME_OF_MANIFEST ? manifest_ms : time_ms;
-    for (size_t i = 0; i < copy.part_count; i++) {
-        struct copy_part *part = &copy.parts[i];
+    for (size_t i = 0; i < ret->part_count; i++) {
+        struct copy_part *part = &ret->parts[i];
 
         part->pack = read_run_id(reader);
         part->pack_bytes = backup_read_number(reader, 1, INT32_MAX);
@@ -234,9 +236,33 @@ static void read_manifest_copy(struct wire_reader *reader, struct manifest_log *
         if (part->pack.run == 0)
             wire_fail(reader, PST_INVALID);
     }
+}
+
+static void read_manifest_copy(struct wire_reader *reader, struct manifest_log *log, int64_t manifest_ms)
+{
+    struct copy_list copy;
+    int64_t time_ms;
+
+    log->is_final = read_flag_field(reader);
+    log->leader_epoch = (int32_t)backup_read_number(reader, -1, INT32_MAX);
+    time_ms = backup_read_number(reader, TIME_OF_MANIFEST, MANIFEST_NUMBER_MAX);
+    read_packed_list(reader, &copy);
+    copy.time_ms = time_ms == TIME_OF_MANIFEST ? manifest_ms : time_ms;
     if (reader->status == PST_OK && !manifest_log_set_copy(log, &copy))
         wire_fail(reader, PST_NOMEM);
     copy_list_free(&copy);
+}
+
+static void read_pending_parts(struct wire_reader *reader, struct manifest_log *log)
+{
+    struct copy_list list;
+
+    read_packed_list(reader, &list);
+    if (list.part_count == 0 || list.epochs.length > 0 || list.producers.length > 0 || list.aborted.count > 0)
+        wire_fail(reader, PST_INVALID);
+    if (reader->status == PST_OK && !manifest_log_set_pending(log, &list))
+        wire_fail(reader, PST_NOMEM);
+    copy_list_free(&list);
 }
 
 static void read_manifest_log(struct wire_reader *reader, struct bucket_manifest *manifest)
@@ -244,6 +270,7 @@ static void read_manifest_log(struct wire_reader *reader, struct bucket_manifest
     struct uuid topic_id = read_id_field(reader);
     struct manifest_log *log =
         bucket_manifest_add_log(manifest, &topic_id, (int32_t)backup_read_number(reader, 0, INT32_MAX));
+    int64_t lists;
 
     if (log == NULL) {
         wire_fail(reader, PST_NOMEM);
@@ -254,8 +281,11 @@ static void read_manifest_log(struct wire_reader *reader, struct bucket_manifest
     log->needed_from = read_field(reader);
     for (int64_t left = read_field(reader); left > 0 && reader->status == PST_OK; left--)
         read_manifest_object(reader, log);
-    if (read_flag_field(reader))
+    lists = backup_read_number(reader, 0, ENTRY_HAS_COPY | ENTRY_HAS_PENDING);
+    if ((lists & ENTRY_HAS_COPY) != 0)
         read_manifest_copy(reader, log, manifest->name.time_ms);
+    if ((lists & ENTRY_HAS_PENDING) != 0)
+        read_pending_parts(reader, log);
 }
 
 enum pst_status bucket_manifest_decode(struct str content, struct bucket_manifest *ret)

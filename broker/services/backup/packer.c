@@ -38,7 +38,7 @@ static bool set_number_of_pack(struct hashmap *map, struct run_id pack, int64_t 
 
 static bool count_used_bytes(struct hashmap *used, const struct copy_list *copy)
 {
-    for (size_t i = 0; i < copy->part_count; i++) {
+    for (size_t i = 0; copy != NULL && i < copy->part_count; i++) {
         const struct copy_part *part = &copy->parts[i];
 
         if (!set_number_of_pack(used, part->pack, number_of_pack(used, part->pack) + part->object.size_bytes))
@@ -60,14 +60,17 @@ bool packer_plan(struct packer *packer, const struct bucket_manifest *last,
     for (size_t i = 0; i < lost->count && fits; i++)
         fits = set_number_of_pack(packer->abandoned, lost->at[i], 1);
     for (size_t i = 0; i < last->log_count && fits; i++)
-        fits = count_used_bytes(used, &last->logs[i].copy);
+        fits = count_used_bytes(used, manifest_log_latest_parts(&last->logs[i]));
     for (size_t i = 0; i < last->log_count && fits; i++) {
-        const struct copy_list *copy = &last->logs[i].copy;
-        bool is_deleted = !bucket_manifest_has_topic(next, &last->logs[i].topic_id);
+        const struct manifest_log *log = &last->logs[i];
+        bool is_deleted = !bucket_manifest_has_topic(next, &log->topic_id);
 
-        for (size_t k = 0; k < copy->part_count && fits; k++)
-            if (is_deleted || 2 * number_of_pack(used, copy->parts[k].pack) < copy->parts[k].pack_bytes)
-                fits = set_number_of_pack(packer->abandoned, copy->parts[k].pack, 1);
+        for (size_t k = 0; k < manifest_log_part_count(log) && fits; k++) {
+            const struct copy_part *part = manifest_log_part(log, k);
+
+            if (is_deleted || 2 * number_of_pack(used, part->pack) < part->pack_bytes)
+                fits = set_number_of_pack(packer->abandoned, part->pack, 1);
+        }
     }
     hashmap_free(used);
     return fits;
@@ -205,11 +208,12 @@ enum pst_status packer_finish(struct packer *packer, struct bucket_manifest *man
         await_oldest_pack(packer);
     buf_free(&packer->content);
     for (size_t i = 0; i < manifest->log_count; i++) {
-        struct copy_list *copy = &manifest->logs[i].copy;
+        for (size_t k = 0; k < manifest_log_part_count(&manifest->logs[i]); k++) {
+            struct copy_part *part = manifest_log_part(&manifest->logs[i], k);
 
-        for (size_t k = 0; k < copy->part_count; k++)
-            if (copy->parts[k].pack_bytes == 0)
-                copy->parts[k].pack_bytes = number_of_pack(packer->sizes, copy->parts[k].pack);
+            if (part->pack_bytes == 0)
+                part->pack_bytes = number_of_pack(packer->sizes, part->pack);
+        }
     }
     return packer->status;
 }

@@ -131,6 +131,7 @@ enum pst_status publisher_load(struct publisher *publisher, struct store_error *
     if (status == PST_OK && publisher->last.header.has_backup)
         status = distrust_erased_topics(publisher, error);
     publisher->has_last = status == PST_OK;
+    publisher->follows_unfinished_run = publisher->note.sent[0].run != publisher->note.checked.id.run;
     if (status != PST_OK)
         bucket_manifest_free(&publisher->last);
     if (status != PST_OK && !is_lost_file(status))
@@ -174,6 +175,13 @@ bool publisher_is_overtaken_by(const struct publisher *publisher, const struct m
     if (run_ids_reach(&publisher->ancestors, head->last->name.id))
         return false;
     return !publisher->has_last || head->base.run == sent.run || run_ids_reach(&head->header.ancestors, sent);
+}
+
+bool publisher_lacks_replaced_copies(const struct publisher *publisher)
+{
+    if (publisher->note.checked.id.run == 0)
+        return publisher->has_last;
+    return !run_id_equal(publisher->last.name.id, publisher->note.checked.id);
 }
 
 /* ---- sending ---- */

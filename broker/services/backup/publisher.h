@@ -22,7 +22,8 @@ struct publisher {
     struct bucket_manifest
         last; /* was published and checked, perhaps by an earlier run; or it is from a restore */
     bool has_last;
-    bool is_open; /* the run may upload packs */
+    bool follows_unfinished_run; /* the previous run has begun its first round, and never ended it */
+    bool is_open;                /* the run may upload packs */
     /* private */
     struct bucket_note note;
     bool owes_note; /* the disk had no room for it */
@@ -40,6 +41,8 @@ MUST_CHECK enum pst_status publisher_load(struct publisher *publisher, struct st
 MUST_CHECK enum pst_status publisher_read_index(struct publisher *publisher, struct store_error *error);
 /* Before the run is open: whether this head has gone on from the present state of the data directory. */
 bool publisher_is_overtaken_by(const struct publisher *publisher, const struct manifest_series *head);
+/* Whether the next manifest replaces one whose copies `last` lacks, as it does after a restore. */
+bool publisher_lacks_replaced_copies(const struct publisher *publisher);
 
 /* Both take a manifest with its time and its header, and fill in its name, `ancestors` and `kept`. The caller
  * frees it. */

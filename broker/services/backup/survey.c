@@ -18,6 +18,7 @@
 #define SURVEY_OVERLAP_MS 600000   /* for long rounds, and for clocks that differ */
 #define BACKUP_GAP_MS     21600000 /* a short period brings rounds no closer than this */
 #define TIER_GAP_MS       1000     /* likewise, without a backup */
+#define FIRST_STEP_BYTES  (16 << 20)
 #define SILENT_GAPS       3
 
 void backup_writer_init(struct backup_writer *writer, const struct backup_settings *settings,
@@ -34,6 +35,7 @@ void backup_writer_init(struct backup_writer *writer, const struct backup_settin
     *writer = (struct backup_writer){
         .settings = settings,
         .logs = logs,
+        .step_bytes = FIRST_STEP_BYTES,
         .registered_offset = registered_offset,
         .publisher = {.index = {tier_store(settings->tier), tier_cluster_id(settings->tier)},
                       .files = settings->files,

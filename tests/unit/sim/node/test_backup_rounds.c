@@ -5,6 +5,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/upload/log_capture.h"
 #include "broker/services/backup/backup_round.h"
+#include "broker/services/backup/bucket_edits.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/tiering.h"
 
@@ -248,6 +249,48 @@ static void a_leader_copies_only_committed_records_and_keeps_them_when_deposed(v
     assert_false(published()->is_one_moment);
 }
 
+static void erase_deleted_topic(const char *topic)
+{
+    struct manifest_index index = {tiering.writer->publisher.index.store, "c"};
+    struct uuid id = node_topic_id(topic);
+    struct store_error error;
+
+    node_delete_topic(topic);
+    assert_int_equal(backup_run_round(tiering.writer, false), PST_OK);
+    assert_int_equal(manifest_index_read(&index, &error), PST_OK);
+    assert_int_equal(bucket_erase_topic(&index, str_of(topic), &id, &error), PST_OK);
+    manifest_index_free(&index);
+}
+
+static void pending_parts_stay_until_their_topic_is_erased(void **state)
+{
+    struct uuid id = node_topic_id("t");
+    struct manifest_log *entry;
+    struct copy_list copy;
+
+    (void)state;
+    node.options.tier_backup_interval_ms = 1; /* so that the first run's manifests expire */
+    back_up_two_topics(false);
+    entry = bucket_manifest_find(published(), &id, 0); /* as if its other segments had been postponed */
+    copy = entry->copy;
+    entry->copy = (struct copy_list){0};
+    manifest_log_drop_copy(entry);
+    assert_true(manifest_log_set_pending(entry, &copy));
+    copy_list_free(&copy);
+    tiering_follow();
+    tiering_publish_peers(NULL, 0);
+    node_set_topic("u", "retention.ms", "1");
+    tiering_tick(1);
+    tiering_restart();
+    tiering_tick(MANY_TICKS);
+    assert_int_equal(copy_of("t")->part_count + copy_of("u")->part_count, 0);
+    assert_int_equal(tiering_count("c/packs/*"), 1);
+    erase_deleted_topic("u");
+    assert_int_equal(tiering_count("c/packs/*"), 1);
+    erase_deleted_topic("t");
+    assert_int_equal(tiering_count("c/packs/*"), 0);
+}
+
 static void back_up_once_more(void)
 {
     bool is_intact;
@@ -285,6 +328,7 @@ int main(void)
         TIERING_CASE(a_mostly_unused_pack_is_replaced),
         TIERING_CASE(a_log_that_cannot_be_read_keeps_its_copy),
         TIERING_CASE(a_leader_copies_only_committed_records_and_keeps_them_when_deposed),
+        TIERING_CASE(pending_parts_stay_until_their_topic_is_erased),
         TIERING_CASE(a_lack_of_memory_only_delays_a_round),
     };
 
