@@ -119,7 +119,7 @@ BUCKET_BUGS = {
     "an earlier release's kept copy is swept": (
         "test_bucket_model", "broker/services/backup/sweep.c", "object->old.kind == BACKUP_KEEP", "false"),
     "an earlier release's only copy is swept": (
-        "test_bucket_model", "broker/services/backup/sweep.c", "bucket_needs_has_copy(&sweep->needs, &object->place)", "is_named"),
+        "test_bucket_model", "broker/services/backup/sweep.c", "(bucket_needs_has_copy(&sweep->needs, &object->place)", "(is_named"),
     "an earlier release's next report is not awaited": (
         "test_bucket_model", "broker/services/backup/sweep.c", "< sweep->silence_ms", "< 0"),
     "a lost disk's head goes with its records": (

@@ -31,6 +31,7 @@ struct sweep {
     int64_t first_round_ms;
     int64_t silence_ms; /* the longest of all manifests */
     bool has_backup;
+    bool has_sole_old_copy;    /* no manifest has a copy of its partition yet */
     bool has_unknown_topic;    /* it has objects, and was neither in a manifest nor deleted */
     struct hashmap *kept_keys; /* the folders with a keep- object, and the segments with a stray- object */
 };
@@ -305,7 +306,8 @@ static bool is_object_garbage(const struct sweep *sweep, const struct swept_obje
         return is_dropped || (bucket_needs_has_copy(&sweep->needs, &object->place) &&
                               hashmap_get(sweep->kept_keys, object->folder) == NULL);
     case SWEPT_OLD_STATE:
-        return sweep->has_backup && !(sweep->has_unknown_topic && object->old.kind == BACKUP_SNAPSHOT);
+        return sweep->has_backup && !sweep->has_sole_old_copy &&
+               !(sweep->has_unknown_topic && object->old.kind == BACKUP_SNAPSHOT);
     case SWEPT_NEVER:
         break;
     }
@@ -316,6 +318,9 @@ static enum pst_status note_swept_object(struct sweep *sweep, const struct swept
 {
     struct str id = bytes_of_topic_id(&object->place.id);
 
+    sweep->has_sole_old_copy |= object->kind == SWEPT_OLD_COPY &&
+                                bucket_needs_topic(&sweep->needs, &object->place.id) &&
+                                !bucket_needs_has_copy(&sweep->needs, &object->place);
     sweep->has_old_metadata |= object->kind == SWEPT_OLD_STATE && object->old.kind == BACKUP_SNAPSHOT;
     if (object->kind == SWEPT_DROPPED || object->kind == SWEPT_OLD_DELETED)
         return add_to_sweep_set(sweep, sweep->dropped, id);

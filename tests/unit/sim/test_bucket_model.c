@@ -542,10 +542,13 @@ static void an_old_copy_stays_while_nothing_replaces_it(void **state)
     put_old_copy(0, 1, BACKUP_LIST);
     put_old_copy(1, 0, BACKUP_LIST);
     put_old_copy(1, 0, BACKUP_KEEP);
+    memory_store_put(backup_object_key("c/metadata/", &(struct backup_object){.kind = BACKUP_SNAPSHOT}).text,
+                     STR_LITERAL(""));
     run_for_days(original, 10);
     assert_int_equal(memory_store_count("*/copies/*"), 4);
     run_for_days(original, 10);
     assert_int_equal(memory_store_count("*/copies/*"), 3);
+    assert_int_equal(memory_store_count("c/metadata/*"), 1);
     close_model();
 }
 
