@@ -44,6 +44,7 @@ struct bucket_command {
     struct store_flags flags;
     bool lists_rounds;
     bool executes;
+    bool lacks_first_backup; /* only verify looks */
     struct bucket_contents bucket;
     struct bucket_histories histories;
     struct decided_txns decided;
@@ -72,15 +73,18 @@ static bool is_examined_topic(const void *arg, const struct bucket_topic *topic)
 static void print_bucket_summary(const struct bucket_command *command, enum history_depth depth)
 {
     const struct bucket_histories *histories = &command->histories;
+    size_t problem_count = histories->damaged_count + histories->unfinished_count;
     char size[UNITS_TEXT_BYTES];
 
     if (command->cli.json) {
         bucket_report_summary(&command->bucket, histories);
         json_line_end(stdout);
     } else if (!command->cli.quiet) {
-        printf("%s %zu partitions with %s; %zu have problems\n", depth == HISTORY_ALL ? "verified" : "listed",
-               histories->count, units_format_size(histories->object_bytes + histories->copy_bytes, size),
-               histories->damaged_count + histories->unfinished_count);
+        printf("%s %zu partitions with %s", depth == HISTORY_ALL ? "verified" : "listed", histories->count,
+               units_format_size(histories->object_bytes + histories->copy_bytes, size));
+        if (problem_count > 0 || !command->lacks_first_backup)
+            printf("; %zu have problems", problem_count);
+        puts(command->lacks_first_backup ? "; the first backup is unfinished" : "");
     }
 }
 
@@ -160,8 +164,9 @@ static int verify_bucket(void *arg)
     if (!bucket_contents_read(bucket) ||
         (command->cli.argc == FIRST_TOPIC_ARGUMENT && !decided_txns_read(bucket, &command->decided)))
         return CLI_FAILED;
+    command->lacks_first_backup = !require_first_backups(bucket);
     return examine_partitions(command, HISTORY_ALL) && command->histories.unfinished_count == 0 &&
-                   require_first_backups(bucket)
+                   !command->lacks_first_backup
                ? CLI_OK
                : CLI_FAILED;
 }

@@ -68,6 +68,7 @@ def test_verify_fails_until_a_tiering_broker_has_made_its_first_backup():
             if not path.endswith("-1-1"):  # only the opening has arrived
                 stack.enter_context(changed(path, lambda _: None))
         assert "first backup" in broker.look("verify", code=1).errors
+        assert broker.offline("bucket", "verify", broker.url, code=1).stdout.endswith("; the first backup is unfinished\n")
     assert broker.look("verify").partition("orders")["endOffset"] == 1
 
 
