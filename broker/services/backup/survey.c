@@ -125,6 +125,42 @@ static enum pst_status offer_manifest(struct backup_writer *writer, const struct
     return fits ? PST_OK : manifests_lack_memory(&writer->error);
 }
 
+static enum pst_status note_old_snapshot(void *context, const struct store_entry *entry)
+{
+    struct backup_version *latest = context;
+    struct backup_object object;
+
+    if (backup_object_parse(tier_key_last_part(entry->key), &object) && object.kind == BACKUP_SNAPSHOT &&
+        backup_version_compare(&object.version, latest) > 0)
+        *latest = object.version;
+    return PST_OK;
+}
+
+static bool has_any_topic(const struct backup_writer *writer)
+{
+    const struct metadata_image *image = metadata_acquire(writer->settings->metadata);
+    bool has_topic = metadata_topic_count(image) > 0;
+
+    metadata_release(image);
+    return has_topic;
+}
+
+/* The old layout has no head that would keep its copies, so only the pause protects them from the sweep. */
+static enum pst_status look_for_later_snapshot(struct backup_writer *writer)
+{
+    const struct manifest_index *index = &writer->publisher.index;
+    struct tier_key prefix = backup_metadata_prefix(index->cluster_id);
+    struct backup_version latest = {.offset = -1};
+    const struct store_listing listing = {
+        .prefix = prefix.text, .visit = note_old_snapshot, .context = &latest};
+    enum pst_status status = store_list(index->store, &listing, &writer->error);
+
+    if (status == PST_OK && latest.generation == tier_generation(writer->settings->tier) &&
+        latest.offset >= writer->registered_offset)
+        tier_pause_cleanup(writer->settings->tier, tier_key_of("prefix=%s", prefix.text).text);
+    return status;
+}
+
 /* An old copy has old retention settings, and begins with objects that may have expired since. In a cluster,
  * the controllers and the leaders know better. */
 static enum pst_status look_for_later_history(struct backup_writer *writer)
@@ -257,7 +293,9 @@ static enum pst_status read_surveyed_manifests(struct backup_writer *writer)
     look_for_other_histories(writer);
     if (!metadata_is_standalone(settings->metadata))
         return survey_peers(writer);
-    return writer->is_loaded ? PST_OK : look_for_later_history(writer);
+    if (!writer->is_loaded && !writer->publisher.has_last && has_any_topic(writer))
+        status = look_for_later_snapshot(writer);
+    return writer->is_loaded || status != PST_OK ? status : look_for_later_history(writer);
 }
 
 enum pst_status backup_survey(struct backup_writer *writer)

@@ -89,6 +89,16 @@ def test_an_upgrade_on_an_empty_disk_needs_a_choice():
     check_restore(broker, state, "--head", "legacy-1-0")
 
 
+def test_an_upgrade_on_an_old_disk_pauses_the_sweep():
+    for later_records in 0, 20:
+        broker, _ = unpack("stopped", "behind-%d" % later_records)
+        snapshot = broker.in_bucket("metadata/*")[-1]
+        start, offset, *rest = snapshot.rsplit("-", 3)
+        os.rename(snapshot, "-".join([start, "%020d" % (int(offset) + later_records), *rest]))
+        broker.start().stop()
+        assert broker.has_logged("tier.data.old") == (later_records > 0)
+
+
 def test_a_time_before_the_upgrade_needs_the_later_authorizer():
     broker, _ = unpack("cluster", "secured")  # the cluster had no authorizer, and this broker has one
     before = "--dry-run", "--at", str(int(time.time() * 1000))
@@ -185,4 +195,4 @@ run(test_an_upgraded_broker_serves_and_continues_its_bucket, test_a_restore_give
     test_tiered_records_come_back_without_a_backup_or_an_owner, test_verify_finds_each_missing_or_changed_object,
     test_a_loss_takes_only_its_own_records, test_the_metadata_of_an_earlier_generation_needs_consent,
     test_a_clock_that_was_ahead_hides_no_loss, test_the_metadata_is_older_than_the_topics, test_an_upgrade_on_an_empty_disk_needs_a_choice,
-    test_a_time_before_the_upgrade_needs_the_later_authorizer)
+    test_a_time_before_the_upgrade_needs_the_later_authorizer, test_an_upgrade_on_an_old_disk_pauses_the_sweep)
