@@ -148,6 +148,19 @@ static bool is_noted_run(const struct bucket_note *note, uint64_t run)
     return false;
 }
 
+/* If the inherited manifest is lost, those before it still say what was kept. */
+static bool keep_what_ancestors_keep(struct publisher *publisher)
+{
+    for (size_t i = 0; i < publisher->index.series_count; i++) {
+        const struct manifest_series *series = &publisher->index.series[i];
+
+        if (!series->header.is_empty && run_ids_reach(&publisher->ancestors, series->base) &&
+            !add_run_ids(&publisher->kept, &series->header.kept))
+            return false;
+    }
+    return true;
+}
+
 enum pst_status publisher_read_index(struct publisher *publisher, struct store_error *error)
 {
     struct run_ids *ancestors = &publisher->ancestors, *kept = &publisher->kept;
@@ -155,6 +168,8 @@ enum pst_status publisher_read_index(struct publisher *publisher, struct store_e
 
     publisher->index.skips_replaced = true; /* tiered reads wait for this, and each new topic adds a series */
     status = manifest_index_read(&publisher->index, error);
+    if (status == PST_OK && !publisher->has_last && !keep_what_ancestors_keep(publisher))
+        return manifests_lack_memory(error);
     for (size_t i = ancestors->count; i > 0 && status == PST_OK; i--) {
         struct run_id id = ancestors->at[i - 1];
 

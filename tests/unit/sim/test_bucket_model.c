@@ -501,6 +501,26 @@ static void a_kept_manifest_stays_until_it_is_forgotten_and_holds_nothing_later(
     close_model();
 }
 
+static void a_kept_manifest_outlasts_the_loss_of_the_inherited_one(void **state)
+{
+    struct publisher *publisher = &original->nodes[0].publisher;
+    struct tier_key kept;
+
+    (void)state;
+    open_model(1, 1);
+    kept = bucket_manifest_key(WORLD_CLUSTER, &publisher->last.name);
+    assert_true(run_ids_add(&publisher->kept, publisher->last.name.id));
+    run_for_days(original, 3);
+    assert_int_equal(store_delete(memory.store,
+                                  bucket_manifest_key(WORLD_CLUSTER, &publisher->note.base).text,
+                                  &model.error),
+                     PST_OK);
+    world_restart(&original->nodes[0]);
+    run_for_days(original, 20);
+    assert_non_null(memory_store_find(kept.text));
+    close_model();
+}
+
 static void an_earlier_release_keeps_its_objects_while_it_writes(void **state)
 {
     struct tier_key report =
@@ -675,6 +695,7 @@ int main(void)
         cmocka_unit_test(a_clone_that_never_ends_a_round_leaves_nothing),
         cmocka_unit_test(an_unreadable_manifest_stops_the_sweep),
         cmocka_unit_test(a_kept_manifest_stays_until_it_is_forgotten_and_holds_nothing_later),
+        cmocka_unit_test(a_kept_manifest_outlasts_the_loss_of_the_inherited_one),
         cmocka_unit_test(an_earlier_release_keeps_its_objects_while_it_writes),
         cmocka_unit_test(an_old_copy_stays_while_nothing_replaces_it),
         cmocka_unit_test(a_replaced_disk_leaves_a_head_only_while_its_records_are_missing),
