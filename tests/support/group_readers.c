@@ -199,14 +199,14 @@ static enum kafka_error send(struct reader *member, int32_t epoch, const char *t
     return error;
 }
 
-int16_t reader_beat(struct reader *member)
+enum kafka_error reader_beat(struct reader *member)
 {
     bool joins = member->epoch == 0;
 
     return send(member, member->epoch, joins ? member->topics : NULL, joins ? member->regex : NULL);
 }
 
-int16_t reader_change(struct reader *member, const char *topics, const char *regex)
+enum kafka_error reader_change(struct reader *member, const char *topics, const char *regex)
 {
     if (topics != NULL)
         member->topics = topics;
