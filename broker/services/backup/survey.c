@@ -212,6 +212,15 @@ static void report_rival(struct backup_writer *writer, const struct manifest_ser
     bool is_new = writer->rival[0] == '\0';
 
     tier_note_rival(writer->settings->tier);
+    if (rival->status != PST_OK) { /* it may be a peer's, and the next download may be intact */
+        snprintf(writer->rival, sizeof writer->rival,
+                 "the head %.40s cannot be read, so its writer is unknown",
+                 run_id_text(rival->last->name.id).text);
+        if (is_new)
+            LOG_WARN("tier.rival", "reason=\"%s\" help=\"if this lasts, run penstock bucket verify\"",
+                     writer->rival);
+        return;
+    }
     snprintf(writer->rival, sizeof writer->rival, "%s on %s has written the head %.40s",
              is_restored ? "a restored broker" : "another copy of the data", rival->header.host,
              run_id_text(rival->last->name.id).text);
@@ -233,7 +242,8 @@ static void look_for_other_histories(struct backup_writer *writer)
     const struct manifest_index *index = &publisher->index;
     const struct manifest_series *own = manifest_index_last_of_run(index, publisher->run), *rival = NULL;
 
-    if (own == NULL || own->header.is_empty)
+    /* Without its own header, the broker would take every peer for a restored broker. */
+    if (own == NULL || own->header.is_empty || own->status != PST_OK)
         return;
     for (size_t i = 0; i < index->series_count && rival == NULL; i++)
         if (manifest_series_is_head(&index->series[i]) &&

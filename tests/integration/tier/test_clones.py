@@ -61,6 +61,17 @@ def a_clone_does_not_overwrite_a_segment_with_the_same_last_batch() -> None:
     clone.stop()
 
 
+def an_unreadable_head_is_not_called_a_copy() -> None:
+    broker = CopyingBroker("unreadable", [WEEK]).start_with_table(NEVER_CLEANED, 3)
+    broker.stop_completely()
+    newest = Path(max(broker.in_bucket("manifests/*")))
+    newest.with_name(newest.name.split("-")[0] + "-0123456789abcdef-1-1").write_bytes(b"damaged")
+    broker.start()
+    wait_for(lambda: " tier.rival " in broker.text(), "the warning")
+    assert "0123456789abcdef-1 cannot be read" in broker.text() and "another copy" not in broker.text()
+    broker.kill()
+
+
 def a_period_below_the_interval_does_not_expose_a_running_original() -> None:
     original, clone, values = with_copy("short")
     shutil.rmtree(clone.dir)
@@ -177,4 +188,4 @@ run(a_clone_that_deletes_everything_harms_nobody, an_old_copy_undoes_mistakes_an
     a_rehearsal_changes_nothing, an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout,
     a_period_below_the_interval_does_not_expose_a_running_original, an_upgrade_on_an_empty_disk_keeps_the_old_backup,
     an_old_copy_uploads_an_erased_topic_again, an_upgrade_completes_a_deletion_that_only_the_disk_knows,
-    a_clone_does_not_overwrite_a_segment_with_the_same_last_batch)
+    a_clone_does_not_overwrite_a_segment_with_the_same_last_batch, an_unreadable_head_is_not_called_a_copy)
