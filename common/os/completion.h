@@ -22,7 +22,7 @@ void completion_init(struct completion *completion);
 /* The completion may have been freed by the time this function returns. */
 void completion_signal(struct completion *completion);
 void completion_wait(struct completion *completion);
-/* Returns false at the deadline. The completion must then stay alive for whoever will signal it. */
+/* Returns false at the deadline. The completion must then stay alive until the other thread signals it. */
 bool completion_wait_until(struct completion *completion, int64_t deadline_us);
 bool completion_wait_for(struct completion *completion, int64_t timeout_us);
 /* Like completion_wait_until, for work that goes on without its only waiter. `allocation` comes from malloc,
