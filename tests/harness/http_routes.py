@@ -144,7 +144,7 @@ class RouteBroker(TeamBroker):
     def sender_of(self, row):
         """Returns a function that sends the row's request with a login, and returns the status and the text."""
         def response_to(login):
-            response = self.send(path, method, {"Content-Type": "application/json", "X-Requested-With": "test"}, login, body=body and json.dumps(body))
+            response = self.send(path, method, {"Content-Type": "application/json", "X-Requested-With": "test"}, login, body=None if body is None else json.dumps(body))
             with contextlib.closing(response.connection):
                 return response.status, response.read().decode(errors="replace")
 

@@ -1,8 +1,9 @@
 """Checks openapi.json against the broker: every path and method exists, and every response matches, whatever the request."""
-import json, os, random
+import json, os, random, re
 from urllib.parse import quote
 
 from tests import ROOT
+from tests.harness import http_routes
 from tests.harness.batches import batch
 from tests.harness.openapi import Description
 from tests.harness.penstock import Broker, run
@@ -11,11 +12,18 @@ NOWHERE = {"title": "Not Found", "status": 404, "detail": "path not found"}
 TEXTS = ["t", "none", "", "a/b", "../..", "%", "\0", "é日本", "\"<script>", "__consumer_offsets", "x" * 300, "null", "-1", "-bytes"]
 
 
+def described_in_the_source():
+    with open(os.path.join(ROOT, "broker/services/admin/rest/openapi.json")) as file:
+        return Description(json.load(file))
+
+
 def any_value(random, schema, description, depth=0):
     """Returns a random value that often matches the schema and sometimes does not."""
     schema = description.resolve(schema)
     if random.random() < 0.1 or depth > 4:
         return random.choice([None, True, -1, 2**70, 1.5, [], {}, [[{}]], *TEXTS])
+    if "oneOf" in schema:
+        return any_value(random, random.choice(schema["oneOf"]), description, depth)
     if "enum" in schema:
         return random.choice(schema["enum"])
     kind = schema.get("type", "string")
@@ -37,8 +45,7 @@ def every_response_matches_the_description():
     broker = Broker("schema", http=True).start()
     client = broker.client()
     description = Description(broker.get("/openapi.json"))
-    with open(os.path.join(ROOT, "broker/services/admin/rest/openapi.json")) as file:
-        assert description.document == json.load(file)
+    assert description.document == described_in_the_source().document
     seed = int(os.environ.get("SEED", "1"))
     rounds = int(os.environ.get("ROUNDS", "60"))
     chance = random.Random(seed)
@@ -71,8 +78,7 @@ def every_response_matches_the_description():
 
 
 def the_console_fixtures_match_the_description():
-    with open(os.path.join(ROOT, "broker/services/admin/rest/openapi.json")) as file:
-        description = Description(json.load(file))
+    description = described_in_the_source()
     with open(os.path.join(ROOT, "tests/browser/cluster.json")) as file:
         shown = json.load(file)
     for path, answer in shown.items():
@@ -80,4 +86,62 @@ def the_console_fixtures_match_the_description():
         description.check_answer(item["get"], (200, answer), path)
 
 
-run(every_response_matches_the_description, the_console_fixtures_match_the_description)
+def object_schemas(part, path=()):
+    if isinstance(part, dict) and "properties" in part and "type" in part:
+        yield path
+    if isinstance(part, dict | list):
+        for name, inner in part.items() if isinstance(part, dict) else enumerate(part):
+            yield from object_schemas(inner, (*path, name))
+
+
+def operations_and_objects_have_names_for_generated_clients():
+    description = described_in_the_source()
+    names = [operation["operationId"] for _, _, operation, _ in description.operations()]
+    assert len(set(names)) == len(names), sorted(names)
+    assert not (inline := [path for path in object_schemas(description.document) if path[:-1] != ("components", "schemas")]), inline
+
+
+def variants(value, schema, description):
+    """Yields values that differ from a valid one in one place. It invents no strings, since their meaning is not in the schema."""
+    schema = description.resolve(schema)
+    schema = description.resolve(schema.get("oneOf", [schema])[0])
+    yield None
+    yield from schema.get("enum", [])
+    if "integer" in schema.get("type", ""):
+        yield schema.get("minimum", -2)
+    if "boolean" in schema.get("type", ""):
+        yield from (False, True)
+    if isinstance(value, str | list | dict):
+        yield type(value)()
+    if isinstance(value, list) and value:
+        yield from ([one] for one in variants(value[0], schema.get("items", {}), description))
+    if isinstance(value, dict) and "properties" in schema:
+        assert schema.get("additionalProperties") is False, "the broker refuses unknown fields, but this schema allows them: %s" % schema
+        for name, field in schema["properties"].items():
+            yield {other: item for other, item in value.items() if other != name}
+            yield from (value | {name: one} for one in variants(value.get(name), field, description))
+
+
+def no_body_that_the_description_allows_is_a_bad_request():
+    description = described_in_the_source()
+    broker = http_routes.RouteBroker("bodies").start().prepare()
+    schemas = {"%s /api/v1%s" % (method, re.sub(r"\{.*?\}", "{}", path)): operation["requestBody"]["content"]["application/json"]["schema"]
+               for method, path, operation, _ in description.operations() if "requestBody" in operation}
+    refused = []
+    for row in http_routes.QUEUE + http_routes.JSON_API:
+        if (schema := schemas.pop(row.route(), None)) is None:
+            continue
+        valid = row.body(broker) if callable(row.body) else row.body
+        description.check(valid, schema, row.request)
+        for body in [valid, *variants(valid, schema, description)]:
+            if not description.objection(body, schema):
+                status, text = broker.sender_of(row._replace(body=body))("alice:secret")
+                if status in (400, 401):
+                    refused.append("%s %s: %s" % (row.request, body, text))
+    assert not refused, "\n".join(refused)
+    assert not schemas, "not tried: %s" % list(schemas)
+    broker.stop()
+
+
+run(every_response_matches_the_description, the_console_fixtures_match_the_description,
+    operations_and_objects_have_names_for_generated_clients, no_body_that_the_description_allows_is_a_bad_request)
