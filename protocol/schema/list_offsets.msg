@@ -22,6 +22,7 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
     ScheduledOffset int64 6+ tag 1005 ignorable
     ScheduledCursor []int64 6+ tag 1006 ignorable
     WantsLastWrite bool 6+ tag 1007 ignorable # for timestamp -3, a tiered log reports only the time of its last segment
+    WantsBacklog bool 6+ tag 1008 ignorable # asks for the unfinished records of the share group that has the topic's name
 }
 
 message ListOffsetsResponse response 2 0-11 flexible 6+ {
@@ -56,6 +57,12 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
                 Id bytes 6+ null 6+
                 Key bytes 6+ null 6+ # only its beginning
             }
+            # For WantsBacklog (protocol/ops/queue/status.h); -1: unknown.
+            Ready int64 6+ tag 1013 default -1 ignorable
+            Running int64 6+ tag 1014 default -1 ignorable
+            Retrying int64 6+ tag 1015 default -1 ignorable
+            GivenUp int64 6+ tag 1016 default -1 ignorable # their dead letters are not written yet
+            OldestAgeMs int64 6+ tag 1017 default -1 ignorable
         }
     }
 }

@@ -8,6 +8,7 @@
 #include "protocol/message_names.h"
 
 #include "msg/consumer_group_describe.h"
+#include "msg/list_offsets.h"
 #include "msg/share_acknowledge.h"
 #include "msg/share_fetch.h"
 #include "msg/share_group_describe.h"
@@ -141,6 +142,15 @@ static bool may_read_share_topics(const struct peer_access *access, const void *
     return true;
 }
 
+/* With WantsBacklog, the topics of ListOffsets also name groups. Returns true for other requests. */
+static bool may_describe_backlogs(const struct peer_access *access, const void *request)
+{
+    return access->api_key != API_LIST_OFFSETS ||
+           !((const struct list_offsets_request *)request)->wants_backlog ||
+           has_permission_on_all((struct permission){access, ACL_DESCRIBE, ACL_GROUP},
+                                 &list_offsets_request_schema, request, "name");
+}
+
 static bool is_request_permitted(const struct peer_access *access, const struct access_fields *fields,
                                  const void *request, struct str subject)
 {
@@ -157,7 +167,7 @@ static bool is_request_permitted(const struct peer_access *access, const struct 
     return has_permission_on_all(needed, schema, request, fields->subjects) &&
            has_permission_on_all((struct permission){access, ACL_READ, ACL_TOPIC}, schema, request,
                                  fields->topics_read) &&
-           may_read_share_topics(access, request);
+           may_read_share_topics(access, request) && may_describe_backlogs(access, request);
 }
 
 enum pst_status peer_access_admit(const struct peer_access *access, int32_t broker_id, const void *request)

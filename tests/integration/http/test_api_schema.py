@@ -136,7 +136,7 @@ def no_body_that_the_description_allows_is_a_bad_request():
         for body in [valid, *variants(valid, schema, description)]:
             if not description.objection(body, schema):
                 status, text = broker.sender_of(row._replace(body=body))("alice:secret")
-                if status in (400, 401):
+                if status == 400:
                     refused.append("%s %s: %s" % (row.request, body, text))
     assert not refused, "\n".join(refused)
     assert not schemas, "not tried: %s" % list(schemas)

@@ -315,6 +315,8 @@ void api_handle_list_offsets(struct call *call)
         call_on_user_worker(call, call->env->hooks.list_scheduled);
     else if (request->find_field.length > 0 && call->env->hooks.find_offsets != NULL)
         call_on_user_worker(call, call->env->hooks.find_offsets);
+    else if (request->wants_backlog)
+        call_on_user_worker(call, api_handle_list_backlogs);
     else if (!begin_offset_listing(call))
         call_fail(call, "out of memory");
     else if (needs_disk(request) || request->wants_delivery)

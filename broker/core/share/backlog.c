@@ -1,0 +1,162 @@
+#include "broker/core/share/backlog.h"
+
+#include "broker/core/partition/batch_reader.h"
+#include "broker/core/share/share_turn.h"
+#include "common/minmax.h"
+
+#define SCANNED_BATCHES_MAX 256
+#define SCANNED_SLICES_MAX  4
+#define SCANNED_SLICE_BYTES (1u << 20)
+
+/* ---- the in-flight records ---- */
+
+/* The next fetch gives up the available records that retention has removed. */
+static void leave_out_removed(struct share_backlog *backlog, struct in_flight *flight, int64_t log_start)
+{
+    for (const struct span *span = in_flight_next(flight, flight->start, SPAN_AVAILABLE);
+         span != NULL && span->first < log_start;
+         span = in_flight_next(flight, span->last + 1, SPAN_AVAILABLE))
+        *(span->due_ms == 0 ? &backlog->ready : &backlog->delayed) -=
+            min_i64(span->last + 1, log_start) - span->first;
+}
+
+static void count_in_flight(struct share_backlog *backlog, struct in_flight *flight)
+{
+    struct log_offsets offsets;
+    const struct span *oldest;
+
+    if (!partition_offsets(backlog->source, &offsets)) {
+        backlog->error = KAFKA_KAFKA_STORAGE_ERROR;
+        return;
+    }
+    backlog->ready = flight->by_state[RECORD_AVAILABLE] - flight->delayed;
+    backlog->acquired = flight->by_state[RECORD_ACQUIRED];
+    backlog->delayed = flight->delayed;
+    backlog->archiving = flight->by_state[RECORD_ARCHIVING];
+    leave_out_removed(backlog, flight, offsets.start);
+    oldest = in_flight_next(flight, offsets.start, SPAN_AVAILABLE | SPAN_ACQUIRED);
+    backlog->oldest = oldest == NULL ? flight->end : oldest->first;
+    backlog->unseen = flight->end;
+}
+
+static void close_backlog_item(struct backlog_call *call)
+{
+    if (--call->open_count == 0)
+        call->done(call);
+}
+
+static void count_loaded_share(struct share_wait *wait)
+{
+    struct share_backlog *backlog = CONTAINER_OF(wait, struct share_backlog, wait);
+    struct share_partition *share = backlog->share;
+
+    if (share->phase == SHARE_READY)
+        count_in_flight(backlog, &share->flight);
+    else if (share->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) /* which means that there is no state */
+        backlog->error = share->error;
+    share_partition_unref(share);
+    close_backlog_item(backlog->call);
+}
+
+static void begin_backlog_item(struct backlog_call *call, struct share_backlog *backlog)
+{
+    struct served_group *group =
+        call->shares->is_stopped ? NULL : served_group_get(call->shares, backlog->group);
+
+    if (group != NULL) {
+        backlog->share = share_partition_get(group, backlog->source, true);
+        served_group_unref(group);
+    }
+    if (backlog->share == NULL) {
+        backlog->error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        return;
+    }
+    call->open_count++;
+    backlog->call = call;
+    backlog->wait.wake = count_loaded_share;
+    if (backlog->share->phase == SHARE_READY || backlog->share->phase == SHARE_DISCARDED)
+        count_loaded_share(&backlog->wait);
+    else /* a wait for write 0 ends with the load */
+        list_push_back(&backlog->share->write_waits, &backlog->wait.link);
+}
+
+static void begin_backlog_call(struct mail *mail)
+{
+    struct backlog_call *call = CONTAINER_OF(mail, struct backlog_call, mail);
+
+    call->open_count = 1;
+    for (size_t i = 0; i < call->count; i++)
+        begin_backlog_item(call, &call->items[i]);
+    close_backlog_item(call);
+}
+
+void share_backlog_submit(struct shares *shares, struct backlog_call *call)
+{
+    const struct metadata_image *image = metadata_acquire(shares->settings.metadata);
+    bool has_states = metadata_topic_find(image, STR_LITERAL(SHARE_STATE_TOPIC)) != NULL;
+
+    metadata_release(image);
+    call->shares = shares;
+    call->mail.deliver = begin_backlog_call;
+    if (has_states && shares_post(shares, &call->mail))
+        return;
+    for (size_t i = 0; has_states && i < call->count; i++)
+        call->items[i].error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    call->done(call);
+}
+
+/* ---- the log ---- */
+
+struct header_scan {
+    int64_t records;      /* offsets that are not known to be hidden */
+    int64_t timestamp_ms; /* of the first batch with records; -1: none was found */
+};
+
+static struct header_scan scan_backlog(struct partition *source, int64_t from, int64_t end,
+                                       bool stops_at_first)
+{
+    struct batch_reader reader =
+        BATCH_READER(.partition = source, .view = VIEW_LAST_STABLE, .shows_expired = true, .may_block = true,
+                     .reads_headers = true, .offset = from);
+    struct header_scan scan = {0, -1};
+    unsigned slices = 0;
+
+    reader.end_offset = end;
+    for (unsigned i = 0; i < SCANNED_BATCHES_MAX && from < end && !(stops_at_first && scan.records > 0);
+         i++) {
+        reader.offset = from;
+        if (!batch_reader_has_more(&reader) &&
+            (slices++ == SCANNED_SLICES_MAX || batch_reader_open(&reader, SCANNED_SLICE_BYTES) != PST_OK))
+            break;
+        if (batch_reader_next(&reader) != PST_OK)
+            break;
+        if (!reader.is_hidden && scan.records == 0)
+            scan.timestamp_ms = reader.batch.max_timestamp_ms;
+        if (!reader.is_hidden)
+            scan.records += reader.batch.last_offset + 1 - max_i64(from, reader.batch.base_offset);
+        from = reader.batch.last_offset + 1;
+    }
+    batch_reader_free(&reader);
+    scan.records += max_i64(end - from, 0);
+    return scan;
+}
+
+void share_backlog_add_log(struct share_backlog *backlog, int64_t now_ms)
+{
+    struct log_offsets offsets;
+    struct header_scan scan;
+
+    if (backlog->error != KAFKA_NONE)
+        return;
+    if (partition_leader_offsets(backlog->source, &offsets) != PST_OK) {
+        backlog->error = KAFKA_OFFSET_NOT_AVAILABLE;
+        return;
+    }
+    scan = scan_backlog(backlog->source, max_i64(backlog->unseen, offsets.start), offsets.last_stable, false);
+    backlog->ready += scan.records;
+    if (backlog->oldest < backlog->unseen)
+        scan =
+            scan_backlog(backlog->source, max_i64(backlog->oldest, offsets.start), offsets.last_stable, true);
+    if (backlog->ready + backlog->acquired + backlog->delayed > 0)
+        backlog->oldest_age_ms = scan.timestamp_ms < 0 ? -1 : max_i64(now_ms - scan.timestamp_ms, 0);
+}

@@ -1,0 +1,49 @@
+/* Counts the records that share groups have not finished, in partitions that this broker leads. There is no
+ * authorization. */
+#ifndef PENSTOCK_BROKER_CORE_SHARE_BACKLOG_H
+#define PENSTOCK_BROKER_CORE_SHARE_BACKLOG_H
+
+#include "broker/core/share/share_partition.h"
+
+/* The owner zeroes it. */
+struct share_backlog {
+    /* in; borrowed */
+    struct str group;
+    struct partition *source;
+
+    /* out; the figures are valid after share_backlog_add_log, unless there is an error */
+    enum kafka_error error;
+    int64_t ready; /* includes those behind their key */
+    int64_t acquired;
+    int64_t delayed;
+    int64_t archiving;
+    int64_t oldest_age_ms; /* 0: there is no record; -1: unknown */
+
+    /* private */
+    int64_t oldest; /* no offset below is available or acquired */
+    int64_t unseen; /* the group has looked at no offset from here on */
+    struct share_partition *share;
+    struct share_wait wait;
+    struct backlog_call *call;
+};
+
+/* The owner keeps the call and its items until `done`, which runs on any thread and must not block. */
+struct backlog_call {
+    struct share_backlog *items;
+    size_t count;
+    void (*done)(struct backlog_call *call);
+
+    /* private */
+    struct shares *shares;
+    struct mail mail;
+    size_t open_count;
+};
+
+/* The first step counts the in-flight records. It loads share partitions as a fetch does, so it needs no
+ * member. A group that has no state yet has the whole log before it. Thread: any. */
+void share_backlog_submit(struct shares *shares, struct backlog_call *call);
+/* The second step adds the committed records after them. It reads a bounded number of batch headers; further
+ * on, markers and aborted records count as ready. `now_ms` is the wall clock. Thread: any that may block. */
+void share_backlog_add_log(struct share_backlog *backlog, int64_t now_ms);
+
+#endif

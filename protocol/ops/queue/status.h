@@ -1,0 +1,31 @@
+/* The status of a queue. The command line, the JSON API and the metrics all get it here.
+ * Thread: any that may block. */
+#ifndef PENSTOCK_PROTOCOL_OPS_QUEUE_STATUS_H
+#define PENSTOCK_PROTOCOL_OPS_QUEUE_STATUS_H
+
+#include "common/buf.h"
+#include "protocol/ops/sender.h"
+
+#define QUEUE_UNKNOWN (-1)
+
+/* The first four count jobs. They are read one after another, so a job that moves meanwhile can be in two of
+ * them, or in none. */
+struct queue_status {
+    int64_t ready;   /* waiting for a worker, or for an earlier job with their key */
+    int64_t running; /* locked by a worker */
+    int64_t delayed; /* in the delay topic, or waiting for a retry */
+    int64_t dead;    /* given up, and neither sent back nor removed by retention */
+    /* Of the oldest job that is ready, running or waiting for a retry, by its timestamp; 0 without one. */
+    int64_t oldest_age_ms;
+};
+
+/* Fills ret[i] for names[i]; the names must differ. A figure is QUEUE_UNKNOWN if any part of it is: because a
+ * broker does not respond, a topic is missing, or the user may not describe a topic or a group. It never
+ * retries or calls sender->wait, and does not ask a broker again that has failed to respond. */
+void queue_status_read(struct request_sender *sender, const struct str *names, size_t count,
+                       struct queue_status *ret);
+
+/* Writes the field "status" into an open JSON object. */
+void queue_status_put(const struct queue_status *status, struct buf *to);
+
+#endif
