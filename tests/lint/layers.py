@@ -34,6 +34,7 @@ LAYERS = {
     "protocol/ops": "how the operations that both programs share send their requests",
     "protocol/ops/scheduled": "the headers of scheduled records; how they are listed and changed",
     "protocol/ops/redrive": "sends dead letters back, for the command line and the JSON API",
+    "protocol/ops/queue": "a queue as one object: its names, rules and status",
     "protocol/ops/apply": "topics, ACLs and quotas as a file, for the command line and the daemon",
     "protocol/decode/base": "what all schema languages share",
     "protocol/decode/protobuf": "Protobuf's schemas and wire format",

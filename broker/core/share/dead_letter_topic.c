@@ -3,11 +3,20 @@
 #include "broker/core/options/options.h"
 #include "broker/core/share/share_thread.h"
 #include "broker/core/share/state_topic.h"
+#include "protocol/ops/queue/names.h"
+
+bool dead_letter_topic_name_is_allowed(const struct broker_options *options, struct str group,
+                                       struct str name)
+{
+    return str_starts_with(name, options->errors_deadletterqueue_topic_name_prefix) ||
+           queue_topic_is_named(group, QUEUE_DEAD, name);
+}
 
 bool dead_letter_topic_is_creatable(const struct broker_options *options, struct str name)
 {
     return OPTION_NOW(options, errors_deadletterqueue_auto_create) && name.length > 0 &&
-           !str_starts_with(name, "__");
+           !str_starts_with(name, "__") &&
+           str_starts_with(name, options->errors_deadletterqueue_topic_name_prefix);
 }
 
 void dead_letter_topic_create(struct shares *shares, struct str name)

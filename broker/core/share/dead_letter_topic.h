@@ -7,7 +7,11 @@
 struct broker_options;
 struct shares;
 
-/* Returns true if the option is on and the name cannot be that of an internal topic. Any thread. */
+/* Returns true if the name has errors.deadletterqueue.topic.name.prefix, or is GROUP.dead. Any thread. */
+bool dead_letter_topic_name_is_allowed(const struct broker_options *options, struct str group,
+                                       struct str name);
+/* Returns true if the option is on, and the name has the prefix and cannot be that of an internal topic. Any
+ * thread. */
 bool dead_letter_topic_is_creatable(const struct broker_options *options, struct str name);
 /* Begins to create the topic and to let it accept dead letters, unless a creation is under way. A failure is
  * logged, and the caller tries again. Share thread. */

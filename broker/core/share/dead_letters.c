@@ -366,7 +366,6 @@ static enum kafka_error find_dead_letter_topic(struct share_partition *share, st
     const struct metadata_image *image = shares_image(shares_of(share));
     struct str name = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
     const struct metadata_topic *target = metadata_topic_find(image, name);
-    const char *prefix = shares_of(share)->settings.options->errors_deadletterqueue_topic_name_prefix;
     enum link_state link = dead_letter_link_state(image, shares_of(share)->settings.authorizer,
                                                   share->group->id, str_of(share->topic));
 
@@ -375,7 +374,7 @@ static enum kafka_error find_dead_letter_topic(struct share_partition *share, st
         return KAFKA_STALE_CONTROLLER_EPOCH;
     if (link != LINK_ALLOWED)
         return link == LINK_TOPIC_REPLACED ? KAFKA_INCONSISTENT_TOPIC_ID : KAFKA_GROUP_AUTHORIZATION_FAILED;
-    if (!str_starts_with(name, prefix))
+    if (!dead_letter_topic_name_is_allowed(shares_of(share)->settings.options, share->group->id, name))
         return KAFKA_POLICY_VIOLATION;
     if (target == NULL)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;

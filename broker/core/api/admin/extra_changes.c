@@ -415,7 +415,7 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
         return true;
     if (!authorize_linked(changes, change, EXTRA_GROUP_DEAD_LETTERS_TOPIC, ACL_WRITE, topic))
         return false;
-    if (topic.length < strlen(prefix) || memcmp(topic.at, prefix, strlen(prefix)) != 0)
+    if (!dead_letter_topic_name_is_allowed(changes->call->env->options, change->resource->name, topic))
         return refuse_extras(
             change->resource, KAFKA_INVALID_CONFIG,
             arena_printf(changes->call->arena,

@@ -1,0 +1,16 @@
+/* Recognizes queues (protocol/ops/queue) in the metadata. Nothing is allocated. Thread: any. */
+#ifndef PENSTOCK_BROKER_CORE_METADATA_CONFIGS_QUEUE_CONFIGS_H
+#define PENSTOCK_BROKER_CORE_METADATA_CONFIGS_QUEUE_CONFIGS_H
+
+#include "protocol/ops/queue/names.h"
+
+struct metadata_image;
+
+/* Returns whether the topic is this part of a queue, which may be incomplete. */
+bool topic_is_of_queue(const struct metadata_image *image, struct str topic, enum queue_topic which);
+/* Returns whether there is a complete queue of this name, so that its three topics exist. */
+bool queue_is_ready(const struct metadata_image *image, struct str name);
+/* Returns NULL, or a static text that says why a queue forbids more partitions in this topic. */
+const char *queue_growth_fault(const struct metadata_image *image, struct str topic);
+
+#endif

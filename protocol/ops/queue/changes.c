@@ -1,0 +1,501 @@
+/* Each attempt reads what exists and does what is missing, so it can follow an attempt that ended anywhere.
+ */
+#include "common/minmax.h"
+#include "common/os/assertions.h"
+#include "protocol/api.h"
+#include "protocol/ops/queue/parts.h"
+
+#include "msg/alter_share_group_offsets.h"
+#include "msg/create_partitions.h"
+#include "msg/create_topics.h"
+#include "msg/delete_groups.h"
+#include "msg/delete_topics.h"
+#include "msg/incremental_alter_configs.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define DEFAULT_BACKOFF_MS        "1000,10000,60000,600000"
+#define DEFAULT_RETENTION_MS      "1209600000" /* 14 days */
+#define DEFAULT_DEAD_RETENTION_MS "2592000000" /* 30 days */
+#define DELAYED_RETENTION_MS      "86400000"   /* retention never removes a job that is still delayed */
+#define DEAD_LETTER_HEADER_BYTES  16384
+#define SETTINGS_MAX              48
+#define FIRST_PAUSE_US            10000
+#define LONGEST_PAUSE_US          500000
+
+#define SUCCEEDED(client, part, results)                                                                     \
+    (queue_has_results(client, results##_count, 1) &&                                                        \
+     queue_succeeded(client, part, (results)->error_code, (results)->error_message))
+
+struct queue_attempt {
+    struct queue_client *client;
+    struct str name;
+    const struct queue_rules *rules;
+    struct queue_parts parts;
+    int32_t first_new_partition; /* of all attempts */
+    bool has_begun;              /* an attempt has begun to create or to delete the queue */
+};
+
+/* ---- settings ---- */
+
+struct part_change {
+    const struct queue_part *part;
+    bool is_check; /* the broker only validates it */
+    struct incremental_alter_configs_request_alterable_config settings[SETTINGS_MAX];
+    int32_t count;
+    char number[24];
+};
+
+/* A null value deletes the setting. */
+static void add_part_setting(struct part_change *change, struct str key, struct str value)
+{
+    ASSERT(change->count < SETTINGS_MAX);
+    change->settings[change->count++] = (struct incremental_alter_configs_request_alterable_config){
+        .name = key, .config_operation = str_is_null(value) ? 1 : 0, .value = value};
+}
+
+/* Writes nothing that is set already, because the broker moves records for the user who set it last. */
+static void require_part_setting(struct part_change *change, const char *key, struct str value)
+{
+    if (!str_equal(queue_part_own_value(change->part, key), value))
+        add_part_setting(change, str_of(key), value);
+}
+
+/* Without a `given` value, a part that has none of its own gets `otherwise`, which may be NULL. */
+static void offer_part_setting(struct part_change *change, const char *key, struct str given,
+                               const char *otherwise)
+{
+    if (!str_is_null(given))
+        add_part_setting(change, str_of(key), given);
+    else if (otherwise != NULL && str_is_null(queue_part_own_value(change->part, key)))
+        add_part_setting(change, str_of(key), str_of(otherwise));
+}
+
+static bool send_part_change(struct queue_client *client, struct part_change *change)
+{
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = change->part->resource_type,
+        .resource_name = change->part->name,
+        .configs = change->settings,
+        .configs_count = change->count};
+    struct incremental_alter_configs_request request = {
+        .resources = &resource, .resources_count = 1, .validate_only = change->is_check};
+    struct incremental_alter_configs_response response;
+
+    return change->count == 0 ||
+           (queue_send(client, TO_CONTROLLER, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response) &&
+            SUCCEEDED(client, change->part, response.responses));
+}
+
+/* ---- the group ---- */
+
+static bool mark_queue_incomplete(struct queue_attempt *attempt)
+{
+    struct part_change change = {&attempt->parts.at[QUEUE_GROUP]};
+
+    attempt->has_begun = true;
+    require_part_setting(&change, QUEUE_GROUP_SETTING, STR_LITERAL("incomplete"));
+    return send_part_change(attempt->client, &change);
+}
+
+static bool set_group_rules(struct queue_attempt *attempt, bool is_check)
+{
+    const struct queue_rules *rules = attempt->rules;
+    struct part_change change = {&attempt->parts.at[QUEUE_GROUP], is_check};
+    int64_t ordered = queue_rule_number(rules, QUEUE_ORDERED);
+
+    require_part_setting(&change, "share.auto.offset.reset", STR_LITERAL("earliest"));
+    offer_part_setting(&change, "share.isolation.level", str_null(), "read_committed");
+    offer_part_setting(&change, "share.delivery.count.limit", queue_rule_text(rules, QUEUE_MAX_ATTEMPTS),
+                       NULL);
+    offer_part_setting(&change, "share.record.lock.duration.ms", queue_rule_text(rules, QUEUE_LOCK_MS), NULL);
+    offer_part_setting(&change, "penstock.share.retry.backoff.ms", queue_rule_text(rules, QUEUE_BACKOFF_MS),
+                       DEFAULT_BACKOFF_MS);
+    if (ordered >= 0)
+        add_part_setting(&change, STR_LITERAL("penstock.share.order"), str_of(ordered == 1 ? "key" : NULL));
+    return send_part_change(attempt->client, &change);
+}
+
+static bool mark_queue_ready(struct queue_attempt *attempt)
+{
+    struct part_change change = {&attempt->parts.at[QUEUE_GROUP]};
+
+    require_part_setting(&change, "errors.deadletterqueue.topic.name", attempt->parts.at[QUEUE_DEAD].name);
+    require_part_setting(&change, "errors.deadletterqueue.copy.record.enable", STR_LITERAL("true"));
+    if (attempt->has_begun)
+        add_part_setting(&change, STR_LITERAL(QUEUE_GROUP_SETTING), STR_LITERAL("ready"));
+    if (send_part_change(attempt->client, &change))
+        return true;
+    if (attempt->client->error == KAFKA_INVALID_CONFIG) /* this broker has not heard of the topic yet */
+        attempt->client->error = KAFKA_LEADER_NOT_AVAILABLE;
+    return false;
+}
+
+/* Leaves the new partitions in which the group has no start offset. */
+static bool list_unstarted_partitions(struct queue_attempt *attempt,
+                                      struct alter_share_group_offsets_request_topic *ret)
+{
+    const struct describe_share_group_offsets_response_topic *offsets = attempt->parts.offsets;
+    int32_t count = attempt->parts.at[QUEUE_JOBS].partitions;
+    bool *has_start = arena_array(attempt->client->arena, (size_t)count, sizeof *has_start);
+
+    ret->partitions = arena_array(attempt->client->arena, (size_t)count, sizeof *ret->partitions);
+    if (has_start == NULL || ret->partitions == NULL)
+        return queue_lacks_memory(attempt->client);
+    for (int32_t i = 0; offsets != NULL && i < offsets->partitions_count; i++) {
+        const struct describe_share_group_offsets_response_partition *found = &offsets->partitions[i];
+
+        if (!queue_succeeded(attempt->client, &attempt->parts.at[QUEUE_GROUP], found->error_code,
+                             found->error_message))
+            return false;
+        if (found->partition_index >= 0 && found->partition_index < count)
+            has_start[found->partition_index] = found->start_offset >= 0;
+    }
+    for (int32_t i = attempt->first_new_partition; i < count; i++)
+        if (!has_start[i])
+            ret->partitions[ret->partitions_count++].partition_index = i;
+    return true;
+}
+
+/* With a start offset of 0, the broker counts the jobs that retention removes before the first worker comes.
+ */
+static bool pin_group_start(struct queue_attempt *attempt)
+{
+    struct queue_client *client = attempt->client;
+    const struct queue_part *group = &attempt->parts.at[QUEUE_GROUP];
+    struct alter_share_group_offsets_request_topic topic = {.topic_name = attempt->name};
+    struct alter_share_group_offsets_request request = {
+        .group_id = attempt->name, .topics = &topic, .topics_count = 1};
+    struct alter_share_group_offsets_response response;
+
+    if (!queue_group_read(client, &attempt->parts) || !list_unstarted_partitions(attempt, &topic))
+        return false;
+    if (topic.partitions_count == 0)
+        return true;
+    if (!queue_send(client, attempt->parts.coordinator, API_ALTER_SHARE_GROUP_OFFSETS, 0, &request,
+                    &response))
+        return false;
+    for (int32_t i = 0; response.responses_count > 0 && i < response.responses->partitions_count; i++)
+        if (!queue_succeeded(client, group, response.responses->partitions[i].error_code, str_null()))
+            return false;
+    /* Members start a new partition at its first record themselves. */
+    return response.error_code == KAFKA_NON_EMPTY_GROUP ||
+           queue_succeeded(client, group, response.error_code, response.error_message);
+}
+
+/* ---- the topics ---- */
+
+/* The largest job must still fit once it has a dead letter's headers. */
+static void make_room_for_copies(const struct queue_part *jobs, struct part_change *change)
+{
+    int64_t job_bytes, own_bytes = 0;
+
+    if (!str_parse_i64(queue_part_value(jobs, "max.message.bytes"), &job_bytes))
+        return;
+    job_bytes = min_i64(job_bytes, INT32_MAX - DEAD_LETTER_HEADER_BYTES) + DEAD_LETTER_HEADER_BYTES;
+    if (str_parse_i64(queue_part_value(change->part, "max.message.bytes"), &own_bytes) &&
+        own_bytes >= job_bytes)
+        return;
+    snprintf(change->number, sizeof change->number, "%" PRId64, job_bytes);
+    add_part_setting(change, STR_LITERAL("max.message.bytes"), str_of(change->number));
+}
+
+static void list_topic_settings(const struct queue_attempt *attempt, enum queue_topic which,
+                                struct part_change *change)
+{
+    for (const struct queue_setting *setting = queue_topic_settings; setting->key != NULL; setting++)
+        offer_part_setting(change, setting->key, str_null(), setting->value);
+    require_part_setting(change, QUEUE_TOPIC_SETTING, attempt->name);
+    if (which == QUEUE_JOBS) {
+        offer_part_setting(change, "retention.ms", queue_rule_text(attempt->rules, QUEUE_RETENTION_MS),
+                           DEFAULT_RETENTION_MS);
+    } else if (which == QUEUE_DELAYED) {
+        offer_part_setting(change, "retention.ms", str_null(), DELAYED_RETENTION_MS);
+        if (!change->is_check) /* the target may not exist yet */
+            require_part_setting(change, "penstock.deliver.to", attempt->name);
+    } else {
+        offer_part_setting(change, "retention.ms", queue_rule_text(attempt->rules, QUEUE_DEAD_RETENTION_MS),
+                           DEFAULT_DEAD_RETENTION_MS);
+        require_part_setting(change, "errors.deadletterqueue.group.enable", STR_LITERAL("true"));
+        make_room_for_copies(&attempt->parts.at[QUEUE_JOBS], change);
+    }
+}
+
+static bool create_queue_topic(struct queue_client *client, const struct part_change *change,
+                               int32_t partitions, int16_t replicas)
+{
+    struct create_topics_request_creatable_topic_config settings[SETTINGS_MAX] = {0};
+    struct create_topics_request_creatable_topic topic = {.name = change->part->name,
+                                                          .num_partitions = partitions,
+                                                          .replication_factor = replicas,
+                                                          .configs = settings,
+                                                          .configs_count = change->count};
+    struct create_topics_request request = {.topics = &topic,
+                                            .topics_count = 1,
+                                            .timeout_ms = client->timeout_ms,
+                                            .validate_only = change->is_check};
+    struct create_topics_response response;
+
+    for (int32_t i = 0; i < change->count; i++) {
+        settings[i].name = change->settings[i].name;
+        settings[i].value = change->settings[i].value;
+    }
+    if (queue_send(client, TO_CONTROLLER, API_CREATE_TOPICS, 5, &request, &response) &&
+        SUCCEEDED(client, change->part, response.topics))
+        return true;
+    if (client->error == KAFKA_TOPIC_ALREADY_EXISTS) /* the next attempt sees whose it is */
+        client->error = KAFKA_LEADER_NOT_AVAILABLE;
+    return false;
+}
+
+static bool grow_queue_topic(struct queue_client *client, const struct part_change *change,
+                             int32_t partitions)
+{
+    struct create_partitions_request_topic topic = {
+        .name = change->part->name, .count = partitions, .assignments_count = -1};
+    struct create_partitions_request request = {.topics = &topic,
+                                                .topics_count = 1,
+                                                .timeout_ms = client->timeout_ms,
+                                                .validate_only = change->is_check};
+    struct create_partitions_response response;
+
+    return queue_send(client, TO_CONTROLLER, API_CREATE_PARTITIONS, 2, &request, &response) &&
+           SUCCEEDED(client, change->part, response.results);
+}
+
+static bool put_queue_topic(struct queue_attempt *attempt, enum queue_topic which, bool is_check)
+{
+    const struct queue_part *jobs = &attempt->parts.at[QUEUE_JOBS], *part = &attempt->parts.at[which];
+    struct part_change change = {part, is_check};
+    int32_t partitions = (int32_t)queue_rule_number(attempt->rules, QUEUE_PARTITIONS);
+    int64_t replicas =
+        jobs->settings != NULL ? jobs->replicas : queue_rule_number(attempt->rules, QUEUE_REPLICAS);
+
+    if (which == QUEUE_DELAYED)
+        partitions = 1; /* an id names a record only within its partition */
+    else if (partitions < 0 && jobs->settings != NULL)
+        partitions = jobs->partitions;
+    list_topic_settings(attempt, which, &change);
+    if (part->settings == NULL)
+        return create_queue_topic(attempt->client, &change, partitions, (int16_t)replicas);
+    return (partitions <= part->partitions || grow_queue_topic(attempt->client, &change, partitions)) &&
+           send_part_change(attempt->client, &change);
+}
+
+/* ---- creating and changing ---- */
+
+static bool refuse_taken_name(struct queue_client *client, const char *kind, struct str name)
+{
+    return queue_fail(client, KAFKA_TOPIC_ALREADY_EXISTS,
+                      "%s %.*s is in use and is not part of this queue; choose another name for the queue",
+                      kind, STR_FORMAT(name));
+}
+
+static bool read_own_parts(struct queue_attempt *attempt)
+{
+    struct queue_parts *parts = &attempt->parts;
+
+    if (!queue_parts_read(attempt->client, attempt->name, parts))
+        return false;
+    for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
+        if (parts->at[which].settings != NULL && !queue_owns_topic(parts, which))
+            return refuse_taken_name(attempt->client, "topic", parts->at[which].name);
+    return true;
+}
+
+static bool check_group_is_free(struct queue_attempt *attempt)
+{
+    struct queue_parts *parts = &attempt->parts;
+
+    if (!queue_group_read(attempt->client, parts))
+        return false;
+    if (parts->is_consumer_group || (!str_is_null(parts->other_topic) && !queue_state_is(parts, "ready")) ||
+        (!queue_has_parts(parts) && !str_is_null(queue_part_own_value(&parts->at[QUEUE_GROUP], NULL))))
+        return refuse_taken_name(attempt->client, "group", attempt->name);
+    return true;
+}
+
+static bool check_queue_size(struct queue_attempt *attempt)
+{
+    const struct queue_part *jobs = &attempt->parts.at[QUEUE_JOBS];
+    int64_t partitions = queue_rule_number(attempt->rules, QUEUE_PARTITIONS);
+    int64_t replicas = queue_rule_number(attempt->rules, QUEUE_REPLICAS);
+
+    if (partitions > 0 && partitions < jobs->partitions)
+        return queue_fail(attempt->client, KAFKA_INVALID_PARTITIONS,
+                          "the queue has %d partitions, and cannot get fewer", jobs->partitions);
+    if (replicas > 0 && jobs->settings != NULL && replicas != jobs->replicas)
+        return queue_fail(attempt->client, KAFKA_INVALID_REPLICATION_FACTOR,
+                          "the queue has %d replicas; to change that, see penstock partitions --help",
+                          jobs->replicas);
+    return true;
+}
+
+static bool attempt_queue_check(struct queue_attempt *attempt)
+{
+    if (!read_own_parts(attempt) || !check_queue_size(attempt) || !set_group_rules(attempt, true))
+        return false;
+    for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
+        if (!put_queue_topic(attempt, which, true))
+            return false;
+    return queue_is_complete(&attempt->parts) || check_group_is_free(attempt);
+}
+
+/* Pauses, the longer the more time has passed. Returns false if the time is up. */
+static bool pause_queue_change(struct queue_client *client, int64_t *waited_us)
+{
+    int64_t pause_us = min_i64(FIRST_PAUSE_US + *waited_us / 2, LONGEST_PAUSE_US);
+
+    *waited_us += pause_us;
+    return *waited_us / 1000 <= client->timeout_ms && client->sender->wait(client->sender, pause_us);
+}
+
+static bool shows_jobs_topic(const struct queue_attempt *attempt)
+{
+    return queue_owns_topic(&attempt->parts, QUEUE_JOBS) &&
+           attempt->parts.at[QUEUE_JOBS].partitions >= queue_rule_number(attempt->rules, QUEUE_PARTITIONS);
+}
+
+static bool shows_whole_queue(const struct queue_attempt *attempt)
+{
+    return queue_is_complete(&attempt->parts);
+}
+
+/* In a cluster, a broker hears of a change a moment after the controller has confirmed it. */
+static bool await_queue_parts(struct queue_attempt *attempt,
+                              bool (*is_shown)(const struct queue_attempt *attempt))
+{
+    for (int64_t waited_us = 0; read_own_parts(attempt);) {
+        if (is_shown(attempt))
+            return true;
+        if (!pause_queue_change(attempt->client, &waited_us))
+            return queue_fail(attempt->client, KAFKA_REQUEST_TIMED_OUT,
+                              "the broker does not show the change yet; try again");
+    }
+    return false;
+}
+
+static bool attempt_queue_put(struct queue_attempt *attempt)
+{
+    const struct queue_part *jobs = &attempt->parts.at[QUEUE_JOBS];
+
+    if (!attempt_queue_check(attempt))
+        return false;
+    if (queue_state_is(&attempt->parts, "incomplete"))
+        attempt->first_new_partition = 0;
+    else if (jobs->partitions < attempt->first_new_partition)
+        attempt->first_new_partition = jobs->partitions;
+    if (!queue_is_complete(&attempt->parts) && !mark_queue_incomplete(attempt))
+        return false;
+    /* The topic grows before the rules change, because an ordered queue cannot grow. */
+    return put_queue_topic(attempt, QUEUE_JOBS, false) && set_group_rules(attempt, false) &&
+           await_queue_parts(attempt, shows_jobs_topic) && put_queue_topic(attempt, QUEUE_DEAD, false) &&
+           put_queue_topic(attempt, QUEUE_DELAYED, false) &&
+           (attempt->first_new_partition >= jobs->partitions || pin_group_start(attempt)) &&
+           mark_queue_ready(attempt) && await_queue_parts(attempt, shows_whole_queue);
+}
+
+/* A request without a response has used up its own timeout already. */
+static bool repeat_queue_attempt(struct queue_attempt *attempt, bool (*run)(struct queue_attempt *attempt))
+{
+    for (int64_t waited_us = 0; !run(attempt);) {
+        enum kafka_error error = attempt->client->error;
+
+        if (!kafka_error_is_retriable(error) || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+            error == KAFKA_NETWORK_EXCEPTION || error == KAFKA_REQUEST_TIMED_OUT ||
+            !pause_queue_change(attempt->client, &waited_us))
+            return false;
+    }
+    return true;
+}
+
+bool queue_check(struct queue_client *client, struct str name, const struct queue_rules *rules)
+{
+    return repeat_queue_attempt(&(struct queue_attempt){client, name, rules}, attempt_queue_check);
+}
+
+bool queue_put(struct queue_client *client, struct str name, const struct queue_rules *rules,
+               bool *ret_is_new)
+{
+    struct queue_attempt attempt = {client, name, rules, .first_new_partition = INT32_MAX};
+    bool is_done = repeat_queue_attempt(&attempt, attempt_queue_put);
+
+    *ret_is_new = attempt.has_begun;
+    return is_done;
+}
+
+/* ---- deleting ---- */
+
+/* By its id, so that no newer topic of that name is hit. */
+static bool delete_queue_topic(struct queue_client *client, const struct queue_part *part)
+{
+    struct delete_topics_request_delete_topic_state topic = {.topic_id = part->id};
+    struct delete_topics_request request = {
+        .topics = &topic, .topics_count = 1, .timeout_ms = client->timeout_ms};
+    struct delete_topics_response response;
+
+    return queue_send(client, TO_CONTROLLER, API_DELETE_TOPICS, 6, &request, &response) &&
+           SUCCEEDED(client, part, response.responses);
+}
+
+/* A group that still has workers stays, without offsets and settings. A new queue can use it. */
+static bool delete_queue_group(struct queue_attempt *attempt)
+{
+    struct delete_groups_request request = {.groups_names = &attempt->name, .groups_names_count = 1};
+    struct delete_groups_response response;
+
+    if (!queue_send(attempt->client, attempt->parts.coordinator, API_DELETE_GROUPS, 2, &request, &response) ||
+        !queue_has_results(attempt->client, response.results_count, 1))
+        return false;
+    return response.results->error_code == KAFKA_GROUP_ID_NOT_FOUND ||
+           response.results->error_code == KAFKA_NON_EMPTY_GROUP ||
+           queue_succeeded(attempt->client, &attempt->parts.at[QUEUE_GROUP], response.results->error_code,
+                           str_null());
+}
+
+static bool clear_group_settings(struct queue_attempt *attempt)
+{
+    const struct queue_part *group = &attempt->parts.at[QUEUE_GROUP];
+    struct part_change change = {group};
+
+    for (int32_t i = 0; i < group->settings->configs_count && change.count < SETTINGS_MAX; i++) {
+        struct str key = group->settings->configs[i].name;
+
+        if (!str_starts_with(key, "consumer.") && !str_starts_with(key, "streams."))
+            add_part_setting(&change, key, str_null());
+    }
+    return send_part_change(attempt->client, &change);
+}
+
+static bool attempt_queue_deletion(struct queue_attempt *attempt)
+{
+    static const enum queue_topic order[QUEUE_TOPIC_COUNT] = {QUEUE_DELAYED, QUEUE_DEAD, QUEUE_JOBS};
+    struct queue_client *client = attempt->client;
+    struct queue_parts *parts = &attempt->parts;
+
+    if (!queue_parts_read(client, attempt->name, parts))
+        return false;
+    if (!queue_has_parts(parts))
+        return attempt->has_begun || queue_is_missing(client, attempt->name);
+    if (!queue_group_read(client, parts))
+        return false;
+    if (parts->offsets != NULL && parts->at[QUEUE_JOBS].settings != NULL &&
+        !queue_owns_topic(parts, QUEUE_JOBS))
+        parts->other_topic = parts->name;
+    if (!str_is_null(parts->other_topic))
+        return queue_fail(
+            client, KAFKA_NON_EMPTY_GROUP,
+            "the queue's group also reads topic %.*s; end that with penstock groups delete-offsets first",
+            STR_FORMAT(parts->other_topic));
+    attempt->has_begun = true;
+    for (size_t i = 0; i < QUEUE_TOPIC_COUNT; i++)
+        if (queue_owns_topic(parts, order[i]) && !delete_queue_topic(client, &parts->at[order[i]]))
+            return false;
+    return (parts->is_consumer_group || delete_queue_group(attempt)) && clear_group_settings(attempt);
+}
+
+bool queue_delete(struct queue_client *client, struct str name)
+{
+    return repeat_queue_attempt(&(struct queue_attempt){client, name}, attempt_queue_deletion);
+}

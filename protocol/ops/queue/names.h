@@ -1,0 +1,37 @@
+/* The names of a queue's parts, and where a job goes. Thread: any. */
+#ifndef PENSTOCK_PROTOCOL_OPS_QUEUE_NAMES_H
+#define PENSTOCK_PROTOCOL_OPS_QUEUE_NAMES_H
+
+#include "common/str.h"
+
+#define QUEUE_NAME_BYTES_MAX 200
+#define QUEUE_TOPIC_BYTES    (QUEUE_NAME_BYTES_MAX + 8)
+#define QUEUE_DELAY_SUFFIX   ".later"
+#define QUEUE_DEAD_SUFFIX    ".dead"
+
+/* The share group has the queue's name, like the topic QUEUE_JOBS. */
+enum queue_topic { QUEUE_JOBS, QUEUE_DELAYED, QUEUE_DEAD, QUEUE_TOPIC_COUNT };
+
+/* Returns NULL, or a static text that says why no queue can have this name. */
+const char *queue_name_fault(struct str name);
+/* Returns the name, which is written to `room` with a NUL. `queue` has no fault. */
+struct str queue_topic_name(struct str queue, enum queue_topic which, char room[QUEUE_TOPIC_BYTES]);
+bool queue_topic_is_named(struct str queue, enum queue_topic which, struct str topic);
+
+/* Returns the partition for a key as Java's producer does, or `turn` modulo the count for a null key. */
+int32_t queue_partition_of(struct str key, int32_t partition_count, uint32_t turn);
+
+/* A job is a record with its key, its body as the value, and its id in the header penstock-id. */
+struct job_route {
+    enum queue_topic topic; /* for QUEUE_DELAYED, the record also gets the header penstock-delay-ms */
+    int32_t partition;
+    /* The job replaces a delayed one, so partition 0 of QUEUE_DELAYED must get a record that has only the
+     * header penstock-cancel-id. The job is sent once both records are stored. */
+    bool cancels_id;
+};
+
+/* `id` and `key` may be null. `partition_count` is that of QUEUE_JOBS. */
+struct job_route queue_route_job(struct str id, struct str key, int64_t delay_ms, int32_t partition_count,
+                                 uint32_t turn);
+
+#endif

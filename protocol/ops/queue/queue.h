@@ -1,0 +1,42 @@
+/* Creates, changes, reads and deletes queues with Kafka's requests, so that permissions, validation and the
+ * audit log apply. README.md has the steps.
+ *
+ * A function that returns false has set `error` and `problem`. Thread: the owner; the functions block. */
+#ifndef PENSTOCK_PROTOCOL_OPS_QUEUE_QUEUE_H
+#define PENSTOCK_PROTOCOL_OPS_QUEUE_QUEUE_H
+
+#include "protocol/ops/queue/names.h"
+#include "protocol/ops/queue/rules.h"
+#include "protocol/ops/sender.h"
+
+#define QUEUE_TOPIC_SETTING "penstock.queue"       /* of its three topics: the queue's name */
+#define QUEUE_GROUP_SETTING "penstock.queue.state" /* of its group: incomplete or ready */
+
+struct queue_client {
+    struct request_sender *sender; /* with `wait` */
+    struct arena *arena;           /* for responses and results; only the caller clears it */
+    int32_t timeout_ms; /* that a request gives the controller, and for the pauses between retries */
+
+    /* UNKNOWN_TOPIC_OR_PARTITION: there is no such queue. TOPIC_ALREADY_EXISTS: something else has its name.
+     */
+    enum kafka_error error;
+    char problem[768];
+};
+
+struct queue_description {
+    struct queue_rules rules; /* those in effect; an incomplete queue may lack some */
+    bool is_complete;
+};
+
+/* Creates the queue, or whatever it lacks, and sets the rules that are given. */
+MUST_CHECK bool queue_put(struct queue_client *client, struct str name, const struct queue_rules *rules,
+                          bool *ret_is_new);
+/* Makes only the checks with which queue_put begins. */
+MUST_CHECK bool queue_check(struct queue_client *client, struct str name, const struct queue_rules *rules);
+MUST_CHECK bool queue_describe(struct queue_client *client, struct str name, struct queue_description *ret);
+/* Returns the sorted names of the queues whose settings the user may describe. */
+MUST_CHECK bool queue_list(struct queue_client *client, struct str **ret_names, size_t *ret_count);
+/* Deletes the queue with all its jobs and dead letters, or what is left of it. */
+MUST_CHECK bool queue_delete(struct queue_client *client, struct str name);
+
+#endif
