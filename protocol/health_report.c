@@ -62,6 +62,9 @@ static const struct {
     [CHECK_METADATA_UNPROTECTED] =
         {"metadata_unprotected", HEALTH_LEVEL_DEGRADED, NULL, NULL,
          "the broker cannot write both copies of its metadata: free space or repair the disk"},
+    [CHECK_REGISTRY_BROKEN] =
+        {"registry_broken", HEALTH_LEVEL_DEGRADED, NULL, NULL,
+         "the schema registry cannot store schemas safely: penstock cluster status names the cause"},
     [CHECK_BUCKET_TAKEN] = {"bucket_taken", HEALTH_LEVEL_DEGRADED, "broker shares", "brokers share",
                             "the bucket with a clone, an old copy or a restored broker: stop the one that "
                             "you do not need, then run `penstock bucket forget` for its head"},
@@ -90,6 +93,9 @@ static const struct {
         {"stray_folders", HEALTH_LEVEL_AT_RISK, "broker keeps", "brokers keep",
          "records of deleted, unknown or replaced partitions in folders DIR/*-stray: penstock cluster "
          "status names the commands that read and delete them"},
+    [CHECK_APPLY_FAILED] =
+        {"apply_failed", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
+         "not applied all of penstock.apply.file: correct the file, and run `penstock apply FILE --execute`"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
     [CHECK_INODES_LOW] = {"inodes_low", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
