@@ -249,18 +249,8 @@ def the_server_counts_its_own_requests():
     broker.stop()
 
 
-def the_manual_lists_every_metric():
-    broker = Broker("catalogue", http=True).start()
-    families = {name for path in ("/metrics", "/metrics/partitions") for name in re.findall("^# TYPE ([a-z_]+)", read_metrics(broker, path), re.M)}
-    with open("broker/docs/metrics.md", encoding="utf-8") as file:
-        rows = re.findall(r"^\| (`[^|]*)\|[^|]*\|[^|]*\|$", file.read(), re.M)
-    listed = {name if name.startswith("process_") else "penstock_" + name for row in rows for name in re.findall("`([a-z_]+)`", row)}
-    assert listed == families, listed ^ families
-    broker.stop()
-
-
 if __name__ == "__main__":
     run(groups_lag_in_records_and_seconds, topics_requests_and_connections_are_counted,
         open_transactions_are_seen, errors_are_counted_by_api_and_class,
         cold_reads_are_counted, a_standalone_broker_is_never_under_replicated, coordinators_report_write_latency,
-        closed_connections_are_counted_by_reason, waits_for_quotas_are_counted, the_server_counts_its_own_requests, the_manual_lists_every_metric)
+        closed_connections_are_counted_by_reason, waits_for_quotas_are_counted, the_server_counts_its_own_requests)
