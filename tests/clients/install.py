@@ -238,6 +238,15 @@ def install_streams_tests():
         (["javac", "-cp", libs + "/*", "-d", folder] + [os.path.join(HERE, name) for name in programs], None))
 
 
+def install_spring():
+    INSTALL["java"]()
+    libs = os.path.join(CACHE, "spring", "libs")
+    installed("spring", ["spring/pom.xml"], [
+        (["rm", "-rf", libs], None),
+        (["mvn", "-B", "-q", "-f", os.path.join(HERE, "spring", "pom.xml"),
+          "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=" + libs], None)])
+
+
 def install_tiered_plugin():
     """Kafka's LocalTieredStorage is in the tests' jar of its storage module."""
     need("mvn")
@@ -250,7 +259,7 @@ def install_tiered_plugin():
 INSTALL = {name: Once(step) for name, step in (
     ("librdkafka", install_librdkafka), ("python", install_python), ("java", install_java), ("go", install_go),
     ("old-sarama", install_old_sarama), ("ruby-kafka", install_ruby_kafka), ("streams-tests", install_streams_tests),
-    ("tiered-plugin", install_tiered_plugin),
+    ("tiered-plugin", install_tiered_plugin), ("spring", install_spring),
     ("node", install_node), ("platformatic", install_platformatic), ("librdkafka-tests", install_librdkafka_tests))}
 
 

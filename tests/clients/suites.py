@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 from tests import ROOT
 from tests.clients import applications, cleaners, comparisons, decoders, exactly_once, members, old_clients, own_settings, queues, secured, sign_on, turns
+from tests.clients.connect_guide import connect_guide
 from tests.clients.install import INSTALL, Failure, Skip, command, go, java, java_client, librdkafka, need, node, python, tail
 from tests.clients.kafka import Kafka
 from tests.clients.librdkafka_tests import librdkafka_tests
@@ -538,6 +539,7 @@ SUITES = {
     "resets": resets,
     "decoders": decoders.decoders,
     "secured": secured.secured,
+    "hello": connect_guide,
     "secure-guide": secured.guide,
     "sign-on": sign_on.sign_on,
     **KAFKA_SUITES,

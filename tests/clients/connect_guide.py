@@ -1,0 +1,60 @@
+"""Runs the programs of broker/docs/connect.md, each on a broker of its own. Only the broker's port is changed."""
+import os, pathlib, subprocess
+
+from tests.clients.install import CACHE, HERE, INSTALL, QUICK_JVM, Failure, java_client, python, tail
+from tests.harness import manual, penstock
+
+
+def java_program(_suite, save):
+    return java_client(save("class Hello", "Hello.java"))
+
+
+def spring_program(suite, save):
+    class_path = os.path.join(CACHE, "spring/libs/*") + ":" + suite.scratch
+    save("spring.kafka.bootstrap", "application.properties")
+    suite.run(["javac", *("-J" + option for option in QUICK_JVM), "-cp", class_path, "-d", ".", save("class Application", "Application.java")])
+    return ["java", *QUICK_JVM, "-cp", class_path, "hello.Application"]
+
+
+def python_program(_suite, save):
+    return python(save("confluent_kafka", "hello.py"))
+
+
+def go_program(suite, save):
+    program = os.path.join(suite.scratch, "hello-go")
+    suite.run(["go", "build", "-C", os.path.join(HERE, "go"), "-mod=readonly", "-o", program, save("package main", "main.go")])
+    return [program]
+
+
+def node_program(suite, save):
+    os.symlink(os.path.join(CACHE, "node/node_modules"), os.path.join(suite.scratch, "node_modules"))
+    return ["node", save("kafkajs", "hello.mjs")]
+
+
+def prints_its_record(suite, client, prepare):
+    INSTALL[client]()
+    broker = suite.broker(client, ["group.initial.rebalance.delay.ms=0"]).start()
+    address, output = "127.0.0.1:%d" % broker.port, pathlib.Path(suite.scratch, client + ".out")
+
+    def save(words, name):
+        (text,) = (block.text for block in manual.blocks("broker/docs/connect.md") if words in block.text)
+        manual.write(os.path.join(suite.scratch, name), text.replace("127.0.0.1:9092", address))
+        return os.path.join(suite.scratch, name)
+
+    def has_printed():
+        if program.poll() is not None:
+            raise Failure("the program has exited:\n" + tail(output, 20))
+        return "hello" in output.read_text().splitlines()
+
+    suite.run([os.path.join(penstock.BUILD, "penstock"), "topics", "create", "greetings", "-b", address])
+    with output.open("w") as out, subprocess.Popen(prepare(suite, save), cwd=suite.scratch, stdout=out, stderr=out) as program:
+        try:
+            penstock.wait_for(has_printed, "the record", 300)
+        finally:
+            program.kill()
+    broker.stop()
+
+
+def connect_guide(suite):
+    for client, prepare in (("java", java_program), ("spring", spring_program), ("python", python_program), ("go", go_program), ("node", node_program)):
+        suite.test(client, prints_its_record, suite, client, prepare)
