@@ -448,9 +448,13 @@ conf/penstock.properties.check: $(BUILD)/penstockd $(BUILD)/penstock
 	    { echo "conf/penstock.properties does not match options.def: run make conf"; exit 1; }
 
 .PHONY: conf
-conf: $(BUILD)/penstockd $(BUILD)/penstock ## regenerate conf/penstock.properties and the option and command references
+conf: $(BUILD)/penstockd $(BUILD)/penstock ## regenerate conf/penstock.properties and the manual's generated pages
 	conf/man/reference.py $(BUILD)
 	$(BUILD)/penstockd --sample-config > conf/penstock.properties
+
+.PHONY: site
+site: ## build the manual as a site with navigation and search, in build/site/html
+	$(Q)conf/site/build.sh build/site $(SOURCE_URL)
 
 lint: lint-quick generated ## check layers, module cycles and self-contained headers; run clang-format, cppcheck, shellcheck, ruff, mypy, ESLint and tsc
 	tests/lint/headers.sh "$(CC)" "$(GEN)"
