@@ -3,7 +3,7 @@
 set -eu
 target=$1
 
-for page in README.md broker/docs/* client/docs/*; do
+for page in README.md broker/docs/*.* broker/docs/images/* client/docs/*; do
     install -D -m 644 "$page" "$target/$page"
     case $page in
     README.md) links='s#\]\(((tests|conf|\.github)/|broker/README)#]@(\1#g' ;;

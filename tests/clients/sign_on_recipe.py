@@ -68,7 +68,7 @@ class Browser:
 
 
 def recipe(language: str) -> str:
-    section = pathlib.Path(ROOT, "broker/docs/http-access.md").read_text().split("## Single sign-on")[1]
+    section = pathlib.Path(ROOT, "broker/docs/single-sign-on.md").read_text().split("## Single sign-on")[1]
     return re.search(r"```%s\n(.*?)```" % language, section, re.S)[1].replace("https://login.example.com", ISSUER)
 
 

@@ -1,4 +1,4 @@
-"""The differences that are deliberate. Each rule names its row in the table of broker/docs/compatibility.md."""
+"""The differences that are deliberate. Each rule names its row in the table of broker/core/api/DIFFERENCES.md."""
 from collections.abc import Callable
 from itertools import takewhile
 from typing import NamedTuple

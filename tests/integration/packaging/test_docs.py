@@ -6,6 +6,7 @@ import functools, glob, os, re, shutil, subprocess, sys, urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 from tests import ROOT
+from tests.bench import chart
 from tests.harness.manual import FENCE, PROGRAMS, Session, blocks, pages, read
 from tests.harness.penstock import TMP
 
@@ -136,6 +137,9 @@ assert chosen, "no page matches"
 with ThreadPoolExecutor(3) as pool:
     failures = [failure for found in pool.map(page_failures, chosen) for failure in found]
 failures += [failure for page in filter(is_chosen, markdown_files()) for failure in broken_links(page)]
+failures += wrong_limits("broker/core/BUDGETS.md")
 failures += broken_installed_links() + pages_without_index_entry()
+if chart.CHART.read_text(encoding="utf-8") != chart.svg():
+    failures.append("the README's chart is out of date: run python3 -m tests.bench.chart")
 print("\n".join([*failures, "%d pages, %d failures" % (len(chosen), len(failures))]))
 sys.exit(bool(failures))

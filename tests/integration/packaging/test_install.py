@@ -44,7 +44,7 @@ usr/share/penstock/prometheus/alerts.yml
 usr/share/penstock/prometheus/prometheus.yml
 usr/share/penstock/prometheus/rules.yml
 usr/share/zsh/site-functions/_penstock
-""".split() + ["usr/share/doc/penstock/" + guide for guide in glob.glob("*/docs/*", root_dir=ROOT)]
+""".split() + ["usr/share/doc/penstock/" + guide for guide in glob.glob("*/docs/**/*.*", root_dir=ROOT, recursive=True)]
 
 
 def read(*path):

@@ -1,4 +1,4 @@
-"""The table of APIs in broker/docs/compatibility.md is what the daemon advertises."""
+"""The table of APIs in broker/core/api/DIFFERENCES.md is what the daemon advertises."""
 import re
 
 from tests.harness.penstock import Broker, run
@@ -8,7 +8,7 @@ CLUSTER_ONLY = {"AddRaftVoter", "RemoveRaftVoter"}
 
 
 def the_table_lists_every_served_version():
-    with open("broker/docs/compatibility.md") as page:
+    with open("broker/core/api/DIFFERENCES.md") as page:
         rows = re.findall(r"^\| (\d+) \| (\w+) \| (\d+)(?:–(\d+))? \|", page.read(), re.M)
     assert all(API_KEYS[name] == int(key) for key, name, _, _ in rows), rows
     listed = {int(key): (int(low), int(high or low)) for key, name, low, high in rows if name not in CLUSTER_ONLY}

@@ -16,7 +16,7 @@ def the_recording_has_every_kind_of_step():
 
 
 def the_manual_lists_every_known_difference():
-    with open(os.path.join(ROOT, "broker/docs/compatibility.md")) as page:
+    with open(os.path.join(ROOT, "broker/core/api/DIFFERENCES.md")) as page:
         rows = {line.split("|")[1].strip() for line in page if line.startswith("|")}
     missing = {rule.row for rule in KNOWN} - rows
     assert not missing, missing

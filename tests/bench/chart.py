@@ -1,0 +1,39 @@
+"""Draws the README's chart from the headline figures in README.md of this folder: python3 -m tests.bench.chart"""
+import html, pathlib, re
+
+from tests import ROOT
+
+CHART = pathlib.Path(ROOT, "broker/docs/images/benchmark.svg")
+COLORS = ("#0b6bcb", "#a3abb5")
+WIDTH, BAR_WIDTH, ROW_HEIGHT = 720, 600, 58
+
+
+def svg():
+    """Each row has a scale of its own, which begins at 0."""
+    figures = pathlib.Path(ROOT, "tests/bench/README.md").read_text(encoding="utf-8").split("headline figures")[1]
+    (_, *names), *rows = re.findall(r"^\| (.*) \| (.+) \| (.+) \|$", figures, re.M)
+    height = 50 + ROW_HEIGHT * len(rows)
+    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13" fill="#1f2328">',
+             f'<rect width="{WIDTH}" height="{height}" rx="6" fill="#fff"/>',
+             f'<text x="{WIDTH - 16}" y="26" text-anchor="end">Shorter is better. Each row has its own scale.</text>']
+
+    def bar(x, y, length, side, label):
+        parts.append(f'<rect x="{x}" y="{y}" width="{length}" height="13" fill="{COLORS[side]}"/>'
+                     f'<text x="{x + length + 6}" y="{y + 11}">{html.escape(label)}</text>')
+
+    for side, name in enumerate(names):
+        bar(16 + 110 * side, 15, 13, side, name)
+    for row, (title, *cells) in enumerate(rows):
+        top, values = 58 + ROW_HEIGHT * row, [float(cell.split()[0].replace(",", "")) for cell in cells]
+        parts.append(f'<text x="16" y="{top}">{html.escape(title)}</text>')
+        for side, cell in enumerate(cells):
+            bar(16, top + 6 + 15 * side, max(1, round(BAR_WIDTH * values[side] / max(values))), side, cell)
+    return "\n".join([*parts, "</svg>\n"])
+
+
+def draw():
+    CHART.write_text(svg(), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    draw()
