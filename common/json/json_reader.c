@@ -57,6 +57,7 @@ bool json_name(struct json_reader *reader, struct str *ret)
 {
     if (!json_text(reader, ret))
         return false;
+    reader->name = *ret;
     return ret->at != NULL ? take_token(reader, ':', "expected a colon")
                            : json_fail(reader, "expected a field name");
 }

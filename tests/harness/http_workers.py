@@ -41,12 +41,16 @@ def await_waiting(broker: Broker, count: int, context: ssl.SSLContext | None = N
 
 @dataclass
 class HttpWorker:
+    ROOT = "groups"
     broker: Broker
     group: str
     topic: str
     login: str | None = None
     timeout: float = 120
     context: ssl.SSLContext | None = None  # for HTTPS
+
+    def source(self) -> dict[str, str]:
+        return {"topic": self.topic}
 
     def begin(self, action: str, **body: Any) -> http.client.HTTPConnection:
         """Sends a request, whose response answer_of reads."""
@@ -57,14 +61,14 @@ class HttpWorker:
             connection = http.client.HTTPConnection("127.0.0.1", self.broker.http_port, timeout=self.timeout)
         else:
             connection = http.client.HTTPSConnection("127.0.0.1", self.broker.http_port, timeout=self.timeout, context=self.context)
-        connection.request("POST", "/api/v1/groups/%s/%s" % (self.group, action), json.dumps(body), headers)
+        connection.request("POST", "/api/v1/%s/%s/%s" % (self.ROOT, self.group, action), json.dumps(body), headers)
         return connection
 
     def begin_waiting(self, limit: int = 1) -> http.client.HTTPConnection:
-        return self.begin("receive", topic=self.topic, limit=limit, wait_ms=60000)
+        return self.begin("receive", **self.source(), limit=limit, wait_ms=60000)
 
     def try_receive(self, limit: int = 100, wait_ms: int = 0) -> Answer:
-        return answer_of(self.begin("receive", topic=self.topic, limit=limit, wait_ms=wait_ms))
+        return answer_of(self.begin("receive", **self.source(), limit=limit, wait_ms=wait_ms))
 
     def receive(self, limit: int = 100, wait_ms: int = 0) -> list[Job]:
         status, found = self.try_receive(limit, wait_ms)

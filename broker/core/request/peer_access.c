@@ -180,7 +180,8 @@ enum pst_status peer_access_admit(const struct peer_access *access, int32_t brok
         return PST_DENIED;
     if (acls_may_be_stale(access->api))
         return PST_AGAIN;
-    if (fields->is_change) /* the other broker's audit line names this broker's user */
+    /* the other broker's audit line names this broker's user */
+    if (fields->is_change && !access->skips_audit)
         audit_change(access->user, "http.forwarded", "request=%s %s=\"%s\" broker=%d",
                      api_find(access->api_key)->name,
                      access->api->find_row(access->api_key)->resource == ACL_GROUP ? "group" : "topic",

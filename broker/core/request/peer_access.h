@@ -14,6 +14,7 @@ struct peer_access {
     const struct principal *user;
     int16_t api_key;
     int16_t version;
+    bool skips_audit;
 };
 
 /* Returns PST_DENIED if the user lacks a permission for any part of the request, or if this module does not

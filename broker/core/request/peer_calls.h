@@ -36,6 +36,7 @@ struct peer_calls {
     struct peer_call *at;
     size_t count;
     int64_t timeout_ms;
+    bool skips_audit; /* for an application's steady writes, which no producer has in the audit log */
 
     /* private */
     _Atomic size_t under_way;

@@ -10,6 +10,7 @@
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define ITEMS_AT_FIRST 256u
@@ -52,17 +53,27 @@ struct json_reader api_body(const struct http_call *call)
     return json_reader_of((char *)(uintptr_t)call->body.at, call->body.length);
 }
 
+#define INVALID_BODY "invalid request body (see /api/v1/openapi.json): "
+
+static const char unknown_field[] = "it has an unknown field";
+
 void api_body_unknown(struct json_reader *reader)
 {
-    json_fail(reader, "it has an unknown field");
+    json_fail(reader, unknown_field);
 }
 
 bool api_body_end(struct http_call *call, struct json_reader *reader)
 {
+    char name[101];
+
     if (json_end(reader))
         return true;
-    http_problem(call, 400, NULL, NULL, "invalid request body (see /api/v1/openapi.json): %s",
-                 reader->problem);
+    if (reader->problem != unknown_field) {
+        http_problem(call, 400, NULL, NULL, INVALID_BODY "%s", reader->problem);
+        return false;
+    }
+    snprintf(name, sizeof name, "%.*s", STR_FORMAT(reader->name));
+    http_problem(call, 400, NULL, name, INVALID_BODY "%s, '%s'", unknown_field, name);
     return false;
 }
 

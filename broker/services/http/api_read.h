@@ -34,7 +34,7 @@ struct json_reader api_body(const struct http_call *call);
 bool api_body_end(struct http_call *call, struct json_reader *reader);
 /* Reads a body that has a single string field. `missing` is the error message if the field is absent. */
 bool api_body_text(struct http_call *call, const char *member, const char *missing, struct str *ret);
-/* Makes the reader fail because of an unknown field. */
+/* Makes the reader fail because the field whose name it has just read is unknown. */
 void api_body_unknown(struct json_reader *reader);
 
 /* Returns the current metadata image, which stays valid until the call ends. Returns NULL, and ends the

@@ -21,7 +21,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define BACKLOG          1024
+#define BACKLOG          HTTP_CONNECTIONS_MAX
 #define ACCEPT_PAUSE_MS  250
 #define REASON_BYTES_MAX 1024
 
@@ -246,11 +246,11 @@ static enum pst_status prepare_http(struct http_server *server)
     server->box_event =
         event_new(server->base, mailbox_fd(server->box), EV_READ | EV_PERSIST, on_http_mail, server);
     server->connections = http_connections_new(server->base, &real_clock, server->connections_max);
-    server->queue_users = hashmap_new();
+    server->users = http_users_new();
     server->accept_again = evtimer_new(server->base, on_accept_again, server);
     server->delays = http_delays_new();
     if (server->box_event == NULL || event_add(server->box_event, NULL) != 0 || server->connections == NULL ||
-        server->accept_again == NULL || server->delays == NULL || server->queue_users == NULL)
+        server->accept_again == NULL || server->delays == NULL || server->users == NULL)
         return PST_NOMEM;
     evhttp_set_gencb(server->http, http_on_request, server);
     evhttp_set_bevcb(server->http, open_http_connection, server);
@@ -281,8 +281,6 @@ enum pst_status http_server_start(const struct http_settings *settings, struct h
     list_init(&server->delayed);
     http_sessions_init(&server->sessions);
     pthread_mutex_init(&server->lock, NULL);
-    pthread_mutex_init(&server->queue_lock, NULL);
-    pthread_cond_init(&server->queue_idle, NULL);
     monotonic_cond_init(&server->moved);
     buf_init(&reason, REASON_BYTES_MAX);
     server->settings = *settings;
@@ -341,10 +339,7 @@ static void drain_http_pools(struct http_server *server)
 
 static void await_suspended_calls(struct http_server *server)
 {
-    pthread_mutex_lock(&server->queue_lock);
-    while (server->queue_requests > 0)
-        pthread_cond_wait(&server->queue_idle, &server->queue_lock);
-    pthread_mutex_unlock(&server->queue_lock);
+    http_users_await_idle(server->users);
     drain_http_pools(server);
 }
 
@@ -393,7 +388,7 @@ void http_server_stop(struct http_server *server)
     while (!list_is_empty(&server->delayed))
         http_exchange_free(CONTAINER_OF(server->delayed.next, struct http_exchange, delayed_link));
     http_connections_free(server->connections);
-    hashmap_free(server->queue_users);
+    http_users_free(server->users);
     http_delays_free(server->delays);
     if (server->accept_again != NULL)
         event_free(server->accept_again);
@@ -404,8 +399,6 @@ void http_server_stop(struct http_server *server)
     mailbox_free(server->box, NULL);
     certificates_free(server->certificates);
     http_sessions_destroy(&server->sessions);
-    pthread_cond_destroy(&server->queue_idle);
-    pthread_mutex_destroy(&server->queue_lock);
     pthread_cond_destroy(&server->moved);
     pthread_mutex_destroy(&server->lock);
     free(server);

@@ -83,7 +83,7 @@ static const struct {
     {503, "Service Unavailable"},
 };
 
-static const char *reason_of(int status)
+const char *http_status_title(int status)
 {
     for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
         if (reasons[i].code == status)
@@ -148,7 +148,7 @@ static void respond(struct http_exchange *exchange)
         } else {
             put_own_headers(exchange);
             put_body(exchange);
-            evhttp_send_reply(exchange->request, exchange->status, reason_of(exchange->status), NULL);
+            evhttp_send_reply(exchange->request, exchange->status, http_status_title(exchange->status), NULL);
         }
     }
     http_exchange_free(exchange);
@@ -188,7 +188,7 @@ static void begin_now(struct mail *mail)
         while (evhttp_remove_header(evhttp_request_get_input_headers(exchange->request), "Connection") == 0)
             ;
     }
-    evhttp_send_reply_start(exchange->request, exchange->status, reason_of(exchange->status));
+    evhttp_send_reply_start(exchange->request, exchange->status, http_status_title(exchange->status));
 }
 
 struct http_part {
@@ -261,7 +261,7 @@ static void end_call(struct http_exchange *exchange)
 /* For a few jobs, gzip would cost more than the rest of the request. */
 static bool is_worth_gzip(const struct http_exchange *exchange, size_t length)
 {
-    size_t length_min = exchange->user_requests != NULL ? SMALL_BYTES : GZIP_FROM_BYTES;
+    size_t length_min = http_runs_in_steps(exchange->call.route->executor) ? SMALL_BYTES : GZIP_FROM_BYTES;
 
     return exchange->takes_gzip && length >= length_min && length <= UINT32_MAX;
 }
@@ -387,7 +387,7 @@ void http_problem(struct http_call *call, int status, const char *code, const ch
         end_with_registry_error(call, status, detail);
         return;
     }
-    buf_printf(&call->response_body, "{\"title\":\"%s\",\"status\":%d,\"detail\":", reason_of(status),
+    buf_printf(&call->response_body, "{\"title\":\"%s\",\"status\":%d,\"detail\":", http_status_title(status),
                status);
     json_append_text(&call->response_body, str_of(detail));
     if (code != NULL)

@@ -99,6 +99,9 @@ struct http_call {
     struct silent_broker *silent_brokers;
 };
 
+/* Returns a static text such as "Not Found". */
+const char *http_status_title(int status);
+
 /* ---- exactly one of these ends the call, which must not be used afterwards ---- */
 
 /* Sends the body that the handler has written to the call. */
@@ -165,7 +168,7 @@ void http_resume(struct http_call *call, http_step step);
 void http_resume_briefly(struct http_call *call, http_step step);
 /* Returns whether the client of a suspended call has closed its connection. Thread: the server's. */
 bool http_client_has_left(struct http_call *call);
-/* Calls `on_input` once, when the client of a suspended call disconnects or sends more. Returns false if it
+/* Calls `on_input` once, when the client of a suspended call disconnects or sends more, or when the server needs the room for another request. Returns false if it
  * is gone already, or if out of memory. The watch must end before http_resume. Thread: the server's. */
 MUST_CHECK bool http_watch_client(struct http_call *call, http_step on_input);
 void http_unwatch_client(struct http_call *call);
@@ -185,7 +188,7 @@ struct http_slot {
  * ends the call with status 429, if no slot is free. */
 MUST_CHECK bool http_slot_take(struct http_call *call, const char *kind, unsigned count_max,
                                struct http_slot *ret);
-/* The same, but waits until a slot is free. */
+/* The same, but waits until a slot is free. All callers wait in one line, so none may exceed its user's half. */
 void http_slot_await(struct http_call *call, const char *kind, unsigned count_max, struct http_slot *ret);
 /* The same for a user's half of `bytes_max`. A user's first slot may exceed the half, and the first of all
  * may have any size. Returns false, without ending the call, if there is no room. */

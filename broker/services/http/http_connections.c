@@ -20,9 +20,9 @@
 #define PROBE_INPUT_BYTES   (8u << 10) /* always allowed, so that probes get through */
 #define SMALL_INPUT_BYTES   (2 * HTTP_HEADER_BYTES_MAX)
 #define INPUT_BYTES_MAX     (HTTP_BODY_BYTES_MAX + SMALL_INPUT_BYTES)
-#define ALL_INPUT_BYTES_MAX (64u << 20)
-#define ALL_SMALL_BYTES_MAX (96u << 20)  /* the same limit for requests of up to SMALL_INPUT_BYTES */
-#define MEMORY_BYTES_EACH   (512u << 10) /* of the machine, for each connection that is allowed */
+#define ALL_INPUT_BYTES_MAX (64u << 20) /* but at most a sixteenth of the memory */
+#define MEMORY_BYTES_EACH (96u << 10) /* of the machine, for each connection that is allowed */
+#define INPUT_TURNS_MAX 4u /* requests that may exceed the limit, so that some always finish */
 #define RESERVE_USERS_MAX   64u          /* see leave_descriptors_for_files */
 #define SWEEP_US            100000
 #define SECOND_US           INT64_C(1000000)
@@ -35,6 +35,10 @@ struct http_connection {
     int64_t since_us;   /* when the wait for a request began, or a complete request arrived */
     int64_t input_us;   /* when the last byte arrived, or the wait began */
     size_t input_bytes; /* received and not yet part of a complete request */
+    size_t body_bytes; /* of a large request that is being handled */
+    struct list pause_link; /* in all->paused while the server does not read */
+    bool was_paused; /* during this request */
+    bool has_turn; /* counted in all->turns */
 };
 
 struct http_connections {
@@ -46,7 +50,10 @@ struct http_connections {
     unsigned count;
     unsigned count_max;
     int descriptor_max;
-    size_t input_bytes; /* the sum over all connections */
+    size_t input_bytes; /* the sum of input_bytes and body_bytes over all connections */
+    size_t input_bytes_max;
+    struct list paused; /* oldest first */
+    unsigned turns;
     struct http_connection at[];
 };
 
@@ -63,8 +70,61 @@ static void set_input_bytes(struct http_connection *connection, size_t bytes)
     connection->input_bytes = bytes;
 }
 
+/* libevent reports the end of a connection only by removing its callbacks. */
+static bool has_ended(const struct http_connection *connection)
+{
+    void *owner;
+
+    bufferevent_getcb(connection->socket, NULL, NULL, NULL, &owner);
+    return owner == NULL;
+}
+
+static bool is_input_paused(const struct http_connection *connection)
+{
+    return !list_is_empty(&connection->pause_link);
+}
+
+static void resume_input(struct http_connection *connection)
+{
+    list_remove(&connection->pause_link);
+    connection->input_us = clock_monotonic_us(connection->all->clock);
+    if (!has_ended(connection))
+        bufferevent_enable(connection->socket, EV_READ);
+}
+
+static void give_input_turns(struct http_connections *connections)
+{
+    while (connections->turns < INPUT_TURNS_MAX && !list_is_empty(&connections->paused)) {
+        struct http_connection *connection = CONTAINER_OF(connections->paused.next, struct http_connection, pause_link);
+
+        connection->has_turn = true;
+        connections->turns++;
+        resume_input(connection);
+    }
+}
+
+static void pause_input(struct http_connection *connection)
+{
+    bufferevent_disable(connection->socket, EV_READ);
+    connection->was_paused = true;
+    if (!is_input_paused(connection))
+        list_push_back(&connection->all->paused, &connection->pause_link);
+    give_input_turns(connection->all);
+}
+
+static void release_body(struct http_connection *connection)
+{
+    connection->all->input_bytes -= connection->body_bytes;
+    connection->all->turns -= connection->has_turn;
+    connection->body_bytes = 0;
+    connection->has_turn = connection->was_paused = false;
+    give_input_turns(connection->all);
+}
+
 static void release_slot(struct http_connection *connection)
 {
+    list_remove(&connection->pause_link);
+    release_body(connection);
     set_input_bytes(connection, 0);
     evbuffer_remove_cb(bufferevent_get_input(connection->socket), on_input, connection);
     hashmap_remove(connection->all->by_socket, key_of_socket(&connection->socket));
@@ -100,9 +160,11 @@ static void close_slot(struct http_connection *connection, const char *reason)
 
 static bool lacks_input_memory(const struct http_connection *connection)
 {
-    size_t all_max = connection->input_bytes > SMALL_INPUT_BYTES ? ALL_INPUT_BYTES_MAX : ALL_SMALL_BYTES_MAX;
+    size_t all_max = connection->all->input_bytes_max;
 
-    return connection->input_bytes > PROBE_INPUT_BYTES && connection->all->input_bytes > all_max;
+    if (connection->input_bytes <= SMALL_INPUT_BYTES)
+        all_max += all_max / 2;
+    return !connection->has_turn && connection->input_bytes > PROBE_INPUT_BYTES && connection->all->input_bytes > all_max;
 }
 
 /* Limits the input, because libevent keeps reading while it writes, and buffers a chunk-size line of any
@@ -118,17 +180,10 @@ static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info
     set_input_bytes(connection, connection->input_bytes + info->n_added);
     if (connection->input_bytes > INPUT_BYTES_MAX)
         close_slot(connection, "the request is too large");
+    else if (lacks_input_memory(connection) && connection->phase == HTTP_RECEIVING)
+        pause_input(connection);
     else if (lacks_input_memory(connection))
         close_slot(connection, "too many large requests are being received at once");
-}
-
-/* libevent reports the end of a connection only by removing its callbacks. */
-static bool has_ended(const struct http_connection *connection)
-{
-    void *owner;
-
-    bufferevent_getcb(connection->socket, NULL, NULL, NULL, &owner);
-    return owner == NULL;
 }
 
 static void enforce_deadlines(struct http_connection *connection, int64_t now_us)
@@ -138,9 +193,9 @@ static void enforce_deadlines(struct http_connection *connection, int64_t now_us
     if (connection->phase != HTTP_RECEIVING) {
         if (age_us > HTTP_RESPONSE_SECONDS * SECOND_US)
             close_slot(connection, "the client reads the response too slowly");
-    } else if (age_us > HTTP_REQUEST_SECONDS * SECOND_US) {
-        close_slot(connection, "the client sends the request too slowly");
-    } else if (now_us - connection->input_us > HTTP_SILENCE_SECONDS * SECOND_US) {
+    } else if (age_us > (connection->was_paused ? HTTP_PAUSED_SECONDS : HTTP_REQUEST_SECONDS) * SECOND_US) {
+        close_slot(connection, is_input_paused(connection) ? "too many large requests are being received at once" : "the client sends the request too slowly");
+    } else if (!is_input_paused(connection) && now_us - connection->input_us > HTTP_SILENCE_SECONDS * SECOND_US) {
         close_slot(connection, NULL);
     }
 }
@@ -154,6 +209,8 @@ static void sweep_slots(struct http_connections *connections)
 
         if (has_ended(connection))
             release_slot(connection);
+        else if (is_input_paused(connection) && !lacks_input_memory(connection))
+            resume_input(connection);
         else
             enforce_deadlines(connection, now_us);
     }
@@ -240,6 +297,7 @@ bool http_connections_add(struct http_connections *connections, struct buffereve
     connection = take_unused_slot(connections);
     *connection = (struct http_connection){
         .all = connections, .socket = socket, .since_us = now_us, .input_us = now_us};
+    list_init(&connection->pause_link);
     list_push_back(&connections->open, &connection->link);
     bufferevent_incref(socket);
     if (connections->count++ == 0)
@@ -250,6 +308,16 @@ bool http_connections_add(struct http_connections *connections, struct buffereve
     return is_full || has_closed;
 }
 
+void http_connections_keep_body(struct http_connections *connections, struct bufferevent *socket, size_t bytes)
+{
+    struct http_connection *connection = bytes > HTTP_SMALL_BODY_BYTES ? hashmap_get(connections->by_socket, key_of_socket(&socket)) : NULL;
+
+    if (connection == NULL)
+        return;
+    connections->input_bytes += bytes - connection->body_bytes;
+    connection->body_bytes = bytes;
+}
+
 void http_connections_set_phase(struct http_connections *connections, struct bufferevent *socket,
                                 enum http_phase phase)
 {
@@ -258,6 +326,9 @@ void http_connections_set_phase(struct http_connections *connections, struct buf
 
     if (connection == NULL)
         return;
+    list_remove(&connection->pause_link); /* libevent reads again after the response */
+    if (connection->phase == HTTP_RECEIVING ? connection->body_bytes == 0 : phase != HTTP_HANDLING)
+        release_body(connection);
     if (connection->phase == HTTP_RECEIVING) {
         set_input_bytes(connection, evbuffer_get_length(bufferevent_get_input(socket)));
         bufferevent_set_timeouts(socket, NULL, &silence); /* a client that awaits a response sends nothing */
@@ -287,9 +358,11 @@ struct http_connections *http_connections_new(struct event_base *base, const str
     *connections = (struct http_connections){.clock = clock,
                                              .by_socket = hashmap_new(),
                                              .count_max = count_max,
+.input_bytes_max = min_size(memory_size_bytes() / 16, ALL_INPUT_BYTES_MAX),
                                              .descriptor_max = socket_descriptor_max()};
     list_init(&connections->open);
     list_init(&connections->unused);
+    list_init(&connections->paused);
     if (connections->by_socket != NULL)
         connections->sweep = event_new(base, -1, EV_PERSIST, on_sweep, connections);
     if (connections->sweep != NULL)

@@ -9,6 +9,7 @@
 #include "broker/services/http/http_login.h"
 #include "broker/services/http/http_sessions.h"
 #include "broker/services/http/http_times.h"
+#include "broker/services/http/http_users.h"
 #include "common/hashmap.h"
 #include "common/os/mailbox.h"
 #include "common/os/peer_address.h"
@@ -66,8 +67,10 @@ struct http_exchange {
     } headers[HTTP_HEADERS_MAX]; /* in the arena */
     unsigned header_count;
 
-    /* for HTTP_ON_QUEUE and HTTP_ON_REGISTRY, which share one limit */
-    unsigned *user_requests; /* in server->queue_users; NULL until the request is counted there */
+    struct http_user *user; /* NULL unless http_user_admit has counted the request */
+    struct list user_link;
+
+    /* for handlers that run in steps */
     http_step next_step;
     http_step on_input;        /* server's thread only */
     struct event *input_event; /* likewise; NULL unless the client is watched */
@@ -91,10 +94,7 @@ struct http_server {
     struct http_sessions sessions;
     struct http_pool pools[HTTP_POOLS];
     unsigned connections_max;
-    pthread_mutex_t queue_lock;
-    pthread_cond_t queue_idle;        /* signalled when queue_requests becomes 0 */
-    struct hashmap *queue_users;      /* under queue_lock: the number of each user's HTTP_ON_QUEUE requests */
-    unsigned queue_requests;          /* under queue_lock: their sum */
+    struct http_users *users;
     _Atomic unsigned watched_clients; /* see http_watch_client */
     struct http_delays *delays;
     size_t held_bytes_max; /* of all large responses that are being sent */
@@ -114,6 +114,11 @@ struct http_server {
     pthread_t thread;
 };
 
+static inline bool http_runs_in_steps(enum http_executor executor)
+{
+    return executor == HTTP_ON_QUEUE || executor == HTTP_ON_REGISTRY;
+}
+
 /* Thread: the server's. */
 void http_exchange_free(struct http_exchange *exchange);
 /* Releases and frees an exchange's response_slot. Accepts NULL. */
@@ -127,11 +132,6 @@ void http_exchange_handled(struct http_exchange *exchange);
 void http_limit_pools(struct http_server *server);
 /* Does nothing if the pool runs already. Once the server's thread runs, the caller holds server->lock. */
 MUST_CHECK enum pst_status http_start_pool(struct http_server *server, enum http_executor executor);
-/* Counts an HTTP_ON_QUEUE request toward its user's share. Returns false, and ends the call, if that is used
- * up. Thread: the handler's. */
-bool http_queue_request_begin(struct http_exchange *exchange);
-/* Does nothing for a request that was not counted. Thread: the server's. */
-void http_queue_request_end(struct http_exchange *exchange);
 /* Ends the watch of http_watch_client, if there is one, and calls its function. Thread: the server's. */
 void http_report_client_input(struct http_exchange *exchange);
 

@@ -22,45 +22,44 @@
 #define RESPONSE_BYTES_MAX   (256u << 20) /* enough for the metrics of a million partitions */
 #define ARENA_BYTES_MAX      (64u << 20)
 
-#define API_REQUESTS_MAX     48u
-#define API_HANDLERS_MAX     8u /* the other API requests wait */
-#define LOGINS_MAX           8u /* of API requests, which may hash a password */
+#define API_THREADS_MAX 48u
+#define API_REQUESTS_MIN 48u /* are taken however many others wait */
+#define API_HASHERS_MAX 8u /* of the threads for API requests */
 #define QUEUE_HASHERS_MAX    2u /* of the threads for queue requests */
 #define SCRAPES_MAX          16u
 #define SEARCHES_MAX         32u
 #define FOLLOWERS_MAX        64u
 #define REGISTRY_THREADS_MAX 16u
-#define OTHER_CONNECTIONS    192u /* those that queue requests cannot take */
-#define QUEUE_BODY_BYTES_MAX (16u << 10)
+#define OTHER_CONNECTIONS    192u /* those that waiting requests cannot take */
 
-_Static_assert(API_REQUESTS_MAX + SCRAPES_MAX + SEARCHES_MAX + FOLLOWERS_MAX < OTHER_CONNECTIONS &&
+_Static_assert(API_REQUESTS_MIN + SCRAPES_MAX + SEARCHES_MAX + FOLLOWERS_MAX < OTHER_CONNECTIONS &&
                    OTHER_CONNECTIONS < HTTP_CONNECTIONS_MIN,
                "a health probe must find a connection that can be closed for it");
 
-/* Threads start on demand. A request's user is known only on its thread, so each request that counts towards
- * a user's share gets a thread, and waits there. search_turns.h limits how many searches read at once. */
+/* Threads start on demand. The pools without a requests_max share one limit, which http_users.h divides.
+ * search_turns.h limits how many searches read at once. */
 static const struct {
     unsigned threads_max;
     unsigned requests_max;
     const char *what;
 } pool_limits[HTTP_POOLS] = {
-    [HTTP_ON_WORKER] = {API_REQUESTS_MAX, API_REQUESTS_MAX, "API requests"},
+    [HTTP_ON_WORKER] = {API_THREADS_MAX, .what = "requests"},
     [HTTP_ON_SCRAPER] = {2, SCRAPES_MAX, "requests for metrics"},
     [HTTP_ON_SEARCHER] = {SEARCHES_MAX, SEARCHES_MAX, "searches"},
     [HTTP_ON_FOLLOWER] = {FOLLOWERS_MAX, FOLLOWERS_MAX, "searches that follow a topic"},
-    [HTTP_ON_QUEUE] = {QUEUE_THREADS_MAX, .what = "queue requests"},
-    [HTTP_ON_REGISTRY] = {REGISTRY_THREADS_MAX, .what = "queue and registry requests"},
+    [HTTP_ON_QUEUE] = {QUEUE_THREADS_MAX, .what = "requests"},
+    [HTTP_ON_REGISTRY] = {REGISTRY_THREADS_MAX, .what = "requests"},
 };
 
-static bool runs_in_steps(ptrdiff_t executor)
+static bool counts_as_waiting(const struct http_pool *pools, enum http_executor executor)
 {
-    return executor == HTTP_ON_QUEUE || executor == HTTP_ON_REGISTRY;
+    return http_runs_in_steps(executor) || (executor == HTTP_ON_WORKER && pools[executor].requests >= API_REQUESTS_MIN);
 }
 
 static bool is_pool_full(const struct http_pool *pools, enum http_executor executor)
 {
-    if (runs_in_steps(executor))
-        return pools[HTTP_ON_QUEUE].requests + pools[HTTP_ON_REGISTRY].requests >=
+    if (counts_as_waiting(pools, executor))
+        return pools[HTTP_ON_WORKER].requests + pools[HTTP_ON_QUEUE].requests + pools[HTTP_ON_REGISTRY].requests >=
                pools[executor].requests_max;
     return pools[executor].requests >= pools[executor].requests_max;
 }
@@ -81,10 +80,10 @@ enum pst_status http_start_pool(struct http_server *server, enum http_executor e
 
 void http_limit_pools(struct http_server *server)
 {
+    unsigned shared_max = server->connections_max - OTHER_CONNECTIONS;
+
     for (unsigned i = 0; i < HTTP_POOLS; i++)
-        server->pools[i].requests_max = pool_limits[i].requests_max;
-    server->pools[HTTP_ON_QUEUE].requests_max = server->connections_max - OTHER_CONNECTIONS;
-    server->pools[HTTP_ON_REGISTRY].requests_max = server->pools[HTTP_ON_QUEUE].requests_max;
+        server->pools[i].requests_max = pool_limits[i].requests_max > 0 ? pool_limits[i].requests_max : shared_max;
 }
 
 /* ---- the lifecycle of a request ---- */
@@ -119,7 +118,7 @@ static struct bufferevent *socket_of(struct evhttp_request *request)
 void http_exchange_handled(struct http_exchange *exchange)
 {
     free_request_body(&exchange->call);
-    http_queue_request_end(exchange);
+    http_user_release(exchange);
     if (exchange->pool != NULL)
         exchange->pool->requests--;
     exchange->pool = NULL;
@@ -199,12 +198,34 @@ static bool trusts_acls(struct http_call *call)
     return false;
 }
 
-static void run_in_turn(struct http_call *call, const char *kind, unsigned count_max)
+static void refuse_while_not_serving(struct http_call *call)
 {
+    http_header(call, "Retry-After", "1");
+    http_problem(call, 503, NULL, NULL, "the broker is starting or stopping; /health/ready shows its state");
+}
+
+/* A stop does not wait for the requests that have not begun. */
+static bool is_still_serving(struct http_exchange *exchange)
+{
+    bool is_shut;
+
+    pthread_mutex_lock(&exchange->server->lock);
+    is_shut = exchange->server->shut;
+    pthread_mutex_unlock(&exchange->server->lock);
+    if (is_shut)
+        refuse_while_not_serving(&exchange->call);
+    return !is_shut;
+}
+
+static void run_api_handler(struct http_exchange *exchange, bool has_waited)
+{
+    struct http_call *call = &exchange->call;
     struct http_slot turn;
 
-    http_slot_await(call, kind, count_max, &turn);
-    call->route->handler(call);
+    http_slot_await(call, "API handlers", API_HANDLERS_MAX, &turn);
+    http_quota_resume(call);
+    if (!has_waited || (is_still_serving(exchange) && http_admit_again(call)))
+        call->route->handler(call);
     http_slot_release(&turn);
 }
 
@@ -212,67 +233,61 @@ static void run_in_turn(struct http_call *call, const char *kind, unsigned count
 static void run_in_slot(struct http_exchange *exchange)
 {
     struct http_call *call = &exchange->call;
-    ptrdiff_t executor = exchange->pool - exchange->server->pools;
+    enum http_executor executor = (enum http_executor)(exchange->pool - exchange->server->pools);
     struct http_slot slot;
 
     if (executor == HTTP_ON_SCRAPER) {
         call->route->handler(call);
-        return;
-    }
-    if (runs_in_steps(executor)) {
-        if (http_queue_request_begin(exchange))
+    } else if (executor == HTTP_ON_WORKER) {
+        if (http_user_admit(exchange))
+            http_user_run(exchange, run_api_handler);
+    } else if (http_runs_in_steps(executor)) {
+        if (http_user_admit(exchange))
             call->route->handler(call);
-        return;
-    }
-    if (!http_slot_take(call, pool_limits[executor].what, pool_limits[executor].requests_max, &slot))
-        return;
-    if (executor == HTTP_ON_WORKER)
-        run_in_turn(call, "API handlers", API_HANDLERS_MAX);
-    else
+    } else if (http_slot_take(call, pool_limits[executor].what, pool_limits[executor].requests_max, &slot)) {
         call->route->handler(call);
-    http_slot_release(&slot);
+        http_slot_release(&slot);
+    }
 }
 
-static bool log_in_in_turn(struct http_call *call)
-{
-    struct http_slot turn;
-    bool is_logged_in;
-
-    if (call->route->executor != HTTP_ON_WORKER)
-        return http_login(call);
-    http_slot_await(call, "logins", LOGINS_MAX, &turn);
-    is_logged_in = http_login(call);
-    http_slot_release(&turn);
-    return is_logged_in;
-}
-
-static void run_handler(struct worker_job *job)
+static void run_logged_in(struct worker_job *job)
 {
     struct http_exchange *exchange = CONTAINER_OF(job, struct http_exchange, job);
     struct http_call *call = &exchange->call;
 
-    if (call->route->audience == HTTP_FOR_LOGINS) {
-        if (check_parameters(call))
-            run_in_turn(call, "logins", LOGINS_MAX);
-        return;
-    }
-    if (log_in_in_turn(call) && trusts_acls(call) && may_run(call) && check_parameters(call) &&
-        http_quota_begin(call))
+    if (trusts_acls(call) && may_run(call) && check_parameters(call) && http_quota_begin(call))
         run_in_slot(exchange);
 }
 
-/* Any client can make the broker hash passwords, so those requests share a few ordering keys. */
-static void run_queue_handler(struct worker_job *job)
+static void run_slow_login(struct worker_job *job)
 {
     struct http_exchange *exchange = CONTAINER_OF(job, struct http_exchange, job);
-    uint64_t key = 1 + (uint64_t)exchange->begun_us % QUEUE_HASHERS_MAX;
+    struct http_call *call = &exchange->call;
 
-    if (!http_login_may_hash(&exchange->call)) {
-        run_handler(job);
+    if (!is_still_serving(exchange))
         return;
+    if (call->route->audience == HTTP_FOR_LOGINS) {
+        if (check_parameters(call))
+            call->route->handler(call);
+    } else if (http_login(call)) {
+        *job = (struct worker_job){.run = run_logged_in};
+        workers_submit(exchange->pool->workers, job);
     }
-    *job = (struct worker_job){.run = run_handler, .ordering_key = key};
-    workers_submit(exchange->pool->workers, job);
+}
+
+/* Any client can make the broker hash passwords, so those requests share a few ordering keys. */
+static void run_handler(struct worker_job *job)
+{
+    struct http_exchange *exchange = CONTAINER_OF(job, struct http_exchange, job);
+    struct http_call *call = &exchange->call;
+    unsigned hashers = http_runs_in_steps(call->route->executor) ? QUEUE_HASHERS_MAX : API_HASHERS_MAX;
+
+    if (call->route->audience == HTTP_FOR_LOGINS || http_login_may_hash(call)) {
+        *job = (struct worker_job){.run = run_slow_login, .ordering_key = 1 + (uint64_t)exchange->begun_us % hashers};
+        workers_submit(exchange->pool->workers, job);
+    } else if (http_login(call)) {
+        run_logged_in(job);
+    }
 }
 
 bool http_admit_again(struct http_call *call)
@@ -294,7 +309,7 @@ static bool submit(struct http_exchange *exchange, enum http_executor executor)
         exchange->call.admin = server->admin;
         exchange->call.series = server->admin->series;
         exchange->pool = pool;
-        exchange->job.run = runs_in_steps(executor) ? run_queue_handler : run_handler;
+        exchange->job.run = run_handler;
         if (++pool->requests > pool->threads && pool->threads < pool_limits[executor].threads_max &&
             workers_resize(pool->workers, pool->threads + 1) == PST_OK)
             pool->threads++;
@@ -305,7 +320,7 @@ static bool submit(struct http_exchange *exchange, enum http_executor executor)
     return serves;
 }
 
-/* Queue requests are too many for the reserve. The client's next connection may get a lower descriptor. */
+/* Waiting requests are too many for the reserve. The client's next connection may get a lower descriptor. */
 static void refuse_for_descriptors(struct http_call *call)
 {
     http_header(call, "Connection", "close");
@@ -324,14 +339,14 @@ static void run(struct http_exchange *exchange)
         executor = HTTP_ON_FOLLOWER;
     if (executor == HTTP_ON_THREAD) {
         call->route->handler(call);
-    } else if (executor == HTTP_ON_QUEUE && call->body.length > QUEUE_BODY_BYTES_MAX) {
+    } else if (executor == HTTP_ON_QUEUE && call->route->traffic != HTTP_WRITES_RECORDS && call->body.length > HTTP_SMALL_BODY_BYTES) {
         http_problem(call, 413, NULL, NULL, "the body has more than %u bytes; send fewer receipts at a time",
-                     QUEUE_BODY_BYTES_MAX);
-    } else if (runs_in_steps(executor) &&
+                     HTTP_SMALL_BODY_BYTES);
+    } else if (counts_as_waiting(pools, executor) &&
                http_connections_uses_reserve(exchange->server->connections, socket_of(exchange->request))) {
         refuse_for_descriptors(call);
-    } else if (executor == HTTP_ON_REGISTRY && call->body.length > QUEUE_BODY_BYTES_MAX &&
-               pools[executor].requests >= API_REQUESTS_MAX) {
+    } else if (executor == HTTP_ON_REGISTRY && call->body.length > HTTP_SMALL_BODY_BYTES &&
+               pools[executor].requests >= API_REQUESTS_MIN) {
         http_header(call, "Retry-After", "1");
         http_problem(call, 429, NULL, NULL, "the registry is too busy for a large request; try again");
     } else if (is_pool_full(pools, executor)) {
@@ -339,9 +354,7 @@ static void run(struct http_exchange *exchange)
         http_problem(call, 429, NULL, NULL, "%u %s are running; try again when one has ended",
                      pools[executor].requests_max, pool_limits[executor].what);
     } else if (!submit(exchange, executor)) {
-        http_header(call, "Retry-After", "1");
-        http_problem(call, 503, NULL, NULL,
-                     "the broker is starting or stopping; /health/ready shows its state");
+        refuse_while_not_serving(call);
     }
 }
 
@@ -572,6 +585,7 @@ void http_on_request(struct evhttp_request *request, void *arg)
     struct arena *arena = arena_new(ARENA_BYTES_MAX);
     char peer[PEER_TEXT_BYTES], host[PEER_HOST_BYTES];
 
+    http_connections_keep_body(server->connections, socket_of(request), evbuffer_get_length(evhttp_request_get_input_buffer(request)));
     http_connections_set_phase(server->connections, socket_of(request), HTTP_SENDING);
     evhttp_request_set_on_complete_cb(request, on_response_sent, server);
     find_peer(socket_of(request), peer, host);

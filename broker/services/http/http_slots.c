@@ -5,6 +5,7 @@
 static pthread_mutex_t slots_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t slot_released = PTHREAD_COND_INITIALIZER;
 static struct list taken_slots = {&taken_slots, &taken_slots};
+static uint64_t tickets_given, tickets_served; /* for http_slot_await */
 
 struct slot_use {
     size_t all;
@@ -60,10 +61,14 @@ bool http_slot_take(struct http_call *call, const char *kind, unsigned count_max
 void http_slot_await(struct http_call *call, const char *kind, unsigned count_max, struct http_slot *ret)
 {
     struct slot_use use;
+    uint64_t ticket;
 
     pthread_mutex_lock(&slots_lock);
-    while (!take_slot_if_free(call, kind, 1, count_max, ret, &use))
+    ticket = tickets_given++;
+    while (ticket != tickets_served || !take_slot_if_free(call, kind, 1, count_max, ret, &use))
         pthread_cond_wait(&slot_released, &slots_lock);
+    tickets_served++;
+    pthread_cond_broadcast(&slot_released);
     pthread_mutex_unlock(&slots_lock);
 }
 

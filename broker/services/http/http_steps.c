@@ -6,74 +6,6 @@
 #include <event2/bufferevent.h>
 #include <event2/event.h>
 #include <poll.h>
-#include <stdlib.h>
-
-/* ---- each user's share of the requests ---- */
-
-/* Receives may wait for long, so they leave a quarter to the requests that finish jobs. */
-static unsigned queue_requests_max(const struct http_exchange *exchange)
-{
-    unsigned all = exchange->pool->requests_max;
-
-    return exchange->call.route->traffic == HTTP_READS_RECORDS ? all - all / 4 : all;
-}
-
-/* The caller holds the lock. Returns NULL if the user has `count_max` requests, or if out of memory. */
-static unsigned *count_user_request(struct hashmap *users, struct str user, unsigned count_max)
-{
-    unsigned *count = hashmap_get(users, user);
-
-    if (count != NULL && *count >= count_max)
-        return NULL;
-    if (count == NULL) {
-        count = calloc(1, sizeof *count);
-        if (count == NULL || hashmap_put(users, user, count) != PST_OK) {
-            free(count);
-            return NULL;
-        }
-    }
-    ++*count;
-    return count;
-}
-
-bool http_queue_request_begin(struct http_exchange *exchange)
-{
-    struct http_server *server = exchange->server;
-    struct str user = exchange->call.principal->name;
-    unsigned all_max = queue_requests_max(exchange);
-    unsigned own_max = str_equal(user, principal_anonymous.name) ? all_max : all_max / 2;
-
-    pthread_mutex_lock(&server->queue_lock);
-    if (server->queue_requests < all_max)
-        exchange->user_requests = count_user_request(server->queue_users, user, own_max);
-    server->queue_requests += exchange->user_requests != NULL;
-    pthread_mutex_unlock(&server->queue_lock);
-    if (exchange->user_requests != NULL)
-        return true;
-    http_header(&exchange->call, "Retry-After", "1");
-    http_problem(
-        &exchange->call, 429, NULL, NULL,
-        "this broker takes %u such requests at once, and %u from you; use fewer workers, or more brokers",
-        all_max, own_max);
-    return false;
-}
-
-void http_queue_request_end(struct http_exchange *exchange)
-{
-    struct http_server *server = exchange->server;
-
-    if (exchange->user_requests == NULL)
-        return;
-    pthread_mutex_lock(&server->queue_lock);
-    if (--*exchange->user_requests == 0)
-        free(hashmap_remove(server->queue_users, exchange->call.principal->name));
-    if (--server->queue_requests == 0)
-        pthread_cond_broadcast(&server->queue_idle);
-    pthread_mutex_unlock(&server->queue_lock);
-    exchange->user_requests = NULL;
-}
-
-/* ---- steps ---- */
 
 void http_suspend(struct http_call *call)
 {
@@ -162,6 +94,7 @@ bool http_watch_client(struct http_call *call, http_step on_input)
     if (exchange->input_event == NULL)
         return false;
     exchange->server->watched_clients++;
+    http_user_set_polling(exchange, true);
     if (event_add(exchange->input_event, NULL) == 0)
         return true;
     http_unwatch_client(call);
@@ -176,6 +109,7 @@ void http_unwatch_client(struct http_call *call)
     if (exchange->input_event == NULL)
         return;
     exchange->server->watched_clients--;
+    http_user_set_polling(exchange, false);
     event_free(exchange->input_event);
     exchange->input_event = NULL;
 }

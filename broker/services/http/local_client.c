@@ -43,7 +43,7 @@ bool local_client_send_or_fail(struct http_call *call, int16_t api_key, int16_t 
     return false;
 }
 
-static int status_of_error(enum kafka_error error)
+int http_status_of_error(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
@@ -74,5 +74,5 @@ void http_kafka_problem(struct http_call *call, enum kafka_error error, struct s
 {
     struct str message = text.length > 0 ? text : str_of(kafka_error_text(error));
 
-    http_problem(call, status_of_error(error), kafka_error_name(error), field, "%.*s", STR_FORMAT(message));
+    http_problem(call, http_status_of_error(error), kafka_error_name(error), field, "%.*s", STR_FORMAT(message));
 }

@@ -23,6 +23,7 @@ MUST_CHECK enum pst_status local_client_send_within(struct http_call *call, int 
 bool local_client_send_or_fail(struct http_call *call, int16_t api_key, int16_t version, const void *request,
                                void *ret_response);
 
+int http_status_of_error(enum kafka_error error);
 /* Ends the call with the HTTP status that corresponds to a Kafka error code. `text` is the broker's error
  * message; if it is null, the code's standard text is used. */
 void http_kafka_problem(struct http_call *call, enum kafka_error error, struct str text, const char *field);

@@ -7,26 +7,32 @@
 
 #define RECEIVE_WAIT_MS_MAX 60000
 
-static bool require_job_topic(struct http_call *call, struct str topic)
+static bool require_job_topic(const struct job_receive *receive)
 {
+    struct http_call *call = receive->call;
     const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
-    bool exists = metadata_topic_find(image, topic) != NULL;
+    bool exists = metadata_topic_find(image, receive->topic) != NULL;
 
-    metadata_release(image);
-    if (!exists)
+    if (receive->is_of_queue)
+        exists = queue_require_ready(call, image);
+    else if (!exists)
         http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", "topic",
                      "the topic does not exist; create it first");
+    metadata_release(image);
     return exists;
 }
 
-static bool may_receive_jobs(struct http_call *call, struct str topic)
+static bool may_receive_jobs(const struct job_receive *receive)
 {
+    struct http_call *call = receive->call;
+    struct str topic = receive->topic;
+
     if (!OPTION_NOW(call->options, http_records)) {
         http_problem(call, 403, NULL, NULL, "records are not sent over HTTP: penstock.http.records is false");
         return false;
     }
     return queue_require_group(call) && api_require(call, ACL_READ, ACL_TOPIC, topic) &&
-           require_job_topic(call, topic);
+           require_job_topic(receive);
 }
 
 static int status_of_receive_error(enum kafka_error error)
@@ -55,20 +61,22 @@ static void refuse_receive(struct http_call *call, enum kafka_error error)
                              : queue_error_text(error));
 }
 
-static bool has_only_gaps(const struct job_fetch *fetch)
+static uint32_t count_job_outcomes(const struct job_fetch *fetch, enum job_outcome outcome)
 {
-    for (uint32_t i = 0; i < fetch->job_count; i++) {
-        if (fetch->jobs[i].outcome != JOB_ABSENT)
-            return false;
-    }
-    return true;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < fetch->job_count; i++)
+        count += fetch->jobs[i].outcome == outcome;
+    return count;
 }
 
 static void send_received_jobs(struct job_receive *receive)
 {
     enum pst_status status = job_json_write(receive);
-    bool is_empty = has_only_gaps(receive->fetch);
+    bool is_empty = count_job_outcomes(receive->fetch, JOB_ABSENT) == receive->fetch->job_count;
 
+    receive->sent_count = count_job_outcomes(receive->fetch, JOB_SENT);
+    receive->lock_ms = receive->fetch->lock_duration_ms;
     job_fetch_free(receive->fetch); /* first, so that the worker's next receive finds the unsent jobs */
     if (is_empty && job_receive_repeat(receive))
         return;
@@ -83,7 +91,7 @@ static void respond_to_receive(struct http_call *call)
     struct job_receive *receive = call->state;
     struct job_fetch *fetch = receive->fetch;
 
-    if ((receive->has_waited && !http_admit_again(call)) || !may_receive_jobs(call, receive->topic)) {
+    if ((receive->has_waited && !http_admit_again(call)) || !may_receive_jobs(receive)) {
         job_fetch_free(fetch);
     } else if (fetch != NULL) {
         send_received_jobs(receive);
@@ -104,7 +112,7 @@ static bool read_receive_body(struct http_call *call, struct job_receive *receiv
 
     json_enter(&reader, '{');
     while (json_more(&reader, '}') && json_name(&reader, &name)) {
-        if (str_equal_text(name, "topic"))
+        if (str_equal_text(name, "topic") && !receive->is_of_queue)
             json_text(&reader, &receive->topic);
         else if (str_equal_text(name, "limit"))
             json_number(&reader, &limit);
@@ -122,7 +130,8 @@ static bool read_receive_body(struct http_call *call, struct job_receive *receiv
            queue_require_range(call, "wait_ms", wait_ms, 0, RECEIVE_WAIT_MS_MAX);
 }
 
-void handle_receive_jobs(struct http_call *call)
+/* `queue` is null if the body names the topic. */
+static void receive_jobs(struct http_call *call, struct str queue)
 {
     struct job_receive *receive = arena_alloc(call->arena, sizeof *receive);
 
@@ -130,9 +139,23 @@ void handle_receive_jobs(struct http_call *call)
         api_no_memory(call);
         return;
     }
-    *receive = (struct job_receive){.call = call, .group = call->values[0], .done = respond_to_receive};
-    if (!read_receive_body(call, receive) || !may_receive_jobs(call, receive->topic))
+    *receive = (struct job_receive){.call = call,
+                                    .group = call->values[0],
+                                    .topic = queue,
+                                    .is_of_queue = !str_is_null(queue),
+                                    .done = respond_to_receive};
+    if (!read_receive_body(call, receive) || !may_receive_jobs(receive))
         return;
     if (!job_receive_start(receive))
         api_no_memory(call);
+}
+
+void handle_receive_from_queue(struct http_call *call)
+{
+    receive_jobs(call, call->values[0]);
+}
+
+void handle_receive_jobs(struct http_call *call)
+{
+    receive_jobs(call, str_null());
 }

@@ -1,5 +1,6 @@
 #include "broker/services/queue/http_queues.h"
 
+#include "broker/services/queue/job_outbox.h"
 #include "broker/services/queue/queue_member.h"
 
 #include <stdlib.h>
@@ -14,9 +15,10 @@ struct http_queues *http_queues_new(struct http_server *server, const struct adm
         (struct http_queues){.server = server, .admin = admin, .under_way = 1, .members = hashmap_new()};
     completion_init(&queues->drained);
     list_init(&queues->all_members);
-    if (queues->members != NULL)
+    queues->outbox = job_outbox_new(queues);
+    if (queues->members != NULL && queues->outbox != NULL)
         return queues;
-    free(queues);
+    http_queues_free(queues);
     return NULL;
 }
 
@@ -44,6 +46,7 @@ void http_queues_free(struct http_queues *queues)
 {
     if (queues == NULL)
         return;
+    job_outbox_free(queues->outbox);
     hashmap_free(queues->members);
     free(queues);
 }

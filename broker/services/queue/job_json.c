@@ -2,6 +2,7 @@
 
 #include "broker/core/partition/partition_table.h"
 #include "broker/services/admin/search/record_json.h"
+#include "broker/services/queue/queue_job.h"
 #include "broker/services/queue/receipt.h"
 #include "common/json/json_writer.h"
 
@@ -102,7 +103,7 @@ static void put_job_delivery(const struct job_writer *writer, const struct fetch
     char text[RECEIPT_TEXT_LENGTH];
 
     receipt_format(&receipt, text);
-    json_put_number(writer->to, "delivery_count", job->delivery_count);
+    json_put_number(writer->to, writer->receive->is_of_queue ? "attempt" : "delivery_count", job->delivery_count);
     json_put_text(writer->to, "receipt", str_of_bytes(text, sizeof text));
 }
 
@@ -115,7 +116,10 @@ static enum pst_status put_readable_job(struct job_writer *writer, const struct 
 
     buf_reset(&writer->text);
     writer->memory.refusal = PST_OK;
-    record_json_put(&view, &writer->text);
+    if (writer->receive->is_of_queue)
+        queue_job_put(&writer->text, view.record);
+    else
+        record_json_put(&view, &writer->text);
     if (writer->text.status != PST_OK)
         return writer->memory.refusal != PST_OK ? writer->memory.refusal : writer->text.status;
     json_open(writer->to, NULL, '{');

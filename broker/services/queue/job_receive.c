@@ -141,6 +141,8 @@ static void release_receive(void *arg)
     quota_client_unref(receive->quota);
     if (receive->member == NULL)
         return;
+    if (receive->sent_count > 0)
+        queue_member_hold(receive->member, receive->sent_count, receive->lock_ms);
     set_receive_busy(receive, false);
     advance_receives(receive->member);
     queue_member_unref(receive->member);
@@ -384,6 +386,42 @@ static void review_member_receives(struct queue_member *member)
         queue_time_ms() - member->checked_ms >= PERMISSION_CHECK_MS)
         check_waiting_receives(member);
     advance_receives(member);
+}
+
+/* ---- acknowledgements ---- */
+
+/* After a restart, or behind a load balancer, this broker may have no member yet. */
+static void hold_extending_member(const struct member_name *name, const struct job_acks *acks)
+{
+    struct queue_member *member;
+
+    if (acks->queues->stopped_ms != 0 || queue_member_get(acks->queues, name, review_member_receives, &member) != KAFKA_NONE)
+        return;
+    queue_member_hold(member, 0, acks->lock_duration_ms);
+    queue_member_unref(member);
+}
+
+void job_receive_note_acks(struct principal *user, const struct job_acks *acks)
+{
+    const struct metadata_image *image = metadata_acquire(acks->queues->admin->api->metadata);
+
+    for (uint32_t from = 0, to = 0; from < acks->count; from = to) {
+        const struct uuid *topic_id = &acks->at[from].key.topic_id;
+        const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id);
+        struct member_name name = {.user = user, .group = acks->group};
+        uint32_t succeeded = 0;
+
+        for (; to < acks->count && uuid_equal(&acks->at[to].key.topic_id, topic_id); to++)
+            succeeded += acks->at[to].error == KAFKA_NONE;
+        if (topic == NULL || succeeded == 0)
+            continue;
+        name.topic = metadata_topic_name(topic);
+        if (acks->at[from].type == ACK_RENEW)
+            hold_extending_member(&name, acks);
+        else
+            queue_member_settle(acks->queues, &name, succeeded);
+    }
+    metadata_release(image);
 }
 
 /* ---- the start ---- */

@@ -13,6 +13,7 @@ struct job_receive {
     struct http_call *call;
     struct str group;
     struct str topic;
+    bool is_of_queue; /* the route is below /queues */
     int32_t jobs_max;
     int32_t wait_ms;
     http_step done; /* it must check the permissions again */
@@ -21,6 +22,10 @@ struct job_receive {
     struct job_fetch *fetch; /* NULL without jobs; it may have more than jobs_max; `done` frees it */
     enum kafka_error error;  /* without jobs: why there may be some nevertheless */
     bool has_waited;
+
+    /* `done` sets these */
+    uint32_t sent_count;
+    int32_t lock_ms;
 
     /* private */
     struct queue_member *member; /* a reference */
@@ -41,5 +46,8 @@ MUST_CHECK bool job_receive_start(struct job_receive *receive);
 /* For `done`, after it has freed a fetch that had only gaps: drops the response, and continues the receive as
  * above. Returns false, and changes nothing, if the receive's time is over. */
 MUST_CHECK bool job_receive_repeat(struct job_receive *receive);
+
+/* Tells the user's member about the jobs that were finished or extended. Thread: the HTTP server's. */
+void job_receive_note_acks(struct principal *user, const struct job_acks *acks);
 
 #endif

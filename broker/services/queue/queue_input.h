@@ -7,6 +7,8 @@
 
 /* Checks the name of the group in the path, and the permission to read it. */
 bool queue_require_group(struct http_call *call);
+/* Checks that the queue in the path exists with all its parts. */
+bool queue_require_ready(struct http_call *call, const struct metadata_image *image);
 /* Checks a number of the request's body. */
 bool queue_require_range(struct http_call *call, const char *field, int64_t value, int32_t min, int32_t max);
 

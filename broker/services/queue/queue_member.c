@@ -1,8 +1,8 @@
 #include "broker/services/queue/queue_member.h"
 
-#include "broker/core/group/share/share.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/other_brokers.h"
+#include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -22,6 +22,7 @@
 #define HEARTBEAT_ARENA_BYTES    (16u << 20)
 #define FIND_COORDINATOR_VERSION 3
 #define MEMBER_KEY_BYTES_MAX     (1u << 20)
+#define MEMBER_HOLD_MS_MAX 300000 /* the jobs may have been finished at another broker */
 
 /* A stopping broker begins no heartbeat after this time, and waits as long for one. */
 #define STOP_LEAVE_MS            1000
@@ -203,12 +204,27 @@ static void begin_member_heartbeat(struct queue_member *member)
     workers_submit(member->queues->heartbeats, &member->heartbeat.job);
 }
 
+static bool member_topic_exists(const struct queue_member *member)
+{
+    const struct metadata_image *image = metadata_acquire(member->queues->admin->api->metadata);
+    bool exists = metadata_topic_find(image, member->topic) != NULL;
+
+    metadata_release(image);
+    return exists;
+}
+
+static bool member_holds_jobs(const struct queue_member *member)
+{
+    return member->held_count > 0 && queue_time_ms() < member->held_until_ms;
+}
+
 static bool is_member_unused(const struct queue_member *member)
 {
     if (member->references > 0)
         return false;
-    return member->is_refused || member->queues->stopped_ms != 0 ||
-           queue_time_ms() - member->used_ms >= MEMBER_IDLE_MS;
+    if (member->is_refused || member->queues->stopped_ms != 0 || !member_topic_exists(member))
+        return true;
+    return queue_time_ms() - member->used_ms >= MEMBER_IDLE_MS && !member_holds_jobs(member);
 }
 
 static void on_member_tick(evutil_socket_t fd, short what, void *arg)
@@ -270,7 +286,7 @@ static struct queue_member *new_queue_member(struct http_queues *queues, const s
     member->topic = str_of_bytes(member->text + name->group.length, name->topic.length);
     member->error = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     uuid_format(&id, id_text);
-    snprintf(member->id, sizeof member->id, "http-%s", id_text);
+    snprintf(member->id, sizeof member->id, HTTP_MEMBER_PREFIX "%s", id_text);
     list_init(&member->leaders);
     list_init(&member->waiting);
     list_init(&member->queued);
@@ -334,6 +350,28 @@ enum kafka_error queue_member_get(struct http_queues *queues, const struct membe
     member->references++;
     *ret = member;
     return KAFKA_NONE;
+}
+
+void queue_member_hold(struct queue_member *member, uint32_t count, int32_t lock_ms)
+{
+    if (member_holds_jobs(member))
+        member->held_count += count;
+    else
+        member->held_count = count > 0 ? count : 1;
+    member->held_until_ms = max_i64(member->held_until_ms, queue_time_ms() + min_i64(lock_ms, MEMBER_HOLD_MS_MAX));
+}
+
+void queue_member_settle(struct http_queues *queues, const struct member_name *name, uint32_t count)
+{
+    struct queue_member *member;
+    struct buf key;
+
+    ASSERT_OWNER(queues->server);
+    buf_init(&key, MEMBER_KEY_BYTES_MAX);
+    put_member_key(name, &key);
+    if (key.status == PST_OK && (member = hashmap_get(queues->members, buf_view(&key))) != NULL)
+        member->held_count -= (uint32_t)min_i64(count, member->held_count);
+    buf_free(&key);
 }
 
 void queue_member_unref(struct queue_member *member)

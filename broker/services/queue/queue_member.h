@@ -4,6 +4,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_QUEUE_QUEUE_MEMBER_H
 #define PENSTOCK_BROKER_SERVICES_QUEUE_QUEUE_MEMBER_H
 
+#include "broker/core/group/share/share.h"
 #include "broker/services/queue/queue_state.h"
 #include "protocol/error_codes.h"
 
@@ -28,7 +29,7 @@ struct queue_member {
     struct principal *user; /* a reference; that of the latest receive, since hosts may differ */
     struct str group;       /* any thread, and so are `topic` and `id` */
     struct str topic;
-    char id[sizeof "http-" + UUID_TEXT_LENGTH];
+    char id[sizeof HTTP_MEMBER_PREFIX + UUID_TEXT_LENGTH];
     enum kafka_error error; /* why it is not in the group; KAFKA_NONE if it is */
     bool is_refused;        /* the error is final, and a later receive gets a new member */
     int64_t next_heartbeat_ms;
@@ -47,6 +48,8 @@ struct queue_member {
     struct list link;
     struct event *tick;
     int64_t used_ms;
+    uint32_t held_count; /* jobs that were not finished at this broker */
+    int64_t held_until_ms; /* when their last lock ends */
     int32_t epoch;
     bool is_listed; /* in queues->members */
     struct {
@@ -73,6 +76,10 @@ struct member_name {
 MUST_CHECK enum kafka_error queue_member_get(struct http_queues *queues, const struct member_name *name,
                                              void (*review)(struct queue_member *member),
                                              struct queue_member **ret);
+/* Keeps the member in its group while workers have jobs: `count` more of them, or with 0, the same ones for longer. */
+void queue_member_hold(struct queue_member *member, uint32_t count, int32_t lock_ms);
+/* Notes that workers have finished jobs. Does nothing if there is no such member. */
+void queue_member_settle(struct http_queues *queues, const struct member_name *name, uint32_t count);
 /* Never frees the member at once. */
 void queue_member_unref(struct queue_member *member);
 /* Finds or adds a leader, which lives as long as the member. Returns NULL if out of memory. */

@@ -7,6 +7,7 @@
 #include "broker/services/queue/api_dead_letters.h"
 #include "broker/services/queue/api_receive.h"
 #include "broker/services/queue/api_scheduled.h"
+#include "broker/services/queue/api_send.h"
 #include "broker/services/queue/http_queues.h"
 
 static const struct http_route routes[] = {
@@ -20,6 +21,18 @@ static const struct http_route routes[] = {
      "topic, share_group, progress_group, limit", HTTP_READS_RECORDS},
     {HTTP_POST, "/api/v1/topics/{}/redrive", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_post_redrive, "",
      HTTP_WRITES_RECORDS},
+    {HTTP_POST, "/api/v1/queues/{}/jobs", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_send_jobs, "",
+     HTTP_WRITES_RECORDS},
+    {HTTP_POST, "/api/v1/queues/{}/receive", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_receive_from_queue, "",
+     HTTP_READS_RECORDS},
+    {HTTP_POST, "/api/v1/queues/{}/accept", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_accept_jobs, "",
+     HTTP_NO_RECORDS},
+    {HTTP_POST, "/api/v1/queues/{}/release", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_release_jobs, "",
+     HTTP_NO_RECORDS},
+    {HTTP_POST, "/api/v1/queues/{}/reject", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_reject_jobs, "",
+     HTTP_NO_RECORDS},
+    {HTTP_POST, "/api/v1/queues/{}/extend", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_extend_jobs, "",
+     HTTP_NO_RECORDS},
     {HTTP_POST, "/api/v1/groups/{}/receive", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_receive_jobs, "name",
      HTTP_READS_RECORDS},
     {HTTP_POST, "/api/v1/groups/{}/accept", HTTP_ON_QUEUE, HTTP_FOR_USERS, handle_accept_jobs, "name",

@@ -18,6 +18,7 @@ struct http_queues {
     /* any thread */
     struct http_server *server;
     const struct admin *admin;
+    struct job_outbox *outbox;
     _Atomic unsigned under_way; /* members and fetches, and one more until the stop begins */
     struct completion drained;  /* under_way has reached 0, so the stop can go on */
     _Atomic int64_t stopped_ms; /* when the stop began; 0 before */

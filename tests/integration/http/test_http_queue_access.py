@@ -1,6 +1,7 @@
 """Permissions, quotas and limits of the queue over HTTP."""
 import os
 import resource
+import select
 import signal
 import socket
 from contextlib import ExitStack
@@ -73,7 +74,10 @@ def one_user_leaves_room_for_others_and_for_acknowledgements() -> None:
     assert worker.try_receive()[0] == 429 and broker.ask("GET", "/topics", login=ALICE)[0] == 200
     waiting += [replace(worker, login=BOB).begin_waiting() for _ in range(24)]
     await_waiting(broker, 48)
-    assert replace(worker, login=None).try_receive()[0] == 429
+    assert replace(worker, login=None).receive() == []
+    await_waiting(broker, 47)
+    ended = wait_for(lambda: select.select([one.sock for one in waiting], [], [], 0)[0], "the poll that has made room")
+    assert [answer_of(one)[1]["jobs"] for one in waiting if one.sock in ended] == [[]]
     worker.settle("accept", jobs)
     for one in waiting:
         one.close()

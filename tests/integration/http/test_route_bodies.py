@@ -8,7 +8,8 @@ def a_wrong_field_is_refused():
     for row in (row for row in JSON_API + QUEUE if row.body):
         body = row.body(broker) if callable(row.body) else row.body
         for wrong in [*({"misspelled": value} for value in (1, "a", True, {}, [])), *({name: [[0.5]]} for name in body)]:
-            assert broker.sender_of(row._replace(body=body | wrong))("alice:secret")[0] == 400, (row.request, wrong)
+            status, text = broker.sender_of(row._replace(body=body | wrong))("alice:secret")
+            assert status == 400 and ("misspelled" in text) == ("misspelled" in wrong), (row.request, wrong, text)
         assert broker.sender_of(row._replace(body=body))("alice:secret")[0] < 300, row.request
     broker.stop()
 

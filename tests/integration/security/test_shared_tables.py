@@ -10,7 +10,7 @@ from tests.harness.penstock import run, wait_for
 from tests.harness.share_client import SESSION_NOT_FOUND, SETTINGS, Member
 from tests.harness.teams import TeamBroker, grant, packed
 
-OWN_REQUESTS_MAX, OWN_HANDLERS_MAX, SESSION_LIMIT = 24, 4, 133
+OWN_REQUESTS_MAX, OWN_HANDLERS_MAX, SESSION_LIMIT = 56, 4, 133
 
 
 def slow_api_requests_leave_threads_for_others() -> None:
@@ -18,15 +18,15 @@ def slow_api_requests_leave_threads_for_others() -> None:
     create(admin, "a.slow")
     assert admin.produce("a.slow", batch([framed(registry.add('"string"')["id"], avro_text("late"))]))[0] == 0
     registry.is_open.clear()
-    with concurrent.futures.ThreadPoolExecutor(40) as pool:
-        pages = [pool.submit(broker.ask, "GET", "/topics/a.slow/records/0/0", login="alice:secret") for _ in range(40)]
+    with concurrent.futures.ThreadPoolExecutor(60) as pool:
+        pages = [pool.submit(broker.ask, "GET", "/topics/a.slow/records/0/0", login="alice:secret") for _ in range(60)]
         try:
-            wait_for(lambda: sum(page.done() for page in pages) == 40 - OWN_REQUESTS_MAX, "the refusal of her further requests", 40)
+            wait_for(lambda: sum(page.done() for page in pages) == 60 - OWN_REQUESTS_MAX, "the refusal of her further requests", 40)
             assert broker.ask("GET", "/topics", login="bob:secret")[0] == 200
             assert len(registry.requests) <= OWN_HANDLERS_MAX
         finally:
             registry.is_open.set()
-    assert sorted(page.result()[0] for page in pages) == [200] * OWN_REQUESTS_MAX + [429] * (40 - OWN_REQUESTS_MAX)
+    assert sorted(page.result()[0] for page in pages) == [200] * OWN_REQUESTS_MAX + [429] * (60 - OWN_REQUESTS_MAX)
 
 
 def unread_responses_leave_memory_for_others() -> None:
@@ -66,7 +66,9 @@ if __name__ == "__main__":
     with contextlib.suppress(Unavailable):
         limit_memory(256 << 20)  # two unread responses then reach the limit, long before they time out
     registry = MockRegistry()
-    broker = TeamBroker("data", [*SETTINGS, "schema.registry.url=" + registry.url, PATIENT]).start()
+    broker = TeamBroker("data", [*SETTINGS, "schema.registry.url=" + registry.url, PATIENT])
+    broker.wrapper = ["prlimit", "--nofile=1024"]  # 64 requests may wait
+    broker.start()
     admin = broker.client(120)
     grant(admin, "alice", "ALL Topic a.", "ALL Group a.")
     grant(admin, "bob", "ALL Topic b.", "ALL Group b.")

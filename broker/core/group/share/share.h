@@ -81,4 +81,12 @@ void share_assign(struct shard *shard, struct share_group *share);
  * assignment has changed. */
 bool share_reconcile(struct shard *shard, struct share_member *member);
 
+/* The id of a member that stands for HTTP workers is this and a UUID. */
+#define HTTP_MEMBER_PREFIX "http-"
+
+static inline bool share_member_is_http(struct str id)
+{
+    return str_take_prefix(&id, HTTP_MEMBER_PREFIX) && id.length == UUID_TEXT_LENGTH;
+}
+
 #endif

@@ -151,15 +151,19 @@ static bool list_assignable(struct shard *shard, const struct share_group *share
     return true;
 }
 
+/* HTTP workers read all partitions whatever their assignment, so they must take none from a consumer. */
 static bool compute_share_targets(struct shard *shard, const struct share_group *share,
                                   struct simple_group *ret)
 {
     ret->members = arena_array(shard->scratch, share->member_count, sizeof *ret->members);
     if (ret->members == NULL || !list_assignable(shard, share, ret))
         return false;
-    LIST_FOR_EACH (link, &share->members)
-        ret->members[ret->member_count++] = (struct simple_member){.topics = &SHARE_MEMBER(link)->topics,
-                                                                   .current = &SHARE_MEMBER(link)->target};
+    LIST_FOR_EACH (link, &share->members) {
+        const struct share_member *member = SHARE_MEMBER(link);
+
+        if (!share_member_is_http(member->id))
+            ret->members[ret->member_count++] = (struct simple_member){.topics = &member->topics, .current = &member->target};
+    }
     return simple_assign(ret, shard->scratch) == PST_OK;
 }
 
@@ -171,6 +175,7 @@ int64_t share_assignment_delay_ms(const struct shard *shard, const struct share_
 /* The assignment epoch is written last, so a crash before it leads to a new computation. */
 void share_assign(struct shard *shard, struct share_group *share)
 {
+    static const struct partition_set nothing;
     struct simple_group computed = {0};
     const struct simple_member *next;
 
@@ -183,7 +188,7 @@ void share_assign(struct shard *shard, struct share_group *share)
     next = computed.members;
     LIST_FOR_EACH (link, &share->members) {
         struct share_member *member = SHARE_MEMBER(link);
-        const struct partition_set *target = &next++->result;
+        const struct partition_set *target = share_member_is_http(member->id) ? &nothing : &next++->result;
 
         if (partition_set_same(&member->target, target))
             continue;

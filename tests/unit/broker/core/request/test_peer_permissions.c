@@ -164,7 +164,7 @@ static void responses_hide_what_the_user_may_not_describe(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        const struct peer_access access = {&env, &principal_anonymous, rows[i].key, rows[i].version};
+        const struct peer_access access = {&env, &principal_anonymous, rows[i].key, rows[i].version, false};
         const struct message_schema *schema = api_find(rows[i].key)->response;
         int shown = 0;
 

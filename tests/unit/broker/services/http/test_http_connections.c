@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #define CONNECTIONS 1000u
+#define TURNS       4u /* requests that may exceed the memory */
 #define SOCKETS     (CONNECTIONS + 2)
 
 struct fixture {
@@ -36,6 +37,7 @@ static void open_socket(struct fixture *f, unsigned i, enum http_phase phase)
     evbuffer_unfreeze(bufferevent_get_input(f->sockets[i]), 0);
     http_connections_add(f->connections, f->sockets[i]);
     bufferevent_setcb(f->sockets[i], NULL, NULL, on_closed, &f->sockets[i]);
+    bufferevent_enable(f->sockets[i], EV_READ);
     if (phase != HTTP_RECEIVING)
         http_connections_set_phase(f->connections, f->sockets[i], phase);
     event_base_loop(f->base, EVLOOP_NONBLOCK);
@@ -100,6 +102,12 @@ static void each_request_of_a_connection_has_its_own_limits(void **state)
     assert_null(f->sockets[0]);
 }
 
+static bool is_read(const struct fixture *f, unsigned i)
+{
+    assert_non_null(f->sockets[i]);
+    return (bufferevent_get_enabled(f->sockets[i]) & EV_READ) != 0;
+}
+
 static void large_requests_share_64_mb_and_small_ones_still_fit(void **state)
 {
     struct fixture *f = *state;
@@ -107,11 +115,19 @@ static void large_requests_share_64_mb_and_small_ones_still_fit(void **state)
     for (unsigned i = 0; i < 40; i++) {
         open_socket(f, i, HTTP_RECEIVING);
         receive_bytes(f, i, HTTP_BODY_BYTES_MAX);
-        assert_true((f->sockets[i] != NULL) == (i < 32));
+        assert_true(is_read(f, i) == (i < 32 + TURNS));
     }
     open_socket(f, 40, HTTP_RECEIVING);
     receive_bytes(f, 40, HTTP_HEADER_BYTES_MAX);
-    assert_non_null(f->sockets[40]);
+    assert_true(is_read(f, 40));
+
+    http_connections_keep_body(f->connections, f->sockets[32], HTTP_BODY_BYTES_MAX);
+    http_connections_set_phase(f->connections, f->sockets[32], HTTP_HANDLING);
+    assert_false(is_read(f, 36));
+    http_connections_set_phase(f->connections, f->sockets[32], HTTP_SENDING);
+    assert_true(is_read(f, 36) && !is_read(f, 37));
+    pass_seconds(f, HTTP_SILENCE_SECONDS + 1);
+    assert_true(f->sockets[36] == NULL && is_read(f, 39));
 }
 
 static void small_requests_share_96_mb_and_a_probe_still_fits(void **state)
@@ -121,11 +137,11 @@ static void small_requests_share_96_mb_and_a_probe_still_fits(void **state)
     for (unsigned i = 0; i < 800; i++) {
         open_socket(f, i, HTTP_RECEIVING);
         receive_bytes(f, i, 128 << 10);
-        assert_true((f->sockets[i] != NULL) == (i < 768));
+        assert_true(is_read(f, i) == (i < 768 + TURNS));
     }
     open_socket(f, 800, HTTP_RECEIVING);
     receive_bytes(f, 800, 1000);
-    assert_non_null(f->sockets[800]);
+    assert_true(is_read(f, 800));
 }
 
 static void the_oldest_connection_without_a_handler_makes_room(void **state)

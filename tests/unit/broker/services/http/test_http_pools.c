@@ -13,11 +13,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
-#define BLOCKED    49 /* one more than the pool admits */
+#define BLOCKED    65 /* one more than may wait with 1024 descriptors */
 #define ROUTES_MAX 200
 #define WAIT_MS    60000
 
@@ -84,6 +85,7 @@ static void blocked_api_requests_starve_nothing_else(void **state)
         routes[i].handler =
             strcmp(real[i].path, "/api/v1/groups") == 0 ? respond_when_released : respond_at_once;
     }
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){1024, 1024}), 0);
     sem_init(&released, 0, 0);
     buf_init(&messages, 4096);
     assert_int_equal(options_init(&options), PST_OK);

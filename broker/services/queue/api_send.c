@@ -1,0 +1,276 @@
+/* A send writes to the queue's topic first, and then to its delay topic. So a job that is refused never
+ * cancels the delayed job that it was to replace. */
+#include "broker/services/queue/api_send.h"
+
+#include "broker/services/http/http_quota.h"
+#include "broker/services/http/local_client.h"
+#include "broker/services/queue/job_outbox.h"
+#include "broker/services/queue/queue_input.h"
+#include "broker/services/queue/queue_job.h"
+#include "broker/services/queue/receipt.h"
+#include "common/json/json_writer.h"
+#include "common/murmur2.h"
+#include "protocol/ops/queue/names.h"
+#include "protocol/ops/scheduled/headers.h"
+
+#define STICKY_PARTITION_MS 4 /* jobs without a key go to one partition for so long, and can share a batch   \
+                               */
+
+struct sent_job {
+    struct queue_job job;
+    struct job_route route;
+    struct record_header cancellation;
+    const struct outgoing_job *record; /* the last that was written for the job; it has the result */
+};
+
+/* It lives in the call's arena, and is call->state. */
+struct send_call {
+    struct job_send send;
+    struct http_call *call;
+    struct sent_job *jobs[JOBS_PER_REQUEST_MAX];
+    uint32_t count;
+    uint32_t delay_record_count;
+    struct str delay_topic;
+    char delay_topic_text[QUEUE_TOPIC_BYTES];
+};
+
+/* ---- the response ---- */
+
+static int status_of_sent_job(const struct outgoing_job *record)
+{
+    if (record->error == KAFKA_NONE)
+        return 200;
+    return kafka_error_is_retriable(record->error) ? 503 : http_status_of_error(record->error);
+}
+
+static void put_send_error(struct buf *to, const struct outgoing_job *record)
+{
+    const char *detail = record->detail != NULL ? record->detail : kafka_error_text(record->error);
+
+    if (record->error == QUEUE_NO_MEMORY)
+        detail = queue_error_text(record->error);
+    else if (record->error == KAFKA_MESSAGE_TOO_LARGE && record->detail == NULL)
+        detail = "the job is too large; raise max.message.bytes of the queue's topics, or send a reference "
+                 "to the data";
+    json_put_number(to, "status", status_of_sent_job(record));
+    json_put_text(to, "code", str_of(kafka_error_name(record->error)));
+    json_put_text(to, "detail", str_of(detail));
+}
+
+/* Returns the result with the highest status, so that an error that is worth another attempt takes
+ * precedence. Returns NULL if no job has failed. */
+static const struct outgoing_job *put_send_results(const struct send_call *sending, struct buf *to)
+{
+    const struct outgoing_job *worst = NULL;
+    uint32_t succeeded = sending->count;
+
+    json_open(to, "failed", '[');
+    for (uint32_t i = 0; i < sending->count; i++) {
+        const struct outgoing_job *record = sending->jobs[i]->record;
+
+        if (record->error == KAFKA_NONE)
+            continue;
+        if (worst == NULL || status_of_sent_job(record) > status_of_sent_job(worst))
+            worst = record;
+        succeeded--;
+        json_open(to, NULL, '{');
+        json_put_number(to, "index", i);
+        put_send_error(to, record);
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+    json_put_number(to, "succeeded", succeeded);
+    return worst;
+}
+
+static void respond_to_send(struct http_call *call)
+{
+    struct buf *to = &call->response_body;
+    const struct outgoing_job *worst;
+    int status = 200;
+
+    json_open(to, NULL, '{');
+    worst = put_send_results(call->state, to);
+    if (worst != NULL) {
+        status = status_of_sent_job(worst);
+        json_put_text(to, "title", str_of(http_status_title(status)));
+        put_send_error(to, worst);
+    }
+    json_close(to, '}');
+    buf_put_u8(to, '\n');
+    if (status == 503)
+        http_header(call, "Retry-After", "1");
+    http_respond(call, status, worst == NULL ? API_JSON : "application/problem+json");
+}
+
+/* ---- the records ---- */
+
+static void add_job_record(struct job_send *send, struct sent_job *sent, struct str topic)
+{
+    sent->record = &send->jobs[send->count];
+    send->jobs[send->count++] = (struct outgoing_job){.topic = topic,
+                                                      .partition = sent->route.partition,
+                                                      .headers = sent->job.headers,
+                                                      .header_count = sent->job.header_count,
+                                                      .key = sent->job.key,
+                                                      .value = sent->job.body};
+}
+
+static void add_cancelling_record(struct job_send *send, struct sent_job *sent, struct str topic)
+{
+    sent->cancellation = (struct record_header){STR_LITERAL(HEADER_CANCEL_ID), sent->job.id};
+    sent->record = &send->jobs[send->count];
+    send->jobs[send->count++] =
+        (struct outgoing_job){.topic = topic, .headers = &sent->cancellation, .header_count = 1};
+}
+
+/* This broker's Produce handler charges its own records, but another leader sees only the broker's user. */
+static void end_send_call(struct http_call *call)
+{
+    const struct send_call *sending = call->state;
+
+    (void)http_quota_write(call, (int64_t)sending->send.forwarded_bytes); /* a later request gets the delay */
+    respond_to_send(call);
+}
+
+static void last_records_sent(struct job_send *send)
+{
+    http_resume_briefly(CONTAINER_OF(send, struct send_call, send)->call, end_send_call);
+}
+
+static void send_to_delay_topic(struct http_call *call)
+{
+    struct send_call *sending = call->state;
+    struct job_send *send = &sending->send;
+
+    send->jobs += send->count;
+    send->count = 0;
+    send->done = last_records_sent;
+    for (uint32_t i = 0; i < sending->count; i++) {
+        struct sent_job *sent = sending->jobs[i];
+
+        if (sent->route.topic == QUEUE_DELAYED)
+            add_job_record(send, sent, sending->delay_topic);
+        else if (sent->route.cancels_id && sent->record->error == KAFKA_NONE)
+            add_cancelling_record(send, sent, sending->delay_topic);
+    }
+    http_suspend(call);
+    job_outbox_send(call->admin->queues->outbox, send);
+}
+
+static void ready_jobs_sent(struct job_send *send)
+{
+    http_resume(CONTAINER_OF(send, struct send_call, send)->call, send_to_delay_topic);
+}
+
+static void send_ready_jobs(struct send_call *sending)
+{
+    struct http_call *call = sending->call;
+    struct job_send *send = &sending->send;
+
+    send->jobs = arena_array(call->arena, sending->count + sending->delay_record_count, sizeof *send->jobs);
+    if (send->jobs == NULL) {
+        api_no_memory(call);
+        return;
+    }
+    send->done = sending->delay_record_count > 0 ? ready_jobs_sent : last_records_sent;
+    for (uint32_t i = 0; i < sending->count; i++) {
+        if (sending->jobs[i]->route.topic == QUEUE_JOBS)
+            add_job_record(send, sending->jobs[i], call->values[0]);
+    }
+    http_suspend(call);
+    job_outbox_send(call->admin->queues->outbox, send);
+}
+
+/* ---- the request; a function that returns false has ended the call ---- */
+
+/* Returns the first turn from `turn` on whose partition has a leader, if there is one. */
+static uint32_t turn_with_leader(const struct metadata_topic *topic, uint32_t turn)
+{
+    for (int32_t i = 0; i < topic->partition_count; i++, turn++) {
+        if (topic->partitions[turn % (uint32_t)topic->partition_count]->leader != METADATA_NO_LEADER)
+            break;
+    }
+    return turn;
+}
+
+static bool route_sent_jobs(struct send_call *sending)
+{
+    struct http_call *call = sending->call;
+    const struct metadata_image *image = api_image(call);
+    const struct metadata_topic *topic;
+    int64_t period = sending->send.time_ms / STICKY_PARTITION_MS;
+    uint32_t turn;
+
+    if (image == NULL || !queue_require_ready(call, image))
+        return false;
+    topic = metadata_topic_find(image, call->values[0]);
+    turn = turn_with_leader(topic, murmur2(&period, sizeof period));
+    for (uint32_t i = 0; i < sending->count; i++) {
+        struct sent_job *sent = sending->jobs[i];
+
+        sent->route =
+            queue_route_job(sent->job.id, sent->job.key, sent->job.delay_ms, topic->partition_count, turn);
+        sending->delay_record_count += sent->route.topic == QUEUE_DELAYED || sent->route.cancels_id;
+    }
+    if (sending->delay_record_count == 0)
+        return true;
+    sending->delay_topic = queue_topic_name(call->values[0], QUEUE_DELAYED, sending->delay_topic_text);
+    return api_require(call, ACL_WRITE, ACL_TOPIC, sending->delay_topic);
+}
+
+static bool read_sent_jobs(struct send_call *sending, struct json_reader *reader)
+{
+    struct arena *arena = sending->call->arena;
+
+    json_enter(reader, '[');
+    while (json_more(reader, ']')) {
+        struct sent_job *sent = arena_alloc(arena, sizeof *sent);
+
+        if (sent == NULL || !queue_job_read(reader, arena, &sent->job)) {
+            api_no_memory(sending->call);
+            return false;
+        }
+        if (sending->count == JOBS_PER_REQUEST_MAX)
+            json_fail(reader, "a request takes at most 100 jobs");
+        else
+            sending->jobs[sending->count++] = sent;
+    }
+    return true;
+}
+
+static bool read_send_body(struct send_call *sending)
+{
+    struct json_reader reader = api_body(sending->call);
+    bool has_jobs = false;
+    struct str name;
+
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        has_jobs = str_equal_text(name, "jobs");
+        if (!has_jobs)
+            api_body_unknown(&reader);
+        else if (!read_sent_jobs(sending, &reader))
+            return false;
+    }
+    if (!has_jobs)
+        json_fail(&reader, "the field jobs is missing; send {\"jobs\": [{\"body\": \"text\"}]}");
+    return api_body_end(sending->call, &reader);
+}
+
+void handle_send_jobs(struct http_call *call)
+{
+    struct send_call *sending = arena_alloc_zero(call->arena, sizeof *sending);
+
+    if (sending == NULL) {
+        api_no_memory(call);
+        return;
+    }
+    call->state = sending;
+    sending->call = call;
+    sending->send = (struct job_send){
+        .arena = call->arena, .user = call->principal, .time_ms = clock_wall_ms(call->admin->api->clock)};
+    if (api_require(call, ACL_WRITE, ACL_TOPIC, call->values[0]) && read_send_body(sending) &&
+        route_sent_jobs(sending))
+        send_ready_jobs(sending);
+}

@@ -1,0 +1,134 @@
+"""Sending and receiving below /queues: the form of a job, partial failure, permissions, and bursts."""
+import base64
+import contextlib
+import os
+import resource
+import signal
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+from tests.harness.admin import TOPIC, alter, create
+from tests.harness.file_systems import Unavailable, limit_memory
+from tests.harness.http_workers import answer_of
+from tests.harness.penstock import Broker, is_sanitized, left_out, run, wait_for
+from tests.harness.queue_client import QueueClient, create_queue
+from tests.harness.schemas import Schemas
+from tests.harness.teams import TeamBroker, grant
+
+SMALL = [topic + ".num.partitions=1" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")]
+ALICE, BOB, HOUR = "alice:secret", "bob:secret", 3600000
+
+
+def failures(queue: QueueClient, *jobs: dict) -> list[tuple[int, str]]:
+    status, found = queue.try_put(*jobs)
+    assert status == found["status"] and found["succeeded"] + len(found["failed"]) == len(jobs), found
+    return [(one["index"], one["code"]) for one in found["failed"]]
+
+
+def a_received_job_can_be_sent_again() -> None:
+    queue = create_queue(broker, "a.form", ALICE, partitions=1)
+    sent = [{"body": 'a "text"\n\0 ü 😀', "id": "one", "key": "k", "headers": [{"name": "trace", "value": "7"}]},
+            {"body": None, "body_base64": "/wA=", "id": None, "key": None, "key_base64": "gA=="},
+            {"body": "", "id": None, "key": ""}, {"body": None, "id": "delayed", "key": None}]
+    queue.put(*sent[:3], sent[3] | {"delay_ms": 1})
+    for _ in range(2):
+        jobs = queue.take(4)
+        assert jobs == [one | {"attempt": 1, "receipt": job["receipt"]} for one, job in zip(sent, jobs, strict=True)], jobs
+        queue.settle("accept", jobs)
+        queue.put(*jobs)
+
+
+def a_wrong_request_stores_nothing() -> None:
+    queue = create_queue(broker, "a.wrong", ALICE)
+    for job, text in (({}, "needs the field body"), ({"body": {}}, "JSON.stringify"), ({"body": "", "delay": 1}, "'delay'"),
+                      ({"body": "", "id": ""}, "1 to 255"), ({"body": "", "delay_ms": -1}, "delay_ms"), ({"body": "", "body_base64": ""}, "once"),
+                      ({"body": "", "headers": [{"name": "penstock-cancel", "value": "0"}]}, "id and delay_ms")):
+        status, found = queue.try_put({"body": "right"}, job)
+        assert status == 400 and text in found["detail"], found
+    assert queue.try_put(*[{"body": ""}] * 101)[0] == 400 and queue.receive() == []
+    create(admin, "a.topic")
+    plain = replace(queue, group="a.topic")
+    assert plain.try_put({"body": ""})[0] == plain.try_receive()[0] == 404
+
+
+def only_the_refused_jobs_of_a_list_fail() -> None:
+    queue = create_queue(broker, "a.partial", ALICE, partitions=3)
+    assert alter(admin, TOPIC, "a.partial", {"max.message.bytes": "1000"})[0] == 0
+    bodies = [str(number).ljust(2000 if number in (3, 17) else 200) for number in range(20)]
+    assert failures(queue, *({"body": body, "key": "k"} for body in bodies)) == [(3, "MESSAGE_TOO_LARGE"), (17, "MESSAGE_TOO_LARGE")]
+    assert queue.finish(18) == [body for body in bodies if len(body) == 200] and queue.receive() == []
+
+
+def an_id_replaces_a_delayed_job_unless_it_is_refused() -> None:
+    queue = create_queue(broker, "a.ids", ALICE, partitions=3)
+    queue.put(*({"body": "old", "id": name, "delay_ms": HOUR} for name in ("replaced", "kept")))
+    assert failures(queue, {"body": "new", "id": "replaced"}, {"body": "x" * 1500000, "id": "kept"}) == [(1, "MESSAGE_TOO_LARGE")]
+    queue.put({"body": "last", "delay_ms": 1})
+    assert sorted(queue.finish(2)) == ["last", "new"]
+    wait_for(lambda: broker.get("/queues/a.ids")["status"]["delayed"] == 1, "one delayed job")
+
+
+def schemas_are_validated() -> None:
+    queue = create_queue(broker, "a.typed", ALICE)
+    valid = {"body_base64": base64.b64encode(Schemas(broker).register("a.typed-value", '"int"').to_bytes(5, "big") + b"\2").decode()}
+    assert alter(admin, TOPIC, "a.typed", {"confluent.value.schema.validation": "true"})[0] == 0
+    for more in ({}, {"delay_ms": 1}, {"id": "named"}):
+        assert failures(queue, valid | more, {"body": "text"} | more) == [(1, "INVALID_RECORD")], more
+    assert "text" not in queue.finish(3)
+
+
+def permissions_and_quotas_apply() -> None:
+    queue = create_queue(broker, "guarded", BOB)
+    assert queue.try_put({"body": ""})[0] == 403
+    grant(admin, "bob", "WRITE Topic guarded")
+    assert queue.try_put({"body": ""}, {"body": "", "delay_ms": 1})[0] == 403 and replace(queue, login=None).receive() == []
+    assert broker.ask("PATCH", "/quotas", {"entity": {"user": "bob"}, "set": {"producer_byte_rate": 100}})[0] < 300
+    queue.put({"body": "x" * 100000})
+    assert queue.try_put({"body": ""})[1]["code"] == "THROTTLING_QUOTA_EXCEEDED"
+
+
+def only_stored_jobs_are_confirmed() -> None:
+    faulty = Broker("faulty", [*SMALL, "penstock.log.append.mode=write"], http=True, faults=True).start()
+    queue = create_queue(faulty, "mail", partitions=1)
+    queue.put({"body": "stored"})
+    faulty.fail("pwritev", "mail-0", "ENOSPC")
+    assert queue.try_put({"body": "refused"})[0] == 503
+    faulty.kill()
+    faulty.work()
+    faulty.start()
+    assert queue.finish(1) == ["stored"]
+    faulty.stop()
+
+
+def a_thousand_sends_wait_in_little_memory() -> None:
+    if files_max < 8192:
+        left_out("a thousand sends need a limit of 8192 open files")
+        return
+    is_limited = False
+    with contextlib.suppress(Unavailable):
+        limit_memory(128 << 20)
+        is_limited = True
+    small = TeamBroker("small", [*SMALL, "penstock.log.append.mode=write", "log.flush.interval.messages=1"]).start()
+    grant(small.client(), "alice", "ALL Topic a.", "ALL Group a.")
+    queue, tasks = create_queue(small, "a.burst", ALICE), "/proc/%d/task" % small.process.pid
+    threads = len(os.listdir(tasks))
+    small.process.send_signal(signal.SIGSTOP)
+    sends = [queue.begin("jobs", jobs=[{"body": str(number)}]) for number in range(1000)]
+    small.process.send_signal(signal.SIGCONT)
+    assert {answer_of(one)[0] for one in sends} == {200} and len(os.listdir(tasks)) < threads + 24
+    assert sorted(map(int, queue.finish(1000))) == list(range(1000))
+    with ThreadPoolExecutor(300) as pool:
+        list(pool.map(queue.put, [{"body": "x" * 500000}] * 300))
+    assert small.peak_rss_kb() < 90000 or is_sanitized() or not is_limited, small.peak_rss_kb()
+    small.stop()
+
+
+files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+broker = TeamBroker("data", SMALL).start()
+admin = broker.client(120)
+grant(admin, "alice", "ALL Topic a.", "ALL Group a.")
+run(a_received_job_can_be_sent_again, a_wrong_request_stores_nothing, only_the_refused_jobs_of_a_list_fail,
+    an_id_replaces_a_delayed_job_unless_it_is_refused, permissions_and_quotas_apply, only_stored_jobs_are_confirmed,
+    a_thousand_sends_wait_in_little_memory, schemas_are_validated)
+broker.stop()
