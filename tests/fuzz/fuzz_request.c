@@ -39,6 +39,7 @@ static void start(void)
         logger_set_fd(open("/dev/null", O_WRONLY | O_CLOEXEC));
         BUG_ON(options_init(&options) != PST_OK);
         set("listeners", "PLAINTEXT://127.0.0.1:0");
+        set("penstock.http.listener", "");
         set("auto.create.topics.enable", "false");
         set("num.network.threads", "1");
         set("num.io.threads", "2");

@@ -1,7 +1,7 @@
 """Starts a broker for a test.
 
 Nothing here hides an error: tests/run runs the tests, and they fail by raising an exception."""
-import base64, http.client, json, mmap, os, signal, socket, subprocess, sys, tempfile, time
+import base64, http.client, json, mmap, os, re, signal, socket, subprocess, sys, tempfile, time
 from pathlib import Path
 
 from tests.harness.assertions import explain_assertions
@@ -9,6 +9,8 @@ from tests.harness.client import Client
 
 BUILD = os.environ.get("PENSTOCK_BUILD", "build/release")
 TMP = os.environ.get("PENSTOCK_TMP") or tempfile.mkdtemp(prefix="penstock-")
+FREE_HTTP_PORT = "penstock.http.listener=http://127.0.0.1:0"
+DEFAULT_PORT = re.compile(r" (daemon\.ready|\w+\.listening) .*address=\S*:(8081|9092|9093|9644)\b")
 
 
 def wait_for(condition, what, seconds=20):
@@ -54,7 +56,8 @@ def is_sanitized():
 class Broker:
     """One penstockd, with its data in TMP/NAME and its log in TMP/NAME.log.
 
-    `http` opens an HTTP port. `faults` runs penstockd-faults, whose file operations fail and whose wall clock moves on command."""
+    It listens on free ports. `http` says that the test needs the HTTP port, which the broker without services refuses.
+    `faults` runs penstockd-faults, whose file operations fail and whose wall clock moves on command."""
     program = "penstockd"  # in BUILD, or an absolute path
     fixed_port = 0  # 0 takes another free port at each start
     patience = 60  # seconds for a start or a stop
@@ -64,7 +67,7 @@ class Broker:
         self.dir = os.path.join(TMP, name)
         self.log = self.dir + ".log"
         self.log_offset = 0  # where the lines of the latest start begin
-        self.settings = ["penstock.http.listener=http://127.0.0.1:0", *settings] if http else list(settings)
+        self.settings = [FREE_HTTP_PORT, *settings] if http else list(settings)
         self.environment = dict(os.environ, **(environment or {}))
         self.wrapper = list(wrapper)
         self.process = self.port = self.known_http_port = None
@@ -77,6 +80,9 @@ class Broker:
     def command(self, port=0):
         command = self.wrapper + [os.path.join(BUILD, self.program), "--set",
                                   "listeners=PLAINTEXT://127.0.0.1:%d" % port, "--set", "log.dirs=" + self.dir]
+        has_services = Path(BUILD, self.program).parent.name != "core"
+        if has_services and not any(setting.startswith("penstock.http.listener=") for setting in self.settings):
+            command += ["--set", FREE_HTTP_PORT]
         for setting in self.settings:
             command += ["--set", setting]
         return command
@@ -90,10 +96,19 @@ class Broker:
         return self
 
     def wait_until_ready(self):
-        return self.wait_for_event(" daemon.ready ")
+        self.wait_for_event(" daemon.ready ").refuse_default_ports()
+        return self
+
+    def refuse_default_ports(self) -> None:
+        """They belong to the developer's own broker, except in a network namespace that has no route to other machines."""
+        taken = DEFAULT_PORT.search(self.text(self.log_offset))
+        if taken and Path("/proc/%d/net/route" % self.process.pid).read_text().splitlines()[1:]:
+            self.kill()
+            raise AssertionError("the broker took a default port; give it port 0, or use tests/isolated:" + taken[0])
 
     def start(self, port=0):
         self.port = self.launch(port).logged_port(" daemon.ready ")
+        self.refuse_default_ports()
         return self
 
     def text(self, offset=0):

@@ -74,6 +74,7 @@ struct daemon *daemon_new(const char *const *settings, uint16_t advertised_port)
     snprintf(text, sizeof text, "log.dirs=%s", path_in(daemon->dir, "data"));
     add_setting(daemon, text);
     add_setting(daemon, "listeners=PLAINTEXT://127.0.0.1:0");
+    add_setting(daemon, "penstock.http.listener=");
     if (advertised_port != 0) {
         snprintf(text, sizeof text, "advertised.listeners=PLAINTEXT://127.0.0.1:%u",
                  (unsigned)advertised_port);
