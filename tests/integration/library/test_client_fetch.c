@@ -78,7 +78,8 @@ static void inspect_request(void *message, struct arena *arena, void *arg)
     (void)arena;
     (void)arg;
     seen.named = request->topics_count == 0 ? 0 : request->topics[0].partitions_count;
-    seen.max_bytes = request->max_bytes;
+    if (seen.named > 0) /* the request that closes the previous test's session can arrive late */
+        seen.max_bytes = request->max_bytes;
     seen.full += request->session_epoch <= 0;
     seen.forgotten += request->forgotten_topics_data_count > 0;
     seen.closed += request->session_id != 0 && request->session_epoch == -1;
