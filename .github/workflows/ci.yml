@@ -46,7 +46,7 @@ jobs:
           fetch-depth: 0 # some tests build earlier releases
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # Debian 12 has no micromamba, which installs Kubernetes, Helm and S3 servers, and its Go is too old for Testcontainers.
-      - if: matrix.step == 'deploy' || matrix.step == 'scenarios'
+      - if: matrix.step == 'deploy' || matrix.step == 'scenarios' || matrix.step == 'chart'
         uses: mamba-org/setup-micromamba@v2
         with: {init-shell: none, generate-run-shell: false}
       - if: matrix.step == 'deploy'

@@ -11,32 +11,41 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: penstock
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   podSelector:
-    matchLabels: {app: penstock}
+    matchLabels: {"app":"penstock"}
   ingress:
     - ports: [{port: 9092}, {port: 9644}]
     - from:
         - podSelector:
-            matchLabels: {app: penstock}
+            matchLabels: {"app":"penstock"}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: penstock
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {app: penstock}
+    matchLabels: {"app":"penstock"}
 ---
 # Each pod has its own settings. A pod that is not listed here does not start.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: penstock-cluster
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 data:
   penstock-0.properties: |
     node.id=0
@@ -70,9 +79,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
-  selector: {app: penstock}
+  selector: {"app":"penstock"}
   ports:
     - {name: kafka, port: 9092}
     - {name: http, port: 9644}
@@ -82,11 +94,14 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock-nodes
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app: penstock}
+  selector: {"app":"penstock"}
   ports:
     - {name: kafka, port: 9092}
     - {name: controller, port: 9093}
@@ -97,7 +112,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock-0
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: penstock-0}
@@ -110,7 +128,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock-1
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: penstock-1}
@@ -123,7 +144,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock-2
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: penstock-2}
@@ -136,7 +160,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock-3
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: penstock-3}
@@ -148,7 +175,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock-4
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: penstock-4}
@@ -160,7 +190,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock-5
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: penstock-5}
@@ -172,7 +205,10 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: penstock
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
   annotations:
     penstock/fixed-values: "secured=false controllers=3 clusterId=cGVuc3RvY2sta3ViZS0wMQ"
 spec:
@@ -181,11 +217,13 @@ spec:
   podManagementPolicy: Parallel # no node is ready without the others; an update still replaces one pod at a time
   minReadySeconds: 35
   selector:
-    matchLabels: {app: penstock}
+    matchLabels: {"app":"penstock"}
   template:
     metadata:
       labels:
         app: penstock
+        app.kubernetes.io/instance: penstock
+        app.kubernetes.io/name: penstock
       annotations:
         prometheus.io/port: "9644"
         prometheus.io/scrape: "true"
@@ -207,7 +245,7 @@ spec:
           whenUnsatisfiable: DoNotSchedule
           nodeTaintsPolicy: Honor # a control-plane node does not count as an empty machine
           labelSelector:
-            matchLabels: {app: penstock}
+            matchLabels: {"app":"penstock"}
       containers:
         - name: penstock
           image: penstock:controller

@@ -9,7 +9,10 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: penstock-single
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 data:
   penstock-0.properties: |
     listeners=PLAINTEXT://:9092
@@ -21,10 +24,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   clusterIP: None
-  selector: {app: penstock}
+  selector: {"app":"penstock"}
   ports:
     - {name: kafka, port: 9092}
     - {name: http, port: 9644}
@@ -34,7 +40,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: penstock-0
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: penstock-0}
@@ -46,18 +55,23 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: penstock
-  labels: {app: penstock}
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
   annotations:
     penstock/fixed-values: "secured=false replicas=1"
 spec:
   replicas: 1
   serviceName: penstock
   selector:
-    matchLabels: {app: penstock}
+    matchLabels: {"app":"penstock"}
   template:
     metadata:
       labels:
         app: penstock
+        app.kubernetes.io/instance: penstock
+        app.kubernetes.io/name: penstock
       annotations:
         prometheus.io/port: "9644"
         prometheus.io/scrape: "true"

@@ -2,7 +2,6 @@
 """Runs the commands that the Helm chart renders for a backup and a restore, without Kubernetes.
 
 A folder stands for each pod's root, and a loopback address for its Service. tests/deploy/test_restores.py uses a real kubelet, and TLS."""
-import json
 import re
 import subprocess
 import sys
@@ -11,21 +10,20 @@ from pathlib import Path
 from tests import ROOT
 from tests.clients.install import Skip, conda_programs
 from tests.cluster.combined import START_SECONDS, controller_settings
+from tests.harness.charts import parse_objects
 from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.stores import KEY_ID, SECRET, S3Mock, isolate
 
 VALUES = (r"secured=false,backup.secretName=keys,clusterId=cmVzdG9yZWQtY2x1c3Rlcg,config.super\.users=User:ANONYMOUS,"
           r"config.authorizer\.class\.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 SECRETS = {"keys": {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET}}
-TO_JSON = "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(sys.stdin))))"
 Objects = dict[tuple[str, str], dict]  # by kind and name
 
 
 def render(values: str) -> Objects:
     text = subprocess.check_output([HELM, "template", "kafka", ROOT + "/conf/helm/penstock", "-n", "shop", "--set",
                                     "backup.url=%s,backup.endpoint=%s,%s,%s" % (store.url, store.endpoint, VALUES, values)])
-    objects = json.loads(subprocess.check_output(["/usr/bin/python3", "-c", TO_JSON], input=text))  # the system's Python has PyYAML
-    return {(each["kind"], each["metadata"]["name"]): each for each in objects if each}
+    return parse_objects(text.decode())
 
 
 class Pod(Broker):

@@ -2,18 +2,19 @@
 """The Helm chart, the plain manifests and the procedures of broker/docs/kubernetes.md, in Kubernetes with a real kubelet.
 
 The cases from the installation of the chart's cluster to its removal build on each other."""
-import contextlib, re, subprocess
+import contextlib, re, subprocess, textwrap
 from pathlib import Path
 
 from tests import ROOT
 from tests.deploy.host import Host, poll
 from tests.deploy.kubernetes import NODE_ADDRESS, ZONE, Kubernetes
+from tests.harness.charts import CHART, first_chart, parent_of
 from tests.harness.penstock import BUILD, run
 
 HERE = Path(__file__).resolve().parent
 PENSTOCK = Path(BUILD, "static/penstock").resolve()
 PAGE = Path(ROOT, "broker/docs/kubernetes.md").read_text()
-ADMIN = re.search(r"^admin\(\).*\n", PAGE, re.M)[0]
+ADMIN = re.search(r"admin\(\).*\n", PAGE)[0]
 SECONDS = 900
 LONGEST_WAIT_SECONDS = 5
 UPGRADE = "helm upgrade kafka conf/helm/penstock -n shop --reuse-values "
@@ -32,7 +33,7 @@ def shell(script):
 def block(heading, language="sh"):
     """Returns the last such block in a section of the page."""
     section = PAGE.split("\n## %s\n" % heading)[1].split("\n## ")[0]
-    return re.findall(r"```%s\n(.*?)```" % language, section, re.S)[-1]
+    return textwrap.dedent(re.findall(r"```%s\n(.*?)```" % language, section, re.S)[-1])
 
 
 def client(arguments):
@@ -159,6 +160,29 @@ def a_single_node_keeps_its_data_and_secrets_when_it_is_reinstalled():
     shell("helm uninstall one -n solo")
 
 
+def an_upgrade_from_the_first_chart_keeps_the_data():
+    def in_pod(pod, arguments):
+        return "kubectl -n old exec -i %s -- penstock %s -F /etc/penstock/admin.properties" % (pod, arguments)
+
+    def install(release, chart, values, name):
+        shell("helm install %s %s -n old --set '%s'; kubectl -n old rollout status statefulset/%s" % (release, chart, values, name))
+        poll(lambda: host.succeeds(in_pod(name + "-0", "cluster ping")), "the node's Service")
+        shell("echo kept | " + in_pod(name + "-0", "produce -t orders"))
+
+    cluster.add_namespace("old", volumes=2)
+    old, parent = first_chart(host.work / "old"), parent_of(CHART, host.work / "parent")
+    for release, before, after, values, name in (
+            ("alone", old, CHART, "replicas=1", "alone"),
+            ("part", parent_of(old, host.work / "old-parent"), parent, "penstock.replicas=1", "part"),
+            ("new", parent, parent, "penstock.replicas=1,penstock.storage.enabled=false,penstock.serviceAccount.create=true", "new-penstock")):
+        install(release, before, values, name)
+        shell("helm upgrade %s %s -n old --reuse-values; kubectl -n old rollout status statefulset/%s" % (release, after, name))
+        read = in_pod(name + "-0", "consume orders -o beginning -e")
+        poll(lambda read=read: host.attempt(read).stdout == "kept\n", "the record")
+    assert shell("kubectl -n old get pvc -o 'jsonpath={..metadata.name}'") == "data-alone-0 data-part-0"
+    shell("helm uninstall -n old alone part new")
+
+
 def apply_manifest(namespace, path):
     shell("kubectl -n {0} apply --validate=strict -f {1}; kubectl -n {0} rollout status statefulset/penstock".format(namespace, path))
 
@@ -209,7 +233,7 @@ with Host(shared=[PENSTOCK.parent]) as host:
             changes_that_would_break_the_cluster_are_refused, a_rolling_update_loses_no_write, a_renewed_certificate_reaches_every_port,
             a_broker_is_added_and_removed, a_volume_is_replaced, a_single_node_keeps_its_data_and_secrets_when_it_is_reinstalled,
             the_single_manifest_keeps_the_data_of_the_earlier_one, the_cluster_manifest_keeps_the_data_of_the_earlier_one_and_grows,
-            no_write_has_waited_long)
+            an_upgrade_from_the_first_chart_keeps_the_data, no_write_has_waited_long)
     except Exception:
         print(cluster.describe())
         raise

@@ -49,8 +49,8 @@ class Release:
     def shell(self, script: str) -> str:
         return self.host.run(ADMIN + "\n" + script, seconds=900)
 
-    def follow(self, words: str) -> None:
-        self.shell(manual_block("kubernetes.md", words))
+    def follow(self, words: str, page: str = "kubernetes-reference.md") -> None:
+        self.shell(manual_block(page, words))
 
     def write_values(self, replicas: int) -> None:
         more = "\n  endpoint: %s\nreplicas: %d\nshareMachines: true\nminReadySeconds: 0\nclusterId: cmVzdG9yZWQtY2x1c3Rlcg\n" % (self.endpoint, replicas)
@@ -70,7 +70,7 @@ class Release:
         self.add_and_check("first")
         self.shell("kubectl -n shop delete pod kafka-0")
         self.add_and_check("in a new pod")
-        self.follow("bucket verify")
+        self.follow("bucket verify", "kubernetes.md")
         assert "needs a new release" in self.host.attempt("helm upgrade" + RELEASE + "--set restore.enabled=true").stderr
 
     def fail_to_restore(self) -> None:

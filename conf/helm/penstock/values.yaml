@@ -1,30 +1,49 @@
-# broker/docs/kubernetes.md explains these values. The objects are named after the release.
+# broker/docs/kubernetes.md is the guide. `make conf` turns the comments in this file into broker/docs/chart-values.md.
+
+# The name of the objects. The default is RELEASE, or RELEASE-penstock in a dependency. It cannot change after the installation.
+fullnameOverride: ""
+# Names the objects RELEASE-NAME.
+nameOverride: ""
+# Names a dependency's objects RELEASE, as the chart once did. `helm upgrade` finds that out by itself, but `helm template` and Argo CD cannot.
+useReleaseName: false
+# Labels for all objects and pods.
+commonLabels: {}
 
 # 1 runs a single node without Java. Otherwise the first pods are brokers and controllers, and further pods are only brokers.
 replicas: 3
-# 3 or 5. It cannot change after the installation.
+# The number of controllers, 3 or 5. It cannot change after the installation.
 controllers: 3
 # The chart prepares Services and settings for this many pods, so that `kubectl scale` works. 0 means `replicas`.
 maxReplicas: 0
-# The default is derived from the namespace and the release. It cannot change after the installation.
+# The default is derived from the namespace and the objects' name. It cannot change after the installation.
 clusterId: ""
 # With "", the nodes advertise names that end in .svc, which the pods' search path completes.
 clusterDomain: cluster.local
 
 image:
+  # The image. Unless it names a registry, global.imageRegistry comes before it.
   repository: penstock
   # The default is the chart's appVersion, with -controller for a cluster.
   tag: ""
+  # Confirms that your own image can run a cluster, although its tag is a plain version or latest.
+  hasController: false
+  # Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
+  # The names of Secrets for the registry. The chart adds global.imagePullSecrets.
   pullSecrets: []
 
 storage:
+  # With false, the pods have no volumes, and lose their data when they are replaced. It cannot change after the installation.
+  enabled: true
+  # The size of each pod's volume.
   size: 10Gi
   # The default is the cluster's default class.
   className: ""
 
 resources:
+  # What Kubernetes reserves for each pod.
   requests: {cpu: 500m, memory: 512Mi}
+  # The most that a pod may use. Raise it together with the requests.
   limits: {memory: 2Gi}
 
 # TLS, SCRAM and ACLs. With false, any pod can read and write everything. It cannot change after the installation.
@@ -39,8 +58,9 @@ tls:
   hosts: []
   # With certManager, such as {kind: ClusterIssuer, name: company}. The default is a CA for this release alone.
   issuerRef: {}
-  # With secret: a Secret with tls.crt, tls.key and ca.crt, and the subject of that certificate, such as CN=kafka,O=Example.
+  # With secret: a Secret with tls.crt, tls.key and ca.crt.
   secretName: ""
+  # With secret: the subject of that certificate, such as CN=kafka,O=Example.
   subject: ""
 
 users:
@@ -48,11 +68,16 @@ users:
   generate: [admin]
   # The names of your own Secrets. Each key is a user, and its value is the password.
   secrets: []
+  # The users to whom no ACL applies.
   superUsers: [admin]
 
-# Topics, ACLs and quotas in the format of `penstock apply`. Each node applies them at its start, and deletes nothing.
+# Topics in the format of `penstock apply`. Each node applies them at its start, and deletes nothing.
 topics: []
+# Queues in the format of `penstock apply`.
+queues: []
+# ACLs in the format of `penstock apply`.
 acls: []
+# Quotas in the format of `penstock apply`.
 quotas: []
 
 # Broker options, such as {log.retention.hours: 24}. They override the chart's, except node.id, process.roles and listeners.
@@ -62,10 +87,11 @@ config: {}
 backup:
   # Such as s3://BUCKET/PREFIX. With "", there is no backup.
   url: ""
-  # The defaults are Amazon's server and us-east-1.
+  # The store's URL. The default is Amazon's.
   endpoint: ""
+  # The bucket's region. The default is us-east-1.
   region: ""
-  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Pods that have a role need none; see serviceAccountName.
+  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Pods that have a role need none; see serviceAccount.
   secretName: ""
 
 restore:
@@ -76,43 +102,54 @@ restore:
 
 # A listener for clients outside Kubernetes, with a Service for each pod.
 external:
-  # NodePort or LoadBalancer
+  # NodePort or LoadBalancer. With "", there is no such listener.
   type: ""
   # With NodePort, clients reach pod N at this name or address, and at the port firstNodePort + N.
   host: ""
+  # With NodePort, the port of pod 0.
   firstNodePort: 31090
   # With LoadBalancer, clients reach pod N at RELEASE-N.DOMAIN:9095.
   domain: ""
   # The networks that may reach the load balancers. With secured: false, it is required.
   sourceRanges: []
+  # Annotations for the external Services.
   annotations: {}
 
-# Sets broker.rack to this label of the pod's Kubernetes node, and spreads the pods over its values. It needs a ClusterRole.
 racks:
+  # Sets broker.rack, and spreads the pods over the racks. It needs a ClusterRole.
   enabled: false
+  # The label of a Kubernetes node that names its rack.
   label: topology.kubernetes.io/zone
 
-# Objects for the Prometheus Operator, and the labels by which your Prometheus selects them.
+# Objects for the Prometheus Operator.
 monitoring:
+  # Creates a PodMonitor, and a user for it.
   podMonitor: false
+  # Creates a PrometheusRule with the alerts.
   rules: false
+  # The labels by which your Prometheus selects these objects.
   labels: {}
   # The Secret in users.secrets that has the key `prometheus`. By default the chart generates that user.
   passwordSecret: ""
 
 networkPolicy:
+  # Closes the ports that the nodes use among themselves to other pods.
   enabled: true
   # The peers, as in a NetworkPolicy's `from`, that may reach ports 9092 and 9644. The default is all.
   clients: []
 
 service:
+  # With true, the Service at which clients start has no cluster IP.
   headless: false
+  # Annotations for the Service at which clients start.
+  annotations: {}
 
 # With false, a pod stays Pending rather than share a machine with another pod of the release.
 shareMachines: false
 # An update waits this long after a pod has become ready, so that clients reconnect to it before the next pod stops.
 minReadySeconds: 35
 
+# The pods' security context. The default meets the restricted Pod Security level.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -120,13 +157,32 @@ podSecurityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+# Annotations for the pods.
 podAnnotations: {}
+# Labels for the pods.
 podLabels: {}
+# The labels that a pod's Kubernetes node must have.
 nodeSelector: {}
+# The taints that the pods tolerate.
 tolerations: []
+# The pods' PriorityClass.
 priorityClassName: ""
-# An existing ServiceAccount for the pods, such as one whose role may use the bucket.
+# The pods' affinity. The chart adds its own rule unless shareMachines is true.
+affinity: {}
+
+serviceAccount:
+  # Creates a ServiceAccount for the pods.
+  create: false
+  # The name of the ServiceAccount, which must exist unless the chart creates it.
+  name: ""
+  # Annotations for the new ServiceAccount, such as a role that may use the bucket.
+  annotations: {}
+# Another name for serviceAccount.name.
 serviceAccountName: ""
+
+# Further environment variables, as in a container's `env`.
 extraEnv: []
+# Further volumes of the pods.
 extraVolumes: []
+# Where the containers mount those volumes.
 extraVolumeMounts: []

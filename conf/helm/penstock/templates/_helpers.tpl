@@ -10,7 +10,7 @@
 
 {{- /* The names differ, so that a cluster's manifest cannot replace the settings of a single node. */}}
 {{- define "penstock.configMap" }}
-{{- .Release.Name }}-{{ if include "penstock.isCluster" . }}cluster{{ else }}single{{ end }}
+{{- .FullName }}-{{ if include "penstock.isCluster" . }}cluster{{ else }}single{{ end }}
 {{- end }}
 
 {{- /* What follows the namespace in the name of a Service. */}}
@@ -19,7 +19,7 @@
 {{- end }}
 
 {{- define "penstock.clusterId" }}
-{{- $derived := printf "%s/%s" .Release.Namespace .Release.Name | sha256sum | trunc 16 | b64enc | trimSuffix "==" }}
+{{- $derived := printf "%s/%s" .Release.Namespace .FullName | sha256sum | trunc 16 | b64enc | trimSuffix "==" }}
 {{- .Values.clusterId | default $derived }}
 {{- end }}
 
@@ -30,6 +30,37 @@ secured={{ .Values.secured }}
 {{- if .Values.secured }} tls.source={{ .Values.tls.source }}{{ end }}
 {{- else }} replicas=1
 {{- end }}
+{{- if not .Values.storage.enabled }} storage.enabled=false{{ end }}
+{{- end }}
+
+{{- /* Is empty unless the chart creates the pods' ServiceAccount. */}}
+{{- define "penstock.createsAccount" }}
+{{- $isNamed := or .Values.serviceAccount.name .Values.serviceAccountName }}
+{{- if or .Values.serviceAccount.create (and .Values.racks.enabled (not $isNamed)) }}true{{ end }}
+{{- end }}
+
+{{- /* Is empty for the namespace's default ServiceAccount. */}}
+{{- define "penstock.account" }}
+{{- or .Values.serviceAccount.name .Values.serviceAccountName (and (include "penstock.createsAccount" .) .FullName) }}
+{{- end }}
+
+{{- /* The user's rules, and the one that keeps a cluster's pods on different machines, as JSON. */}}
+{{- define "penstock.affinity" }}
+{{- $affinity := deepCopy .Values.affinity }}
+{{- if and (include "penstock.isCluster" .) (not .Values.shareMachines) }}
+{{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" .Selector) }}
+{{- $rules := $affinity.podAntiAffinity | default dict }}
+{{- $key := "requiredDuringSchedulingIgnoredDuringExecution" }}
+{{- $_ := append (get $rules $key | default list) $apart | set $rules $key | set $affinity "podAntiAffinity" }}
+{{- end }}
+{{- toJson $affinity }}
+{{- end }}
+
+{{- /* Turns a quantity of Kubernetes, such as 500m or 2Gi, into a number. */}}
+{{- define "penstock.quantity" }}
+{{- $factors := dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 }}
+{{- $unit := toString . | regexFind "[A-Za-z]*$" }}
+{{- toString . | trimSuffix $unit | mulf (get $factors $unit | default 1) }}
 {{- end }}
 
 {{- /* What the pods of the nodes and of the restore share. */}}
@@ -38,7 +69,15 @@ enableServiceLinks: false
 automountServiceAccountToken: false
 terminationGracePeriodSeconds: 300
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $key, $value := set (pick .Values "nodeSelector" "tolerations" "priorityClassName") "imagePullSecrets" .Values.image.pullSecrets }}
+{{- $secrets := list }}
+{{- range concat .Values.image.pullSecrets ((.Values.global).imagePullSecrets | default list) }}
+{{- $secrets = append $secrets (kindIs "string" . | ternary (dict "name" .) .) | uniq }}
+{{- end }}
+{{- with include "penstock.account" . }}
+serviceAccountName: {{ . }}
+{{- end }}
+{{- $derived := dict "imagePullSecrets" $secrets "affinity" (include "penstock.affinity" . | fromJson) }}
+{{- range $key, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" | merge $derived }}
 {{- if $value }}
 {{ $key }}: {{ toJson $value }}
 {{- end }}
@@ -47,8 +86,8 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 
 {{- /* The store's variables and the user's, as JSON. Unlike options, they also reach the commands in a pod. */}}
 {{- define "penstock.variables" }}
-{{- $variables := .Values.extraEnv | default list }}
-{{- range $name, $value := dict "AWS_ENDPOINT_URL" (.Values.backup).endpoint "AWS_REGION" (.Values.backup).region }}
+{{- $variables := .Values.extraEnv }}
+{{- range $name, $value := dict "AWS_ENDPOINT_URL" .Values.backup.endpoint "AWS_REGION" .Values.backup.region }}
 {{- if $value }}
 {{- $variables = prepend $variables (dict "name" $name "value" $value) }}
 {{- end }}
@@ -65,9 +104,15 @@ resources:
   requests: {storage: {{ .Values.storage.size }}}
 {{- end }}
 
-{{- define "penstock.container" }}
-{{- $suffix := include "penstock.isCluster" . | empty | ternary "" "-controller" -}}
-image: {{ .Values.image.repository }}:{{ .Values.image.tag | default (print .Chart.AppVersion $suffix) }}
+{{- define "penstock.image" }}
+{{- $registry := (.Values.global).imageRegistry }}
+{{- if and $registry (not (regexMatch "^(localhost|[^/]*[.:][^/]*)/" .Values.image.repository)) }}{{ trimSuffix "/" $registry }}/{{ end }}
+{{- $suffix := include "penstock.isCluster" . | empty | ternary "" "-controller" }}
+{{- .Values.image.repository }}:{{ .Values.image.tag | default (print .Chart.AppVersion $suffix) }}
+{{- end }}
+
+{{- define "penstock.container" -}}
+image: {{ include "penstock.image" . }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 resources: {{- toYaml .Values.resources | nindent 2 }}
 securityContext:
@@ -78,13 +123,13 @@ securityContext:
 
 {{- /* The nodes' user. It differs between releases, which may share an issuer. */}}
 {{- define "penstock.commonName" }}
-{{- $name := printf "%s.%s" .Release.Name .Release.Namespace }}
+{{- $name := printf "%s.%s" .FullName .Release.Namespace }}
 {{- if gt (len $name) 64 }}{{ sha256sum $name }}{{ else }}{{ $name }}{{ end }}
 {{- end }}
 
 {{- /* The certificate's host names and addresses, as JSON. */}}
 {{- define "penstock.hosts" }}
-{{- $name := .Release.Name }}
+{{- $name := .FullName }}
 {{- $short := printf "%s.%s" $name .Release.Namespace }}
 {{- $all := list "localhost" $name $short (print $short ".svc") (print $short "." (include "penstock.domain" .)) }}
 {{- range until (include "penstock.podCount" . | int) }}
@@ -104,7 +149,7 @@ securityContext:
 {{- /* The users whose passwords the chart generates, as JSON. */}}
 {{- define "penstock.generatedUsers" }}
 {{- $scrapes := and .Values.monitoring.podMonitor (not .Values.monitoring.passwordSecret) }}
-{{- concat (.Values.users.generate | default list) ($scrapes | ternary (list "prometheus") list) | uniq | toJson }}
+{{- concat .Values.users.generate ($scrapes | ternary (list "prometheus") list) | uniq | toJson }}
 {{- end }}
 
 {{- /* The file for penstock.apply.file. Is empty if there is nothing to apply. */}}
@@ -113,7 +158,10 @@ securityContext:
 {{- if and .Values.secured .Values.monitoring.podMonitor }}
 {{- $acls = append $acls (dict "allow" "prometheus" "operations" (list "describe") "cluster" "kafka-cluster") }}
 {{- end }}
-{{- if or .Values.topics $acls .Values.quotas }}
+{{- if or .Values.topics $acls .Values.quotas .Values.queues }}
 {{- dict "topics" .Values.topics "acls" $acls "quotas" .Values.quotas | toYaml }}
+{{- with .Values.queues }}
+{{ dict "queues" . | toYaml }}
+{{- end }}
 {{- end }}
 {{- end }}

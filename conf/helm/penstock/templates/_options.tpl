@@ -1,6 +1,6 @@
 {{- /* The broker options that all pods share, as YAML. Kubernetes replaces $(NAME), and the broker ${dir:...}. */}}
 {{- define "penstock.options" }}
-{{- $name := .Release.Name }}
+{{- $name := .FullName }}
 {{- $clients := .Values.secured | ternary "SASL_SSL" "PLAINTEXT" }}
 advertised.listeners: {{ $clients }}://$(POD).$(DOMAIN):9092
   {{- if .Values.secured }},NODES://$(POD).$(DOMAIN):9094{{ end }}
@@ -43,7 +43,7 @@ penstock.http.auth.listener: SASL_SSL
 listener.security.protocol.map: PLAINTEXT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
 {{- end }}
 
-{{- if (.Values.backup).url }}
+{{- if .Values.backup.url }}
 penstock.tier.backup: true
 penstock.tier.url: {{ quote .Values.backup.url }}
 {{- end }}

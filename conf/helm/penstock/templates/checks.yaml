@@ -1,10 +1,41 @@
 {{- /* Refuses the values that values.schema.json cannot judge, before anything is changed. */}}
-{{- if not (regexMatch "^[a-z][a-z0-9-]{0,49}$" .Release.Name) }}
-{{- fail "the release names Services, so its name must begin with a letter, and have at most 50 letters, digits and hyphens" }}
+{{- $name := include "penstock.fullname" . }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,48}[a-z0-9])?$" $name) }}
+{{- fail (printf "%q names Services, so it must begin with a letter, and have at most 50 lowercase letters, digits and hyphens; rename the release, or set fullnameOverride" $name) }}
 {{- end }}
-{{- /* Helm drops the default of a value that is left empty, and the templates would take that for false. */}}
-{{- if not (and (kindIs "bool" (.Values.networkPolicy).enabled) .Values.replicas .Values.controllers) }}
-{{- fail "networkPolicy.enabled, replicas and controllers must not be empty; give each a value, or remove it from your values" }}
+{{- with .Installed }}
+{{- if or (ne .metadata.name $name) (ne (toJson .spec.selector.matchLabels) (toJson $.Selector)) }}
+{{- fail (printf "the release's data belongs to the StatefulSet %s, whose name and selector cannot change; undo your change of fullnameOverride, nameOverride or useReleaseName" .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- $plainTag := `:(latest|shell|[0-9]+\.[0-9]+\.[0-9]+(-shell)?)$` }}
+{{- $installedImage := (dig "spec" "template" "spec" "containers" (list dict) .Installed | first).image | default "" }}
+{{- if and (include "penstock.isCluster" .) (regexMatch $plainTag (include "penstock.image" .)) (not (or .Values.image.hasController (regexMatch $plainTag $installedImage))) }}
+{{- fail (printf "a cluster needs an image with the controller; set image.tag to a tag such as %s-controller, or image.hasController=true if your image has it" .Chart.AppVersion) }}
+{{- end }}
+{{- range $kind, $request := (.Values.resources).requests }}
+{{- $limit := get ($.Values.resources.limits | default dict) $kind }}
+{{- if and $limit (gt (include "penstock.quantity" $request | float64) (include "penstock.quantity" $limit | float64)) }}
+{{- fail (printf "resources.requests.%s is %v, but the limit is %v; raise resources.limits.%s" $kind $request $limit $kind) }}
+{{- end }}
+{{- end }}
+{{- range $section := list "topics" "queues" }}
+{{- $seen := dict }}
+{{- range get $.Values $section }}
+{{- if hasKey $seen (toString .name) }}
+{{- fail (printf "%s lists %v twice; remove one entry" $section .name) }}
+{{- end }}
+{{- $_ := set $seen (toString .name) true }}
+{{- if gt (int .replicas) (include "penstock.podCount" $ | int) }}
+{{- fail (printf "%v in %s has more replicas than the release has pods; lower its replicas, or leave them out" .name $section) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and (not .Values.storage.enabled) .Values.backup.url }}
+{{- fail "a pod that loses its data cannot continue a backup; set storage.enabled=true, or remove backup.url" }}
+{{- end }}
+{{- if and .Values.serviceAccount.annotations (not (include "penstock.createsAccount" .)) }}
+{{- fail "serviceAccount.annotations needs serviceAccount.create=true" }}
 {{- end }}
 {{- if and (not .Values.secured) (eq .Values.external.type "LoadBalancer") (not .Values.external.sourceRanges) }}
 {{- fail "with secured=false, anybody who reaches a load balancer can read and write everything; set external.sourceRanges" }}
@@ -41,28 +72,28 @@
 {{- fail (printf "config.%s must be a string, a number or a boolean; with --set, write each dot in an option's name as \\." $key) }}
 {{- end }}
 {{- end }}
-{{- if and (not (.Values.backup).url) (or (.Values.restore).enabled (.Values.backup | default dict | values | compact)) }}
+{{- if and (not .Values.backup.url) (or .Values.restore.enabled (.Values.backup | values | compact)) }}
 {{- fail "set backup.url to the bucket, such as s3://BUCKET/PREFIX" }}
 {{- end }}
-{{- if (.Values.restore).enabled }}
-{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- if .Values.restore.enabled }}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- fail "a restore needs a new release; set restore.enabled=false, or uninstall this release and delete its claims" }}
 {{- end }}
 {{- range untilStep 1 (int .Values.replicas) 1 }}
-{{- $claim := printf "data-%s-%d" $.Release.Name . }}
+{{- $claim := printf "data-%s-%d" $name . }}
 {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
 {{- fail (printf "a restore needs empty volumes; delete the claim %s, or choose another name for the release" $claim) }}
 {{- end }}
 {{- end }}
-{{- else if (.Values.backup).url }}
-{{- with lookup "batch/v1" "Job" .Release.Namespace (print .Release.Name "-restore") }}
+{{- else if .Values.backup.url }}
+{{- with lookup "batch/v1" "Job" .Release.Namespace (print $name "-restore") }}
 {{- if not (.status).succeeded }}
 {{- fail (printf "the Job %s has not succeeded; wait for it, or read its log" .metadata.name) }}
 {{- end }}
 {{- end }}
 {{- end }}
 {{- $wanted := include "penstock.fixedValues" . }}
-{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "metadata" "annotations" "penstock/fixed-values" $wanted }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" "penstock/fixed-values" $wanted }}
 {{- if ne $installed $wanted }}
 {{- fail (printf "the release has %q, which cannot change to %q; keep those values, or install another release" $installed $wanted) }}
 {{- end }}

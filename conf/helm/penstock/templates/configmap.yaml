@@ -1,13 +1,14 @@
+{{- $name := include "penstock.fullname" . }}
 {{- $isCluster := include "penstock.isCluster" . -}}
 # Each pod has its own settings. A pod that is not listed here does not start.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "penstock.configMap" . }}
-  labels: {app: {{ .Release.Name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 data:
   {{- range $id := until (include "penstock.podCount" . | int) }}
-  {{- $pod := printf "%s-%d" $.Release.Name $id }}
+  {{- $pod := printf "%s-%d" $name $id }}
   {{- $isController := and $isCluster (lt $id (int $.Values.controllers)) }}
   {{ $pod }}.properties: |
     {{- if $isCluster }}
@@ -27,8 +28,8 @@ data:
   {{- end }}
   admin.properties: |
     {{- if .Values.secured }}
-    bootstrap.servers={{ .Release.Name }}-0.{{ .Release.Namespace }}.{{ include "penstock.domain" . }}:9094
-      {{- if $isCluster }},{{ .Release.Name }}-1.{{ .Release.Namespace }}.{{ include "penstock.domain" . }}:9094{{ end }}
+    bootstrap.servers={{ $name }}-0.{{ .Release.Namespace }}.{{ include "penstock.domain" . }}:9094
+      {{- if $isCluster }},{{ $name }}-1.{{ .Release.Namespace }}.{{ include "penstock.domain" . }}:9094{{ end }}
     security.protocol=SSL
     ssl.ca.location=/run/penstock/tls/ca.crt
     ssl.certificate.location=/run/penstock/tls/tls.crt

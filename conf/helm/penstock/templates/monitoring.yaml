@@ -1,5 +1,5 @@
-{{- $name := .Release.Name }}
-{{- $labels := merge (deepCopy .Values.monitoring.labels) (dict "app" $name) | toJson }}
+{{- $name := include "penstock.fullname" . }}
+{{- $labels := merge (deepCopy .Values.monitoring.labels) (include "penstock.labels" . | fromYaml) | toJson }}
 {{- if .Values.monitoring.podMonitor }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -8,7 +8,7 @@ metadata:
   labels: {{ $labels }}
 spec:
   selector:
-    matchLabels: {app: {{ $name }}}
+    matchLabels: {{ toJson $.Selector }}
   podMetricsEndpoints:
     {{- range $job, $path := dict "penstock" "/metrics" "penstock-partitions" "/metrics/partitions" }}
     - port: http
@@ -40,7 +40,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}-prometheus
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 data: {username: {{ b64enc "prometheus" }}}
 {{- end }}
 {{- end }}
@@ -54,6 +54,7 @@ metadata:
 spec:
   groups:
     {{- range list "files/alerts.yml" "files/rules.yml" }}
-    {{- ($.Files.Get . | fromYaml).groups | toYaml | nindent 4 }}
+    {{- $remedy := printf "%s is a symbolic link that your checkout did not keep; copy that file from conf/prometheus" . }}
+    {{- ($.Files.Get . | fromYaml).groups | required $remedy | toYaml | nindent 4 }}
     {{- end }}
 {{- end }}

@@ -1,14 +1,14 @@
-{{- $name := .Release.Name }}
+{{- $name := include "penstock.fullname" . }}
 {{- if .Values.networkPolicy.enabled }}
 # Only the nodes may reach the ports that they use among themselves.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 spec:
   podSelector:
-    matchLabels: {app: {{ $name }}}
+    matchLabels: {{ toJson $.Selector }}
   ingress:
     - ports: [{port: 9092}, {port: 9644}]
       {{- with .Values.networkPolicy.clients }}
@@ -19,7 +19,7 @@ spec:
     {{- end }}
     - from:
         - podSelector:
-            matchLabels: {app: {{ $name }}}
+            matchLabels: {{ toJson $.Selector }}
 {{- end }}
 {{- if include "penstock.isCluster" . }}
 ---
@@ -27,9 +27,9 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {app: {{ $name }}}
+    matchLabels: {{ toJson $.Selector }}
 {{- end }}

@@ -1,19 +1,20 @@
-{{- if .Values.racks.enabled }}
-{{- $name := .Release.Name }}
-{{- $role := printf "penstock.%s.%s" .Release.Namespace $name }}
-{{- if not .Values.serviceAccountName }}
+{{- $name := include "penstock.fullname" . }}
+{{- if include "penstock.createsAccount" . }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ $name }}
-  labels: {app: {{ $name }}}
----
+  name: {{ include "penstock.account" . }}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
+  annotations: {{ toJson .Values.serviceAccount.annotations }}
 {{- end }}
+{{- if .Values.racks.enabled }}
+{{- $role := printf "penstock.%s.%s" .Release.Namespace $name }}
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $role }}
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
 ---
@@ -21,8 +22,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ $role }}
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ .Values.serviceAccountName | default $name }}, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "penstock.account" . }}, namespace: {{ quote .Release.Namespace }}}
 {{- end }}

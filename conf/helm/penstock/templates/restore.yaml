@@ -1,13 +1,13 @@
 {{- /* An init container would restore again whenever the first pod gets a new volume, beside nodes that have gone on. */}}
-{{- if (.Values.restore).enabled }}
-{{- $name := .Release.Name }}
+{{- $name := include "penstock.fullname" . }}
+{{- if .Values.restore.enabled }}
 {{- $isCluster := include "penstock.isCluster" . -}}
 # The StatefulSet later finds this claim by its name.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: data-{{ $name }}-0
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
@@ -18,18 +18,17 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-restore
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 spec:
   template:
     metadata:
-      labels: {{- merge (dict "app" (print $name "-restore")) .Values.podLabels | toYaml | nindent 8 }}
+      {{- /* The Services must not select this pod. */}}
+      {{- $key := hasKey .Selector "app" | ternary "app" "app.kubernetes.io/name" }}
+      labels: {{- set (include "penstock.podLabels" . | fromYaml) $key (print $name "-restore") | toYaml | nindent 8 }}
       annotations: {{- toYaml .Values.podAnnotations | nindent 8 }}
     spec:
       restartPolicy: Never # a failed pod keeps its log, and the next one resumes the download
       {{- include "penstock.pod" . | nindent 6 }}
-      {{- if or .Values.serviceAccountName .Values.racks.enabled }}
-      serviceAccountName: {{ .Values.serviceAccountName | default $name }}
-      {{- end }}
       containers:
         - name: restore
           {{- include "penstock.container" . | nindent 10 }}

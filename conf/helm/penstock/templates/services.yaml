@@ -1,16 +1,19 @@
-{{- $name := .Release.Name }}
+{{- $name := include "penstock.fullname" . }}
 {{- $isCluster := include "penstock.isCluster" . -}}
 # Clients start here.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
   {{- if .Values.service.headless }}
   clusterIP: None
   {{- end }}
-  selector: {app: {{ $name }}}
+  selector: {{ toJson $.Selector }}
   ports:
     - {name: kafka, port: 9092}
     - {name: http, port: 9644}
@@ -21,11 +24,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-nodes
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app: {{ $name }}}
+  selector: {{ toJson $.Selector }}
   ports:
     - {name: kafka, port: 9092}
     - {name: controller, port: 9093}
@@ -41,7 +44,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $pod }}
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: {{ $pod }}}
@@ -65,7 +68,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $pod }}-external
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations: {{ toJson $annotations }}
 spec:
   type: {{ .type }}

@@ -1,5 +1,5 @@
-{{- if not (.Values.restore).enabled }}
-{{- $name := .Release.Name }}
+{{- $name := include "penstock.fullname" . }}
+{{- if not .Values.restore.enabled }}
 {{- $isCluster := include "penstock.isCluster" . }}
 {{- $scheme := .Values.secured | ternary "HTTPS" "HTTP" }}
 {{- $annotations := deepCopy .Values.podAnnotations }}
@@ -15,8 +15,9 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations:
+    penstock/chart: {{ .Chart.Name }}
     penstock/fixed-values: {{ include "penstock.fixedValues" . | quote }}
 spec:
   replicas: {{ .Values.replicas }}
@@ -28,22 +29,14 @@ spec:
   serviceName: {{ $name }}
   {{- end }}
   selector:
-    matchLabels: {app: {{ $name }}}
+    matchLabels: {{ toJson $.Selector }}
   template:
     metadata:
-      labels: {{- merge (dict "app" $name) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- include "penstock.podLabels" . | nindent 8 }}
       annotations: {{- toYaml $annotations | nindent 8 }}
     spec:
       {{- include "penstock.pod" . | nindent 6 }}
       {{- if $isCluster }}
-      {{- if not .Values.shareMachines }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app: {{ $name }}}
-      {{- end }}
       topologySpreadConstraints:
         {{- range list "kubernetes.io/hostname" (.Values.racks.enabled | ternary .Values.racks.label "") | compact | uniq }}
         - maxSkew: 1
@@ -51,11 +44,8 @@ spec:
           whenUnsatisfiable: DoNotSchedule
           nodeTaintsPolicy: Honor # a control-plane node does not count as an empty machine
           labelSelector:
-            matchLabels: {app: {{ $name }}}
+            matchLabels: {{ toJson $.Selector }}
         {{- end }}
-      {{- end }}
-      {{- if or .Values.serviceAccountName .Values.racks.enabled }}
-      serviceAccountName: {{ .Values.serviceAccountName | default $name }}
       {{- end }}
       {{- if .Values.racks.enabled }}
       initContainers:
@@ -73,7 +63,7 @@ spec:
         - name: penstock
           {{- include "penstock.container" . | nindent 10 }}
           args: [-c, /etc/penstock/$(POD).properties]
-          {{- with (.Values.backup).secretName }}
+          {{- with .Values.backup.secretName }}
           envFrom: [{secretRef: {name: {{ quote . }}}}]
           {{- end }}
           env:
@@ -143,8 +133,13 @@ spec:
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}
+  {{- if not .Values.storage.enabled }}
+        - name: data
+          emptyDir: {sizeLimit: {{ .Values.storage.size }}}
+  {{- else }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec: {{- include "penstock.claim" . | nindent 8 }}
+  {{- end }}
 {{- end }}

@@ -1,12 +1,12 @@
+{{- $name := include "penstock.fullname" . }}
 {{- if and .Values.secured (eq .Values.tls.source "certManager") }}
-{{- $name := .Release.Name }}
 {{- $commonName := include "penstock.commonName" . }}
 {{- $hosts := include "penstock.hosts" . | fromJson }}
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $name }}
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 spec:
   secretName: {{ $name }}-tls
   commonName: {{ quote $commonName }}
@@ -24,7 +24,7 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: {{ $name }}-self-signed
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 spec:
   selfSigned: {}
 ---
@@ -32,7 +32,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $name }}-ca
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 spec:
   secretName: {{ $name }}-ca
   isCA: true
@@ -45,7 +45,7 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: {{ $name }}-ca
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
 spec:
   ca: {secretName: {{ $name }}-ca}
 {{- end }}

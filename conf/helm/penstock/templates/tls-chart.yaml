@@ -1,5 +1,5 @@
+{{- $name := include "penstock.fullname" . }}
 {{- if and .Values.secured (eq .Values.tls.source "chart") }}
-{{- $name := .Release.Name }}
 {{- $commonName := include "penstock.commonName" . }}
 {{- $days := .Values.tls.days | default 730 | int }}
 {{- $hosts := include "penstock.hosts" . | fromJson }}
@@ -31,7 +31,7 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   name: {{ $name }}-ca
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}
 data:
   tls.crt: {{ b64enc $ca.Cert }}
@@ -42,7 +42,7 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   name: {{ $name }}-tls
-  labels: {app: {{ $name }}}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations:
     penstock/checksum: {{ quote $request }}
     penstock/renew-after: {{ quote $renewAfter }}

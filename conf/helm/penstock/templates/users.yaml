@@ -1,6 +1,6 @@
+{{- $name := include "penstock.fullname" . }}
 {{- if .Values.secured }}
-{{- $name := print .Release.Name "-users" }}
-{{- $old := (lookup "v1" "Secret" .Release.Namespace $name).data | default dict }}
+{{- $old := (lookup "v1" "Secret" .Release.Namespace (print $name "-users")).data | default dict }}
 {{- $passwords := dict }}
 {{- range include "penstock.generatedUsers" . | fromJsonArray }}
 {{- $_ := set $passwords . (get $old . | default (randAlphaNum 32 | b64enc)) }}
@@ -9,8 +9,8 @@
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ $name }}
-  labels: {app: {{ .Release.Name }}}
+  name: {{ $name }}-users
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}
 data: {{ toJson $passwords }}
 {{- end }}

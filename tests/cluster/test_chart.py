@@ -1,0 +1,182 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
+"""What the Helm chart renders, alone, as a dependency and in an upgrade. tests/deploy/test_kubernetes.py installs it."""
+import json, os, re, subprocess, sys
+from pathlib import Path
+
+from tests import ROOT
+from tests.clients.install import Skip, conda_programs
+from tests.harness.charts import CHART, ApiMock, first_chart, parent_of, parse_objects
+from tests.harness.penstock import BUILD, TMP, run
+
+CONF = Path(ROOT, "conf")
+ONLINE = ("--dry-run=server", "--disable-openapi-validation", "--take-ownership")
+UPGRADE = (*ONLINE, "--is-upgrade")
+PLAIN = "secured=false,"  # a render then makes no keys
+
+
+def template(values, *flags, chart=CHART):
+    return subprocess.run(["helm", "template", "kafka", chart, "-n", "shop", "--set", values, *flags], capture_output=True, text=True)
+
+
+def render(values, *flags, chart=CHART):
+    done = template(values, *flags, chart=chart)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def the_plain_manifests_are_current():
+    subprocess.run([CONF / "helm/manifests.sh", TMP], check=True)
+    for manifest in (CONF / "kubernetes").glob("*.yaml"):
+        assert manifest.read_text() == Path(TMP, manifest.name).read_text(), "run conf/helm/manifests.sh"
+
+
+def the_chart_names_this_releases_images():
+    version = subprocess.check_output([BUILD + "/penstockd", "--version"], text=True).split()[1]
+    assert "image: penstock:%s\n" % version in render(PLAIN + "replicas=1")
+    assert "image: penstock:%s-controller\n" % version in render(PLAIN + "replicas=3")
+
+
+def own_secrets_make_the_output_reproducible():
+    users = "users.generate=null,users.secrets={own},monitoring.podMonitor=true,monitoring.passwordSecret=own,"
+    for tls in ("tls.source=certManager", "tls.source=secret,tls.secretName=mine,tls.subject=CN=mine"):
+        assert render(users + tls) == render(users + tls)
+
+
+def the_certificate_names_every_load_balancer():
+    text = render("tls.source=certManager,replicas=4,external.type=LoadBalancer,external.domain=example.com")
+    advertised = re.findall(r'\.external: "(.*):9095"', text)
+    assert len(advertised) == text.count("type: LoadBalancer") == 4
+    assert all('"%s"' % name in re.search("dnsNames: .*", text)[0] for name in advertised)
+
+
+def the_pods_can_use_an_existing_service_account():
+    assert "serviceAccountName: archive\n" in render(PLAIN + "serviceAccountName=archive")
+    text = render(PLAIN + "serviceAccountName=archive,racks.enabled=true")
+    assert "kind: ServiceAccount, name: archive," in text and "kind: ServiceAccount\n" not in text
+
+
+def the_operator_gets_every_rule():
+    rules = re.compile(r"\b(?:alert|record): (\S+)")
+    shipped = "".join((CONF / "prometheus" / name).read_text() for name in ("alerts.yml", "rules.yml"))
+    assert rules.findall(render(PLAIN + "monitoring.rules=true")) == rules.findall(shipped)
+
+
+def mistakes_are_explained():
+    for values, message in (("replicas=2", "at least 3"), ("replica=3", "'replica' not allowed"), ("external.type=NodePort", "set external.host"),
+                            ("external.type=LoadBalancer", "set external.domain"), ("tls.source=secret", "set tls.secretName"),
+                            ("tls.issuerRef.name=a", "needs tls.source"), ("secured=false,users.secrets={a}", "need secured=true"),
+                            ("secured=null", "must not be empty"), ("networkPolicy.enabled=null", "must not be empty"),
+                            ("secured=false,external.type=LoadBalancer,external.domain=a", "set external.sourceRanges"),
+                            ("restore.enabled=true", "set backup.url"), ("backup.secretName=a", "set backup.url"),
+                            ("topics[0].name=a,topics[0].replicationFactor=3", "'replicationFactor' not allowed"),
+                            ("topics[0].name=a b", "does not match"), ("queues[0].name=a,queues[0].tries=3", "'tries' not allowed"),
+                            ("acls[0].deny=bob,acls[0].topic=a", "'operations'"), ("storage.size=10GB", "does not match"),
+                            ("topics[0].name=a,topics[0].replicas=4", "more replicas"), ("topics[0].name=a,topics[1].name=a", "twice"),
+                            ("image.tag=0.4.0", "image with the controller"), ("resources.requests.memory=8Gi", "limits.memory"),
+                            ("resources.limits.cpu=0.4", "limits.cpu"), ("storage.enabled=false,backup.url=s3://a", "storage.enabled=true"),
+                            ("config.num.partitions=3", "write each dot"), ("config.listeners=a", "remove listeners")):
+        done = template(values if "tls." in values else "tls.source=certManager," + values)
+        assert done.returncode != 0 and message in done.stderr, (values, done.stderr)
+
+
+def the_usual_values_reach_the_objects():
+    rule = "requiredDuringSchedulingIgnoredDuringExecution"
+    objects = parse_objects(render(
+        "tls.source=certManager,racks.enabled=true,monitoring.podMonitor=true,fullnameOverride=bus,commonLabels.team=a,service.annotations.b=c,"
+        "serviceAccount.create=true,serviceAccount.annotations.role=d,storage.enabled=false,image.pullSecrets={e},global.imagePullSecrets[0].name=f,"
+        "global.imageRegistry=example.com,image.tag=1.0.0,image.hasController=true,resources.requests.memory=2048Mi,"
+        "affinity.podAntiAffinity.%s[0].topologyKey=zone" % rule))
+    nodes = objects["StatefulSet", "bus"]["spec"]
+    pod = nodes["template"]["spec"]
+    assert all("bus" in name for _, name in objects)
+    assert all(each["metadata"]["labels"]["team"] == "a" for each in (*objects.values(), nodes["template"]))
+    assert objects["Service", "bus"]["metadata"]["annotations"] == {"b": "c"}
+    assert objects["ServiceAccount", pod["serviceAccountName"]]["metadata"]["annotations"] == {"role": "d"}
+    assert "volumeClaimTemplates" not in nodes and {"name": "data", "emptyDir": {"sizeLimit": "10Gi"}} in pod["volumes"]
+    assert pod["imagePullSecrets"] == [{"name": "e"}, {"name": "f"}] and pod["containers"][0]["image"] == "example.com/penstock:1.0.0"
+    assert [each["topologyKey"] for each in pod["affinity"]["podAntiAffinity"][rule]] == ["zone", "kubernetes.io/hostname"]
+
+
+def a_list_or_a_map_may_be_left_empty():
+    blank = re.sub(r"(?m) (\[\]|\{\})$", "", (CHART / "values.yaml").read_text())
+    values = "tls.source=certManager users.generate=null users.secrets={a} external.type=NodePort external.host=a".split()
+    for chart, prefix, text in (CHART, "", blank), (PARENT, "penstock.", "penstock:\n" + re.sub("(?m)^", "  ", blank)):
+        Path(TMP, "blank.yaml").write_text(text)
+        given = ",".join(prefix + value for value in values)
+        assert render(given, "-f", TMP + "/blank.yaml", chart=chart) == render(given, chart=chart)
+
+
+def the_schema_and_the_broker_know_the_same_fields():
+    def check(text):
+        Path(TMP, "apply.yaml").write_text(text)
+        return subprocess.run([BUILD + "/penstockd", "--check-config", "--set", "penstock.apply.file=%s/apply.yaml" % TMP], capture_output=True, text=True)
+
+    definitions = json.loads((CHART / "values.schema.json").read_text())["definitions"]
+    for entry in "topic", "queue", "acl", "quota":
+        known = re.search("expected one of (.*)", check("%ss: [{nonsense: 1}]" % entry).stderr)[1]
+        assert set(known.split(", ")) == set(definitions[entry]["properties"])
+    objects = parse_objects(render(PLAIN + "topics[0].name=a,queues[0].name=mail,queues[0].backoff_ms={1000,60000}"))
+    text = objects["ConfigMap", "kafka-cluster"]["data"]["resources.yaml"]
+    assert "mail" in text and check(text).returncode == 0
+
+
+def install(chart, values=""):
+    objects = parse_objects(render(values, chart=chart))
+    api.objects = list(objects.values())
+    for each in api.objects:
+        each["metadata"].setdefault("annotations", {})["meta.helm.sh/release-name"] = "kafka"
+    return objects
+
+
+def lasting_parts(objects):
+    """Of the pods, only the variables matter. They have the cluster id and the nodes' names."""
+    parts = {key: dict(each.get("spec") or each["data"]) for key, each in objects.items()}
+    for part in parts.values():
+        if "template" in part:
+            assert part["selector"]["matchLabels"].items() <= part["template"]["metadata"]["labels"].items()
+            part["template"] = part["template"]["spec"]["containers"][0]["env"]
+    return parts
+
+
+def an_upgrade_keeps_the_names_the_claims_and_the_secrets():
+    old = first_chart(Path(TMP, "old"))
+    for before, after in (old, CHART), (parent_of(old, Path(TMP, "old-parent")), PARENT), (PARENT, PARENT):
+        installed = lasting_parts(install(before))
+        assert lasting_parts(parse_objects(render("", *UPGRADE, chart=after))) == installed
+
+
+def an_upgrade_cannot_leave_the_volumes_behind():
+    install(CHART, PLAIN)
+    for change in "fullnameOverride=other", "nameOverride=other", "nameOverride=kafka", "storage.enabled=false":
+        assert "cannot change" in template(PLAIN + change, *UPGRADE).stderr
+    render(PLAIN + "fullnameOverride=kafka", *UPGRADE)
+
+
+def a_dependency_has_its_own_names_unless_it_has_data():
+    def service(values, *flags):
+        objects = parse_objects(render("penstock.secured=false," + values, *flags, chart=PARENT))
+        name = min(name for kind, name in objects if kind == "Service")
+        return name, objects["Service", name]["spec"]["selector"]
+
+    own, plain = ("kafka-penstock", {"app.kubernetes.io/name": "penstock", "app.kubernetes.io/instance": "kafka"}), ("kafka", {"app": "kafka"})
+    assert service("") == own and service("penstock.useReleaseName=true") == service("", "--is-upgrade") == plain
+    api.objects = []
+    assert service("", *UPGRADE) == own, "an upgrade adds the dependency"
+    api.objects = [{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-kafka-0", "labels": {"app": "kafka"}}}]
+    assert service("", *ONLINE) == plain, "the release is installed again"
+    api.objects.append({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "kafka"}})
+    assert service("", *UPGRADE) == own, "the claim is the application's"
+
+
+try:
+    os.environ["PATH"] = "%s:%s" % (conda_programs("helm"), os.environ["PATH"])
+except Skip as reason:
+    print(reason)
+    sys.exit(77)
+api = ApiMock()
+os.environ.update(KUBECONFIG=os.devnull, KUBECACHEDIR=TMP, HELM_KUBEAPISERVER=api.url)
+PARENT = parent_of(CHART, Path(TMP, "parent"))
+run(the_plain_manifests_are_current, the_chart_names_this_releases_images, own_secrets_make_the_output_reproducible,
+    the_certificate_names_every_load_balancer, the_operator_gets_every_rule, the_pods_can_use_an_existing_service_account, mistakes_are_explained,
+    the_usual_values_reach_the_objects, a_list_or_a_map_may_be_left_empty, an_upgrade_keeps_the_names_the_claims_and_the_secrets,
+    an_upgrade_cannot_leave_the_volumes_behind, a_dependency_has_its_own_names_unless_it_has_data, the_schema_and_the_broker_know_the_same_fields)
