@@ -67,7 +67,7 @@ TEST_LIBS   := -lcmocka -ljansson
 MOCK_LIBS   := $(if $(wildcard $(SYSROOT)/usr/include/librdkafka/rdkafka_mock.h),-lrdkafka)
 
 # --- sources: a new file below one of these folders is found automatically ---
-sources = $(sort $(shell find $(1) -name '$(or $(2),*).c'))
+sources = $(if $(wildcard $(1)),$(sort $(shell find $(1) -name '$(or $(2),*).c')))
 SCHEMAS      := $(wildcard protocol/schema/*.msg)
 GEN_HEADERS  := $(patsubst protocol/schema/%.msg,$(GEN)/msg/%.h,$(SCHEMAS))
 GEN_SOURCES  := $(patsubst protocol/schema/%.msg,$(GEN)/msg/%.c,$(SCHEMAS))
@@ -90,8 +90,6 @@ BROKER_OBJ   := $(call objects,$(BROKER_SRC)) $(GEN)/console_files.o
 CLIENT_OBJ   := $(call objects,$(CLIENT_SRC))
 CLI_OBJ      := $(call objects,$(CLI_SRC))
 SUPPORT_OBJ  := $(call objects,$(SUPPORT_SRC))
-# Self-contained parts of the command line, which are linked into the unit tests.
-CLI_TEST_OBJ := $(BUILD)/client/cli/core/when.o $(BUILD)/client/cli/cluster/placement.o $(BUILD)/client/cli/core/registry_settings.o
 FUZZ_OBJ     := $(call objects,tests/fuzz/fuzz.c $(FUZZ_MAIN))
 UNIT_BIN     := $(patsubst %.c,$(BUILD)/%,$(UNIT_SRC))
 FUZZ_BIN     := $(patsubst %.c,$(BUILD)/%,$(FUZZ_SRC))
@@ -99,7 +97,6 @@ FUZZ_BIN     := $(patsubst %.c,$(BUILD)/%,$(FUZZ_SRC))
 BASE_LIB   := $(BUILD)/libbase.a
 BROKER_LIB := $(BUILD)/libbroker.a
 SUPPORT_LIB := $(BUILD)/tests/libsupport.a
-TOOLS_LIB  := $(BUILD)/tests/libtools.a
 CLI_LIB    := $(BUILD)/tests/libcli.a
 CLIENT_LIB := $(BUILD)/libclient.a
 CLIENT_A   := $(BUILD)/libpenstock.a
@@ -178,11 +175,6 @@ $(BROKER_LIB): $(BROKER_OBJ)
 	$(Q)$(AR) rcs $@ $^
 
 $(CLI_LIB): $(filter-out %/main.o,$(CLI_OBJ))
-	@rm -f $@
-	$(call say,AR)
-	$(Q)$(AR) rcs $@ $^
-
-$(TOOLS_LIB): $(call objects,$(TOOLS_SRC))
 	@mkdir -p $(@D)
 	@rm -f $@
 	$(call say,AR)
@@ -255,31 +247,41 @@ $(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) broker
 # --- tests: every tests/unit/**/test_*.c and tests/integration/**/test_*.c is a separate program ---
 $(BUILD)/tests/integration/library/test_client_mock $(filter $(BUILD)/tests/integration/library/test_mock_%,$(UNIT_BIN)): TEST_LIBS += $(MOCK_LIBS)
 
-TEST_OBJ = $(SUPPORT_OBJ) $(CLIENT_OBJ) $(CLI_TEST_OBJ)
-$(UNIT_BIN): $(BUILD)/%: $(BUILD)/%.o $(SUPPORT_OBJ) $(TOOLS_LIB) $(BROKER_LIB) $(BUILD)/client.objs $(BASE_LIB)
+# Optimizing a test takes longer than running it, except for the crash simulations.
+UNOPTIMIZED_SRC := $(filter-out tests/unit/sim/test_%,$(UNIT_SRC)) $(if $(FUZZ_MAIN),$(FUZZ_SRC))
+$(call objects,$(UNOPTIMIZED_SRC)): private ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE
+# Each of hundreds of programs would have its own copy of the debug information. CONFIG=debug and the sanitizers keep it.
+ifeq ($(CONFIG),release)
+FAST_LINKER := $(if $(LDFLAGS),,$(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=mold))
+$(BUILD)/tests/%.o: private ALL_CFLAGS += -g0
+$(UNIT_BIN) $(FUZZ_BIN): private ALL_LDFLAGS += -Wl,--strip-debug $(FAST_LINKER)
+endif
+
+# Linking archives lets each test pull in only the objects that it uses.
+TEST_ARCHIVES := $(SUPPORT_LIB) $(CLI_LIB) $(BROKER_LIB) $(CLIENT_LIB)
+$(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(TEST_ARCHIVES) $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $< $(TEST_OBJ) $(TOOLS_LIB) $(BROKER_LIB) $(BASE_LIB) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+	$(Q)$(CC) -o $@ $(filter %.o,$^) $(TEST_ARCHIVES) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+
+$(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/tests/faults/default_ports.o
+$(UNIT_BIN) $(FUZZ_BIN): private ALL_LDFLAGS += -Wl,--wrap=bind
+$(FUZZ_BIN): $(FUZZ_OBJ)
+$(FUZZ_BIN): private ALL_LDFLAGS += $(if $(FUZZ_MAIN),,-fsanitize=fuzzer)
 
 # The daemon uses protocol/link without the client library, so these tests are linked without it too.
-$(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): TEST_OBJ :=
+$(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): private TEST_ARCHIVES := $(BROKER_LIB) $(BASE_LIB)
 
 # Crash simulations run their workers inline, in an order that the seed determines.
-SIM_BIN := $(filter $(BUILD)/tests/unit/sim/%,$(UNIT_BIN))
+SIM_BIN := $(filter-out $(BUILD)/tests/unit/sim/node/%,$(filter $(BUILD)/tests/unit/sim/%,$(UNIT_BIN)))
 SIM_OBJ := $(call objects,$(wildcard tests/sim/*.c))
 $(SIM_BIN): $(SIM_OBJ)
-$(SIM_BIN): SUPPORT_OBJ += $(SIM_OBJ)
 
 # The simulated node replaces the metadata and the peers, and decides when each thread runs.
 NODE_BIN := $(filter $(BUILD)/tests/unit/sim/node/%,$(UNIT_BIN))
 NODE_OBJ := $(call objects,$(wildcard tests/sim/node/*.c))
 NODE_WRAPS = $(shell sed -n 's/^REDIRECTED(\(.*\));/\1/p' tests/sim/node/*.c)
-$(NODE_BIN): $(NODE_OBJ) $(SUPPORT_LIB)
-$(NODE_BIN): private TEST_OBJ = $(NODE_OBJ) $(BUILD)/tests/sim/inline_workers.o $(SUPPORT_LIB) \
-                                -Wl,--allow-multiple-definition $(NODE_WRAPS:%=-Wl,--wrap=%)
-
-$(BUILD)/client.objs: $(CLIENT_OBJ) $(CLI_TEST_OBJ)
-	@mkdir -p $(@D)
-	@touch $@
+$(NODE_BIN): $(NODE_OBJ) $(BUILD)/tests/sim/inline_workers.o
+$(NODE_BIN): private ALL_LDFLAGS += -Wl,--allow-multiple-definition $(NODE_WRAPS:%=-Wl,--wrap=%)
 
 # A daemon with injectable file errors: broker.c is compiled again, with faulty_files and shifted_clock.
 FAULTS_OBJ := $(BUILD)/tests/faults/broker.o $(BUILD)/tests/faults/faulty_files.o $(BUILD)/tests/faults/delays.o \
@@ -331,11 +333,6 @@ $(BUILD)/store-driver: $(call objects,tests/faults/store_driver.c tests/faults/m
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(BASE_LIBS)
 
-# Linking archives lets each fuzz target pull in only the objects that it uses.
-$(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(FUZZ_OBJ) $(CLI_LIB) $(SUPPORT_LIB) $(BROKER_LIB) $(CLIENT_LIB)
-	$(call say,LINK)
-	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(if $(FUZZ_MAIN),,-fsanitize=fuzzer) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
-
 # The examples are built like an application: with the public headers and the shared library.
 EXAMPLE_BIN := $(patsubst client/%.c,$(BUILD)/%,$(wildcard client/examples/*.c))
 $(EXAMPLE_BIN): $(BUILD)/%: client/%.c $(CLIENT_SO)
@@ -343,22 +340,34 @@ $(EXAMPLE_BIN): $(BUILD)/%: client/%.c $(CLIENT_SO)
 	$(call say,LINK)
 	$(Q)$(CC) -Iclient/include $(WARNINGS) $(MODE) $(CFLAGS) -o $@ $^ $(ALL_LDFLAGS) -Wl,-rpath,'$$ORIGIN/..'
 
-.PHONY: examples unit-bins fuzz-bins
+.PHONY: examples quick-bins unit-bins fuzz-bins
 examples: $(EXAMPLE_BIN) ## build the library's examples in client/examples
-unit-bins: $(CORE)/penstockd examples $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(BUILD)/store-driver
+QUICK_BIN := $(filter-out $(addprefix %/,$(filter test_%,$(file <tests/slow.txt))),$(UNIT_BIN))
+quick-bins: $(CORE)/penstockd examples $(QUICK_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(BUILD)/store-driver
+unit-bins: quick-bins $(UNIT_BIN)
 fuzz-bins: $(FUZZ_BIN)
 
 # --- checks ---
 .PHONY: deps check check-slow check-unit check-integration check-sanitize check-threads check-clients check-cluster check-scenarios check-browser check-librdkafka fuzz soak lint demo install uninstall format
 JOBS ?= $(shell nproc)
 
+# The targets that a newcomer runs first build on every CPU, unless -j is given, and count their steps. PROGRESS= lists the steps instead.
+PROGRESS ?= $(if $(V),,yes)
+build_on_all_cpus = $(if $(PROGRESS),conf/progress.sh) $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
+# That second make must not build the same files at the same time as another goal.
+ifneq ($(word 2,$(MAKECMDGOALS)),)
+check: all quick-bins
+demo demo-cluster: $(BUILD)/penstockd $(BUILD)/penstock
+endif
+
 deps: ## install the packages needed to build and test (Debian, Ubuntu); without make, run conf/deps.sh
 	conf/deps.sh
 
 # The quick tests wait for about half of their time, so two run on each CPU.
 check: JOBS = $(shell echo $$((2 * $$(nproc))))
-check: all unit-bins lint-quick ## run the quick tests: unit tests, protocol vectors, integration tests with a real daemon (2 minutes)
-	tests/run --jobs $(JOBS) --build $(BUILD) --speed quick
+check: ## build and run the quick tests: unit tests, protocol vectors, integration tests with a real daemon
+	+$(Q)$(build_on_all_cpus) all quick-bins lint-quick
+	$(Q)tests/run --jobs $(JOBS) --build $(BUILD) --speed quick $(if $(PROGRESS),--progress)
 
 check-slow: all unit-bins $(STATIC) $(IMAGE_PROGRAMS) ## run the tests in tests/slow.txt: simulations, long scenarios, packages and the image
 	tests/run --jobs $(JOBS) --build $(BUILD) --speed slow
@@ -374,7 +383,7 @@ NEED_SERVICES := append_modes full_disk kill lookup mapped_bounds mapped_faults 
 .PHONY: check-core
 check-core: JOBS = $(shell echo $$((2 * $$(nproc))))
 check-core: $(CORE_BIN) ## run the protocol and storage tests on the broker without services, which make SERVICES=no builds
-	tests/run --jobs $(JOBS) --build $(CORE) --only integration --speed quick protocol/ storage/ --except $(NEED_SERVICES:%=storage/test_%)
+	tests/run --jobs $(JOBS) --build $(CORE) --only integration --speed medium protocol/ storage/ --except $(NEED_SERVICES:%=storage/test_%)
 
 check-sanitize: ## run the unit and integration tests under ASan+UBSan, and the threaded tests under TSan
 	$(MAKE) CONFIG=asan all unit-bins
@@ -446,11 +455,13 @@ conf/penstock.properties.check: $(BUILD)/penstockd $(BUILD)/penstock
 	@conf/man/reference.py --check $(BUILD)
 	@$(BUILD)/penstockd --sample-config | cmp - conf/penstock.properties || \
 	    { echo "conf/penstock.properties does not match options.def: run make conf"; exit 1; }
+	@conf/helm/values_page.py | cmp - broker/docs/chart-values.md || { echo "broker/docs/chart-values.md is out of date: run make conf"; exit 1; }
 
 .PHONY: conf
 conf: $(BUILD)/penstockd $(BUILD)/penstock ## regenerate conf/penstock.properties and the manual's generated pages
 	conf/man/reference.py $(BUILD)
 	$(BUILD)/penstockd --sample-config > conf/penstock.properties
+	conf/helm/values_page.py > broker/docs/chart-values.md
 
 .PHONY: site
 site: ## build the manual as a site with navigation and search, in build/site/html
@@ -472,10 +483,9 @@ format: ## format all C sources with clang-format
 compile_commands.json: generated FORCE ## write the compilation database for editors
 	$(Q)$(MAKE) --no-print-directory -nB V=1 all unit-bins | conf/compile_commands.py >$@
 
-# A plain `make demo` builds on every core. An explicit -j overrides that.
 demo: ## start a broker, produce a file, consume it back, stop
-	$(Q)$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) $(BUILD)/penstockd $(BUILD)/penstock
-	tests/demo.sh $(BUILD)
+	+$(Q)$(build_on_all_cpus) $(BUILD)/penstockd $(BUILD)/penstock
+	$(Q)tests/demo.sh $(BUILD)
 
 # --- Apache Kafka's controller: the daemon looks for its jars in ../controller/libs and ../share/penstock/controller/libs ---
 CONTROLLER ?= build/controller
@@ -486,8 +496,8 @@ controller: ## download and verify the jars that a node of a cluster needs; inst
 install deb rpm image: $(filter controller,$(MAKECMDGOALS))
 
 demo-cluster: controller ## start three nodes, produce, kill one, consume everything back, stop; needs Java 17
-	$(Q)$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) $(BUILD)/penstockd $(BUILD)/penstock
-	tests/demo-cluster.sh $(BUILD)
+	+$(Q)$(build_on_all_cpus) $(BUILD)/penstockd $(BUILD)/penstock
+	$(Q)tests/demo-cluster.sh $(BUILD)
 
 # Does nothing before `make controller`. The jars of another release must not stay on the class path.
 install-controller:

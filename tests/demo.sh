@@ -14,12 +14,6 @@ trap stop EXIT
 trap 'exit 1' INT TERM
 
 now_ms() { date +%s%3N; }
-# Prints the value of a broker metric.  It uses bash's sockets, so the demo needs no HTTP client.
-metric() {
-    http_port=$(sed -n 's/.* http\.listening address=[^ ]*:\([0-9]*\).*/\1/p' "$dir/log")
-    bash -c 'exec 3<>"/dev/tcp/127.0.0.1/$1" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' - "$http_port" |
-        awk -v name="$1" '$1 == name { print $2 }'
-}
 say() { printf '%s\n' "$*"; }
 
 started=$(now_ms)
@@ -33,39 +27,37 @@ while [ -z "$port" ]; do
     port=$(sed -n 's/.* daemon\.ready .*address=[^ ]*:\([0-9]*\) .*/\1/p' "$dir/log")
     [ -n "$port" ] || sleep 0.002
 done
-say "broker up on 127.0.0.1:$port after $(($(now_ms) - started)) ms, data in $dir/data"
+say
+say "1. A temporary broker started on 127.0.0.1:$port in $(($(now_ms) - started)) ms."
 PENSTOCK_BROKER=127.0.0.1:$port
 export PENSTOCK_BROKER
 
-"$build/penstock" topics create demo
+"$build/penstock" topics create demo -q >/dev/null
 file=$dir/text
 cat common/*.c protocol/*.c broker/core/*/*.c >"$file"
 lines=$(wc -l <"$file")
 bytes=$(wc -c <"$file")
 
 began=$(now_ms)
-"$build/penstock" produce -t demo -X batch.size=16384 <"$file" # the broker maps its files for batches of up to 100 KB
-say "produced $lines lines, $bytes bytes, acknowledged, in $(($(now_ms) - began)) ms"
+"$build/penstock" produce -t demo <"$file"
+say "2. A producer sent it $lines records ($((bytes / 1000)) kB) in $(($(now_ms) - began)) ms."
 
 began=$(now_ms)
 "$build/penstock" consume -t demo -o beginning -e >"$dir/back"
-say "consumed them back in $(($(now_ms) - began)) ms"
+took=$(($(now_ms) - began))
 cmp "$file" "$dir/back"
-say "every byte is the same"
-
-mapped=$(metric 'penstock_log_appended_bytes_total{method="mmap"}')
-written=$(metric 'penstock_log_appended_bytes_total{method="write"}')
-say "appended $mapped bytes through the mapping (mmap) and $written with pwritev"
-say "served $(metric penstock_sendfile_bytes_total) bytes by sendfile"
+say "3. A consumer read them back in $took ms, and every byte is the same."
 
 rss=$(awk '/VmRSS/ { print $2 }' "/proc/$pid/status")
-began=$(now_ms)
 kill "$pid"
 wait "$pid"
 pid=
-say "broker used $rss kB and stopped cleanly in $(($(now_ms) - began)) ms"
+say "4. The broker used $((rss / 1024)) MiB of memory, and stopped cleanly."
 say
-say "The same by hand:"
+say "Penstock works. Now start a broker of your own:"
 say "  $build/penstockd &"
 say "  echo hello | $build/penstock produce -t greetings"
 say "  $build/penstock consume -t greetings -o beginning -e"
+say
+say "Kafka clients then connect to 127.0.0.1:9092, and the web console is at http://127.0.0.1:9644."
+say "broker/docs/getting-started.md has the next steps."

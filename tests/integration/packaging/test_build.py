@@ -1,6 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """What the Makefile builds again, and what it links."""
-import os, subprocess
+import os, re, subprocess
 
 from tests.harness.makefile import run_make
 from tests.harness.penstock import BUILD, TMP, run
@@ -24,6 +24,19 @@ def only_other_flags_outdate_the_objects() -> None:
         assert is_current(flags), flags
 
 
+def progress_is_short_and_keeps_errors() -> None:
+    def build(target: str) -> subprocess.CompletedProcess:
+        return subprocess.run(["conf/progress.sh", "make", "BUILD=" + TMP, "CC=false", "MSGC=" + msgc, "--old-file", msgc, target],
+                              env={"PATH": os.environ["PATH"]}, capture_output=True, text=True)
+
+    msgc = BUILD + "/msgc"
+    done = build("generated")
+    assert done.returncode == 0 and re.fullmatch(r"(Building: .*\n){9}Building: (\d+) of \2\n", done.stdout)
+    assert build("generated").stdout == ""
+    failed = build("all")
+    assert failed.returncode != 0 and "Error" in failed.stderr
+
+
 def symbols_of(file: str) -> set[str]:
     return set(subprocess.check_output(["nm", "--defined-only", os.path.join(BUILD, file)], text=True).split())
 
@@ -35,4 +48,4 @@ def the_command_line_links_no_running_broker() -> None:
         assert name not in command_line, name
 
 
-run(only_other_flags_outdate_the_objects, the_command_line_links_no_running_broker)
+run(only_other_flags_outdate_the_objects, progress_is_short_and_keeps_errors, the_command_line_links_no_running_broker)
