@@ -4,7 +4,7 @@
 # --develop adds the linters, clang and optional test tools. --browser adds Chromium and npm, for the console's tests.
 # --cluster adds Java and Maven, for Apache Kafka's controllers. --release adds the cross compiler and the packaging tools.
 # --images adds the tools of the images with a shell, and --deploy what `make check-deploy` needs.
-# --print-libraries only prints the packages of the libraries.
+# --print-libraries only prints the packages of the libraries, --print-images those of --images, and --print-missing what a build lacks.
 # The script needs root or sudo, unless all packages are already installed.
 set -eu
 
@@ -34,6 +34,8 @@ case ${1-} in
 --images) wanted="$build $tests $images" ;;
 --deploy) wanted="$build $tests $images $cluster debian-archive-keyring mmdebstrap procps python3-venv" ;;
 --release) wanted="$build $tests $images $release" ;;
+--print-missing) wanted="$build python3" ;;
+--print-images) echo "$build $tests $images"; exit ;;
 --print-libraries) echo "$libraries"; exit ;;
 *) sed -n '2,8s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
@@ -48,6 +50,7 @@ missing=
 for package in $wanted; do
     [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing="$missing $package"
 done
+[ "${1-}" != --print-missing ] || { echo "$missing"; exit; }
 # Debian 12's keyring has the keys of Debian 13 only since this update.
 case $wanted in *debian-archive-keyring*)
     keyring=$(dpkg-query -W -f '${Version}' debian-archive-keyring 2>/dev/null || true)

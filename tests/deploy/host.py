@@ -12,9 +12,10 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "penstock
 PACKAGES = Path(os.environ.get("PENSTOCK_PACKAGES", BUILD + "/deploy")).resolve()  # `make check-deploy` fills it
 IMAGES = PACKAGES / "penstock-image.tar"
 RELEASE = "trixie"
-TOOLS = """busybox-static ca-certificates conntrack containerd containernetworking-plugins curl dbus default-jre-headless docker-cli docker-compose
-    docker.io iproute2 iptables libdeflate0 libevent-core-2.1-7t64 libevent-extra-2.1-7t64 libevent-openssl-2.1-7t64 libjansson4 libsnappy1v5 libyaml-0-2
-    mount openssl procps prometheus promtool python3-confluent-kafka runc systemd systemd-container systemd-sysv""".split()
+TOOLS = """busybox-static ca-certificates conntrack containerd containernetworking-plugins curl dbus default-jre-headless docker-buildx docker-cli
+    docker-compose docker.io git iproute2 iptables libdeflate0 libevent-core-2.1-7t64 libevent-extra-2.1-7t64 libevent-openssl-2.1-7t64
+    libjansson4 libsnappy1v5 libyaml-0-2 mount openssl procps prometheus promtool python3-confluent-kafka runc systemd
+    systemd-container systemd-sysv""".split()
 NAMESPACES = ["--net", "--mount", "--pid", "--cgroup", "--uts", "--ipc"]
 JOIN_CGROUPS = 'while [ "$1" != -- ]; do echo 0 > "$1/cgroup.procs" || exit; shift; done; shift; exec "$@"'
 
@@ -32,13 +33,13 @@ def cached(name, contents, fill):
     return folder
 
 
-def debian_root():
+def debian_root(name="root", packages=TOOLS):
     def install(folder):
         # In a mount namespace, an interrupted installation leaves nothing mounted.
         subprocess.run(["unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=apt", "--dpkgopt=force-unsafe-io",
-                        "--include=" + ",".join(TOOLS), RELEASE, folder], check=True)
+                        "--include=" + ",".join(packages), RELEASE, folder], check=True)
 
-    return cached("root", [RELEASE, *TOOLS], install)
+    return cached(name, [RELEASE, *packages], install)
 
 
 def poll(condition, what, seconds=120):

@@ -53,7 +53,31 @@ def test_the_users_profile_is_not_used(penstock_broker, monkeypatch):
         assert b"prices" in response.read()
 
 
+@pytest.mark.parametrize("users", [{}, {"alice": "secret"}])
+def test_commands_find_the_brokers_registry(users):
+    with Broker(users=users) as broker:
+        broker.run("schemas", "register", "counts-value", "-", "--type", "avro", input='"int"')
+        assert "counts-value" in broker.run("schemas", "list")
+
+
+@pytest.mark.parametrize("mechanism", ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"])
+@pytest.mark.penstock(users={"alice.b-c": 'a "b\\'}, settings={"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+def test_users_log_in_and_need_their_acls(penstock_broker, mechanism):
+    def create_topic(password):
+        login = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=" + mechanism, "sasl.username=alice.b-c", "sasl.password=" + password]
+        penstock_broker.run("topics", "create", "orders", "-b", penstock_broker.bootstrap_servers, *(word for each in login for word in ("-X", each)))
+
+    with pytest.raises(PenstockError, match="(?i)authoriz"):
+        create_topic('a "b\\')
+    penstock_broker.run("acls", "allow", "alice.b-c", "all", "topic", "orders")
+    with pytest.raises(PenstockError, match="(?i)authentic"):
+        create_topic("wrong")
+    create_topic('a "b\\')
+
+
 def test_mistakes_are_explained(penstock_broker):
+    with pytest.raises(PenstockError, match="did you mean 'num.partitions'"), Broker({"num.partition": 3}):
+        pass
     with pytest.raises(PenstockError, match="num.partitions"), Broker({"num.partitions": "many"}):
         pass
     with pytest.raises(PenstockError, match="topics failed"), Broker(topics={"no spaces": 1}):

@@ -1,7 +1,7 @@
 """Runs penstockd as a child process, with free ports and a temporary directory."""
 from __future__ import annotations
 
-import contextlib, http.client, os, socket, subprocess, tempfile, time
+import contextlib, http.client, os, re, socket, subprocess, tempfile, time
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -29,6 +29,15 @@ def setting_text(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
+def checked_users(users: Mapping[str, str]) -> dict[str, str]:
+    if not isinstance(users, Mapping):
+        raise TypeError('users must map names to passwords, as in {"alice": "secret"}.')
+    for name, password in users.items():
+        if not (re.fullmatch(r"\w[\w.-]*", name, re.ASCII) and isinstance(password, str) and password):
+            raise ValueError("Give the user %r a password, and a name of only letters, digits, dots, hyphens and underscores." % name)
+    return dict(users)
+
+
 def end_process(process: subprocess.Popen[bytes]) -> None:
     process.kill()
     process.communicate()
@@ -39,13 +48,19 @@ class Broker:
 
     `settings` maps broker options to their values. `topics` maps the names of topics, which the first start creates, to their
     partition counts. `timeout` limits each start, stop and command, in seconds. One thread at a time may start or stop the broker.
+
+    `users` maps user names to passwords. With it, clients at `bootstrap_servers` must log in over SASL_PLAINTEXT, with PLAIN,
+    SCRAM-SHA-256 or SCRAM-SHA-512. run() and `http_url` still need no login, and act as the super user ANONYMOUS.
     """
 
-    def __init__(self, settings: Mapping[str, object] | None = None, topics: Mapping[str, int] | None = None, timeout: float = 60) -> None:
+    def __init__(self, settings: Mapping[str, object] | None = None, topics: Mapping[str, int] | None = None, timeout: float = 60,
+                 users: Mapping[str, str] | None = None) -> None:
         self.settings = {**DEFAULT_SETTINGS, **(settings or {})}
         fixed = sorted(FIXED_SETTINGS & self.settings.keys())
         if fixed:
-            raise ValueError("Broker chooses the ports and the directory itself. Remove %s from the settings." % ", ".join(fixed))
+            raise ValueError("Broker chooses the ports and the directory itself. Remove %s from the settings. "
+                             'For a SASL listener, pass users={"alice": "secret"}.' % ", ".join(fixed))
+        self._users = checked_users(users or {})
         if topics is not None and not isinstance(topics, Mapping):
             raise TypeError('topics must map names to partition counts, as in {"orders": 3}.')
         self.timeout = timeout
@@ -60,6 +75,8 @@ class Broker:
         self.bootstrap_servers = "%s:%d" % (HOST, self.port)
         self.http_url = "http://%s:%d" % (HOST, self._http_port)
         self.data_dir = self._directory / "data"
+        self._command_address = "%s:%d" % (HOST, self._reserve_port()) if users else self.bootstrap_servers
+        self._write_profile()
 
     def __enter__(self) -> Broker:
         try:
@@ -81,6 +98,7 @@ class Broker:
         try:
             self._process = self._launch()
             self._wait_until_ready(self._process)
+            self._refuse_unknown_settings()
             for name, partitions in list(self._topics_to_create.items()):
                 self.create_topic(name, partitions)
                 del self._topics_to_create[name]
@@ -116,7 +134,7 @@ class Broker:
 
     def run(self, command: str, *arguments: str, input: str = "") -> str:
         """Runs a `penstock` command against this broker, and returns its output. Raises PenstockError if the command fails."""
-        environment = dict(self._environment(), PENSTOCK_BROKER=self.bootstrap_servers)
+        environment = dict(self._environment(), PENSTOCK_BROKER=self._command_address, PENSTOCK_PROFILE="test")
         try:
             result = subprocess.run([PENSTOCK, command, *arguments], input=input.encode(), capture_output=True, env=environment,
                                     timeout=self.timeout, check=False)
@@ -144,10 +162,38 @@ class Broker:
         """The user's own variables and files may name a real cluster, so the programs see none of them."""
         return {"HOME": str(self._directory), "PATH": os.environ.get("PATH", os.defpath)}
 
+    def _write_profile(self) -> None:
+        profile = self._directory / ".config/penstock/test.properties"
+        profile.parent.mkdir(parents=True)
+        profile.touch(0o600)
+        registry = self.settings.get("schema.registry.url") or self.http_url + "/registry"
+        profile.write_text("bootstrap.servers=%s\nschema.registry.url=%s\n" % (self._command_address, registry))
+
+    def _prepare_logins(self) -> dict[str, object]:
+        """Writes the users' files, and returns the settings for SASL."""
+        folder = self._directory / "users"
+        folder.mkdir(exist_ok=True)
+        plain = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+        for name, password in self._users.items():
+            (folder / name).write_text(password, "utf-8")
+            plain += ' user_%s="%s"' % (name, password.replace("\\", "\\\\").replace('"', '\\"'))
+        return {"listeners": "SASL_PLAINTEXT://%s,PLAINTEXT://%s" % (self.bootstrap_servers, self._command_address),
+                "sasl.enabled.mechanisms": self.settings.get("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"),
+                "listener.name.sasl_plaintext.plain.sasl.jaas.config": plain + ";",
+                "penstock.scram.users.dir": folder,
+                "penstock.http.auth.listener": "PLAINTEXT",
+                "super.users": "User:ANONYMOUS;%s" % self.settings.get("super.users", "")}
+
+    def _refuse_unknown_settings(self) -> None:
+        """The broker only warns, and nobody reads the log of a test that passes."""
+        unknown = [found[0] for found in re.finditer(r"unknown option '(.*?)'.*", self.log()) if found[1] in self.settings]
+        if unknown:
+            raise PenstockError("Correct or remove these settings:\n" + "\n".join(unknown))
+
     def _launch(self) -> subprocess.Popen[bytes]:
         fixed = {"listeners": "PLAINTEXT://" + self.bootstrap_servers, "log.dirs": self.data_dir, "penstock.http.listener": self.http_url}
         command = [PENSTOCKD]
-        for key, value in {**self.settings, **fixed}.items():
+        for key, value in {**self.settings, **fixed, **(self._prepare_logins() if self._users else {})}.items():
             command += ["--set", "%s=%s" % (key, setting_text(value))]
         # In sessions of their own, the children survive a Ctrl-C in the debugger.
         with self._log_path.open("ab") as log:

@@ -10,7 +10,7 @@ from penstock.broker import Broker
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "penstock(settings={...}, topics={...}): broker options and topics for the fixture penstock_broker")
+    config.addinivalue_line("markers", "penstock(settings={...}, topics={...}, users={...}): the arguments for the fixture penstock_broker")
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -24,10 +24,11 @@ def pytest_runtest_call(item: pytest.Item) -> Iterator[None]:
 
 def marked_arguments(item: pytest.Item) -> dict[str, Any]:
     """Merges the markers of the module, the class and the test. The one nearest to the test wins."""
-    merged: dict[str, Any] = {"settings": {}, "topics": {}}
+    merged: dict[str, Any] = {"settings": {}, "topics": {}, "users": {}}
     for marker in item.iter_markers("penstock"):
         if marker.args or not all(name in merged and isinstance(value, dict) for name, value in marker.kwargs.items()):
-            pytest.fail('The marker takes two optional dicts: penstock(settings={"num.partitions": 3}, topics={"orders": 6}).', pytrace=False)
+            pytest.fail('The marker takes three optional dicts: penstock(settings={"num.partitions": 3}, topics={"orders": 6}, users={"alice": "secret"}).',
+                        pytrace=False)
         for name, value in marker.kwargs.items():
             merged[name] = {**value, **merged[name]}
     return merged
