@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds the manual's site in FOLDER/html: build.sh FOLDER [SOURCE_URL]
 #
-# The first run installs MkDocs into FOLDER/tools. A broken link fails the build.
+# The first run installs Zensical into FOLDER/tools. A broken link fails the build.
 set -eu
 here=$(dirname "$0")
 tools=${1:?usage: build.sh FOLDER [SOURCE_URL]}/tools
@@ -12,9 +12,9 @@ if ! cmp -s "$here/requirements.txt" "$tools/installed"; then
     cp "$here/requirements.txt" "$tools/installed"
 fi
 "$here/pages.py" "$@"
-NO_MKDOCS_2_WARNING=1 "$tools/bin/mkdocs" build -f "$1/mkdocs.yml"
+"$tools/bin/zensical" build --strict --clean -f "$1/mkdocs.yml"
 if grep -rlE --include='*.html' '```|\|---\|' "$1/html"; then
-    echo "MkDocs has not recognized a code block or a table in the pages above. Check their indentation and blank lines." >&2
+    echo "Zensical has not recognized a code block or a table in the pages above. Check their indentation and blank lines." >&2
     exit 1
 fi
 echo "To read the site, run: python3 -m http.server -b 127.0.0.1 -d $1/html"

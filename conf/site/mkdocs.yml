@@ -1,11 +1,8 @@
-# The settings of the manual's site. pages.py adds the navigation, and `make site` builds it.
+# The settings of the manual's site, for Zensical. pages.py adds the navigation, and `make site` builds it.
 site_name: Penstock
 site_description: Kafka's protocol without Kafka's weight
-strict: true
 use_directory_urls: false
-validation: {omitted_files: warn, unrecognized_links: warn, anchors: warn}
 theme:
-  name: material
   font: false # the pages load nothing from other sites
   features: [navigation.footer, content.code.copy, search.highlight]
   palette:

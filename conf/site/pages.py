@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prepares the README and the manual for MkDocs: pages.py FOLDER [SOURCE_URL]
+"""Prepares the README and the manual for Zensical: pages.py FOLDER [SOURCE_URL]
 
 The navigation comes from the manual's index. A link to any other file of the repository leads below SOURCE_URL, or becomes that file's path."""
 import json
@@ -39,7 +39,7 @@ def with_source_links(page: str, text: str, source_url: str) -> str:
 
 
 def with_wide_lists(text: str) -> str:
-    """MkDocs wants the contents of a list item indented by four spaces, and a blank line between a further paragraph and the next item."""
+    """Zensical wants the contents of a list item indented by four spaces, and a blank line between a further paragraph and the next item."""
     lines, padding, in_code, has_paragraphs = [], "", False, False
     for line in text.splitlines():
         if not line:
