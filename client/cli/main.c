@@ -12,6 +12,7 @@ const struct cli_command cli_commands[] = {
     {"produce", "send lines or files as records", cli_produce},
     {"consume", "print records, optionally in a consumer group", cli_consume},
     {"find", "print the records with a given key or header", cli_find},
+    {"queues", "create and watch job queues; send, receive and cancel jobs", cli_queues},
     {"scheduled", "list, cancel and reschedule records that wait for delivery", cli_scheduled},
     {"topics", "list, describe, create, delete topics; add partitions", cli_topics},
     {"groups", "list, describe, reset and delete consumer and share groups", cli_groups},

@@ -1,6 +1,7 @@
 #include "protocol/access/acl_rules.h"
 
 #include "protocol/access/acl_index.h"
+#include "protocol/access/redrive_group.h"
 
 #include <stdlib.h>
 
@@ -94,17 +95,19 @@ static uint32_t all_denied(uint32_t operations)
     return (operations & ACL_BIT(ACL_ALL)) != 0 ? EVERY_OPERATION : operations;
 }
 
-uint32_t acl_rules_allowed(const struct acl_rules *rules, const struct principal *principal,
-                           enum acl_resource resource, struct str name)
+/* What the ACLs that apply say, with the implied operations. */
+struct acl_sum {
+    uint32_t allowed, denied;
+};
+
+static struct acl_sum sum_covering_acls(const struct acl_rules *rules, const struct principal *principal,
+                                        enum acl_resource resource, struct str name)
 {
-    const struct acl_grantee **grantees;
     const struct acl_grant *grant;
     uint32_t allowed = 0, denied = 0;
     unsigned count;
+    const struct acl_grantee **grantees = acl_index_find(&rules->index, principal, resource, &count);
 
-    if (is_super_user(rules, principal))
-        return EVERY_OPERATION;
-    grantees = acl_index_find(&rules->index, principal, resource, &count);
     for (unsigned i = 0; i < count; i++) {
         for (unsigned cursor = 0; (grant = acl_next_covering(grantees[i], name, &cursor)) != NULL;) {
             allowed |= grant->allowed;
@@ -112,9 +115,39 @@ uint32_t acl_rules_allowed(const struct acl_rules *rules, const struct principal
         }
     }
     free(grantees);
-    if ((allowed | denied) == 0 && is_open(rules, resource, name))
+    return (struct acl_sum){all_allowed(allowed) & ~all_denied(denied), all_denied(denied)};
+}
+
+/* Returns the operations on a redrive's group that the ACLs of its topics allow. */
+static uint32_t allowed_by_redriven_topics(const struct acl_rules *rules, const struct principal *principal,
+                                           struct str group, struct str *ret_dead_letter_topic)
+{
+    uint32_t on_letters, on_topic;
+    struct str topic;
+
+    if (!redrive_group_parse(group, ret_dead_letter_topic, &topic))
+        return 0;
+    on_letters = sum_covering_acls(rules, principal, ACL_TOPIC, *ret_dead_letter_topic).allowed;
+    on_topic = sum_covering_acls(rules, principal, ACL_TOPIC, topic).allowed;
+    if ((on_topic & ACL_BIT(ACL_WRITE)) != 0)
+        return on_letters & (ACL_BIT(ACL_READ) | ACL_BIT(ACL_DELETE) | ACL_BIT(ACL_DESCRIBE));
+    return on_letters & on_topic & ACL_BIT(ACL_DESCRIBE);
+}
+
+uint32_t acl_rules_allowed(const struct acl_rules *rules, const struct principal *principal,
+                           enum acl_resource resource, struct str name)
+{
+    struct acl_sum sum;
+    struct str topic;
+
+    if (is_super_user(rules, principal))
         return EVERY_OPERATION;
-    return all_allowed(allowed) & ~all_denied(denied);
+    sum = sum_covering_acls(rules, principal, resource, name);
+    if ((sum.allowed | sum.denied) == 0 && is_open(rules, resource, name))
+        return EVERY_OPERATION;
+    if (resource == ACL_GROUP)
+        sum.allowed |= allowed_by_redriven_topics(rules, principal, name, &topic) & ~sum.denied;
+    return sum.allowed;
 }
 
 /* ---- explaining a decision ---- */
@@ -154,6 +187,7 @@ void acl_rules_explain(const struct acl_rules *rules, const struct principal *pr
 {
     const struct acl_grantee **grantees;
     const struct acl_grant *grant;
+    struct str topic;
     unsigned count;
 
     *ret = (struct acl_verdict){.allowed = is_super_user(rules, principal),
@@ -177,6 +211,8 @@ void acl_rules_explain(const struct acl_rules *rules, const struct principal *pr
     free(grantees);
     if (!ret->allowed)
         ret->allowed = is_open(rules, resource, name);
+    if (!ret->allowed && resource == ACL_GROUP && (allowed_by_redriven_topics(rules, principal, name, &topic) & ACL_BIT(operation)) != 0)
+        acl_rules_explain(rules, principal, operation, ACL_TOPIC, topic, ret);
 }
 
 /* ---- deciding for any resource ---- */

@@ -9,6 +9,10 @@
  *  4. DENY overrides ALLOW. If neither applies, access is denied, unless the rules are `open`
  *     (allow.everyone.if.no.acl.found) and no ACL of any principal covers the resource.
  *
+ * One rule is Penstock's own. A user whom ACLs allow to write to a topic has on its redrive's group
+ * (redrive_group.h) the READ, DELETE and DESCRIBE that they allow on the dead letter topic. DESCRIBE on both
+ * topics gives DESCRIBE. A DENY for the group overrides this.
+ *
  * ACLs are indexed by principal, host and name. However many there are, a decision costs one lookup for
  * the name, one for "*" and one for each prefix length that the principal has.
  *

@@ -31,8 +31,7 @@ def every_node_redrives_for_those_who_may() -> None:
 
     nodes = cluster.brokers.values()
     fill("jobs")
-    group = "penstock-redrive:dlq.jobs:jobs"
-    for right in (("read", "topic", "dlq.jobs"), ("write", "topic", "jobs"), ("describe", "group", group), ("read", "group", group)):
+    for right in (("read", "topic", "dlq.jobs"), ("write", "topic", "jobs")):
         assert [post(node)[0] for node in nodes] == [403] * 3, right
         allow(*right)
     for index, node in enumerate(nodes):

@@ -5,6 +5,7 @@
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/table.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/options/options.h"
 #include "broker/core/security/audit.h"
 #include "common/os/logger.h"
@@ -98,11 +99,12 @@ static void decide_on_setting(struct unused_check *check, const struct metadata_
 {
     struct str note = extra_note_at(image, setting->entry.key, EXTRA_NOTE_UNUSED);
     int64_t retention_ms = OPTION_NOW(check->env.options, offsets_retention_minutes) * 60000;
+    bool is_of_queue = topic_is_of_queue(image, setting->entry.group, QUEUE_JOBS);
     int64_t since_ms;
 
-    if (setting->presence == GROUP_PRESENT && !str_is_null(note))
+    if ((setting->presence == GROUP_PRESENT || is_of_queue) && !str_is_null(note))
         write_setting_note(check, setting->entry.key, EXTRA_NOTE_UNUSED, str_null());
-    if (setting->presence != GROUP_MISSING)
+    if (setting->presence != GROUP_MISSING || is_of_queue)
         return;
     if (!str_parse_i64(note, &since_ms))
         write_setting_note(check, setting->entry.key, EXTRA_NOTE_UNUSED, now);

@@ -7,10 +7,12 @@
 #include "broker/services/http/http_quota.h"
 #include "broker/services/http/local_client.h"
 #include "broker/services/http/other_brokers.h"
+#include "broker/services/queue/api_queues.h"
 #include "common/json/json_writer.h"
 #include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/queue/job_fields.h"
 #include "protocol/ops/redrive/redrive.h"
 
 #include "msg/fetch.h"
@@ -23,6 +25,8 @@
 #define DURATION_MS    20000 /* less than the usual timeouts of proxies */
 #define ATTEMPT_MS     10000
 #define NAME_BYTES_MAX 1024
+#define JOB_PART_BYTES 2048
+#define PAGE_BYTES     (1u << 20) /* a list of jobs ends once it has this size */
 #define PREVIEW_BYTES  256
 
 struct http_redrive {
@@ -31,6 +35,7 @@ struct http_redrive {
     struct redrive_options options;
     struct redrive_result result;
     int64_t rows_left; /* of a list */
+    bool is_of_queue;
 };
 
 /* ---- the host of a redrive ---- */
@@ -88,11 +93,28 @@ static void put_record_preview(const struct redrive_item *item, struct buf *to)
                                      .batch = item->batch,
                                      .record = &record,
                                      .bytes_max = PREVIEW_BYTES};
+    bool is_cut = false;
 
-    record.raw_headers = STR_LITERAL(""); /* there may be a million */
+    record.raw_headers = dead_job_headers(&record, NAME_BYTES_MAX, &is_cut);
     json_open(to, "record", '{');
     record_json_put(&view, to);
     json_close(to, '}');
+    if (is_cut)
+        json_put_bool(to, "more_headers", true);
+}
+
+static bool put_dead_job(struct http_redrive *redrive, const struct redrive_item *item)
+{
+    struct buf *to = &redrive->call->response_body;
+
+    if (item->state == REDRIVE_DUPLICATE)
+        return true;
+    if (redrive->rows_left-- == 0 || to->length > PAGE_BYTES)
+        return false;
+    json_open(to, NULL, '{');
+    dead_job_put(item, JOB_PART_BYTES, to);
+    json_close(to, '}');
+    return true;
 }
 
 static bool put_dead_letter(void *arg, const struct redrive_item *item)
@@ -101,6 +123,8 @@ static bool put_dead_letter(void *arg, const struct redrive_item *item)
     struct buf *to = &redrive->call->response_body;
     struct redrive_item shown = *item;
 
+    if (redrive->is_of_queue)
+        return put_dead_job(redrive, item);
     if (redrive->rows_left-- == 0)
         return false;
     shown.origin.group.length = min_size(shown.origin.group.length, NAME_BYTES_MAX);
@@ -182,11 +206,12 @@ static bool run_http_redrive(struct http_redrive *redrive)
     return is_ok;
 }
 
-void handle_get_dead_letters(struct http_call *call)
+static void list_dead_letters(struct http_call *call, struct str topic, bool is_of_queue)
 {
     struct http_redrive redrive = {
         .call = call,
-        .options = {.topic = http_query_find(&call->query, "topic"),
+        .is_of_queue = is_of_queue,
+        .options = {.topic = topic,
                     .share_group = str_items(http_query_find(&call->query, "share_group")),
                     .progress_group = str_items(http_query_find(&call->query, "progress_group")),
                     .doubt = REDRIVE_DOUBT_SEND,
@@ -211,6 +236,19 @@ void handle_get_dead_letters(struct http_call *call)
     api_respond(call);
 }
 
+void handle_get_dead_letters(struct http_call *call)
+{
+    list_dead_letters(call, http_query_find(&call->query, "topic"), false);
+}
+
+void handle_get_queue_dead_letters(struct http_call *call)
+{
+    struct str queue = call->values[0];
+
+    if (api_enter_queue_topic(call, QUEUE_DEAD, ACL_READ))
+        list_dead_letters(call, queue, true);
+}
+
 static void read_redrive_limit(struct json_reader *reader, int64_t max, const char *problem, int64_t *ret)
 {
     if (!json_take_null(reader) && json_number(reader, ret) && (*ret < 1 || *ret > max))
@@ -227,13 +265,7 @@ static void read_redrive_field(struct json_reader *reader, struct str name, stru
 {
     struct str text;
 
-    if (str_equal_text(name, "topic"))
-        json_text(reader, &options->topic);
-    else if (str_equal_text(name, "share_group"))
-        read_redrive_group(reader, &options->share_group);
-    else if (str_equal_text(name, "progress_group"))
-        read_redrive_group(reader, &options->progress_group);
-    else if (str_equal_text(name, "count"))
+    if (str_equal_text(name, "count"))
         read_redrive_limit(reader, INT64_MAX, "\"count\" must be at least 1", &options->count_max);
     else if (str_equal_text(name, "rate"))
         read_redrive_limit(reader, REDRIVE_RATE_MAX, "\"rate\" must be from 1 to 1000000", &options->rate);
@@ -247,16 +279,34 @@ static void read_redrive_field(struct json_reader *reader, struct str name, stru
         json_fail(reader, "\"in_doubt\" must be stop, send or skip");
 }
 
-void handle_post_redrive(struct http_call *call)
+static void read_topic_redrive_field(struct json_reader *reader, struct str name,
+                                     struct redrive_options *options)
 {
-    struct http_redrive redrive = {.call = call};
+    if (str_equal_text(name, "topic"))
+        json_text(reader, &options->topic);
+    else if (str_equal_text(name, "share_group"))
+        read_redrive_group(reader, &options->share_group);
+    else if (str_equal_text(name, "progress_group"))
+        read_redrive_group(reader, &options->progress_group);
+    else
+        read_redrive_field(reader, name, options);
+}
+
+/* `queue` is null if the body names the topic. */
+static void redrive_dead_letters(struct http_call *call, struct str queue)
+{
+    struct http_redrive redrive = {.call = call, .options.topic = queue};
     struct json_reader reader = api_body(call);
     struct buf *to = &call->response_body;
     struct str name;
 
     json_enter(&reader, '{');
-    while (json_more(&reader, '}') && json_name(&reader, &name))
-        read_redrive_field(&reader, name, &redrive.options);
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        if (str_is_null(queue))
+            read_topic_redrive_field(&reader, name, &redrive.options);
+        else
+            read_redrive_field(&reader, name, &redrive.options);
+    }
     if (!api_body_end(call, &reader) || !run_http_redrive(&redrive))
         return;
     json_open(to, NULL, '{');
@@ -267,4 +317,17 @@ void handle_post_redrive(struct http_call *call)
     json_put_bool(to, "dry_run", redrive.options.is_dry_run);
     json_close(to, '}');
     api_respond(call);
+}
+
+void handle_post_redrive(struct http_call *call)
+{
+    redrive_dead_letters(call, str_null());
+}
+
+void handle_redrive_queue(struct http_call *call)
+{
+    struct str queue = call->values[0];
+
+    if (api_enter_queue_topic(call, QUEUE_DEAD, ACL_READ))
+        redrive_dead_letters(call, queue);
 }

@@ -6,5 +6,7 @@ struct http_call;
 
 void handle_get_dead_letters(struct http_call *call);
 void handle_post_redrive(struct http_call *call);
+void handle_get_queue_dead_letters(struct http_call *call);
+void handle_redrive_queue(struct http_call *call);
 
 #endif

@@ -8,6 +8,7 @@
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
 #include "broker/services/http/other_brokers.h"
+#include "broker/services/queue/api_queues.h"
 #include "common/json/emit.h"
 #include "common/json/json_writer.h"
 #include "protocol/decode/decoder.h"
@@ -15,8 +16,9 @@
 #include "protocol/ops/scheduled/headers.h"
 #include "protocol/ops/scheduled/walk.h"
 
-#define LEADER_WAIT_MS 5000
-#define PAGE_US        INT64_C(5000000) /* afterwards the response ends, and says where to continue */
+#define CANCELLED_IDS_MAX 100
+#define LEADER_WAIT_MS    5000
+#define PAGE_US           INT64_C(5000000) /* afterwards the response ends, and says where to continue */
 
 struct scheduled_call {
     struct scheduled_walk walk;
@@ -125,8 +127,8 @@ static void end_scheduled_call(const struct scheduled_call *scheduled, enum kafk
 
 /* ---- the request ---- */
 
-/* Checks the id, the partition and the offset, and begins the response. */
-static bool begin_scheduled_call(struct scheduled_call *scheduled)
+/* Checks the id, the partition and the offset, and begins the response with an array. */
+static bool begin_scheduled_call(struct scheduled_call *scheduled, const char *array)
 {
     struct scheduled_walk *walk = &scheduled->walk;
     struct http_call *call = scheduled->call;
@@ -157,7 +159,7 @@ static bool begin_scheduled_call(struct scheduled_call *scheduled)
     walk->end_partition =
         scheduled->partition < 0 ? scheduled->topic->partition_count : walk->first_partition + 1;
     json_open(&call->response_body, NULL, '{');
-    json_open(&call->response_body, "records", '[');
+    json_open(&call->response_body, array, '[');
     return true;
 }
 
@@ -177,7 +179,7 @@ void handle_get_scheduled(struct http_call *call)
     if (!api_number(call, "limit", 50, 1, SCHEDULED_RECORDS_MAX, &limit) ||
         !api_number(call, "partition", -1, 0, INT32_MAX, &scheduled.partition) ||
         !api_number(call, "offset", -1, 0, SCHEDULE_NUMBER_MAX, &scheduled.walk.offset) ||
-        !begin_scheduled_call(&scheduled))
+        !begin_scheduled_call(&scheduled, "records"))
         return;
     if (from.length > 0 && !scheduled_walk_resume(&scheduled.walk, from))
         http_problem(call, 400, NULL, "from",
@@ -232,7 +234,7 @@ static void change_scheduled_record(struct http_call *call, bool has_time)
 
     if (!api_require(call, ACL_WRITE, ACL_TOPIC, call->values[0]) ||
         !api_require(call, ACL_READ, ACL_TOPIC, call->values[0]) ||
-        !read_scheduled_change(&scheduled, has_time, &due_ms) || !begin_scheduled_call(&scheduled))
+        !read_scheduled_change(&scheduled, has_time, &due_ms) || !begin_scheduled_call(&scheduled, "records"))
         return;
     error = scheduled_walk_change(&scheduled.walk, due_ms);
     if (scheduled.call == NULL)
@@ -254,4 +256,83 @@ void handle_cancel_scheduled(struct http_call *call)
 void handle_reschedule(struct http_call *call)
 {
     change_scheduled_record(call, true);
+}
+
+/* ---- the delayed jobs of a queue ---- */
+
+static void read_job_id_list(struct json_reader *reader, struct str *ids, size_t *count)
+{
+    struct str id;
+
+    json_enter(reader, '[');
+    while (json_more(reader, ']') && json_text(reader, &id)) {
+        if (*count == CANCELLED_IDS_MAX)
+            json_fail(reader, "a request takes at most 100 ids");
+        else if (id.length == 0 || id.length > SCHEDULE_ID_BYTES_MAX)
+            json_fail(reader, "an id has 1 to 255 bytes");
+        else
+            ids[(*count)++] = id;
+    }
+}
+
+static bool read_cancelled_ids(struct http_call *call, struct str *ids, size_t *count)
+{
+    struct json_reader reader = api_body(call);
+    struct str name;
+
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        if (str_equal_text(name, "ids"))
+            read_job_id_list(&reader, ids, count);
+        else
+            api_body_unknown(&reader);
+    }
+    if (reader.problem == NULL && *count == 0)
+        json_fail(&reader, "\"ids\" must list the ids of the jobs to cancel");
+    return api_body_end(call, &reader);
+}
+
+static void omit_scheduled_record(struct scheduled_walk *walk, const scheduled_record *record)
+{
+    (void)walk, (void)record;
+}
+
+/* Returns false if it has ended the call. */
+static bool cancel_delayed_job(struct scheduled_call *scheduled)
+{
+    struct buf *to = &scheduled->call->response_body;
+    enum kafka_error error = scheduled_walk_change(&scheduled->walk, SCHEDULED_CANCEL);
+
+    if (scheduled->call == NULL)
+        return false;
+    if (error != KAFKA_NONE) {
+        end_scheduled_call(scheduled, error, 0);
+        return false;
+    }
+    json_open(to, NULL, '{');
+    json_put_text(to, "id", scheduled->walk.id);
+    json_put_text(to, "outcome", str_of(scheduled_cancel_outcome(&scheduled->walk)));
+    json_close(to, '}');
+    return true;
+}
+
+void handle_cancel_jobs(struct http_call *call)
+{
+    struct scheduled_call scheduled = {.call = call, .partition = -1, .walk.offset = -1};
+    struct str ids[CANCELLED_IDS_MAX];
+    size_t count = 0;
+
+    if (!api_enter_queue_topic(call, QUEUE_DELAYED, ACL_WRITE) ||
+        !api_require(call, ACL_READ, ACL_TOPIC, call->values[0]) || !read_cancelled_ids(call, ids, &count) ||
+        !begin_scheduled_call(&scheduled, "jobs"))
+        return;
+    scheduled.walk.show = omit_scheduled_record;
+    for (size_t i = 0; i < count; i++) {
+        scheduled_walk_next_id(&scheduled.walk, ids[i]);
+        if (!cancel_delayed_job(&scheduled))
+            return;
+    }
+    json_close(&call->response_body, ']');
+    json_close(&call->response_body, '}');
+    api_respond(call);
 }

@@ -7,5 +7,7 @@ struct http_call;
 void handle_get_scheduled(struct http_call *call);
 void handle_cancel_scheduled(struct http_call *call);
 void handle_reschedule(struct http_call *call);
+/* /api/v1/queues/{}/cancel */
+void handle_cancel_jobs(struct http_call *call);
 
 #endif

@@ -1,20 +1,9 @@
 #include "broker/services/queue/queue_job.h"
 
 #include "broker/services/http/api_read.h"
-#include "common/json/emit.h"
-#include "common/json/json_escape.h"
-#include "common/json/json_writer.h"
 #include "protocol/ops/scheduled/headers.h"
 
 #define JOB_HEADERS_MAX 1000
-
-static bool is_queues_own_header(struct str name)
-{
-    return str_equal_text(name, HEADER_ID) || str_equal_text(name, HEADER_ORIGIN) ||
-           schedule_header_is_instruction(name);
-}
-
-/* ---- reading ---- */
 
 /* Reads the current field if its name is `field`, or that and "_base64". Returns false for any other. */
 static bool read_bytes_field(struct json_reader *reader, const char *field, struct str *to)
@@ -27,7 +16,8 @@ static bool read_bytes_field(struct json_reader *reader, const char *field, stru
     if (suffix.length > 0)
         json_bytes(reader, &bytes);
     else if (!json_text(reader, &bytes))
-        reader->problem = "a body, key or value must be a valid string; turn an object into text first, as JSON.stringify does";
+        reader->problem = "a body, key or value must be a valid string; turn an object into text first, as "
+                          "JSON.stringify does";
     if (str_is_null(*to))
         *to = bytes;
     else if (!str_is_null(bytes))
@@ -50,7 +40,8 @@ static void read_job_header(struct json_reader *reader, struct record_header *re
     if (str_is_null(ret->key))
         json_fail(reader, "a header needs a name");
     else if (is_queues_own_header(ret->key))
-        json_fail(reader, "the queue sets the headers of delayed delivery itself; use the fields id and delay_ms");
+        json_fail(reader,
+                  "the queue sets the headers of delayed delivery itself; use the fields id and delay_ms");
 }
 
 static void read_job_headers(struct json_reader *reader, struct queue_job *job)
@@ -113,61 +104,4 @@ bool queue_job_read(struct json_reader *reader, struct arena *arena, struct queu
     memcpy(job.headers, headers, bytes);
     *ret = job;
     return true;
-}
-
-/* ---- writing ---- */
-
-static bool is_job_text(struct str bytes)
-{
-    const unsigned char *at = (const unsigned char *)bytes.at;
-
-    for (size_t i = 0, length; i < bytes.length; i += length) {
-        length = at[i] < 0x80 ? 1 : utf8_length(at + i, bytes.length - i);
-        if (length == 0)
-            return false;
-    }
-    return true;
-}
-
-static void put_bytes_field(struct buf *to, const char *name, const char *base64_name, struct str bytes)
-{
-    if (is_job_text(bytes)) {
-        json_put_text(to, name, bytes);
-        return;
-    }
-    json_put_null(to, name);
-    json_put_name(to, str_of(base64_name));
-    emit_base64(to, bytes);
-}
-
-/* Writes nothing for a job without headers. */
-static void put_job_headers(struct buf *to, struct str raw_headers)
-{
-    struct record_header header;
-    bool is_open = false;
-
-    while (record_header_next(&raw_headers, &header)) {
-        if (is_queues_own_header(header.key))
-            continue;
-        if (!is_open)
-            json_open(to, "headers", '[');
-        is_open = true;
-        json_open(to, NULL, '{');
-        json_put_text(to, "name", header.key);
-        put_bytes_field(to, "value", "value_base64", header.value);
-        json_close(to, '}');
-    }
-    if (is_open)
-        json_close(to, ']');
-}
-
-void queue_job_put(struct buf *to, const struct record *record)
-{
-    struct record_schedule schedule;
-
-    (void)schedule_read(record->raw_headers, &schedule);
-    put_bytes_field(to, "body", "body_base64", record->value);
-    json_put_text(to, "id", schedule.action == SCHEDULE_DELIVER ? schedule.id : str_null());
-    put_bytes_field(to, "key", "key_base64", record->key);
-    put_job_headers(to, record->raw_headers);
 }

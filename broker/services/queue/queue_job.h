@@ -4,6 +4,7 @@
 
 #include "common/arena.h"
 #include "common/json/json_reader.h"
+#include "protocol/ops/queue/job_fields.h"
 #include "protocol/record_batch.h"
 
 /* The strings point into the reader's input, and may be null. */
@@ -18,7 +19,5 @@ struct queue_job {
 
 /* Reads an object; the reader reports a wrong one. Returns false if out of memory. */
 MUST_CHECK bool queue_job_read(struct json_reader *reader, struct arena *arena, struct queue_job *ret);
-/* Appends the fields for the record's body, id, key and headers to an open object. */
-void queue_job_put(struct buf *to, const struct record *record);
 
 #endif

@@ -5,12 +5,25 @@
 #include "broker/services/http/http_service.h"
 #include "broker/services/queue/api_acknowledge.h"
 #include "broker/services/queue/api_dead_letters.h"
+#include "broker/services/queue/api_queues.h"
 #include "broker/services/queue/api_receive.h"
 #include "broker/services/queue/api_scheduled.h"
 #include "broker/services/queue/api_send.h"
 #include "broker/services/queue/http_queues.h"
 
 static const struct http_route routes[] = {
+    {HTTP_GET, "/api/v1/queues", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_queues, "find, limit, after",
+     HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/queues/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_queue, "", HTTP_NO_RECORDS},
+    {HTTP_PUT, "/api/v1/queues/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_put_queue, "", HTTP_NO_RECORDS},
+    {HTTP_DELETE, "/api/v1/queues/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_queue, "",
+     HTTP_NO_RECORDS},
+    {HTTP_POST, "/api/v1/queues/{}/cancel", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_cancel_jobs, "",
+     HTTP_WRITES_RECORDS},
+    {HTTP_GET, "/api/v1/queues/{}/dead-letters", HTTP_ON_SEARCHER, HTTP_FOR_USERS,
+     handle_get_queue_dead_letters, "limit", HTTP_READS_RECORDS},
+    {HTTP_POST, "/api/v1/queues/{}/redrive", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_redrive_queue, "",
+     HTTP_WRITES_RECORDS},
     {HTTP_GET, "/api/v1/topics/{}/scheduled", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_get_scheduled,
      "id, partition, offset, from, limit", HTTP_READS_RECORDS},
     {HTTP_POST, "/api/v1/topics/{}/scheduled/cancel", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_cancel_scheduled,

@@ -10,6 +10,7 @@
 #include "broker/services/relay/timetable.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
+#include "broker/services/relay/spread.h"
 
 #include <stdlib.h>
 
@@ -60,6 +61,7 @@ struct delivery {
     uint32_t room;
     bool has_producer; /* table.last names a producer that only this task has used, and its next sequence */
     struct gathering *gathering; /* NULL unless the batch's records are being read */
+    struct spread spread;
     int32_t sent_count;
     struct internal_produce produce;
 };
@@ -93,6 +95,7 @@ static void close_delivery(struct relay_task *task)
     gathering_free(delivery->gathering);
     batch_reader_free(&task->reader);
     batch_reader_free(&task->due_reader);
+    spread_free(&delivery->spread);
     free(delivery->entries);
     free(delivery->produce.batch);
     memset(&delivery->state, 0, sizeof *delivery - offsetof(struct delivery, state));
@@ -147,6 +150,8 @@ static enum pst_status resume_last_batch(struct delivery *delivery)
 
     if (!resize_delivery_batch(delivery, table->last.count + 1))
         return PST_NOMEM;
+    if (table->last.count > 0 && !table->last.confirms_moves)
+        delivery->spread.partition = table->last.target_partition;
     for (uint32_t i = 0; i < table->last.count && !table->last.confirms_moves; i++) {
         delivery->entries[i] =
             (struct due_entry){.due_ms = -1, .offset = table->last.offsets[i], .first_offset = -1};
@@ -265,6 +270,23 @@ static enum pst_status postpone_record(struct delivery *delivery, struct due_ent
     return due_queue_add(delivery->table.records.queue, entry);
 }
 
+/* Returns PST_AGAIN if the record is for another partition than the batch. */
+static enum pst_status add_due_record(struct delivery *delivery, const struct due_entry *entry)
+{
+    struct timetable *table = &delivery->table;
+    int32_t count = delivery->task.route.other_count;
+    enum pst_status status =
+        count > 1 ? spread_admit(&delivery->spread, &table->records, entry, count, table->last.count == 0) : PST_OK;
+
+    if (status != PST_OK)
+        return status;
+    if (!offset_set_add(&table->records.leaving, entry->offset))
+        return PST_NOMEM;
+    delivery->entries[table->last.count] = *entry;
+    table->last.offsets[table->last.count++] = entry->offset;
+    return PST_OK;
+}
+
 static enum pst_status choose_due_records(struct delivery *delivery, int64_t until_ms)
 {
     struct timetable *table = &delivery->table;
@@ -277,7 +299,7 @@ static enum pst_status choose_due_records(struct delivery *delivery, int64_t unt
     if (!partition_log_config(delivery->task.own.partition, &config))
         return PST_OFFLINE;
     limit = config.scheduled_bytes_max - RECORD_BATCH_HEADER_BYTES;
-    for (unsigned postponed = 0; table->last.count < PROGRESS_OFFSETS_MAX && postponed < POSTPONED_MAX;) {
+    for (unsigned postponed = 0; table->last.count < PROGRESS_OFFSETS_MAX && postponed < POSTPONED_MAX && delivery->spread.held_count < SPREAD_HELD_MAX;) {
         enum pst_status status = waiting_records_first(&table->records, 0, &first);
         struct due_entry entry;
         int64_t bytes;
@@ -298,14 +320,11 @@ static enum pst_status choose_due_records(struct delivery *delivery, int64_t unt
             status = postpone_record(delivery, &entry,
                                      bytes > limit ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_INVALID_RECORD);
             postponed++;
-        } else {
-            if (!offset_set_add(&table->records.leaving, entry.offset))
-                return PST_NOMEM;
-            delivery->entries[table->last.count] = entry;
-            table->last.offsets[table->last.count++] = entry.offset;
-            batch_bytes += bytes;
+        } else if (status == PST_OK) {
+            status = add_due_record(delivery, &entry);
+            batch_bytes += status == PST_OK ? bytes : 0;
         }
-        if (status != PST_OK)
+        if (status != PST_OK && status != PST_AGAIN)
             return status;
     }
     return PST_OK;
@@ -362,6 +381,8 @@ static int64_t look_for_due_records(struct delivery *delivery)
     atomic_store(&delivery->task.next_due_ms, due_ms);
     if (status == PST_OK && problem == NULL && due_ms <= now_ms && are_due_times_settled(delivery))
         status = choose_due_records(delivery, min_i64(now_ms, delivery->cleared_ms));
+    if (status == PST_OK)
+        status = spread_release(&delivery->spread, &delivery->table.records);
     if (status != PST_OK)
         return restart_delivery(delivery, relay_read_problem(status));
     wait_ms = delivery->table.last.count > 0 ? TASK_NOW : time_to_save(delivery);
@@ -383,18 +404,20 @@ static void address_batch(struct delivery *delivery)
 {
     const struct relay_route *route = &delivery->task.route;
     struct relay_progress *batch = &delivery->table.last;
+    int32_t partition = route->other_count > 1 ? delivery->spread.partition % route->other_count : route->other_partition;
 
     if (!delivery->has_producer || !uuid_equal(&batch->target_id, &route->other_id) ||
-        batch->target_partition != route->other_partition ||
+        !spread_readdress(&delivery->spread, batch, partition) ||
         batch->base_sequence > INT32_MAX - (int32_t)PROGRESS_OFFSETS_MAX) {
         struct uuid random = uuid_random();
 
         batch->producer_id =
             PRODUCER_IDS_LASTING | (int64_t)(load_be64(random.bytes + 8) & PRODUCER_ID_OWN_MASK);
         batch->base_sequence = 0;
+        delivery->spread.sequence_count = 0;
     }
     batch->target_id = route->other_id;
-    batch->target_partition = route->other_partition;
+    batch->target_partition = partition;
     delivery->has_producer = true;
 }
 

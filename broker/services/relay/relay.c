@@ -17,6 +17,7 @@
 #include "common/os/memory.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
+#include "broker/core/metadata/configs/queue_configs.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -269,7 +270,9 @@ static void plan_deliveries(struct relay *relay, struct planned_link *link, cons
         route->other_id = to->id;
     else if (route->problem == NULL)
         route->problem = relay_target_problem(KAFKA_UNKNOWN_TOPIC_ID);
-    if (has_target && to->partition_count != link->owner->partition_count && link->has_changed &&
+    if (has_target && topic_is_of_queue(relay->plan.image, metadata_topic_name(link->owner), QUEUE_DELAYED))
+        route->other_count = to->partition_count;
+    else if (has_target && to->partition_count != link->owner->partition_count && link->has_changed &&
         relay->plan.phase == PLAN_KEEPING)
         LOG_WARN("relay.partitions.differ", "topic=%s target=%s reason=\"%s\"", link->owner->name, to->name,
                  relay_partitions_warning);

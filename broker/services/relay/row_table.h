@@ -6,16 +6,16 @@
 #include "broker/services/relay/offset_set.h"
 #include "broker/services/relay/page_file.h"
 
-#define ROW_KEY_HASH_MASK ((1u << 30) - 1)
+#define ROW_KEY_HASH_MASK ((1u << 31) - 1)
 
 struct waiting_row {
     int64_t offset;
     int64_t first_offset; /* the one that its producer got; lower than `offset` after a move */
     int64_t due_ms;
-    uint32_t length; /* as in struct due_entry */
-    uint32_t key_hash : 30;
-    uint32_t has_key : 1;
+    uint32_t length : 31; /* as in struct due_entry */
     uint32_t has_default_delay : 1;
+    uint32_t key_hash : 31; /* the one by which Java's producer chooses a partition */
+    uint32_t has_key : 1;
 };
 
 struct row_table {

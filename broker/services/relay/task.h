@@ -41,6 +41,7 @@ struct relay_context {
 struct relay_route {
     struct uuid other_id; /* the target of a delivery, or the source of a copy; zero: it does not exist */
     int32_t other_partition;
+    int32_t other_count; /* above 1: a delivery spreads its records over so many partitions instead */
     int64_t default_delay_ms;
     const char *problem; /* static; why no record may move; NULL: none */
 };

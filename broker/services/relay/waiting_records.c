@@ -1,6 +1,7 @@
 #include "broker/services/relay/waiting_records.h"
 
-#include "common/crc32c.h"
+#include "common/murmur2.h"
+#include "common/minmax.h"
 
 #define FORGOTTEN_AT_ONCE 16384
 #define ROW_COST          16 /* reading a row counts as so many entries */
@@ -37,7 +38,7 @@ void waiting_records_free(struct waiting_records *records)
 
 bool waiting_row_has_key(const struct waiting_row *row, struct str key)
 {
-    return row->has_key && row->key_hash == (crc32c(0, key.at, key.length) & ROW_KEY_HASH_MASK);
+    return row->has_key && row->key_hash == (murmur2(key.at, key.length) & ROW_KEY_HASH_MASK);
 }
 
 struct due_entry waiting_row_entry(const struct waiting_row *row)
@@ -56,13 +57,13 @@ enum pst_status waiting_records_add(struct waiting_records *records, const struc
     struct waiting_row row = {.offset = entry->offset,
                               .first_offset = entry->first_offset,
                               .due_ms = entry->due_ms,
-                              .length = entry->length,
+                              .length = (uint32_t)min_i64(entry->length, INT32_MAX) & INT32_MAX,
                               .has_key = entry->has_key,
                               .has_default_delay = entry->has_default_delay};
     enum pst_status status;
 
     if (row.has_key)
-        row.key_hash = crc32c(0, key.at, key.length) & ROW_KEY_HASH_MASK;
+        row.key_hash = murmur2(key.at, key.length) & ROW_KEY_HASH_MASK;
     status = offset_set_add(&records->live, row.offset) ? row_table_add(&records->rows, &row) : PST_NOMEM;
     if (status == PST_OK && !str_is_null(id))
         status = name_index_put(&records->by_id, id, row.offset);

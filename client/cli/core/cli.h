@@ -195,6 +195,7 @@ int cli_groups(int argc, char **argv);
 int cli_offsets(int argc, char **argv);
 int cli_find(int argc, char **argv);
 int cli_records(int argc, char **argv);
+int cli_queues(int argc, char **argv);
 int cli_redrive(int argc, char **argv);
 int cli_scheduled(int argc, char **argv);
 int cli_schemas(int argc, char **argv);

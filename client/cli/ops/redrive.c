@@ -4,15 +4,20 @@
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/when.h"
 #include "client/cli/ops/cli_sender.h"
+#include "client/cli/ops/queues.h"
 #include "client/core/client.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/queue/job_fields.h"
 
 #include <inttypes.h>
 #include <signal.h>
 #include <stdatomic.h>
 
-#define ATTEMPT_MS 10000 /* after this time the leader or coordinator is looked up again */
+#define SHOWN_BODY_BYTES 200
+#define ATTEMPT_MS       10000 /* after this time the leader or coordinator is looked up again */
 
 static const char redrive_usage[] =
     "usage: penstock redrive DEAD_LETTER_TOPIC TOPIC [--dry-run] [--share GROUP] [-c N] [--rate N]\n"
@@ -35,6 +40,7 @@ struct redrive_command {
     const char *share_group;
     const char *progress_group;
     const char *doubt;
+    bool lists_jobs; /* for `penstock queues dead-letters` */
     struct cli_sender sender;
 };
 
@@ -68,10 +74,34 @@ static bool wait_unless_interrupted(struct request_sender *sender, int64_t wait_
     return cli_sender_wait(sender, wait_us) && !atomic_load(&is_redrive_interrupted);
 }
 
+static void print_dead_job(const struct cli *cli, const struct redrive_item *item)
+{
+    struct str body =
+        item->record == NULL ? STR_LITERAL("(the job is no longer stored)") : item->record->value;
+    char time[WHEN_TEXT_BYTES];
+
+    if (cli->json) {
+        dead_job_put(item, SIZE_MAX, json_line_begin());
+        json_line_end(stdout);
+        return;
+    }
+    printf("%s  attempt %d  ", when_format(item->time_ms, "-", time),
+           (int)max_i64(item->origin.delivery_count, 0));
+    cli_print_escaped(stdout, item->origin.message, "");
+    fputs("\n  ", stdout);
+    cli_print_escaped(stdout, str_of_bytes(body.at, min_size(body.length, SHOWN_BODY_BYTES)), "");
+    puts(body.length > SHOWN_BODY_BYTES ? "..." : "");
+}
+
 static bool print_redrive_item(void *arg, const struct redrive_item *item)
 {
     const struct redrive_command *command = arg;
 
+    if (command->lists_jobs) {
+        if (item->state != REDRIVE_DUPLICATE)
+            print_dead_job(&command->cli, item);
+        return true;
+    }
     if (command->cli.json) {
         redrive_item_put(item, json_line_begin());
         json_line_end(stdout);
@@ -132,15 +162,43 @@ static void report_redrive_failure(const struct redrive_command *command, const 
         cli_error(cli, "it had sent %" PRId64 " back; the next run continues from there", result->sent);
 }
 
-static int run_redrive(struct redrive_command *command)
+static int run_connected_redrive(struct redrive_command *command)
 {
     struct cli *cli = &command->cli;
     struct redrive_options *options = &command->options;
     const struct redrive_host host = {&real_clock, &command->sender.base,
-                                      cli->quiet ? NULL : print_redrive_item, command};
+                                      cli->quiet && !command->lists_jobs ? NULL : print_redrive_item,
+                                      command};
     const struct sigaction action = {.sa_handler = on_redrive_interrupt,
                                      .sa_flags = (int)SA_RESETHAND | SA_RESTART};
     struct redrive_result result;
+
+    options->has_codec = cli->client->config->given[OPTION_COMPRESSION];
+    options->codec = (enum compress_codec)client_option(cli->client, OPTION_COMPRESSION);
+    options->compress_level = config_compress_level(cli->client->config);
+    command->sender = cli_sender_of(cli, ATTEMPT_MS);
+    command->sender.base.wait = wait_unless_interrupted;
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+    if (!redrive_run(&host, options, &result)) {
+        report_redrive_failure(command, &result);
+        return CLI_FAILED;
+    }
+    if (!command->lists_jobs && (!cli->quiet || options->is_dry_run))
+        print_redriven(command, &result);
+    return atomic_load(&is_redrive_interrupted) ? CLI_FAILED : CLI_OK;
+}
+
+int redrive_queue(const struct cli *cli, const struct redrive_options *options)
+{
+    return run_connected_redrive(
+        &(struct redrive_command){*cli, *options, .lists_jobs = options->is_dry_run});
+}
+
+static int run_redrive(struct redrive_command *command)
+{
+    struct cli *cli = &command->cli;
+    struct redrive_options *options = &command->options;
     int32_t count;
 
     if (cli->argc != 2 || strcmp(cli->argv[0], cli->argv[1]) == 0)
@@ -154,20 +212,7 @@ static int run_redrive(struct redrive_command *command)
     if (!cli_connect(cli) || !cli_partition_count(cli, cli->argv[1], &count) ||
         !cli_partition_count(cli, cli->argv[0], &count))
         return CLI_FAILED;
-    options->has_codec = cli->client->config->given[OPTION_COMPRESSION];
-    options->codec = (enum compress_codec)client_option(cli->client, OPTION_COMPRESSION);
-    options->compress_level = config_compress_level(cli->client->config);
-    command->sender = cli_sender_of(cli, ATTEMPT_MS);
-    command->sender.base.wait = wait_unless_interrupted;
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
-    if (!redrive_run(&host, options, &result)) {
-        report_redrive_failure(command, &result);
-        return CLI_FAILED;
-    }
-    if (!cli->quiet || options->is_dry_run)
-        print_redriven(command, &result);
-    return atomic_load(&is_redrive_interrupted) ? CLI_FAILED : CLI_OK;
+    return run_connected_redrive(command);
 }
 
 int cli_redrive(int argc, char **argv)

@@ -4,6 +4,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
 #include "client/cli/ops/cli_sender.h"
+#include "client/cli/ops/queues.h"
 #include "client/core/leaders.h"
 #include "common/os/clock.h"
 #include "common/os/output.h"
@@ -230,17 +231,27 @@ static int name_scheduled_record(struct scheduled_command *command)
     return CLI_OK;
 }
 
-/* Returns false after printing an error. */
-static bool begin_scheduled_walk(struct scheduled_command *command)
+/* This and the next return false after printing an error. */
+static bool equip_scheduled_walk(struct scheduled_command *command, const char *topic)
 {
     struct scheduled_walk *walk = &command->walk;
-    struct cli *cli = &command->cli;
 
     command->sender = (struct request_sender){.send = ask_scheduled_leader, .wait = cli_sender_wait};
     walk->sender = &command->sender;
     walk->produce = send_scheduled_change;
     walk->show = print_scheduled_record;
-    walk->topic = str_of(cli->argv[1]);
+    walk->topic = str_of(topic);
+    command->walk.arena = arena_new(ANSWER_BYTES_MAX);
+    if (command->walk.arena == NULL)
+        cli_error(&command->cli, "out of memory");
+    return command->walk.arena != NULL;
+}
+
+static bool begin_scheduled_walk(struct scheduled_command *command)
+{
+    struct scheduled_walk *walk = &command->walk;
+    struct cli *cli = &command->cli;
+
     if (!cli_set(cli, "acks", "all") || !cli_connect(cli) ||
         !cli_partition_count(cli, cli->argv[1], &walk->end_partition))
         return false;
@@ -252,10 +263,7 @@ static bool begin_scheduled_walk(struct scheduled_command *command)
         walk->first_partition = (int32_t)command->partition;
         walk->end_partition = walk->first_partition + 1;
     }
-    command->walk.arena = arena_new(ANSWER_BYTES_MAX);
-    if (command->walk.arena == NULL)
-        cli_error(cli, "out of memory");
-    return command->walk.arena != NULL;
+    return equip_scheduled_walk(command, cli->argv[1]);
 }
 
 static int print_scheduled_records(struct scheduled_command *command)
@@ -328,6 +336,32 @@ static int change_named_record(struct scheduled_command *command, int64_t due_ms
 static int scheduled_cancel(void *arg)
 {
     return change_named_record(arg, SCHEDULED_CANCEL);
+}
+
+int scheduled_cancel_id(const struct cli *cli, const char *topic, const char *id)
+{
+    struct scheduled_command command = {*cli, .walk = {.end_partition = 1, .id = str_of(id), .offset = -1}};
+    enum kafka_error error;
+    const char *outcome;
+
+    command.cli.quiet = true;
+    if (!equip_scheduled_walk(&command, topic))
+        return CLI_FAILED;
+    error = scheduled_walk_change(&command.walk, SCHEDULED_CANCEL);
+    pst_producer_free(command.producer);
+    arena_free(command.walk.arena);
+    if (error != KAFKA_NONE)
+        return report_scheduled_failure(&command, error);
+    outcome = scheduled_cancel_outcome(&command.walk);
+    if (strcmp(outcome, "cancelled") == 0) {
+        cli_print_done(cli, outcome, "id", id);
+        return CLI_OK;
+    }
+    cli_error(cli, "%s: %s", id,
+              strcmp(outcome, "pending") == 0
+                  ? "the cancellation is stored but not confirmed, perhaps because a transaction is open"
+                  : "no delayed job has this id; a job that is due cannot be cancelled");
+    return CLI_FAILED;
 }
 
 static int scheduled_reschedule(void *arg)

@@ -6,6 +6,7 @@
 #include "client/cli/core/lines.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
+#include "client/cli/produce/produce_ids.h"
 #include "client/cli/produce/produce_offsets.h"
 #include "client/cli/records/json_record.h"
 #include "client/cli/records/scanner.h"
@@ -73,6 +74,7 @@ struct produce {
     struct scanner scanner;
     bool prints_offsets;
     struct produce_offsets offsets;
+    struct produce_ids ids;
     struct json_record json;
     struct serializers serializers;
     struct line_format *format; /* NULL: the flags give the format */
@@ -83,6 +85,7 @@ struct produce {
     struct buf checked;          /* the topics that topic_is_there has seen, separated by commas */
     struct pst_producer *producer;
     struct cli_progress progress;
+    uint64_t input_count; /* lower than `sent` if a record went to several partitions */
     uint64_t sent;
     uint64_t sent_bytes;
     uint64_t read_bytes;
@@ -242,11 +245,11 @@ static void produce_delivered(const struct pst_delivery *delivery, void *arg)
     advise_on_permission(delivery->code, delivery->topic);
 }
 
-static bool send_record(struct produce *produce, const struct pst_record *record)
+static bool send_placed_record(struct produce *produce, const struct pst_record *record)
 {
     struct pst_error error;
 
-    if (pst_produce(produce->producer, record, (void *)(uintptr_t)(produce->sent + 1), &error) != 0) {
+    if (pst_produce(produce->producer, record, (void *)(uintptr_t)produce->input_count, &error) != 0) {
         cli_report_error(&produce->cli, "record refused", &error);
         advise_on_permission(error.code, record->topic);
         if (error.code == PST_ERR_UNKNOWN_PARTITION && !produce->partition_chosen)
@@ -258,6 +261,21 @@ static bool send_record(struct produce *produce, const struct pst_record *record
     if (produce->progress.shown)
         cli_progress_show(&produce->progress, produce->sent, produce->sent_bytes, produce->read_bytes,
                           produce->input_bytes);
+    return true;
+}
+
+static bool send_record(struct produce *produce, const struct pst_record *record)
+{
+    struct pst_record placed;
+    int32_t first, end;
+
+    produce->input_count++;
+    if (record->header_count == 0 || !produce_ids_place(&produce->ids, &produce->cli, record, &first, &end))
+        return send_placed_record(produce, record);
+    placed = *record;
+    for (placed.partition = first; placed.partition < end; placed.partition++)
+        if (!send_placed_record(produce, &placed))
+            return false;
     return true;
 }
 
@@ -649,31 +667,11 @@ static int check_options(const struct produce *produce)
     return CLI_OK;
 }
 
-/* Also returns true if the user may not describe the topic's settings. */
-static bool may_be_waiting_topic(const struct produce *produce)
-{
-    const struct pst_resource topic = {PST_RESOURCE_TOPIC, produce->topic};
-    const struct pst_configs *found;
-    bool can;
-
-    if (pst_describe_configs(produce->cli.client, &topic, 1, false, false, CLI_TIMEOUT_MS, &found, NULL) != 0)
-        return true;
-    can = found->count != 1 || found->resources[0].code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    for (size_t i = 0; !can && i < found->resources[0].value_count; i++) {
-        const struct pst_config_value *value = &found->resources[0].values[i];
-
-        can = strcmp(value->name, "penstock.deliver.to") == 0 && value->value != NULL &&
-              value->value[0] != '\0';
-    }
-    pst_result_free(found);
-    return can;
-}
-
 /* On any other topic the header is only data, and consumers would get the records at once. Returns false
  * after printing an error. */
 static bool topic_can_schedule(const struct produce *produce)
 {
-    bool can = produce->schedule[0] == '\0' || may_be_waiting_topic(produce);
+    bool can = produce->schedule[0] == '\0' || may_be_delay_topic(&produce->cli, produce->topic);
 
     if (!can)
         cli_error(
@@ -693,7 +691,7 @@ static bool is_changed_offset_ambiguous(const struct produce *produce)
     for (size_t i = 0; i < produce->header_count; i++) {
         if (schedule_header_names_offset(
                 str_of_bytes(produce->headers[i].key, produce->headers[i].key_bytes)))
-            return may_be_waiting_topic(produce);
+            return may_be_delay_topic(&produce->cli, produce->topic);
     }
     return false;
 }

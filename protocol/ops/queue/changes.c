@@ -359,6 +359,13 @@ static bool shows_jobs_topic(const struct queue_attempt *attempt)
 
 static bool shows_whole_queue(const struct queue_attempt *attempt)
 {
+    struct queue_rules shown;
+
+    queue_parts_rules(&attempt->parts, &shown);
+    for (enum queue_rule rule = QUEUE_MAX_ATTEMPTS; rule < QUEUE_RULE_COUNT; rule++)
+        if (attempt->rules->values[rule][0] != '\0' &&
+            strcmp(attempt->rules->values[rule], shown.values[rule]) != 0)
+            return false;
     return queue_is_complete(&attempt->parts);
 }
 
@@ -370,8 +377,9 @@ static bool await_queue_parts(struct queue_attempt *attempt,
         if (is_shown(attempt))
             return true;
         if (!pause_queue_change(attempt->client, &waited_us))
-            return queue_fail(attempt->client, KAFKA_REQUEST_TIMED_OUT,
-                              "the broker does not show the change yet; try again");
+            return queue_fail(
+                attempt->client, KAFKA_REQUEST_TIMED_OUT,
+                "the broker does not show the change yet, or another one has replaced it; try again");
     }
     return false;
 }
@@ -454,10 +462,10 @@ static bool delete_queue_group(struct queue_attempt *attempt)
                            str_null());
 }
 
-static bool clear_group_settings(struct queue_attempt *attempt)
+static bool clear_group_settings(struct queue_attempt *attempt, bool is_check)
 {
     const struct queue_part *group = &attempt->parts.at[QUEUE_GROUP];
-    struct part_change change = {group};
+    struct part_change change = {group, is_check};
 
     for (int32_t i = 0; i < group->settings->configs_count && change.count < SETTINGS_MAX; i++) {
         struct str key = group->settings->configs[i].name;
@@ -488,11 +496,16 @@ static bool attempt_queue_deletion(struct queue_attempt *attempt)
             client, KAFKA_NON_EMPTY_GROUP,
             "the queue's group also reads topic %.*s; end that with penstock groups delete-offsets first",
             STR_FORMAT(parts->other_topic));
+    for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
+        if (queue_owns_topic(parts, which) && !parts->at[which].may_delete)
+            return queue_succeeded(client, &parts->at[which], KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null());
+    if (!clear_group_settings(attempt, true))
+        return false;
     attempt->has_begun = true;
     for (size_t i = 0; i < QUEUE_TOPIC_COUNT; i++)
         if (queue_owns_topic(parts, order[i]) && !delete_queue_topic(client, &parts->at[order[i]]))
             return false;
-    return (parts->is_consumer_group || delete_queue_group(attempt)) && clear_group_settings(attempt);
+    return (parts->is_consumer_group || delete_queue_group(attempt)) && clear_group_settings(attempt, false);
 }
 
 bool queue_delete(struct queue_client *client, struct str name)

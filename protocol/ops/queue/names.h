@@ -14,7 +14,7 @@ enum queue_topic { QUEUE_JOBS, QUEUE_DELAYED, QUEUE_DEAD, QUEUE_TOPIC_COUNT };
 
 /* Returns NULL, or a static text that says why no queue can have this name. */
 const char *queue_name_fault(struct str name);
-/* Returns the name, which is written to `room` with a NUL. `queue` has no fault. */
+/* Returns the name, which is written to `room` with a NUL. A longer name than a queue can have is cut. */
 struct str queue_topic_name(struct str queue, enum queue_topic which, char room[QUEUE_TOPIC_BYTES]);
 bool queue_topic_is_named(struct str queue, enum queue_topic which, struct str topic);
 

@@ -1,5 +1,6 @@
 #include "protocol/ops/queue/parts.h"
 
+#include "protocol/acl.h"
 #include "protocol/api.h"
 
 #include "msg/find_coordinator.h"
@@ -95,7 +96,8 @@ static bool read_part_settings(struct queue_client *client, struct queue_part *p
 static bool read_topic_part(struct queue_client *client, struct queue_part *part)
 {
     struct metadata_request_topic wanted = {.name = part->name};
-    struct metadata_request request = {.topics = &wanted, .topics_count = 1};
+    struct metadata_request request = {
+        .topics = &wanted, .topics_count = 1, .include_topic_authorized_operations = true};
     struct metadata_response response;
 
     if (!queue_send(client, TO_CONTROLLER, API_METADATA, 12, &request, &response) ||
@@ -103,6 +105,7 @@ static bool read_topic_part(struct queue_client *client, struct queue_part *part
         return false;
     if (response.topics->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
         return true;
+    part->may_delete = ((uint32_t)response.topics->topic_authorized_operations & ACL_BIT(ACL_DELETE)) != 0;
     part->id = response.topics->topic_id;
     part->partitions = response.topics->partitions_count;
     for (int32_t i = 0; i < part->partitions; i++) /* a partition that moves has more replicas */
@@ -252,20 +255,16 @@ static void show_rule(struct queue_rules *rules, enum queue_rule rule, const str
         snprintf(rules->values[rule], QUEUE_RULE_BYTES, "%.*s", STR_FORMAT(value));
 }
 
-bool queue_describe(struct queue_client *client, struct str name, struct queue_description *ret)
+void queue_parts_rules(const struct queue_parts *parts, struct queue_rules *rules)
 {
-    struct queue_rules *rules = &ret->rules;
-    struct queue_parts parts;
-    const struct queue_part *group = &parts.at[QUEUE_GROUP], *jobs = &parts.at[QUEUE_JOBS];
+    const struct queue_part *group = &parts->at[QUEUE_GROUP], *jobs = &parts->at[QUEUE_JOBS];
 
-    if (!queue_parts_read(client, name, &parts))
-        return false;
-    *ret = (struct queue_description){.is_complete = queue_is_complete(&parts)};
+    *rules = (struct queue_rules){0};
     show_rule(rules, QUEUE_MAX_ATTEMPTS, group, "share.delivery.count.limit");
     show_rule(rules, QUEUE_BACKOFF_MS, group, "penstock.share.retry.backoff.ms");
     show_rule(rules, QUEUE_LOCK_MS, group, "share.record.lock.duration.ms");
     show_rule(rules, QUEUE_RETENTION_MS, jobs, "retention.ms");
-    show_rule(rules, QUEUE_DEAD_RETENTION_MS, &parts.at[QUEUE_DEAD], "retention.ms");
+    show_rule(rules, QUEUE_DEAD_RETENTION_MS, &parts->at[QUEUE_DEAD], "retention.ms");
     queue_rule_set(
         rules, QUEUE_ORDERED,
         str_of(str_equal_text(queue_part_value(group, "penstock.share.order"), "key") ? "true" : "false"));
@@ -273,6 +272,16 @@ bool queue_describe(struct queue_client *client, struct str name, struct queue_d
         snprintf(rules->values[QUEUE_PARTITIONS], QUEUE_RULE_BYTES, "%d", jobs->partitions);
         snprintf(rules->values[QUEUE_REPLICAS], QUEUE_RULE_BYTES, "%d", jobs->replicas);
     }
+}
+
+bool queue_describe(struct queue_client *client, struct str name, struct queue_description *ret)
+{
+    struct queue_parts parts;
+
+    if (!queue_parts_read(client, name, &parts))
+        return false;
+    ret->is_complete = queue_is_complete(&parts);
+    queue_parts_rules(&parts, &ret->rules);
     return queue_has_parts(&parts) || queue_is_missing(client, name);
 }
 

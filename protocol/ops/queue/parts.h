@@ -24,6 +24,7 @@ struct queue_part {
     const struct describe_configs_response_result *settings; /* NULL: the topic does not exist */
     int32_t partitions, replicas;
     struct uuid id;
+    bool may_delete;
 };
 
 struct queue_parts {
@@ -59,6 +60,7 @@ struct str queue_part_value(const struct queue_part *part, const char *key);
 struct str queue_part_own_value(const struct queue_part *part, const char *key);
 bool queue_state_is(const struct queue_parts *parts, const char *state);
 bool queue_owns_topic(const struct queue_parts *parts, enum queue_topic which);
+void queue_parts_rules(const struct queue_parts *parts, struct queue_rules *rules);
 bool queue_has_parts(const struct queue_parts *parts);
 bool queue_is_complete(const struct queue_parts *parts);
 

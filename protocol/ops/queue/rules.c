@@ -1,6 +1,7 @@
 #include "protocol/ops/queue/rules.h"
 
 #include "common/json/json_writer.h"
+#include "common/text/units.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -43,6 +44,12 @@ static bool is_in_rule_range(enum queue_rule rule, int64_t number)
     return number >= rule_ranges[rule].min && number <= rule_ranges[rule].max;
 }
 
+static bool parse_rule_number(enum queue_rule rule, struct str text, int64_t *ret)
+{
+    return str_parse_i64(text, ret) ||
+           (text_ends_with(queue_rule_names[rule], "_ms") && units_parse_duration(text, ret));
+}
+
 static bool spell_rule_numbers(enum queue_rule rule, struct str list, char *to)
 {
     int left = rule == QUEUE_BACKOFF_MS ? BACKOFFS_MAX : 1;
@@ -50,7 +57,7 @@ static bool spell_rule_numbers(enum queue_rule rule, struct str list, char *to)
     int64_t number;
 
     for (struct str item; str_next_item(&list, &item);) {
-        if (left-- == 0 || !str_parse_i64(item, &number) || !is_in_rule_range(rule, number))
+        if (left-- == 0 || !parse_rule_number(rule, item, &number) || !is_in_rule_range(rule, number))
             return false;
         length += (size_t)snprintf(to + length, QUEUE_RULE_BYTES - length, "%s%" PRId64,
                                    length > 0 ? "," : "", number);

@@ -28,8 +28,8 @@ struct queue_rules {
 
 /* Returns QUEUE_RULE_COUNT for an unknown name. */
 enum queue_rule queue_rule_find(struct str name);
-/* Stores the value in its usual spelling. Returns NULL, or a static text that says what the rule takes. The
- * broker's options may allow less. */
+/* Stores the value in its usual spelling. A time may have a unit, as in 30s. Returns NULL, or a static text
+ * that says what the rule takes. The broker's options may allow less. */
 const char *queue_rule_set(struct queue_rules *rules, enum queue_rule rule, struct str value);
 /* Returns a null string if the rule is not given. */
 struct str queue_rule_text(const struct queue_rules *rules, enum queue_rule rule);

@@ -4,6 +4,7 @@
 
 #include "common/uuid.h"
 #include "protocol/record_batch.h"
+#include "protocol/access/redrive_group.h"
 
 #define DEAD_LETTER_PREFIX    "__dlq.errors."
 #define DEAD_LETTER_TOPIC     DEAD_LETTER_PREFIX "topic"
@@ -13,9 +14,6 @@
 #define DEAD_LETTER_GROUP     DEAD_LETTER_PREFIX "group"
 #define DEAD_LETTER_COUNT     DEAD_LETTER_PREFIX "delivery.count"
 #define DEAD_LETTER_MESSAGE   DEAD_LETTER_PREFIX "message"
-
-/* The consumer groups in which redrives store their progress by default. Their offsets never expire. */
-#define REDRIVE_GROUP_PREFIX  "penstock-redrive:"
 
 /* Where a dead letter came from. The strings point into its record. */
 struct dead_letter {

@@ -58,6 +58,12 @@ static const struct header_row *find_header_row(struct str name)
     return strncasecmp(name.at, RESERVED_PREFIX, length) == 0 ? &unknown : &data;
 }
 
+bool schedule_header_has_id(struct str name)
+{
+    return str_equal_text(name, HEADER_ID) || str_equal_text(name, HEADER_CANCEL_ID) ||
+           str_equal_text(name, HEADER_RESCHEDULE_ID);
+}
+
 bool schedule_header_names_offset(struct str name)
 {
     return find_header_row(name)->role == ROLE_OFFSET;

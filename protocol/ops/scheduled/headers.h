@@ -48,6 +48,8 @@ bool schedule_is_of_topic(const struct record_schedule *schedule, const struct u
 /* Returns true if the broker has written the record, to move a waiting record of this topic forward. */
 bool schedule_is_moved(const struct record_schedule *schedule, const struct uuid *topic_id);
 
+/* Returns true for HEADER_ID, HEADER_CANCEL_ID and HEADER_RESCHEDULE_ID. */
+bool schedule_header_has_id(struct str name);
 /* Returns true for HEADER_CANCEL and HEADER_RESCHEDULE. */
 bool schedule_header_names_offset(struct str name);
 /* Returns true for the headers whose values mean something only in their own partition. */

@@ -284,3 +284,19 @@ enum kafka_error scheduled_walk_change(struct scheduled_walk *walk, int64_t due_
     walk->partition = failed_partition;
     return first_error;
 }
+
+const char *scheduled_cancel_outcome(const struct scheduled_walk *walk)
+{
+    if (walk->is_incomplete && !walk->is_too_late)
+        return "pending";
+    return walk->is_too_late || walk->count == 0 ? "not_delayed" : "cancelled";
+}
+
+void scheduled_walk_next_id(struct scheduled_walk *walk, struct str id)
+{
+    if (!walk->is_incomplete)
+        walk->waited_us = 0;
+    walk->id = id;
+    walk->count = 0;
+    walk->is_incomplete = walk->is_too_late = walk->has_found = false;
+}

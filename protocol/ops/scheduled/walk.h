@@ -52,6 +52,10 @@ MUST_CHECK bool scheduled_walk_resume(struct scheduled_walk *walk, struct str pl
 /* Cancels the wanted record or gives it another due time, in each partition where it waits, and shows the
  * result. Returns the first Kafka error code; the other partitions are changed nevertheless. */
 MUST_CHECK enum kafka_error scheduled_walk_change(struct scheduled_walk *walk, int64_t due_ms);
+/* Readies the walk for the change of another record. It does not wait again for a leader that is behind. */
+void scheduled_walk_next_id(struct scheduled_walk *walk, struct str id);
+/* After a cancellation without an error, returns "cancelled", "not_delayed" or "pending". */
+const char *scheduled_cancel_outcome(const struct scheduled_walk *walk);
 
 const char *scheduled_state_name(int8_t state);
 /* Returns a static text that explains an error of a walk. */

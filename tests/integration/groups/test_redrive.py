@@ -249,7 +249,7 @@ def the_api_needs_each_permission() -> None:
     admin, body = broker.client(), {"topic": "jobs"}
     send(admin, "jobs", [Sent(b"secret", [])])
     send(admin, "dlq.jobs", [dead_letter("jobs", 0)])
-    rights = ["READ Topic dlq.jobs", "READ Topic jobs", "READ Group penstock-redrive:dlq.jobs:jobs", "WRITE Topic jobs"]
+    rights = ["READ Topic dlq.jobs", "READ Topic jobs", "WRITE Topic jobs"]
     for lacking in rights:
         grant(admin, "alice", *(right for right in rights if right != lacking))
         assert broker.ask("POST", "/topics/dlq.jobs/redrive", body, login="alice:secret")[0] == 403, lacking

@@ -1,6 +1,7 @@
 #include "broker/core/api/admin/derived_growth.h"
 
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/request/forward.h"
 #include "broker/core/request/lookup.h"
 #include "protocol/api.h"
@@ -26,7 +27,7 @@ const char *derived_growth_fault(const struct metadata_image *image, struct str 
         return NULL;
     source = metadata_topic_find(image, extra_config_text(image, EXTRA_TOPIC_COPY_OF, name));
     if (source == NULL || source->partition_count <= topic->partition_count)
-        return NULL;
+        return queue_growth_fault(image, name);
     return "The topic has fewer partitions than its source (penstock.copy.of), so records would be copied "
            "into the new partitions a second time. Create a new derived topic with more partitions instead.";
 }

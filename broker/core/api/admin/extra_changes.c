@@ -383,21 +383,13 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
            check_topic_link(changes, change, EXTRA_TOPIC_COPY_OF);
 }
 
-/* A copy shows a record of any topic that the group will ever read. */
-static bool authorize_dead_letter_copies(struct extra_changes *changes, struct extra_change *change)
+/* Copies are made only of topics that their setting's user may read. A user who sends them elsewhere becomes that
+ * user. The setting is written even if it looks unset, because this broker may not have seen the newest value. */
+static void take_over_dead_letter_copies(struct extra_changes *changes, struct extra_change *change)
 {
-    struct str copies = change->values[EXTRA_GROUP_DEAD_LETTERS_COPY];
-    bool sets_topic = change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
-                      change->values[EXTRA_GROUP_DEAD_LETTERS_TOPIC].length > 0;
-
-    if ((!sets_topic && !change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY]) || may_read_all_topics(changes))
-        return true;
-    /* written with the topic, because this broker may not have seen that copies were just turned on */
-    change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY] = true;
-    return str_is_null(copies) || str_equal_text(copies, "false") ||
-           refuse_extras(change->resource, KAFKA_TOPIC_AUTHORIZATION_FAILED,
-                         "Dead letters with errors.deadletterqueue.copy.record.enable=true need the "
-                         "permission to read every topic. Ask an administrator, or set it to false.");
+    if (change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
+        change->values[EXTRA_GROUP_DEAD_LETTERS_TOPIC].length > 0 && !may_read_all_topics(changes))
+        change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY] = true;
 }
 
 static bool check_extra_group(struct extra_changes *changes, struct extra_change *change)
@@ -408,8 +400,7 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
     if (change->resource->name.length == 0 || change->resource->name.length > EXTRA_GROUP_BYTES_MAX)
         return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
                              "These settings need a group id of 1 to 255 bytes.");
-    if (!authorize_dead_letter_copies(changes, change))
-        return false;
+    take_over_dead_letter_copies(changes, change);
     if (topic.length == 0 || (!change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
                               !change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY]))
         return true;
@@ -420,7 +411,7 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
             change->resource, KAFKA_INVALID_CONFIG,
             arena_printf(changes->call->arena,
                          "Invalid value %.*s for configuration errors.deadletterqueue.topic.name: "
-                         "The name must begin with %s (errors.deadletterqueue.topic.name.prefix)",
+                         "The name must begin with %s (errors.deadletterqueue.topic.name.prefix), or be GROUP.dead",
                          STR_FORMAT(topic), prefix));
     if (dead_letter_topic_is_creatable(changes->call->env->options, topic) &&
         metadata_topic_find(changes->image, topic) == NULL)

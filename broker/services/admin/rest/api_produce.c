@@ -12,9 +12,9 @@
 #include "broker/services/http/local_client.h"
 #include "broker/services/http/other_brokers.h"
 #include "common/json/json_writer.h"
-#include "common/murmur2.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/queue/names.h"
 #include "protocol/ops/scheduled/headers.h"
 #include "protocol/record_batch_builder.h"
 
@@ -153,8 +153,7 @@ static int32_t choose_record_partition(const struct new_record *record, const st
         return (int32_t)record->partition;
     if (str_is_null(record->key))
         return choose_keyless_partition(topic, node_id, (uint64_t)record->time_ms);
-    return (int32_t)((murmur2(record->key.at, record->key.length) & 0x7fffffff) %
-                     (uint32_t)topic->partition_count);
+    return queue_partition_of(record->key, topic->partition_count, 0);
 }
 
 static bool make_batch(struct http_call *call, const struct new_record *record,
@@ -260,6 +259,73 @@ static bool check_changed_offset(struct http_call *call, const struct metadata_t
     return false;
 }
 
+/* ---- the headers of delayed delivery ---- */
+
+/* For a topic that is no delay topic. These headers are only data there, which is a mistake if the topic has
+ * a delay topic. This and the next two return false if they have ended the call. */
+static bool check_undelayed_record(struct http_call *call, const struct metadata_image *image,
+                                   const struct new_record *record)
+{
+    bool has_instruction = false;
+    struct extra_entry entry;
+
+    for (int32_t i = 0; i < record->header_count; i++)
+        has_instruction |= schedule_header_is_instruction(record->headers[i].key);
+    for (unsigned cursor = 0; has_instruction && extra_config_next(image, &cursor, &entry);) {
+        struct str owner =
+            entry.which == EXTRA_TOPIC_DELIVER_TO ? extra_entry_owner(image, &entry) : str_null();
+
+        if (str_is_null(owner) || !str_equal(entry.value, call->values[0]))
+            continue;
+        if (!api_may(call, ACL_DESCRIBE, ACL_TOPIC, owner))
+            owner = STR_LITERAL("its delay topic");
+        http_problem(call, 400, NULL, "headers",
+                     "this topic neither delays nor cancels, so consumers would get the record at once; send "
+                     "it to %.*s",
+                     STR_FORMAT(owner));
+        return false;
+    }
+    return true;
+}
+
+/* The record to change may have a key, or be older than some partitions. */
+static bool send_change_elsewhere(struct http_call *call, const struct metadata_topic *topic,
+                                  const struct new_record *record)
+{
+    struct new_record copy = *record;
+    int64_t offset;
+
+    copy.value = str_null();
+    for (copy.partition = 0; copy.partition < topic->partition_count; copy.partition++) {
+        if (copy.partition != record->partition && !api_produce_record(call, topic, &copy, &offset))
+            return false;
+    }
+    return true;
+}
+
+/* An id names a record only within its partition, so it must not go to one at random. */
+static bool place_scheduled_record(struct http_call *call, const struct metadata_topic *topic,
+                                   struct new_record *record)
+{
+    const struct metadata_image *image = api_image(call);
+
+    if (image == NULL)
+        return false;
+    if (extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, metadata_topic_name(topic)).length == 0)
+        return check_undelayed_record(call, image, record);
+    for (int32_t i = 0; i < record->header_count && record->partition < 0 && str_is_null(record->key); i++) {
+        const struct record_header *header = &record->headers[i];
+
+        if (!schedule_header_has_id(header->key))
+            continue;
+        record->partition = queue_partition_of(header->value, topic->partition_count, 0);
+        return str_equal_text(header->key, HEADER_ID) || send_change_elsewhere(call, topic, record);
+    }
+    return true;
+}
+
+/* ---- the request ---- */
+
 static void remove_new_headers(struct new_record *record, struct str name)
 {
     int32_t kept = 0;
@@ -297,7 +363,8 @@ void handle_post_record(struct http_call *call)
         return;
     topic = api_topic(call);
     if (topic == NULL || !set_key_and_value(call, &record, parts) ||
-        !check_changed_offset(call, topic, &record) || !api_produce_record(call, topic, &record, &offset))
+        !check_changed_offset(call, topic, &record) || !place_scheduled_record(call, topic, &record) ||
+        !api_produce_record(call, topic, &record, &offset))
         return;
     json_open(&call->response_body, NULL, '{');
     json_put_number(&call->response_body, "partition", record.partition);

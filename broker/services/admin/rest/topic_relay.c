@@ -8,6 +8,7 @@
 #include "broker/services/relay/problems.h"
 #include "broker/services/relay/relay.h"
 #include "common/json/json_writer.h"
+#include "broker/core/metadata/configs/queue_configs.h"
 
 #include <stdlib.h>
 
@@ -18,7 +19,7 @@ static const char *find_delivery_warning(const struct api_env *env, const struct
     const struct metadata_image *image = metadata_acquire(env->metadata);
     struct str name = extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, metadata_topic_name(topic));
     const struct metadata_topic *target = name.length == 0 ? NULL : metadata_topic_find(image, name);
-    bool differs = target != NULL && target->partition_count != topic->partition_count;
+    bool differs = target != NULL && target->partition_count != topic->partition_count && !topic_is_of_queue(image, metadata_topic_name(topic), QUEUE_DELAYED);
 
     metadata_release(image);
     return differs && status->problem == NULL ? relay_partitions_warning : NULL;

@@ -1,0 +1,340 @@
+/* penstock queues: creates, shows and deletes queues. queues_jobs.c has the verbs for their jobs. */
+#include "client/cli/ops/queues.h"
+
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "protocol/ops/queue/status.h"
+#include "protocol/ops/redrive/redrive_types.h"
+#include "protocol/ops/scheduled/headers.h"
+
+#include <inttypes.h>
+
+#define QUEUES_ARENA_BYTES (256u << 20)
+
+static const char usage[] =
+    "usage: penstock queues create QUEUE [OPTION]...\n"
+    "       penstock queues set QUEUE OPTION...\n"
+    "       penstock queues list\n"
+    "       penstock queues describe QUEUE\n"
+    "       penstock queues delete QUEUE\n"
+    "       penstock queues send QUEUE [BODY]...\n"
+    "       penstock queues receive QUEUE\n"
+    "       penstock queues cancel QUEUE ID...\n"
+    "       penstock queues dead-letters QUEUE\n"
+    "       penstock queues redrive QUEUE\n"
+    "\n"
+    "A queue gives each job to one worker, and retries it if it fails.  A job that keeps failing becomes a\n"
+    "dead letter, which redrive sends back.  create is safe to repeat.  Without a BODY, send takes each\n"
+    "line of standard input as a job.  cancel removes jobs that are still delayed.\n";
+
+static const char examples[] = "  penstock queues create mail --max-attempts 3 --backoff 5s,1m\n"
+                               "  penstock queues send mail 'welcome ann'\n"
+                               "  penstock queues send mail 'remind ann' --id remind-ann --delay 1d\n"
+                               "  penstock queues cancel mail remind-ann\n"
+                               "  penstock queues receive mail -c 1\n"
+                               "  penstock queues describe mail\n";
+
+#define RULE_FLAG(rule) CLI_TEXT(struct queues_command, rules[rule]), "create,set"
+
+static const struct cli_flag flags[] = {
+    {0, "max-attempts", "N", RULE_FLAG(QUEUE_MAX_ATTEMPTS),
+     "how often a job is tried (default: the broker's, 5)"},
+    {0, "backoff", "DURATION,...", RULE_FLAG(QUEUE_BACKOFF_MS),
+     "the waits before the retries; the last one repeats (default: 1s,10s,1m,10m)"},
+    {0, "lock", "DURATION", RULE_FLAG(QUEUE_LOCK_MS),
+     "how long a worker may hold a job (default: the broker's, 30s)"},
+    {0, "ordered", NULL, CLI_SWITCH(struct queues_command, is_ordered), "create,set",
+     "run jobs with the same key one after another"},
+    {0, "unordered", NULL, CLI_SWITCH(struct queues_command, is_unordered), "create,set",
+     "turn that off (default)"},
+    {0, "retention", "DURATION", RULE_FLAG(QUEUE_RETENTION_MS),
+     "how long a job may wait for a worker; -1 is no limit (default: 14d)"},
+    {0, "dead-retention", "DURATION", RULE_FLAG(QUEUE_DEAD_RETENTION_MS),
+     "how long a dead letter is kept (default: 30d)"},
+    {'p', "partitions", "N", RULE_FLAG(QUEUE_PARTITIONS),
+     "spreads the queue over brokers (default: the broker's)"},
+    {'r', "replicas", "N", CLI_TEXT(struct queues_command, rules[QUEUE_REPLICAS]), "create",
+     "how many brokers store each job (default: the broker's)"},
+    {0, "id", "ID", CLI_TEXT(struct queues_command, id), "send",
+     "names the job, which replaces a delayed job of that name"},
+    {'k', "key", "KEY", CLI_TEXT(struct queues_command, key), "send", "the key of the jobs"},
+    {0, "delay", "DURATION", CLI_DURATION(struct queues_command, delay_ms, 0, SCHEDULE_NUMBER_MAX), "send",
+     "run the jobs this much later"},
+    {0, "ack", "HOW", CLI_TEXT(struct queues_command, ack), "receive",
+     "accept (default), release or reject each job once the reader of the output has taken it"},
+    {'e', "exit", NULL, CLI_SWITCH(struct queues_command, exits_at_end), "receive",
+     "exit when all jobs that are due are finished"},
+    {'c', "count", "N", CLI_NUMBER(struct queues_command, count, 1, INT64_MAX),
+     "receive,dead-letters,redrive", "stop after N jobs"},
+    {0, "rate", "N", CLI_NUMBER(struct queues_command, rate, 1, REDRIVE_RATE_MAX), "redrive",
+     "send at most N jobs per second"},
+    {0, "skip-missing", NULL, CLI_SWITCH(struct queues_command, skips_missing), "redrive",
+     "pass over the dead letters of jobs that retention has removed"},
+    {0, "in-doubt", "ACTION", CLI_TEXT(struct queues_command, doubt), "redrive",
+     "stop (default), send or skip the jobs that an interrupted redrive may have sent"},
+};
+
+static bool connect_queue_client(struct queues_command *command)
+{
+    command->sender = cli_sender_of(&command->cli, CLI_TIMEOUT_MS);
+    command->client =
+        (struct queue_client){&command->sender.base, arena_new(QUEUES_ARENA_BYTES), CLI_TIMEOUT_MS};
+    if (command->client.arena == NULL)
+        cli_error(&command->cli, "out of memory");
+    return command->client.arena != NULL && cli_connect(&command->cli);
+}
+
+static bool is_queue_access_denied(const struct queue_client *client)
+{
+    return client->error == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
+           client->error == KAFKA_GROUP_AUTHORIZATION_FAILED;
+}
+
+static int report_queue_failure(const struct queues_command *command)
+{
+    const struct cli *cli = &command->cli;
+
+    cli_error(cli, "%s", command->client.problem);
+    if (command->client.error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+        fputs("penstock queues list shows the queues, and penstock queues create makes one.\n", stderr);
+    else if (is_queue_access_denied(&command->client) && cli->argc > 1)
+        cli_printf(stderr, "A super user grants it with: penstock acls allow USER all queue %s\n",
+                   cli->argv[1]);
+    return CLI_FAILED;
+}
+
+static int report_incomplete_queue(const struct cli *cli)
+{
+    cli_error(cli, "the queue is incomplete; finish it with: penstock queues create %s", cli->argv[1]);
+    return CLI_FAILED;
+}
+
+int queues_open(struct queues_command *command)
+{
+    struct str name = str_of(command->cli.argv[1]);
+    struct queue_description found;
+    char room[QUEUE_TOPIC_BYTES];
+    int32_t count;
+
+    if (!connect_queue_client(command))
+        return CLI_FAILED;
+    if (queue_describe(&command->client, name, &found))
+        return found.is_complete ? CLI_OK : report_incomplete_queue(&command->cli);
+    if (!is_queue_access_denied(&command->client))
+        return report_queue_failure(command);
+    /* Senders and workers need no permission to see the settings. The delay topic is created last. */
+    return cli_partition_count(&command->cli, queue_topic_name(name, QUEUE_DELAYED, room).at, &count)
+               ? CLI_OK
+               : CLI_FAILED;
+}
+
+/* ---- changing ---- */
+
+static int read_rule_flags(struct queues_command *command, struct queue_rules *ret)
+{
+    if (command->is_ordered && command->is_unordered)
+        return cli_usage(&command->cli, "give only one of --ordered and --unordered");
+    if (command->is_ordered || command->is_unordered)
+        command->rules[QUEUE_ORDERED] = command->is_ordered ? "true" : "false";
+    for (enum queue_rule rule = QUEUE_MAX_ATTEMPTS; rule < QUEUE_RULE_COUNT; rule++) {
+        const char *fault =
+            command->rules[rule] == NULL ? NULL : queue_rule_set(ret, rule, str_of(command->rules[rule]));
+
+        if (fault != NULL)
+            return cli_usage(&command->cli, "%s: %s", command->rules[rule], fault);
+    }
+    return CLI_OK;
+}
+
+static int put_named_queue(struct queues_command *command, bool must_exist)
+{
+    const struct cli *cli = &command->cli;
+    const char *outcome = cli->given == 0 ? "unchanged" : "updated";
+    struct queue_description found;
+    struct queue_rules rules = {0};
+    int code = read_rule_flags(command, &rules);
+    bool is_new;
+
+    if (code != CLI_OK)
+        return code;
+    if (!connect_queue_client(command))
+        return CLI_FAILED;
+    if ((must_exist && !queue_describe(&command->client, str_of(cli->argv[1]), &found)) ||
+        !queue_put(&command->client, str_of(cli->argv[1]), &rules, &is_new))
+        return report_queue_failure(command);
+    cli_print_done(cli, is_new ? "created" : outcome, "queue", cli->argv[1]);
+    return CLI_OK;
+}
+
+static int queues_create(void *arg)
+{
+    return put_named_queue(arg, false);
+}
+
+static int queues_set(void *arg)
+{
+    struct queues_command *command = arg;
+
+    if (command->cli.given == 0)
+        return cli_usage(&command->cli, "give a rule to set, such as --max-attempts 3");
+    return put_named_queue(command, true);
+}
+
+static int queues_delete(void *arg)
+{
+    struct queues_command *command = arg;
+
+    if (!connect_queue_client(command))
+        return CLI_FAILED;
+    if (!queue_delete(&command->client, str_of(command->cli.argv[1])))
+        return report_queue_failure(command);
+    cli_print_done(&command->cli, "deleted", "queue", command->cli.argv[1]);
+    return CLI_OK;
+}
+
+/* ---- showing ---- */
+
+static void print_status_heading(void)
+{
+    printf("%-24s %9s %9s %9s %9s  %s\n", "QUEUE", "READY", "RUNNING", "DELAYED", "DEAD", "OLDEST");
+}
+
+static void print_status_row(struct str name, const struct queue_status *status)
+{
+    const int64_t counts[] = {status->ready, status->running, status->delayed, status->dead};
+    int64_t age_ms = status->oldest_age_ms;
+    char text[UNITS_TEXT_BYTES];
+
+    cli_printf(stdout, "%-24.*s", STR_FORMAT(name));
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        if (counts[i] == QUEUE_UNKNOWN)
+            printf(" %9s", "?");
+        else
+            printf(" %9" PRId64, counts[i]);
+    }
+    if (age_ms > 0)
+        printf("  %s\n", units_format_duration(age_ms < 1000 ? age_ms : age_ms - age_ms % 1000, text));
+    else
+        puts(age_ms == QUEUE_UNKNOWN ? "  ?" : "  -");
+}
+
+/* `found` may be NULL. */
+static void print_queue_json(struct str name, const struct queue_description *found,
+                             const struct queue_status *status)
+{
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "name", name);
+    if (found != NULL) {
+        json_put_bool(json, "complete", found->is_complete);
+        queue_rules_put(&found->rules, json);
+    }
+    queue_status_put(status, json);
+    json_line_end(stdout);
+}
+
+static void print_queue_rule(const struct queue_rules *rules, enum queue_rule rule)
+{
+    static const char *const labels[QUEUE_RULE_COUNT] = {"max-attempts", "backoff",   "lock",
+                                                         "ordered",      "retention", "dead-retention",
+                                                         "partitions",   "replicas"};
+    struct str list = queue_rule_text(rules, rule), item;
+    char text[UNITS_TEXT_BYTES];
+    int64_t ms;
+
+    printf("%-16s", labels[rule]);
+    while (str_next_item(&list, &item)) {
+        if (text_ends_with(queue_rule_names[rule], "_ms") && str_parse_i64(item, &ms))
+            item = str_of(ms < 0 ? "no limit" : units_format_duration(ms, text));
+        cli_printf(stdout, "%.*s%s", STR_FORMAT(item), str_is_null(list) ? "" : ",");
+    }
+    putchar('\n');
+}
+
+static int queues_describe(void *arg)
+{
+    struct queues_command *command = arg;
+    struct str name = str_of(command->cli.argv[1]);
+    struct queue_description found;
+    struct queue_status status;
+
+    if (!connect_queue_client(command))
+        return CLI_FAILED;
+    if (!queue_describe(&command->client, name, &found))
+        return report_queue_failure(command);
+    command->sender.timeout_ms = CLI_CONNECT_MS;
+    queue_status_read(&command->sender.base, &name, 1, &status);
+    if (command->cli.json) {
+        print_queue_json(name, &found, &status);
+    } else {
+        print_status_heading();
+        print_status_row(name, &status);
+        putchar('\n');
+        for (enum queue_rule rule = QUEUE_MAX_ATTEMPTS; rule < QUEUE_RULE_COUNT; rule++)
+            print_queue_rule(&found.rules, rule);
+    }
+    return found.is_complete ? CLI_OK : report_incomplete_queue(&command->cli);
+}
+
+static int queues_list(void *arg)
+{
+    struct queues_command *command = arg;
+    struct queue_status *statuses;
+    struct str *names;
+    size_t count;
+
+    if (!connect_queue_client(command))
+        return CLI_FAILED;
+    if (!queue_list(&command->client, &names, &count))
+        return report_queue_failure(command);
+    if (count == 0) {
+        cli_hint(&command->cli, "there are no queues; penstock queues create makes one");
+        return CLI_OK;
+    }
+    statuses = arena_array(command->client.arena, count, sizeof *statuses);
+    if (statuses == NULL) {
+        cli_error(&command->cli, "out of memory");
+        return CLI_FAILED;
+    }
+    command->sender.timeout_ms = CLI_CONNECT_MS;
+    queue_status_read(&command->sender.base, names, count, statuses);
+    if (!command->cli.json)
+        print_status_heading();
+    for (size_t i = 0; i < count; i++) {
+        if (command->cli.json)
+            print_queue_json(names[i], NULL, &statuses[i]);
+        else
+            print_status_row(names[i], &statuses[i]);
+    }
+    return CLI_OK;
+}
+
+static const struct cli_verb verbs[] = {{"create", "QUEUE", queues_create},
+                                        {"set", "QUEUE", queues_set},
+                                        {"list", "", queues_list},
+                                        {"describe", "QUEUE", queues_describe},
+                                        {"delete", "QUEUE", queues_delete},
+                                        {"send", "QUEUE [BODY]...", queues_send},
+                                        {"receive", "QUEUE", queues_receive},
+                                        {"cancel", "QUEUE ID...", queues_cancel},
+                                        {"dead-letters", "QUEUE", queues_dead_letters},
+                                        {"redrive", "QUEUE", queues_redrive},
+                                        {NULL, NULL, NULL}};
+
+int cli_queues(int argc, char **argv)
+{
+    static const struct cli_syntax syntax = {.command = "queues",
+                                             .usage = usage,
+                                             .examples = examples,
+                                             CLI_FLAGS(flags),
+                                             .without = "t",
+                                             .verbs = verbs};
+    struct queues_command command = {0};
+    int code = cli_read(&command.cli, &syntax, argc, argv, &command);
+
+    if (code == CLI_OK)
+        code = cli_run_verb(&command.cli, &command);
+    arena_free(command.client.arena);
+    cli_end(&command.cli);
+    return code;
+}

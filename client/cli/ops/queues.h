@@ -1,0 +1,34 @@
+/* Shared by the files of `penstock queues`. The functions return an exit status. Main thread. */
+#ifndef PENSTOCK_CLIENT_CLI_OPS_QUEUES_H
+#define PENSTOCK_CLIENT_CLI_OPS_QUEUES_H
+
+#include "client/cli/ops/cli_sender.h"
+#include "protocol/ops/queue/queue.h"
+
+struct queues_command {
+    struct cli cli;
+    const char *rules[QUEUE_RULE_COUNT]; /* as typed; NULL: not given */
+    bool is_ordered, is_unordered;
+    const char *id, *key, *ack, *doubt;
+    int64_t delay_ms, count, rate;
+    bool exits_at_end, skips_missing;
+
+    struct cli_sender sender;
+    struct queue_client client;
+};
+
+/* Connects, and checks that the verb's first argument names a complete queue. */
+int queues_open(struct queues_command *command);
+
+int queues_send(void *arg);
+int queues_receive(void *arg);
+int queues_cancel(void *arg);
+int queues_dead_letters(void *arg);
+int queues_redrive(void *arg);
+
+/* These do the work of `penstock scheduled cancel` and `penstock redrive` with a connected `cli`. */
+int scheduled_cancel_id(const struct cli *cli, const char *topic, const char *id);
+struct redrive_options;
+int redrive_queue(const struct cli *cli, const struct redrive_options *options);
+
+#endif

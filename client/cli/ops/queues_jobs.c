@@ -1,0 +1,210 @@
+/* The verbs of `penstock queues` that work with jobs. */
+#include "client/cli/consume/consume.h"
+#include "client/cli/core/interrupt.h"
+#include "client/cli/core/lines.h"
+#include "client/cli/ops/queues.h"
+#include "protocol/ops/redrive/redrive.h"
+#include "protocol/ops/scheduled/headers.h"
+
+#include <inttypes.h>
+#include <stdatomic.h>
+
+/* ---- sending ---- */
+
+struct job_sender {
+    const struct queues_command *command;
+    struct pst_producer *producer;
+    int32_t partition_count;
+    uint32_t turn;
+    _Atomic uint64_t stored; /* jobs */
+    atomic_bool has_failed;
+};
+
+/* Runs on the client's thread. */
+static void note_job_delivery(const struct pst_delivery *delivery, void *arg)
+{
+    struct job_sender *sender = arg;
+
+    if (delivery->code == 0)
+        sender->stored++;
+    else if (!atomic_exchange(&sender->has_failed, true))
+        cli_report_code(&sender->command->cli, delivery->code, delivery->text, "%s", delivery->topic);
+}
+
+static struct pst_header text_header(const char *name, const char *value)
+{
+    return (struct pst_header){name, strlen(name), value, strlen(value)};
+}
+
+static bool produce_to_queue(struct job_sender *sender, enum queue_topic which, struct pst_record record)
+{
+    char topic[QUEUE_TOPIC_BYTES];
+    struct pst_error error;
+
+    record.topic = queue_topic_name(str_of(sender->command->cli.argv[1]), which, topic).at;
+    if (pst_produce(sender->producer, &record, NULL, &error) == 0)
+        return !sender->has_failed;
+    cli_report_error(&sender->command->cli, "job refused", &error);
+    return false;
+}
+
+static bool flush_sent_jobs(struct job_sender *sender)
+{
+    while (pst_producer_flush(sender->producer, CLI_TIMEOUT_MS, NULL) != 0)
+        continue; /* delivery.timeout.ms limits the wait */
+    return !sender->has_failed;
+}
+
+static bool cancel_replaced_job(struct job_sender *sender)
+{
+    struct pst_header header = text_header(HEADER_CANCEL_ID, sender->command->id);
+    struct pst_record record = PST_RECORD_INIT;
+
+    record.partition = 0;
+    record.headers = &header;
+    record.header_count = 1;
+    return produce_to_queue(sender, QUEUE_DELAYED, record);
+}
+
+static bool send_one_job(struct job_sender *sender, struct str body)
+{
+    const struct queues_command *command = sender->command;
+    struct job_route route = queue_route_job(str_of(command->id), str_of(command->key), command->delay_ms,
+                                             sender->partition_count, sender->turn++);
+    struct pst_record record = PST_RECORD_INIT;
+    struct pst_header headers[2];
+    char delay[24];
+
+    snprintf(delay, sizeof delay, "%" PRId64, command->delay_ms);
+    if (command->id != NULL)
+        headers[record.header_count++] = text_header(HEADER_ID, command->id);
+    if (route.topic == QUEUE_DELAYED)
+        headers[record.header_count++] = text_header(HEADER_DELAY_MS, delay);
+    record.headers = headers;
+    record.partition = route.partition;
+    record.key = command->key;
+    record.key_bytes = str_of(command->key).length;
+    record.value = body.at;
+    record.value_bytes = body.length;
+    return produce_to_queue(sender, route.topic, record) &&
+           (!route.cancels_id || (flush_sent_jobs(sender) && cancel_replaced_job(sender)));
+}
+
+static bool send_input_jobs(struct job_sender *sender)
+{
+    struct lines lines = {.cli = &sender->command->cli, .file = stdin, .name = "standard input"};
+    enum lines_result result;
+    size_t length;
+    char *line;
+
+    interrupt_catch();
+    do
+        result = lines_next(&lines, &line, &length);
+    while (result == LINES_MORE && (length == 0 || send_one_job(sender, str_of_bytes(line, length))));
+    lines_free(&lines);
+    return result == LINES_END;
+}
+
+static int check_job_id(const struct cli *cli, const char *id)
+{
+    if (id[0] == '\0' || strlen(id) > SCHEDULE_ID_BYTES_MAX)
+        return cli_usage(cli, "an id has 1 to %d bytes", SCHEDULE_ID_BYTES_MAX);
+    return CLI_OK;
+}
+
+int queues_send(void *arg)
+{
+    struct queues_command *command = arg;
+    struct cli *cli = &command->cli;
+    struct job_sender sender = {command, .turn = (uint32_t)cli_now_us()};
+    struct pst_error error;
+    bool is_sent;
+
+    if (command->id != NULL && cli->argc != 3)
+        return cli_usage(cli, "--id names one job, so give exactly one BODY");
+    if (command->id != NULL && check_job_id(cli, command->id) != CLI_OK)
+        return CLI_USAGE;
+    if (queues_open(command) != CLI_OK || !cli_partition_count(cli, cli->argv[1], &sender.partition_count))
+        return CLI_FAILED;
+    if (pst_producer_new(cli->client, note_job_delivery, &sender, &sender.producer, &error) != 0) {
+        cli_report_error(cli, "producer", &error);
+        return CLI_FAILED;
+    }
+    is_sent = cli->argc > 2 || send_input_jobs(&sender);
+    for (int i = 2; i < cli->argc && is_sent; i++)
+        is_sent = send_one_job(&sender, str_of(cli->argv[i]));
+    is_sent = flush_sent_jobs(&sender) && is_sent;
+    pst_producer_free(sender.producer);
+    if (!is_sent && sender.stored > 0)
+        cli_error(cli, "jobs that were sent: %" PRIu64 "; sending the same input again would repeat them",
+                  atomic_load(&sender.stored));
+    return is_sent ? CLI_OK : CLI_FAILED;
+}
+
+/* ---- the work of other commands ---- */
+
+int queues_receive(void *arg)
+{
+    struct queues_command *command = arg;
+    struct consume consume = {.share = command->cli.argv[1],
+                              .ack = command->ack,
+                              .count = command->count,
+                              .exit_at_end = command->exits_at_end};
+
+    if (queues_open(command) != CLI_OK)
+        return CLI_FAILED;
+    arena_clear(command->client.arena);
+    cli_disconnect(&command->cli); /* the consumer connects with settings of its own */
+    consume.cli = command->cli;
+    consume.cli.argv++;
+    consume.cli.argc--;
+    command->cli = (struct cli){0};
+    return consume_run_and_free(&consume, CLI_OK);
+}
+
+int queues_cancel(void *arg)
+{
+    struct queues_command *command = arg;
+    struct cli *cli = &command->cli;
+    char topic[QUEUE_TOPIC_BYTES];
+    int code = CLI_OK;
+
+    for (int i = 2; i < cli->argc; i++)
+        if (check_job_id(cli, cli->argv[i]) != CLI_OK)
+            return CLI_USAGE;
+    if (!cli_set(cli, "acks", "all") || queues_open(command) != CLI_OK)
+        return CLI_FAILED;
+    queue_topic_name(str_of(cli->argv[1]), QUEUE_DELAYED, topic);
+    for (int i = 2; i < cli->argc; i++)
+        if (scheduled_cancel_id(cli, topic, cli->argv[i]) != CLI_OK)
+            code = CLI_FAILED;
+    return code;
+}
+
+static int redrive_named_queue(struct queues_command *command, bool is_dry_run)
+{
+    struct redrive_options options = {.topic = str_of(command->cli.argv[1]),
+                                      .count_max = command->count,
+                                      .rate = command->rate,
+                                      .doubt = is_dry_run ? REDRIVE_DOUBT_SEND : REDRIVE_DOUBT_STOP,
+                                      .skips_missing = command->skips_missing,
+                                      .is_dry_run = is_dry_run};
+    char topic[QUEUE_TOPIC_BYTES];
+
+    if (command->doubt != NULL && !redrive_doubt_parse(str_of(command->doubt), &options.doubt))
+        return cli_usage(&command->cli, "--in-doubt takes stop, send or skip");
+    if (queues_open(command) != CLI_OK)
+        return CLI_FAILED;
+    options.dead_letter_topic = queue_topic_name(options.topic, QUEUE_DEAD, topic);
+    return redrive_queue(&command->cli, &options);
+}
+
+int queues_dead_letters(void *arg)
+{
+    return redrive_named_queue(arg, true);
+}
+
+int queues_redrive(void *arg)
+{
+    return redrive_named_queue(arg, false);
+}
