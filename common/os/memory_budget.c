@@ -1,6 +1,7 @@
 #include "common/os/memory_budget.h"
 
 #include "common/list.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/memory.h"
 
@@ -29,6 +30,7 @@ static struct {
 static pthread_once_t budget_once = PTHREAD_ONCE_INIT;
 static size_t budget_bytes;
 static _Atomic size_t claimed_bytes;
+static _Atomic int64_t lasting_state_bytes;
 
 /* glibc keeps freed blocks of up to 32 MB in each thread's arena, which a small container cannot afford. */
 static void return_large_blocks_at_once(void)
@@ -62,12 +64,28 @@ void memory_budget_set(size_t bytes)
 
 size_t memory_budget_used(void)
 {
-    return atomic_load(&claimed_bytes);
+    return atomic_load(&claimed_bytes) + (size_t)memory_state_used();
 }
 
 size_t memory_claim_limit(void)
 {
     return memory_budget_size() / 4 * 3;
+}
+
+void memory_state_add(int64_t bytes)
+{
+    if (bytes != 0)
+        atomic_fetch_add(&lasting_state_bytes, bytes);
+}
+
+int64_t memory_state_used(void)
+{
+    return atomic_load(&lasting_state_bytes);
+}
+
+int64_t memory_state_limit(void)
+{
+    return (int64_t)(memory_budget_size() / 4);
 }
 
 void memory_budget_watch(const struct clock *clock, void (*report)(size_t wanted_bytes))
@@ -118,7 +136,9 @@ static size_t limit_for_claim(const struct memory_claim *claim, size_t bytes)
 {
     if (bytes <= claim->granted_bytes || bytes <= TINY_CLAIM_BYTES)
         return SIZE_MAX;
-    return bytes <= SMALL_CLAIM_BYTES ? memory_budget_size() : memory_claim_limit();
+    if (bytes > SMALL_CLAIM_BYTES)
+        return memory_claim_limit();
+    return memory_budget_size() - (size_t)min_i64(memory_state_used(), memory_state_limit());
 }
 
 static enum pst_status grow_memory_claim(struct memory_claim *claim, size_t more_bytes)

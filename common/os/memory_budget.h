@@ -12,6 +12,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define MEMORY_BUDGET_BYTES_MAX (1u << 30)
 
@@ -47,6 +48,13 @@ void claimed_bufs_init(struct claimed_bufs *bufs, struct memory_claim *claim);
 /* Returns the size in bytes that a claim can reach at most. */
 size_t memory_claim_limit(void);
 size_t memory_budget_used(void); /* in bytes */
+
+/* State that stays for long and cannot be given back, like that of share groups, gets the quarter that large
+ * claims leave. So it never keeps a claim waiting for good. Nothing is refused: its owners count what they
+ * hold, and stop growing at the limit. All three are in bytes. */
+void memory_state_add(int64_t bytes);
+int64_t memory_state_used(void);
+int64_t memory_state_limit(void);
 
 /* A shortage lasts for as long as claims keep getting PST_BUSY. After 5 seconds of it, and then once a
  * minute, a thread that is refused calls `report` with the size that its claim asked for. Without this call,

@@ -18,6 +18,8 @@ message ShareAcknowledgeRequest request 79 1-2 flexible 0+ {
     # Tags from 1000 on are a Penstock extension, with which one broker passes receipts of HTTP workers to another.
     ByReceipt bool 2+ tag 1000 ignorable
     ReleaseDelayMs int32 2+ tag 1001 ignorable
+    LockMs int32 2+ tag 1002 ignorable
+    Reason string 2+ null 2+ tag 1003 default null ignorable
 }
 
 message ShareAcknowledgeResponse response 79 1-2 flexible 0+ {

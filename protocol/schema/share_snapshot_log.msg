@@ -17,5 +17,10 @@ message ShareSnapshotValue value 0 0 flexible 0+ {
         LastOffset int64 0+
         DeliveryState int8 0+
         DeliveryCount int16 0+
+        # Tags from 1000 on are a Penstock extension: see struct state_batch.
+        DueMs int64 0+ tag 1000 ignorable
+        LockOwner int64 0+ tag 1001 ignorable
+        Cause int8 0+ tag 1002 ignorable
+        Reason string 0+ null 0+ tag 1003 default null ignorable
     }
 }

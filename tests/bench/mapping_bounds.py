@@ -11,6 +11,7 @@ import argparse, contextlib, glob, os, shutil, sys, time
 from tests.bench.tables import number, table
 from tests.harness import penstock
 from tests.harness.batches import batch
+from tests.harness.cgroups import MemoryCgroup
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.mapping import HTTP, appended_bytes, produce_to_all, segment_mappings
 
@@ -22,31 +23,6 @@ MB = 1e6
 def read(path):
     with open(path) as f:
         return f.read()
-
-
-class MemoryCgroup:
-    """A child of this process's cgroup in version 1.  In version 2 a cgroup with processes has no children, so it is a sibling."""
-
-    def __init__(self, limit_bytes):
-        own = dict(line.split(":", 2)[1:] for line in read("/proc/self/cgroup").splitlines())
-        self.version_1 = "memory" in own
-        parent = "/sys/fs/cgroup/memory" + own["memory"] if self.version_1 else "/sys/fs/cgroup" + os.path.dirname(own[""])
-        self.path = "%s/penstock-bounds-%d" % (parent, os.getpid())
-        self.limit_bytes = limit_bytes
-        self.wrapper = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', self.path]
-
-    def __enter__(self):
-        os.mkdir(self.path)
-        with open(self.path + ("/memory.limit_in_bytes" if self.version_1 else "/memory.max"), "w") as f:
-            f.write(str(self.limit_bytes))
-        return self
-
-    def __exit__(self, *_):
-        os.rmdir(self.path)
-
-    def dirty_bytes(self):
-        stat = dict(line.split() for line in read(self.path + "/memory.stat").splitlines())
-        return int(stat["dirty" if self.version_1 else "file_dirty"])
 
 
 def bytes_beyond(files, size_bytes):

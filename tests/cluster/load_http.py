@@ -1,7 +1,8 @@
 """HTTP workers for the chaos run. They read the topic `plain` in one share group with a member that uses Kafka's protocol.
 
 Each request goes to a random broker, and some receives are abandoned. Besides the checks of load_share.py, a receipt that has succeeded
-must never succeed again. With Apache Kafka among the brokers this load does nothing, because Kafka may lead all partitions."""
+must never succeed again, and no job may be delivered while an HTTP worker has its lock, whichever broker leads it.
+With Apache Kafka among the brokers this load does nothing, because Kafka may lead all partitions."""
 import collections
 import http.client
 import random
@@ -10,13 +11,14 @@ from collections.abc import Callable
 
 from tests.cluster import load_share
 from tests.cluster.load import TRANSIENT, Fault, Worker
-from tests.cluster.load_share import Attempt, ShareWorker, configure
+from tests.cluster.load_share import AT, Attempt, Place, ShareWorker, configure
 from tests.cluster.testbed import Testbed
 from tests.harness.admin import GROUP
 from tests.harness.batches import Record
 from tests.harness.http_workers import HttpWorker, Job, content
 from tests.harness.share_client import ACCEPT, REJECT, RELEASE, Delivery, topic_id
 
+LOCK_SECONDS = 15
 ACTIONS = {ACCEPT: "accept", RELEASE: "release", REJECT: "reject"}
 
 
@@ -52,6 +54,10 @@ class RoamingWorker(Worker):
         attempts = {job["receipt"]: self.note_delivery(job, began) for job in jobs}
         if self.anywhere().send("accept", list(self.used))[1].get("succeeded"):
             raise Fault("a receipt has succeeded twice")
+        if jobs and self.random.random() < 0.02:  # the worker forgets one job, which stays locked
+            job = jobs.pop()
+            attempts[job["receipt"]].kind = RELEASE
+            self.load.locked[job["offset"], job["partition"]] = attempts[job["receipt"]]
         for kind, action in ACTIONS.items():
             for job in self.settle(action, [job for job in jobs if attempts[job["receipt"]].kind == kind]):
                 attempts[job["receipt"]].confirmed = time.monotonic()
@@ -74,6 +80,7 @@ class Load(load_share.Load):
     def __init__(self, bed: Testbed) -> None:
         super().__init__(bed)
         self.workers = [RoamingWorker(self, "http-%d" % number) for number in range(2)]
+        self.locked: dict[Place, Attempt] = {}
         bed.settings += ["penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=PLAINTEXT"]
 
     def set_up(self) -> list[Worker]:
@@ -82,10 +89,17 @@ class Load(load_share.Load):
     def checks(self) -> list[Callable[[], list[str]]]:
         return [] if self.bed.cluster.apache else super().checks()
 
+    def check_delivery(self, place: Place, delivery: Delivery, attempt: Attempt) -> None:
+        """A new leader's clock may differ, but it keeps a stored lock for at least ten seconds."""
+        super().check_delivery(place, delivery, attempt)
+        holder = self.locked.get(place)
+        if holder and holder.received < attempt.began and attempt.received < holder.began + 9.9:
+            raise Fault(AT % place + " was delivered while a worker had its lock")
+
     def start_members(self) -> list[Worker]:
         """The group coordinator creates the group's state when the first HTTP worker joins."""
         bed = self.bed
-        configure(bed, 1, GROUP, self.group, {"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": "15000"})
+        configure(bed, 1, GROUP, self.group, {"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": str(LOCK_SECONDS * 1000)})
         found = bed.wait(lambda: topic_id(bed.routes.to(bed.routes.leader(self.topic, 0)), self.topic), "the id of " + self.topic)
         self.partitions = [(found, index) for index in range(self.partition_count)]
         return [*self.workers, ShareWorker(self, "http-kafka")]

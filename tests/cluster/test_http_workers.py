@@ -5,14 +5,16 @@ from dataclasses import replace
 from tests.cluster.combined import CombinedCluster
 from tests.cluster.nodes import eventually
 from tests.cluster.test_two_teams import Node
+from tests.harness.admin import GROUP, alter
 from tests.harness.batches import batch
-from tests.harness.http_workers import HttpWorker, answer_of, await_waiting, content
+from tests.harness.http_workers import HttpWorker, answer_of, await_waiting, content, counts
 from tests.harness.messages import ask
 from tests.harness.penstock import run
-from tests.harness.share_client import find_share_coordinator, topic_id
+from tests.harness.share_client import find_share_coordinator, read_records, topic_id
 from tests.harness.teams import grant, log_in, packed
 
 PATIENCE_SECONDS = 120
+DAY_MS = 86400000
 RIGHTS = ["READ Group workers", "READ Topic jobs"]
 SETTINGS = ["group.share.max.record.lock.duration.ms=600000", "group.share.record.lock.duration.ms=600000", "broker.session.timeout.ms=15000",
             "share.coordinator.state.topic.num.partitions=1", "offsets.topic.num.partitions=1"]
@@ -77,19 +79,30 @@ def a_withdrawn_permission_ends_a_wait_at_another_leader() -> None:
         worker.join()
 
 
-def receipts_outlive_their_node_but_not_their_leader() -> None:
+def receipts_outlive_their_node_and_their_leader() -> None:
     survivor = find_share_coordinator(admin[1], "workers", (topic_id(admin[1], "jobs"), 0))["nodeId"]
     victim, worker = survivor % 3 + 1, workers[survivor]
     add_job(survivor)
     kept = workers[victim].take(1)
-    add_job(victim)
-    lost = workers[victim].take(1)
+    assert alter(admin[survivor], GROUP, "workers", {"errors.deadletterqueue.topic.name": "dlq.jobs"})[0] == 0
+    eventually(lambda: all("dlq.jobs" in str(node.get("/groups/workers/delivery")) for node in nodes.values()))
+    add_job(victim, batch([b"v"] * 5))
+    extended, delayed, rejected, returned = workers[victim].take(4)
+    assert worker.send("extend", [extended], lock_ms=DAY_MS)[1]["lock_ms"] == DAY_MS
+    worker.settle("release", [delayed], delay_ms=DAY_MS)
+    worker.settle("reject", [rejected], reason="no such address")
+    running = worker.take(1)
+    worker.settle("release", [returned], count_attempt=False)
     nodes[victim].kill()
-    assert worker.send("accept", lost)[0] in (409, 503)
-    again = eventually(lambda: worker.take(1), PATIENCE_SECONDS)
-    assert [again[0][name] for name in ("partition", "offset", "delivery_count")] == [victim - 1, lost[0]["offset"], 1]
-    assert worker.send("accept", lost)[0] == 409
-    worker.settle("accept", kept + again)
+    eventually(lambda: worker.send("accept", running)[0] == 200, PATIENCE_SECONDS)
+    again = eventually(worker.receive, PATIENCE_SECONDS)
+    assert counts(again) == counts([returned]) and worker.send("accept", [returned])[0] == 409
+    worker.settle("accept", [*kept, extended, *again])
+    ask(admin[survivor], "CreateTopics", 4, {"timeoutMs": 60000, "topics": [
+        {"name": "dlq.jobs", "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [survivor]}],
+         "configs": [{"name": "errors.deadletterqueue.group.enable", "value": "true"}]}]})
+    letters = eventually(lambda: read_records(admin[survivor], "dlq.jobs"), PATIENCE_SECONDS)
+    assert letters[0].headers["__dlq.errors.reason"] == b"no such address"
     waiting = worker.begin_waiting()
     await_waiting(nodes[survivor], 1)
     nodes[survivor].stop()
@@ -105,4 +118,4 @@ if __name__ == "__main__":
         admin = {node_id: log_in(node.port, "admin") for node_id, node in nodes.items()}
         workers = {node_id: HttpWorker(node, "workers", "jobs", "alice:secret") for node_id, node in nodes.items()}
         run(each_node_joins_the_group, a_receipt_works_at_every_node, a_wait_covers_all_leaders_and_costs_no_delivery,
-            a_withdrawn_permission_ends_a_wait_at_another_leader, receipts_outlive_their_node_but_not_their_leader)
+            a_withdrawn_permission_ends_a_wait_at_another_leader, receipts_outlive_their_node_and_their_leader)

@@ -65,8 +65,8 @@ def back_off() -> Iterator[None]:
     yield
     await_leader(2, "backoff")
     member = member_of(2, "backoff", partitions)
-    assert member.take()[0].count == 3, "the delivery count is stored, and the back-off is not"
-    assert member.ack((0, 0, RELEASE)) == 0 and member.fetch(wait_ms=500) == []
+    produce("backoff", [(None, {})])
+    assert offsets(member.take()) == [1], "the back-off is stored"
 
 
 def filter_by_tag() -> Iterator[None]:
@@ -106,7 +106,7 @@ def order_by_key() -> Iterator[None]:
     yield
     await_leader(2, "ordered")
     new = member_of(2, "ordered", partitions)
-    assert offsets(new.take()) == [0, 1, 5]
+    assert offsets(new.take()) == [0, 5]
     late = Member(Client(bed.node(2).port, 120), "ordered", partitions, old.name)
     assert late.fetch() == [] and late.ack((0, 0, ACCEPT)) == INVALID_RECORD_STATE and late.ack((3, 3, ACCEPT)) == INVALID_RECORD_STATE
     assert new.ack((0, 0, ACCEPT)) == 0 and offsets(late.take()) == [3] and late.fetch() == []

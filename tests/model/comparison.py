@@ -12,7 +12,7 @@ from tests.harness.batches import GZIP, Sent, batch_of, parse_records
 from tests.harness.http_workers import HttpWorker
 from tests.harness.messages import ask
 from tests.harness.relaying import HOUR, RelayBroker, now_ms, scheduled
-from tests.harness.share_client import ACCEPT, GAP, REJECT, RELEASE, Member
+from tests.harness.share_client import GAP, Member
 from tests.harness.tiering import EARLIEST_LOCAL, QUICK, listed_offset
 from tests.harness.transactions import Producer, patient
 from tests.harness.unreliable_store import UnreliableStore, drop_cloud_variables
@@ -21,7 +21,7 @@ from tests.model.histories import TIERED, Step, half_past
 from tests.model.logs import ABORT, CANCEL, COMMIT, RESCHEDULE, Difference, Partition, Topic, header, require
 from tests.model.observing import Observer
 from tests.model.queries import is_indexed, require_hits
-from tests.model.queues import Queue
+from tests.model.queues import KINDS, WEEK_MS, Queue
 from tests.model.receipts import Receipts
 from tests.model.reference import COPY_OF, DELIVER_TO, Model
 from tests.model.relays import DELAY, DELIVER_AT, ID, is_change
@@ -34,7 +34,6 @@ SETTINGS = [*share_client.SETTINGS, "share.coordinator.state.topic.num.partition
                                                       "log.cleaner.delete.retention.ms", "log.cleaner.min.compaction.lag.ms"))]
 STORE_SETTINGS = [*QUICK, "penstock.tier.chunk.bytes=128", "penstock.tier.cache.bytes=16384",
                   "penstock.tier.request.timeout.ms=500", "penstock.tier.backup.interval.ms=500", "penstock.tier.stop.timeout.ms=1000"]
-KINDS = {"accept": ACCEPT, "release": RELEASE, "reject": REJECT}
 
 
 def encoded(text: str | None) -> bytes | None:
@@ -98,6 +97,8 @@ class Comparison:
 
     def restart(self, kill: bool, hours: int = 0, at_once: bool = False) -> None:
         """With `at_once` the broker has no time to finish what the step before has caused. `hours` pass while it is down."""
+        for group, receipts in self.receipts.items() if kill else []:
+            receipts.extend_all([queue for (name, _), queue in self.model.queues.items() if name == group])
         self.broker.kill() if kill else self.broker.stop()
         self.members.clear()
         self.model.restart(not at_once)
@@ -313,7 +314,7 @@ class Comparison:
         self.group_topics[group], self.model.groups[group] = topic, {}
         if http:
             self.receipts[group] = Receipts(HttpWorker(self.broker, group, topic))
-            self.configure_group(group, {"share.auto.offset.reset": "earliest"})
+            self.configure_group(group, {"share.auto.offset.reset": "earliest", "penstock.share.lock.ms": str(WEEK_MS)})
         for key, value in settings.items():
             self.configure_group(group, {key: value})
 
@@ -334,6 +335,7 @@ class Comparison:
                 if group not in self.receipts:
                     share_client.initialize(self.client, group, self.keys[log])
                 self.model.queues[group, log] = Queue(group, self.model.groups[group], log)
+                self.model.queues[group, log].keeps_locks = group in self.receipts
         return {self.keys[log]: queue for (name, log), queue in self.model.queues.items() if name == group}
 
     def fetch_once(self, member: Member, queues: dict[share_client.Partition, Queue], errors: list[int]) -> bool:
@@ -384,8 +386,6 @@ class Comparison:
             held = sorted(offset for offset in queue.held if offset >= queue.source.start)
             for offset, kind in zip(held, kinds * len(held), strict=False):
                 self.receipts[group].acknowledge(queue, offset, kind)
-                if kind in KINDS:
-                    queue.acknowledge(offset, KINDS[kind])
         return True
 
     def acknowledge(self, group: str, kinds: list[str]) -> bool:

@@ -4,7 +4,7 @@ The generator never sees the broker, so it only guesses which steps make sense. 
 import random
 
 from tests.harness.relaying import HOUR
-from tests.model.queues import BACKOFF, COPY_RECORD, LETTER_TOPIC, ORDER
+from tests.model.queues import BACKOFF, COPY_RECORD, LETTER_TOPIC, ORDER, WEEK_MS
 from tests.model.reference import COPY_OF, DELIVER_TO
 
 # Records move only towards the end of this list.
@@ -207,7 +207,7 @@ class Generator:
         if group not in self.groups:
             self.groups[group] = self.pick([name for name in self.names if name in ("main", "copy")])
             settings = {key: value for key, value in self.group_features().items() if value is not None and self.chance(0.7)}
-            settings |= {key: value for key, value in ((ORDER, "key"), (BACKOFF, "600000")) if self.chance(0.25)}
+            settings |= {key: value for key, value in ((ORDER, "key"), (BACKOFF, str(WEEK_MS))) if self.chance(0.25)}
             self.add("create_group", group=group, topic=self.groups[group], http=group == "h", settings=settings | {
                 "share.delivery.count.limit": self.pick("223"), COPY_RECORD: self.pick(["true", "true", "false"]),
                 "share.isolation.level": self.pick(["read_committed", "read_committed", "read_uncommitted"])})

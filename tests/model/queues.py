@@ -2,12 +2,14 @@
 from collections import Counter
 
 from tests.harness.batches import Record
-from tests.harness.share_client import ACCEPT, REJECT
+from tests.harness.share_client import ACCEPT, REJECT, RELEASE
 from tests.model.logs import Partition, header, passes, require
 
 LETTER = "__dlq.errors."
 LETTER_TOPIC, COPY_RECORD = "errors.deadletterqueue.topic.name", "errors.deadletterqueue.copy.record.enable"
 ORDER, BACKOFF = "penstock.share.order", "penstock.share.retry.backoff.ms"
+KINDS = {"accept": ACCEPT, "release": RELEASE, "reject": REJECT}
+WEEK_MS = 604800000  # a lock or a back-off of this length outlasts any history
 REJECTED, EXHAUSTED, EXPIRED, REMOVED = b"rejected", b"delivery count limit", b"expired", b"removed"  # parts of the header __dlq.errors.message
 
 
@@ -22,7 +24,9 @@ class Queue:
         self.passed: set[int] = set()  # filtered, expired or removed. The broker may not have got so far, or may forget it in a restart.
         self.offered: dict[int, Record] = {}
         self.letters: dict[int, tuple[Record, set[bytes]]] = {}  # the records that were given up, and the possible causes
-        self.backing_off: dict[int, Record] = {}  # a back-off outlasts the history, unless the broker restarts
+        self.backing_off: dict[int, Record] = {}
+        self.reasons: dict[int, bytes | None] = {}  # of the acknowledgements that have finished records
+        self.keeps_locks = False  # its members are HTTP workers
         self.optional: set[int] = set()  # offered, but an earlier record of their key may be unfinished
         self.seen_end = 0  # of the log, at the last fetch
         self.unwritten: set[int] = set()  # the letters that may arrive
@@ -97,20 +101,27 @@ class Queue:
         missing = self.awaited()
         require(not missing, "a group does not get a record", self.group, self.source, missing)
 
-    def acknowledge(self, offset: int, kind: int) -> None:
+    def acknowledge(self, offset: int, kind: int, reason: bytes | None = None, delay_ms: int | None = None) -> None:
         record = self.held.pop(offset)
         is_exhausted = self.counts[offset] >= int(self.settings["share.delivery.count.limit"])
         if kind in (ACCEPT, REJECT) or is_exhausted:
             self.finished.add(offset)
-        elif BACKOFF in self.settings:
+            self.reasons[offset] = reason
+        elif delay_ms or (delay_ms is None and BACKOFF in self.settings):
             self.backing_off[offset] = record
         if kind != ACCEPT and offset in self.finished:
             self.give_up(record, REJECTED if kind == REJECT else EXHAUSTED)
 
+    def hand_back(self, offset: int) -> None:
+        """Ends a delivery without counting it."""
+        del self.held[offset]
+        self.counts[offset] -= 1
+
     def restart(self) -> None:
-        """Held records "are available at once, and the interrupted delivery is not counted". "A crash can repeat a dead letter"."""
-        self.counts.subtract(self.held.keys())
-        self.held, self.backing_off, self.is_loaded = {}, {}, False
+        """Back-offs and the locks of receipts stay. A crash can repeat a dead letter."""
+        for offset in [] if self.keeps_locks else list(self.held):
+            self.hand_back(offset)
+        self.is_loaded = False
         self.unwritten |= self.letters.keys()
         self.owed &= self.finished
 
@@ -123,6 +134,7 @@ class Queue:
         original, causes = self.letters[offset]
         require(any(cause in header(letter, LETTER + "message") for cause in causes), "a dead letter has the wrong reason", letter, causes)
         require(int(header(letter, LETTER + "delivery.count")) == self.counts[offset], "a dead letter has the wrong delivery count", letter)
+        require(header(letter, LETTER + "reason") == self.reasons.get(offset), "a dead letter lacks its worker's reason", letter)
         content = letter.key, letter.value, [one for one in letter.headers if not one[0].startswith(LETTER)]
         wanted = (original.key, original.value, original.headers) if self.settings.get(COPY_RECORD) == "true" else (None, None, [])
         require(content == wanted or (self.is_gone(offset) and content == (None, None, [])), "a dead letter has the wrong content", letter, original)

@@ -2,7 +2,7 @@
 from tests.harness.http_workers import HttpWorker, Job
 from tests.model.logs import require
 from tests.model.observing import hit_of
-from tests.model.queues import Queue
+from tests.model.queues import KINDS, WEEK_MS, Queue
 
 
 class Receipts:
@@ -31,6 +31,28 @@ class Receipts:
         answer = self.worker.send("reject", [job for job in self.given if job not in held][-100:])
         require(answer[1].get("succeeded") == 0, "a stale receipt succeeds", answer)
 
-    def acknowledge(self, queue: Queue, offset: int, action: str) -> None:
-        answer = self.worker.send("extend" if action == "keep" else action, [self.latest[queue, offset]])
+    def send(self, queue: Queue, offset: int, action: str, **more: object) -> None:
+        answer = self.worker.send(action, [self.latest[queue, offset]], **more)
         require(answer[0] == 200, "a valid receipt fails", action, queue.source, offset, answer)
+
+    def acknowledge(self, queue: Queue, offset: int, action: str) -> None:
+        """The offset and the delivery count choose among the forms of an action."""
+        form, reason = (offset + queue.counts[offset]) % 5, "attempt %d of %d" % (queue.counts[offset], offset)
+        if action == "keep":
+            self.send(queue, offset, "extend", lock_ms=WEEK_MS)
+        elif action == "release" and form == 0:
+            self.send(queue, offset, action, count_attempt=False)
+            queue.hand_back(offset)
+        elif action == "accept" or form == 1:
+            self.send(queue, offset, action)
+            queue.acknowledge(offset, KINDS[action])
+        else:
+            delay = {"delay_ms": (0, WEEK_MS)[form - 3]} if action == "release" and form > 2 else {}
+            self.send(queue, offset, action, reason=reason, **delay)
+            queue.acknowledge(offset, KINDS[action], reason.encode(), **delay)
+
+    def extend_all(self, queues: list[Queue]) -> None:
+        """Otherwise it is a matter of timing whether a young lock outlasts a crash."""
+        for queue in queues:
+            for offset in queue.held:
+                self.send(queue, offset, "extend")

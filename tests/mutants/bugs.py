@@ -249,7 +249,7 @@ NODE_BUGS = {
         "tests/unit/sim/node/test_scheduling.c", "broker/services/relay/delivery.c", "min_i64(now_ms, delivery->cleared_ms)", "now_ms"),
     "an ordered acquisition does not wait for its write": Bug(
         "tests/unit/sim/node/test_queue.c", "broker/core/share/share_request.c",
-        "is_clustered || part->share->group->records.is_ordered", "is_clustered"),
+        "must_write || part->share->group->records.is_ordered", "must_write"),
     "a user worker's batch is acknowledged before its sync": Bug(
         "tests/integration/storage/test_produce_syncs.py", "broker/core/api/data/produce.c",
         "&& pending_ack_must_wait(&wanted)", "&& append->budget != NULL && pending_ack_must_wait(&wanted)"),

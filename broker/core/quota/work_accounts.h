@@ -14,6 +14,7 @@ struct quotas;
 struct work_account {
     unsigned suspended_readers; /* see batch_reader_suspend */
     unsigned share_sessions;    /* the user's open ones */
+    int64_t share_state_bytes;  /* see served_group_charge */
     int64_t paused_until_us;    /* monotonic; the user has exceeded the quota until then */
     int64_t used_us;            /* counts up; the owner may raise it */
 

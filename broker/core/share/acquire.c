@@ -19,6 +19,7 @@
 #define COPIED_BYTES_MAX   (1 << 20)  /* in one response */
 #define SMALL_BATCH_BYTES  16384      /* Java's default batch.size; such a batch is always sent whole */
 #define HEADERS_MAX        32768      /* of batches, in one acquisition */
+#define MEMORY_RETRY_MS    1000       /* nothing reports that other share partitions have given memory back */
 #define NO_OFFSET          (-1)
 
 /* A worker verifies this much at once. Later the kernel may have read the records from the disk again. */
@@ -605,6 +606,7 @@ static void prepare_acquisition(struct share_partition *share, const struct log_
         record_notes_clear(notes, &share->flight);
         share_partition_drop_reader(share);
     }
+    share_partition_limit(share);
     losses_give_up_removed(share, offsets->start);
     notes->end = max_i64(notes->end, offsets->start);
 }
@@ -704,6 +706,9 @@ enum kafka_error share_acquire(struct share_partition *share, const struct acqui
     error = error_of_acquisition(&acquiring, acquire_from_source(&acquiring));
     partition_unref(acquiring.source);
     in_flight_settle(&share->flight);
+    share_partition_charge(share);
+    if (in_flight_lacks_memory(&share->flight) && share->notes_retry_ms == 0)
+        share->notes_retry_ms = acquiring.now_ms + MEMORY_RETRY_MS;
     is_response_full = acquiring.is_done && !limits->is_first;
     if (ret->record_count > 0 || acquiring.is_interrupted || share->flight.start != start || is_response_full)
         share->may_have_records = true;

@@ -7,6 +7,7 @@
 #include "broker/core/quota/work_accounts.h"
 #include "broker/core/replication/internal_producer.h"
 #include "broker/core/share/dead_letter_topic.h"
+#include "broker/core/share/losses.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/redrive/dead_letter.h"
@@ -20,7 +21,7 @@
 #define BATCH_BYTES   (256u << 10)
 #define REQUEST_BYTES 512 /* of a Produce request without its batch, at most */
 #define RETRY_MS      1000
-#define OWN_HEADERS   7
+#define OWN_HEADERS   7 /* and one for a reason */
 
 /* A dead letter that is too large for its topic is tried again in the next form. */
 enum dead_letter_form {
@@ -34,6 +35,7 @@ struct dead_letter_range {
     int64_t last;
     int16_t delivery_count;
     enum archive_cause cause;
+    struct str reason; /* the span's, which only this batch archives */
 };
 
 /* One batch of dead letters. A worker builds it, and the share thread produces it. */
@@ -81,8 +83,9 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
 {
     const struct share_partition *share = batch->share;
     const struct dead_letter_range *range = &batch->ranges[batch->next];
-    struct record_header headers[OWN_HEADERS];
-    const struct header_changes changes = {is_dead_letter_header, headers, OWN_HEADERS};
+    struct record_header headers[OWN_HEADERS + 1];
+    int32_t own_count = str_is_null(range->reason) ? OWN_HEADERS : OWN_HEADERS + 1;
+    const struct header_changes changes = {is_dead_letter_header, headers, own_count};
     struct record dead_letter = {0};
     char partition[16], offset_text[24], count[8], message[200], topic_id[UUID_TEXT_LENGTH + 1];
     const char *remark = "";
@@ -92,7 +95,7 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
     if (record == NULL)
         remark = " It can no longer be read.";
     else if (batch->copies_records && (form_of_dead_letter(batch, offset) == FORM_WITHOUT_COPY ||
-                                       record->header_count > PRODUCE_HEADERS_MAX - OWN_HEADERS))
+                                       record->header_count > PRODUCE_HEADERS_MAX - own_count))
         remark = " It is too large to be copied.";
     else if (batch->copies_records)
         dead_letter = *record;
@@ -109,6 +112,7 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
     headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_COUNT), str_of(count)};
     headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_MESSAGE), str_of(message)};
     headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_TOPIC_ID), str_of(topic_id)};
+    headers[used] = (struct record_header){STR_LITERAL(DEAD_LETTER_REASON), range->reason};
     status = record_batch_builder_copy(batch->builder, &dead_letter, &changes);
     if (status == PST_OK) {
         batch->last_added = offset;
@@ -303,11 +307,14 @@ static void apply_dead_letter_result(struct dead_letter_batch *batch)
     int32_t count = record_batch_builder_count(batch->builder);
 
     if (batch->error == KAFKA_NONE) {
+        int64_t archived = 0;
+
         for (unsigned i = 0; i < batch->range_count; i++) {
             const struct dead_letter_range *range = &batch->ranges[i];
 
-            in_flight_archive(&share->flight, range->first, min_i64(range->last, batch->end - 1));
+            archived += in_flight_archive(&share->flight, range->first, min_i64(range->last, batch->end - 1));
         }
+        losses_add_dropped(share, LOSS_NO_LETTER, archived - count);
         shares_of(share)->counts.dead_letters += (uint64_t)count;
         share->dead_letter_error = KAFKA_NONE;
         if (count > 0 && form_of_dead_letter(batch, batch->last_added) == FORM_WITHOUT_COPY)
@@ -426,8 +433,9 @@ static struct dead_letter_batch *dead_letter_batch_new(struct share_partition *s
          span != NULL && batch->range_count < RANGES_MAX;
          span = span_tree_marked(span->next, SPAN_ARCHIVING)) {
         if (!span->is_dirty)
-            batch->ranges[batch->range_count++] = (struct dead_letter_range){
-                span->first, span->last, span->delivery_count, (enum archive_cause)span->cause};
+            batch->ranges[batch->range_count++] =
+                (struct dead_letter_range){span->first, span->last, span->delivery_count,
+                                           (enum archive_cause)span->cause, span_reason(span)};
     }
     batch->builder = batch->range_count == 0 ? NULL : record_batch_builder_new();
     if (batch->builder == NULL) {
@@ -451,7 +459,8 @@ void dead_letters_send(struct share_partition *share)
     if (share->is_sending_dead_letters)
         return;
     if (share->flight.by_state[RECORD_ARCHIVING] > 0 && !share->group->delivery.has_dead_letters) {
-        in_flight_archive(&share->flight, share->flight.start, share->flight.end - 1);
+        losses_add_dropped(share, LOSS_NO_LETTER,
+                           in_flight_archive(&share->flight, share->flight.start, share->flight.end - 1));
         share_partition_wake(share);
         share->has_more_work = true;
     }

@@ -18,6 +18,35 @@ static void count_share_loss(struct share_partition *share, enum loss_cause caus
         counts->expired += (uint64_t)count;
 }
 
+void losses_add_dropped(struct share_partition *share, enum loss_cause cause, int64_t count)
+{
+    share->unreported_losses[cause] += count;
+    share->flight.dropped[CAUSE_UNKNOWN] += count;
+}
+
+void losses_collect_dropped(struct share_partition *share)
+{
+    int64_t *dropped = share->flight.dropped;
+
+    /* The other causes are reported with or without a dead letter. */
+    share->unreported_losses[LOSS_REJECTED] += dropped[CAUSE_REJECTED];
+    share->unreported_losses[LOSS_EXHAUSTED] += dropped[CAUSE_EXHAUSTED];
+    for (unsigned cause = 0; cause < ARCHIVE_CAUSES; cause++) {
+        if (dropped[cause] > 0)
+            served_group_count_dropped(share->group, dropped[cause]);
+        dropped[cause] = 0;
+    }
+}
+
+static void skip_lost_offsets(struct share_partition *share, enum loss_cause cause, int64_t first,
+                              int64_t last)
+{
+    int64_t count = in_flight_skip(&share->flight, first, last);
+
+    count_share_loss(share, cause, count);
+    share->flight.dropped[CAUSE_UNKNOWN] += count;
+}
+
 void losses_give_up_removed(struct share_partition *share, int64_t log_start)
 {
     struct in_flight *flight = &share->flight;
@@ -33,7 +62,7 @@ void losses_give_up_removed(struct share_partition *share, int64_t log_start)
     }
     count_share_loss(share, LOSS_RETENTION,
                      in_flight_give_up(flight, flight->start, log_start - 1, CAUSE_REMOVED));
-    count_share_loss(share, LOSS_RETENTION, in_flight_skip(flight, flight->end, log_start - 1));
+    skip_lost_offsets(share, LOSS_RETENTION, flight->end, log_start - 1);
 }
 
 /* A batch expires as a whole, so the expired offsets end where the batch of the first young record begins. */
@@ -71,8 +100,7 @@ enum pst_status losses_find_expired(struct share_partition *share, struct batch_
 void losses_skip_expired(struct share_partition *share)
 {
     if (!share->group->delivery.has_dead_letters)
-        count_share_loss(share, LOSS_TOPIC_TTL,
-                         in_flight_skip(&share->flight, share->flight.start, share->expired_end - 1));
+        skip_lost_offsets(share, LOSS_TOPIC_TTL, share->flight.start, share->expired_end - 1);
 }
 
 bool losses_give_up_expired(struct share_partition *share, int64_t wall_ms)
@@ -104,6 +132,15 @@ void losses_report(struct share_partition *share)
             "unfinished records are older than the topic's penstock.ttl.ms; add workers, or raise it",
         [LOSS_RECORD_TTL] =
             "unfinished records are older than their header " TTL_HEADER "; add workers, or raise it",
+        [LOSS_REJECTED] = "workers have rejected records, which are dropped; to keep such records, set "
+                          "errors.deadletterqueue.topic.name",
+        [LOSS_EXHAUSTED] = "records have reached the delivery count limit, and are dropped; to keep such "
+                           "records, set errors.deadletterqueue.topic.name",
+        [LOSS_BEFORE_START] =
+            "retention or DeleteRecords has removed records before the group first asked for any; if they "
+            "were meant for it, start workers sooner or raise retention.ms",
+        [LOSS_NO_LETTER] = "records got no dead letter, because compaction has removed them or the group has "
+                           "no dead letter topic any more",
     };
 
     for (unsigned cause = 0; cause < LOSS_CAUSES; cause++) {

@@ -1,5 +1,6 @@
-/* Unfinished records that a group loses to retention or to a TTL. They are counted and logged, and become
- * dead letters. A member keeps the records that it holds. Thread: the share thread. */
+/* Unfinished records that a group loses to retention or to a TTL, which become dead letters, and all records
+ * that it gives up without a dead letter. They are counted and logged. A member keeps the records that it
+ * holds. Thread: the share thread. */
 #ifndef PENSTOCK_BROKER_CORE_SHARE_LOSSES_H
 #define PENSTOCK_BROKER_CORE_SHARE_LOSSES_H
 
@@ -18,6 +19,11 @@ void losses_skip_expired(struct share_partition *share);
 /* Gives up the records below notes.end that are past the topic's TTL or their own. Returns false if there are
  * none. */
 bool losses_give_up_expired(struct share_partition *share, int64_t wall_ms);
+
+/* Counts records that are gone without a dead letter. */
+void losses_add_dropped(struct share_partition *share, enum loss_cause cause, int64_t count);
+/* Counts those that the in-flight records have dropped since the last call. */
+void losses_collect_dropped(struct share_partition *share);
 
 /* Returns when losses_report should be called next (monotonic), or INT64_MAX if there is nothing to report.
  */

@@ -91,7 +91,8 @@ static enum pst_status take_notes_in_step(struct share_partition *share, const s
     share->has_used_step = true;
     now_us = clock_monotonic_us(clock);
     work_account_charge(share->account, now_us, now_us - began_us);
-    if ((status != PST_OK && status != PST_TIMEOUT) || !batch_reader_is_in_batch(reader))
+    if ((status != PST_OK && status != PST_TIMEOUT) || !batch_reader_is_in_batch(reader) ||
+        in_flight_lacks_memory(&share->flight))
         share_partition_drop_reader(share);
     else if (batch_reader_suspend(reader, share->account))
         share->reader_expiry_ms = max_i64(now_us, share->account->paused_until_us) / 1000 + READER_IDLE_MS;

@@ -2,6 +2,8 @@
 
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
+#include "broker/core/share/losses.h"
+#include "common/minmax.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
 
@@ -10,6 +12,10 @@
 
 #define RESET_EARLIEST INT64_MIN
 #define RESET_LATEST   INT64_MAX
+
+#define SHORT_JOB_MS   1000 /* a lock that ends sooner causes no write */
+#define LOCK_GRACE_MS                                                                                        \
+    10000 /* a loaded lock lasts this long, because its worker could not extend it meanwhile */
 
 static void call_share_coordinator(struct share_partition *share, enum share_state_operation operation,
                                    void (*done)(struct share_state_call *call))
@@ -50,6 +56,7 @@ static bool check_state_result(struct share_partition *share)
                       "leaders, in-sync replicas and disks of " SHARE_STATE_TOPIC);
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
         share->group->lacks_coordinator = true;
+        shares_of(share)->has_failed_call = true;
     }
     share_partition_discard(share, error);
     return false;
@@ -89,6 +96,22 @@ static void cut_share_state(struct share_partition *share)
     call_share_coordinator(share, SHARE_STATE_INITIALIZE, share_state_was_reset);
 }
 
+static void make_due_times_monotonic(const struct share_partition *share, struct state_batches *list)
+{
+    int64_t wall_ms = clock_wall_ms(shares_of(share)->settings.clock);
+    int64_t now_ms = shares_time_ms(shares_of(share));
+    int64_t grace_ms = min_i64(LOCK_GRACE_MS, share->group->delivery.lock_duration_ms);
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        struct state_batch *batch = &list->at[i];
+        int64_t left_ms = clamp_i64(batch->due_ms, wall_ms, wall_ms + DUE_MS_MAX) - wall_ms;
+
+        if (batch->lock_owner != 0)
+            left_ms = max_i64(left_ms, grace_ms);
+        batch->due_ms = left_ms == 0 ? 0 : now_ms + left_ms + 1;
+    }
+}
+
 static void load_in_flight(struct share_partition *share)
 {
     const struct share_state_item *item = &share->item;
@@ -100,6 +123,9 @@ static void load_in_flight(struct share_partition *share)
         share_partition_discard(share, KAFKA_COORDINATOR_NOT_AVAILABLE);
         return;
     }
+    if (share->stored_start == -1 && share->reset_ms == RESET_EARLIEST)
+        share->missed_count = item->start_offset;
+    make_due_times_monotonic(share, &sorted);
     in_flight_load(&share->flight, item->start_offset, sorted.at, sorted.count, share->log_end);
     if (item->start_offset > share->log_end ||
         (sorted.count > 0 && sorted.at[sorted.count - 1].last_offset >= share->log_end))
@@ -217,6 +243,20 @@ void persister_load(struct share_partition *share)
 
 /* ---- writing ---- */
 
+static void make_due_times_wall(struct share_partition *share)
+{
+    int64_t now_ms = shares_time_ms(shares_of(share));
+    /* Both clocks are rounded down, and no record may come early. */
+    int64_t ahead_ms = clock_wall_ms(shares_of(share)->settings.clock) - now_ms + 1;
+
+    for (uint32_t i = 0; i < share->item.batch_count; i++) {
+        int64_t *due_ms = &share->item.batches[i].due_ms;
+
+        if (*due_ms != 0)
+            *due_ms += ahead_ms;
+    }
+}
+
 static void share_state_was_written(struct share_state_call *call)
 {
     struct share_partition *share = CONTAINER_OF(call, struct share_partition, call);
@@ -226,6 +266,9 @@ static void share_state_was_written(struct share_state_call *call)
     if (check_state_result(share)) {
         share->stored_start = share->item.start_offset;
         share->is_writing = false;
+        share->has_written = true;
+        losses_add_dropped(share, LOSS_BEFORE_START, share->missed_count);
+        share->missed_count = 0;
         share_partition_touch(share);
     }
     share_partition_unref(share);
@@ -247,16 +290,30 @@ static void share_state_was_checked(struct share_state_call *call)
     share_partition_unref(share);
 }
 
+static bool are_new_locks_due(struct share_partition *share)
+{
+    int64_t now_ms;
+
+    if (!share->flight.has_new_locks)
+        return false;
+    now_ms = shares_time_ms(shares_of(share));
+    if (share->locks_due_ms == 0)
+        share->locks_due_ms = now_ms + SHORT_JOB_MS;
+    return share->locks_due_ms <= now_ms;
+}
+
 void persister_write(struct share_partition *share)
 {
     struct in_flight *flight = &share->flight;
     int64_t complete = flight->by_state[RECORD_ACKNOWLEDGED] + flight->by_state[RECORD_ARCHIVED];
 
-    if (share->is_writing || !(flight->is_dirty || share->needs_write))
+    if (share->is_writing || !(flight->is_dirty || share->needs_write || are_new_locks_due(share)))
         return;
     share->item.start_offset = flight->start;
     share->item.delivery_complete_count = complete < INT32_MAX ? (int32_t)complete : INT32_MAX;
     share->item.batches = in_flight_take_changes(flight, &share->item.batch_count);
+    make_due_times_wall(share);
+    share->locks_due_ms = 0;
     share->needs_write = false;
     share->is_writing = true;
     share->writes_begun++;
@@ -284,6 +341,12 @@ bool persister_await(struct share_partition *share, struct share_wait *wait)
     list_push_back(&share->write_waits, &wait->link);
     share_partition_touch(share);
     return true;
+}
+
+void persister_await_load(struct share_partition *share, struct share_wait *wait)
+{
+    wait->write = 0;
+    list_push_back(&share->write_waits, &wait->link);
 }
 
 void persister_wake(struct share_partition *share)

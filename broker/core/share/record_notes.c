@@ -117,6 +117,15 @@ static bool compact_record_notes(struct record_notes *notes)
     return true;
 }
 
+size_t record_notes_trim(struct record_notes *notes)
+{
+    if (notes->at == NULL)
+        return 0;
+    if (notes->capacity > 4 * (notes->open_count + NOTES_MIN))
+        compact_record_notes(notes); /* after a failure they stay as they are */
+    return notes->capacity * sizeof *notes->at + (notes->key_mask + 1) * sizeof *notes->last_of_keys;
+}
+
 void record_notes_clear(struct record_notes *notes, struct in_flight *flight)
 {
     in_flight_set_behind_key(flight, flight->start, flight->end - 1, false);

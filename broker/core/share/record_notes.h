@@ -28,6 +28,9 @@ struct record_notes {
 
 /* Frees the notes, and undoes their effect on the order of `flight`. They can be taken again afterwards. */
 void record_notes_clear(struct record_notes *notes, struct in_flight *flight);
+/* Gives back the memory of finished records, if that is most of it. Returns the bytes that the notes hold
+ * then. */
+size_t record_notes_trim(struct record_notes *notes);
 /* Moves notes->end over the offsets that will not be delivered any more. */
 void record_notes_skip_done(struct record_notes *notes, struct in_flight *flight);
 /* Takes notes on the records of the reader's batch from notes->end on, and adds them to `flight`. Sets

@@ -1,8 +1,12 @@
 #include "broker/core/share/served_group.h"
 
+#include "broker/core/quota/work_accounts.h"
+#include "common/os/memory_budget.h"
+
 #include <stdlib.h>
 
 #define SETTINGS_AGE_MS_MAX 1000
+#define DROPPED_KEPT_MS     86400000
 
 int partition_key_compare(const void *a, const void *b)
 {
@@ -60,11 +64,55 @@ void served_group_refresh(struct served_group *group)
         served_group_configure(group);
 }
 
+void served_group_charge(struct served_group *group, struct work_account *user, int64_t bytes)
+{
+    memory_state_add(bytes);
+    group->state_bytes += bytes;
+    if (user != NULL)
+        user->share_state_bytes += bytes;
+}
+
+/* Each takes at most seven eighths of what the others leave, so there is always some for the next one. */
+static int64_t fair_part_of_room(int64_t room, int64_t held)
+{
+    return (room + held) / 8 * 7 - held;
+}
+
+int64_t served_group_room(const struct served_group *group, const struct work_account *user)
+{
+    int64_t room = fair_part_of_room(memory_state_limit() - memory_state_used(),
+                                     user == NULL ? 0 : user->share_state_bytes);
+
+    return fair_part_of_room(room, group->state_bytes);
+}
+
+bool is_share_memory_exhausted(const struct work_account *user)
+{
+    return user != NULL && memory_state_used() > 2 * memory_state_limit() &&
+           user->share_state_bytes > memory_state_limit() / 16;
+}
+
+static void forget_dropped_count(struct share_timer *timer)
+{
+    served_group_unref(CONTAINER_OF(timer, struct served_group, dropped_timer));
+}
+
+void served_group_count_dropped(struct served_group *group, int64_t count)
+{
+    group->dropped_count += (uint64_t)count;
+    if (group->dropped_timer.node.index == HEAP_NOWHERE)
+        group->references++;
+    if (!share_timer_set(group->shares, &group->dropped_timer,
+                         shares_time_ms(group->shares) + DROPPED_KEPT_MS))
+        group->references--; /* the caller has another one */
+}
+
 void served_group_unref(struct served_group *group)
 {
     if (--group->references > 0)
         return;
     hashmap_remove(group->shares->groups, group->id);
+    memory_state_add(-group->state_bytes);
     hashmap_free(group->sessions);
     hashmap_free(group->partitions);
     free(group);
@@ -83,6 +131,8 @@ struct served_group *served_group_get(struct shares *shares, struct str id)
         return NULL;
     group->shares = shares;
     group->references = 1;
+    share_timer_init(&group->dropped_timer, forget_dropped_count);
+    served_group_charge(group, NULL, (int64_t)(sizeof *group + 2 * id.length));
     group->id = str_of_bytes(memcpy(group->text, id.at, id.length), id.length);
     group->sessions = hashmap_new();
     group->partitions = hashmap_new();

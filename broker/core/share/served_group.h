@@ -33,7 +33,10 @@ struct served_group {
     uint32_t rules_version; /* rises when `records` or the isolation level changes */
     int64_t configured_ms;  /* when the settings were read */
     bool lacks_coordinator; /* a share coordinator has failed, and no share partition has loaded since */
-    struct str id;          /* any thread, while it has a reference */
+    int64_t state_bytes;    /* see served_group_charge */
+    uint64_t dropped_count; /* records given up without a dead letter */
+    struct share_timer dropped_timer; /* holds a reference while it runs, so that monitoring sees the count */
+    struct str id;                    /* any thread, while it has a reference */
     char text[];
 };
 
@@ -52,6 +55,17 @@ void served_group_unref(struct served_group *group);
 void served_group_configure(struct served_group *group);
 /* Reads them again if they are old, because the broker's options can change without a new image. */
 void served_group_refresh(struct served_group *group);
+
+void served_group_count_dropped(struct served_group *group, int64_t count);
+
+/* ---- memory; `user` may be NULL ---- */
+
+/* Counts more state, or less, for the group, the user and the broker's memory budget. */
+void served_group_charge(struct served_group *group, struct work_account *user, int64_t bytes);
+/* Returns by how many bytes the user may let the group's state grow; 0 or less if not at all. */
+int64_t served_group_room(const struct served_group *group, const struct work_account *user);
+/* Returns true if the state is far beyond its limit, and the user holds much of it. */
+bool is_share_memory_exhausted(const struct work_account *user);
 
 static inline bool served_group_opens_records(const struct served_group *group)
 {

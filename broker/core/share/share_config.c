@@ -1,6 +1,9 @@
 #include "broker/core/share/share_config.h"
 
 #include "broker/core/metadata/configs/config_rows.h"
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/share/spans/in_flight.h"
+#include "common/minmax.h"
 
 struct share_config share_config_get(struct str group_id, const struct metadata_image *image,
                                      const struct broker_options *options)
@@ -8,6 +11,7 @@ struct share_config share_config_get(struct str group_id, const struct metadata_
     const struct metadata_configs *own =
         image == NULL ? NULL : metadata_configs_find(image, METADATA_RESOURCE_GROUP, group_id);
     struct str reset = config_own_value(GROUP_SHARE_AUTO_OFFSET_RESET, own);
+    int64_t lock_ms = image == NULL ? 0 : extra_config_number(image, EXTRA_GROUP_SHARE_LOCK_MS, group_id);
     struct share_config config = {
         .lock_duration_ms = (int32_t)config_number(GROUP_SHARE_RECORD_LOCK_DURATION_MS, own, options),
         .delivery_count_limit = (int32_t)config_number(GROUP_SHARE_DELIVERY_COUNT_LIMIT, own, options),
@@ -16,6 +20,8 @@ struct share_config share_config_get(struct str group_id, const struct metadata_
         .read_committed =
             str_equal_text(config_own_value(GROUP_SHARE_ISOLATION_LEVEL, own), "read_committed")};
 
+    if (lock_ms > 0)
+        config.lock_duration_ms = (int32_t)clamp_i64(lock_ms, LOCK_MS_MIN, DUE_MS_MAX);
     if (config_parse_duration(reset, &config.reset_duration_ms))
         config.reset = SHARE_RESET_BY_DURATION;
     if (!config_parse_bool(config_own_value(GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE, own),

@@ -15,7 +15,7 @@ enum share_reset {
 };
 
 struct share_config {
-    int32_t lock_duration_ms;     /* share.record.lock.duration.ms */
+    int32_t lock_duration_ms;     /* penstock.share.lock.ms or share.record.lock.duration.ms */
     int32_t delivery_count_limit; /* share.delivery.count.limit: 2 to 25 */
     int32_t max_record_locks;     /* share.partition.max.record.locks: 100 to 10000 */
     enum share_reset reset;       /* share.auto.offset.reset */

@@ -1,8 +1,41 @@
 #include "broker/core/share/share_partition.h"
 
 #include "broker/core/partition/partition_table.h"
+#include "common/minmax.h"
 
 #include <stdlib.h>
+
+/* Acknowledgements can give each entry a span of its own, and cannot be refused. So it counts as one from the
+ * start. */
+#define ENTRY_BYTES     ((int64_t)sizeof(struct span) + 16)
+#define NEW_ENTRY_BYTES (2 * ENTRY_BYTES) /* with its note and its stored form */
+#define ENTRIES_MIN     100
+
+static void set_share_charge(struct share_partition *share, int64_t bytes)
+{
+    served_group_charge(share->group, share->account, bytes - share->charged_bytes);
+    share->charged_bytes = bytes;
+}
+
+void share_partition_charge(struct share_partition *share)
+{
+    size_t bytes = sizeof *share + record_notes_trim(&share->notes) +
+                   (share->note_reader == NULL ? 0 : sizeof *share->note_reader);
+    /* A gap in a stored state can be of any length. */
+    int64_t entries = min_i64(share->flight.entries, STATE_ENTRIES_MAX);
+
+    set_share_charge(share, (int64_t)bytes + entries * ENTRY_BYTES + share->flight.reason_bytes);
+}
+
+void share_partition_limit(struct share_partition *share)
+{
+    int64_t more;
+
+    share_partition_charge(share);
+    more = served_group_room(share->group, share->account) / NEW_ENTRY_BYTES;
+    share->flight.entries_max =
+        max_i64(share->flight.entries + more, is_share_memory_exhausted(share->account) ? 1 : ENTRIES_MIN);
+}
 
 void share_partition_drop_reader(struct share_partition *share)
 {
@@ -17,10 +50,13 @@ bool share_partition_set_user(struct share_partition *share, struct str user, st
 
     if (account == NULL)
         return false;
-    if (account != share->account)
+    if (account != share->account) {
         share_partition_drop_reader(share);
+        set_share_charge(share, 0);
+    }
     work_account_unref(share->account);
     share->account = account;
+    share_partition_charge(share);
     work_account_set_quota(account, quota);
     return true;
 }
@@ -33,6 +69,7 @@ void share_partition_unref(struct share_partition *share)
     in_flight_free(&share->flight);
     share_partition_drop_reader(share);
     free(share->note_reader);
+    set_share_charge(share, 0);
     work_account_unref(share->account);
     served_group_unref(share->group);
     free(share);

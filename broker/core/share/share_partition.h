@@ -35,7 +35,16 @@ struct verified_range {
     bool awaits_repair; /* the batch is damaged, and another replica may have it */
 };
 
-enum loss_cause { LOSS_RETENTION, LOSS_TOPIC_TTL, LOSS_RECORD_TTL, LOSS_CAUSES };
+enum loss_cause {
+    LOSS_RETENTION,
+    LOSS_TOPIC_TTL,
+    LOSS_RECORD_TTL,
+    LOSS_REJECTED,
+    LOSS_EXHAUSTED,
+    LOSS_BEFORE_START,
+    LOSS_NO_LETTER,
+    LOSS_CAUSES
+};
 
 struct share_partition {
     struct served_group *group; /* a reference */
@@ -50,6 +59,7 @@ struct share_partition {
     uint32_t rules_version; /* that of the group when the notes were taken */
     struct list changed;    /* in shares->changed */
     struct share_timer timer;
+    int64_t charged_bytes; /* to the group and to `account` */
 
     /* the stored state; one call at a time */
     struct share_state_call call;
@@ -62,8 +72,11 @@ struct share_partition {
     int64_t log_end;   /* the result of start_job, besides item.start_offset */
     int64_t search_us; /* the CPU time of start_job's search by time */
     bool is_writing;
-    bool needs_write; /* even if nothing has changed */
-    bool needs_check; /* the next write first makes sure that the stored state has not been replaced */
+    bool needs_write;     /* even if nothing has changed */
+    bool needs_check;     /* the next write first makes sure that the stored state has not been replaced */
+    bool has_written;     /* a write has succeeded */
+    int64_t locks_due_ms; /* when new locks get a write of their own; 0: there are none */
+    struct share_wait stop_wait;
     uint64_t writes_begun;
     struct list write_waits; /* struct share_wait, by write */
 
@@ -102,6 +115,7 @@ struct share_partition {
         expired_end; /* in an acquisition: the offsets below are past the topic's TTL; 0: none that matter */
     int64_t unreported_losses[LOSS_CAUSES];
     int64_t next_loss_report_ms;
+    int64_t missed_count; /* removed before a new group began; counted once its start offset is stored */
 
     /* records that no member can get leave no room for new ones */
     bool is_blocked;
@@ -127,6 +141,10 @@ void share_partition_drop_reader(struct share_partition *share);
 /* Sets the account that pays for later work. `quota` may be NULL. Returns false if out of memory. */
 MUST_CHECK bool share_partition_set_user(struct share_partition *share, struct str user,
                                          struct quota_client *quota);
+/* Counts its memory, after a change. */
+void share_partition_charge(struct share_partition *share);
+/* Limits the in-flight records to what the memory allows now. A few always fit, so that the group goes on. */
+void share_partition_limit(struct share_partition *share);
 /* Has the share partition looked at by the end of the turn: its changes are stored and its timer is set. */
 void share_partition_touch(struct share_partition *share);
 /* Like share_partition_touch, after a change of the in-flight records that may let a waiting request go on.

@@ -107,9 +107,8 @@ static enum kafka_error apply_receipt_ack(struct share_part *part, const struct 
         return KAFKA_INVALID_REQUEST;
     if (batch->types[0] == ACK_RENEW && !group->config.renew_enabled)
         return KAFKA_POLICY_VIOLATION;
-    if (part->share == NULL || part->share->phase != SHARE_READY ||
-        !in_flight_acknowledge_held(&part->share->flight, part->lock_owner | RECEIPT_OWNER_BIT, batch,
-                                    request->release_delay_ms, shares_time_ms(request->shares)))
+    if (!in_flight_acknowledge_held(&part->share->flight, part->lock_owner | RECEIPT_OWNER_BIT, batch,
+                                    &request->options, shares_time_ms(request->shares)))
         return KAFKA_INVALID_RECORD_STATE;
     return KAFKA_NONE;
 }
@@ -140,6 +139,38 @@ static enum kafka_error acknowledge_part(struct share_part *part, const struct s
     return KAFKA_NONE;
 }
 
+/* Without a stored state, no receipt is valid. */
+static enum kafka_error receipt_error_of(const struct share_partition *share)
+{
+    return share->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? KAFKA_INVALID_RECORD_STATE : share->error;
+}
+
+static void acknowledge_loaded_part(struct share_wait *wait)
+{
+    struct share_part *part = CONTAINER_OF(wait, struct share_part, write_wait);
+    const struct share_partition *share = part->share;
+
+    wait->wake = part_write_ended;
+    part->ack_error =
+        share->phase == SHARE_DISCARDED ? receipt_error_of(share) : acknowledge_part(part, share->group);
+    close_share_step(part->request);
+}
+
+/* A receipt may be older than the share partition, which then has to load its lock. */
+static enum kafka_error begin_acknowledging(struct share_part *part, const struct served_group *group)
+{
+    if (!part->request->by_receipt || (part->share != NULL && part->share->phase == SHARE_READY))
+        return acknowledge_part(part, group);
+    if (part->share == NULL)
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (part->share->phase == SHARE_DISCARDED)
+        return receipt_error_of(part->share);
+    part->request->open_count++;
+    part->write_wait.wake = acknowledge_loaded_part;
+    persister_await_load(part->share, &part->write_wait);
+    return KAFKA_NONE;
+}
+
 /* ---- acquiring ---- */
 
 static bool is_part_ready(const struct share_part *part)
@@ -160,15 +191,24 @@ static bool has_enough_bytes(const struct share_request *request)
     return missing <= 1;
 }
 
-/* In a cluster, the records leave only after a write that began after their acquisition. The coordinator
- * refuses it if there is a new leader, at which a member may have accepted them. With ordering by key, they
- * also wait until their predecessors' acknowledgements are committed. */
+/* Returns true if records may leave only after a write that began after their acquisition. In a cluster, the
+ * coordinator refuses that write if there is a new leader, at which a member may have accepted them. After a
+ * failure, it shows that their acknowledgements can be stored. Before a stop, it stores their locks. */
+static bool must_write_before_delivery(const struct share_partition *share)
+{
+    struct shares *shares = shares_of(share);
+
+    return in_cluster(shares->settings.peers) || (shares->has_failed_call && !share->has_written) ||
+           (share->flight.has_new_locks && atomic_load(&shares->stores_all_locks));
+}
+
+/* With ordering by key, the records also wait until their predecessors' acknowledgements are committed. */
 static void confirm_acquisition(struct share_part *part)
 {
-    bool is_clustered = in_cluster(part->request->shares->settings.peers);
+    bool must_write = must_write_before_delivery(part->share);
 
-    part->share->needs_write |= is_clustered;
-    if (is_clustered || part->share->group->records.is_ordered)
+    part->share->needs_write |= must_write;
+    if (must_write || part->share->group->records.is_ordered)
         await_part_write(part);
 }
 
@@ -464,11 +504,30 @@ static enum kafka_error enter_share_session(struct share_request *request, struc
 
 /* ---- requests ---- */
 
+/* Acknowledgements give memory back, so they never wait for it. */
+static bool may_load_part(const struct share_part *part)
+{
+    const struct share_request *request = part->request;
+    struct audit_text escaped_id;
+
+    if (!part->is_fetched)
+        return request->by_receipt;
+    if (!is_share_memory_exhausted(hashmap_get(request->shares->accounts, request->user)))
+        return true;
+    LOG_WARN("coordinator.share.blocked", "group=\"%s\" reason=\"%s\"",
+             audit_escape(request->group_id, &escaped_id),
+             "there is no memory for another partition; use fewer groups and partitions, or give the broker "
+             "more memory");
+    return false;
+}
+
 /* The user whose request loads a share partition pays for the search for its start. */
 static void find_share_of_part(struct share_part *part, struct served_group *group,
                                const struct partition *source)
 {
-    part->share = share_partition_get(group, source, part->is_fetched);
+    part->share = share_partition_get(group, source, false);
+    if (part->share == NULL && may_load_part(part))
+        part->share = share_partition_get(group, source, true);
     if (part->share == NULL || part->share->account != NULL)
         return;
     if (!share_partition_set_user(part->share, part->request->user, part->request->quota))
@@ -499,7 +558,7 @@ static bool begin_share_part(struct share_request *request, struct share_part *p
     if (part->is_fetched)
         part->error = error;
     if (part->ack_count > 0)
-        part->ack_error = error != KAFKA_NONE ? error : acknowledge_part(part, group);
+        part->ack_error = error != KAFKA_NONE ? error : begin_acknowledging(part, group);
     return is_usable;
 }
 
@@ -585,7 +644,8 @@ static struct share_session *enter_receipt_session(struct share_request *request
 static void begin_receipt_parts(struct share_request *request, struct served_group *group)
 {
     served_group_refresh(group);
-    request->lock_duration_ms = group->config.lock_duration_ms;
+    request->lock_duration_ms =
+        request->options.lock_ms > 0 ? request->options.lock_ms : group->config.lock_duration_ms;
     for (uint32_t i = 0; i < request->part_count; i++) {
         request->parts[i].is_fetched = request->is_fetch;
         begin_share_part(request, &request->parts[i], group);

@@ -8,7 +8,6 @@
 
 #define SESSION_EPOCH_OPEN  0
 #define SESSION_EPOCH_CLOSE (-1)
-#define RECEIPT_OWNER_BIT   (UINT64_C(1) << 63) /* the owner of a session never has it */
 
 struct share_request;
 struct share_session;
@@ -45,8 +44,8 @@ struct share_request {
      * no epoch. The parts of an acknowledgement keep their order, and may repeat a partition. A member has at
      * most one fetch that waits, which a fetch with records_max 0 ends. `sessions` may be NULL. */
     bool by_receipt;
-    uint64_t lock_owner;      /* with by_receipt: who gets the fetched records; private otherwise */
-    int32_t release_delay_ms; /* with by_receipt; or GROUP_BACKOFF */
+    uint64_t lock_owner;        /* with by_receipt: who gets the fetched records; private otherwise */
+    struct ack_options options; /* with by_receipt */
     struct str group_id;
     struct str member_id;
     int32_t session_epoch;

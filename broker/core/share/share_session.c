@@ -74,6 +74,15 @@ struct share_session *share_session_to_displace(struct shares *shares, struct st
     return largest == NULL ? NULL : newest_session_of(shares, largest);
 }
 
+/* `sign` is 1 or -1. */
+static void charge_share_session(const struct share_session *session, int64_t sign)
+{
+    size_t bytes = sizeof *session + 2 * session->member_id.length +
+                   session->partition_count * sizeof *session->partitions;
+
+    served_group_charge(session->group, session->account, sign * (int64_t)bytes);
+}
+
 struct share_session *share_session_open(struct shares *shares, struct str user, struct str group_id,
                                          struct str member_id)
 {
@@ -97,6 +106,7 @@ struct share_session *share_session_open(struct shares *shares, struct str user,
     list_init(&session->link);
     share_timer_init(&session->expiry, NULL);
     shares->session_count++;
+    charge_share_session(session, 1);
     check_stored_states(group);
     return session;
 }
@@ -115,10 +125,12 @@ bool share_session_set(struct share_session *session, const struct partition_key
         if (partitions == NULL)
             return false;
         session->partitions = partitions;
+        charge_share_session(session, -1);
+        session->partition_count = count;
+        charge_share_session(session, 1);
     }
     if (count > 0)
         memcpy(session->partitions, keys, count * sizeof *keys);
-    session->partition_count = count;
     shares->session_partition_count = others + count;
     return true;
 }
@@ -154,6 +166,7 @@ void share_session_close(struct share_session *session)
     group->shares->session_partition_count -= session->partition_count;
     group->shares->session_unusable_count -= session->unusable_count;
     session->account->share_sessions--;
+    charge_share_session(session, -1);
     work_account_unref(session->account);
     free(session->partitions);
     free(session);

@@ -36,6 +36,8 @@ static bool add_group_stats(struct stats_call *call, const struct served_group *
     size_t cursor = 0;
     void *value;
 
+    call->stats->drops[call->stats->group_count++] =
+        (struct share_group_drops){str_of_bytes(id, group->id.length), group->dropped_count};
     while (id != NULL && hashmap_next(group->partitions, &cursor, NULL, &value)) {
         const struct share_partition *share = value;
         const char *topic = arena_str_dup(call->arena, str_of(share->topic));
@@ -73,7 +75,8 @@ static void collect_share_stats(struct mail *mail)
     call->stats->session_count = shares->session_count;
     call->stats->counts = shares->counts;
     call->stats->partitions = arena_array(call->arena, count, sizeof *call->stats->partitions);
-    call->is_complete = call->stats->partitions != NULL;
+    call->stats->drops = arena_array(call->arena, hashmap_count(shares->groups), sizeof *call->stats->drops);
+    call->is_complete = call->stats->partitions != NULL && call->stats->drops != NULL;
     for (cursor = 0; call->is_complete && hashmap_next(shares->groups, &cursor, NULL, &group);)
         call->is_complete = add_group_stats(call, group);
     completion_signal(&call->done);

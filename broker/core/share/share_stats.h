@@ -24,12 +24,20 @@ struct share_partition_stats {
     int64_t blocked_ms; /* for how long waiting records have kept new ones from being delivered */
 };
 
+struct share_group_drops {
+    struct str group_id;
+    uint64_t count; /* records given up without a dead letter */
+};
+
 struct share_stats {
     bool is_used; /* false: no share group has been used here since the start, and all else is zero */
     uint32_t session_count;
     struct share_counts counts;
     struct share_partition_stats *partitions; /* sorted by group, topic and partition */
     uint32_t partition_count;
+    struct share_group_drops
+        *drops; /* of the groups that are served, or have dropped records in the last day */
+    uint32_t group_count;
 };
 
 /* Allocates in the arena. Returns false if that fails, or if the broker is stopping. */

@@ -11,6 +11,7 @@
 #include "broker/core/partition/batch_reader.h"
 #include "broker/core/share/spans/counts.h"
 #include "common/hashmap.h"
+#include "common/os/completion.h"
 
 #include <stdatomic.h>
 
@@ -41,7 +42,14 @@ struct shares {
     const struct metadata_image *image; /* see shares_image */
     struct heap timers;                 /* struct share_timer */
 
+    /* shares_store_locks */
+    _Atomic bool stores_all_locks; /* any thread */
+    unsigned lock_write_count;     /* that the stop waits for */
+    struct mail store_locks;
+    struct completion locks_stored;
+
     /* calls to the coordinators */
+    bool has_failed_call;           /* of a share partition, at any time */
     _Atomic bool is_creating_topic; /* any thread */
     struct list retrying;           /* struct state_attempt */
     struct list outgoing;           /* struct state_attempt, to be sent at the end of the turn */

@@ -89,6 +89,11 @@ static bool is_full_of_dead_letters(const struct in_flight *flight)
            flight->by_state[RECORD_ARCHIVING] * 2 > flight->rules->max_record_locks;
 }
 
+static bool is_held_up_by_memory(const struct in_flight *flight)
+{
+    return in_flight_lacks_memory(flight) && flight->ready == 0;
+}
+
 /* A full state makes a little room with each finished record, which does not end the block. */
 static bool is_window_blocked(const struct share_partition *share)
 {
@@ -96,6 +101,7 @@ static bool is_window_blocked(const struct share_partition *share)
     int64_t margin = share->is_blocked ? STATE_ENTRIES_FULL / 10 : 0;
 
     return is_full_of_dead_letters(flight) ||
+           (is_held_up_by_memory(flight) && flight->end < share->seen_end) ||
            (flight->entries >= STATE_ENTRIES_FULL - margin && flight->end < share->seen_end);
 }
 
@@ -103,6 +109,9 @@ static const char *advice_on_blocked_window(const struct in_flight *flight)
 {
     if (is_full_of_dead_letters(flight))
         return "too many dead letters wait to be written";
+    if (is_held_up_by_memory(flight))
+        return "the unfinished records of share groups fill their part of the memory; finish them, or give "
+               "the broker more memory";
     if (in_flight_behind_keys(flight) > flight->entries / 4)
         return "too many records wait for an earlier one with their key; use more keys or partitions";
     if (flight->delayed > flight->entries / 4)
@@ -155,13 +164,15 @@ static void set_share_partition_timer(struct share_partition *share)
         due_ms = share->notes_retry_ms;
     if (share->reader_expiry_ms != 0 && share->reader_expiry_ms < due_ms)
         due_ms = share->reader_expiry_ms;
+    if (share->locks_due_ms != 0 && share->locks_due_ms < due_ms)
+        due_ms = share->locks_due_ms;
     if (due_ms == INT64_MAX)
         share_timer_stop(shares_of(share), &share->timer);
     else if (!share_timer_set(shares_of(share), &share->timer, due_ms))
         share_partition_discard(share, KAFKA_COORDINATOR_NOT_AVAILABLE);
 }
 
-/* A back-off is not stored, so it keeps the share partition in memory. */
+/* Not every coordinator stores a back-off, so it keeps the share partition in memory. */
 static bool is_share_partition_idle(const struct share_partition *share)
 {
     return hashmap_count(share->group->sessions) == 0 && !share->is_writing &&
@@ -185,7 +196,9 @@ static void serve_share_partition(struct share_partition *share)
     if (share->phase != SHARE_READY)
         return;
     now_ms = shares_time_ms(shares_of(share));
+    share_partition_charge(share);
     note_blocked_window(share, now_ms);
+    losses_collect_dropped(share);
     if (losses_report_due_ms(share) <= now_ms)
         losses_report(share);
     set_share_partition_timer(share);
@@ -198,6 +211,7 @@ static void serve_share_partition(struct share_partition *share)
 
 static void end_share_partition(struct share_partition *share)
 {
+    losses_collect_dropped(share);
     losses_report(share);
     share_timer_stop(shares_of(share), &share->timer);
     share_partition_drop_reader(share);

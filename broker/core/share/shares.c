@@ -2,11 +2,14 @@
 
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/share/batch_cache.h"
+#include "broker/core/share/persister.h"
 #include "broker/core/share/share_turn.h"
 #include "broker/core/share/state_kind.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
+
+#define STORE_LOCKS_US 5000000
 
 /* ---- the share thread ---- */
 
@@ -120,6 +123,53 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     coordinator_image_changed(shares->coordinator, image, NULL);
     metadata_release(image);
     return status;
+}
+
+static void end_lock_write(struct shares *shares)
+{
+    if (--shares->lock_write_count == 0)
+        completion_signal(&shares->locks_stored);
+}
+
+static void locks_were_stored(struct share_wait *wait)
+{
+    end_lock_write(shares_of(CONTAINER_OF(wait, struct share_partition, stop_wait)));
+}
+
+static void store_locks_of(struct share_partition *share)
+{
+    if (share->phase != SHARE_READY || share->flight.by_state[RECORD_ACQUIRED] == 0)
+        return;
+    share->needs_write |= share->flight.has_new_locks;
+    share->stop_wait.wake = locks_were_stored;
+    list_init(&share->stop_wait.link);
+    if (persister_await(share, &share->stop_wait))
+        shares_of(share)->lock_write_count++;
+}
+
+static void store_all_locks(struct mail *mail)
+{
+    struct shares *shares = CONTAINER_OF(mail, struct shares, store_locks);
+
+    shares->lock_write_count = 1;
+    for_each_share_partition(shares, store_locks_of);
+    end_lock_write(shares);
+}
+
+void shares_store_locks(struct shares *shares)
+{
+    /* In a cluster every lock is stored before its records leave. */
+    if (shares == NULL || in_cluster(shares->settings.peers))
+        return;
+    atomic_store(&shares->stores_all_locks, true);
+    if (!atomic_load(&shares->is_used))
+        return;
+    completion_init(&shares->locks_stored);
+    shares->store_locks.deliver = store_all_locks;
+    if (shares_post(shares, &shares->store_locks) &&
+        !completion_wait_for(&shares->locks_stored, STORE_LOCKS_US))
+        LOG_WARN("coordinator.share.failed", "reason=\"%s\"",
+                 "the newest locks were not stored in time, so their jobs may run again");
 }
 
 static void discard_for_stop(struct share_partition *share)

@@ -9,6 +9,10 @@
  * with PST_NOMEM, PST_IO or PST_FULL; *ret may then be set, and must be stopped and freed as usual. */
 MUST_CHECK enum pst_status shares_start(const struct shares_settings *settings, struct shares **ret);
 
+/* Before a stop, while everything still runs: stores the locks of all receipts, and from now on each new one
+ * before its records leave. Blocks for a few seconds at most. Accepts NULL. */
+void shares_store_locks(struct shares *shares);
+
 /* The four steps of a stop. All accept NULL.
  *
  * shares_begin_stop comes before the connections are closed, so that the deliveries that this interrupts are

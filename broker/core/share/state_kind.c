@@ -44,7 +44,7 @@ static enum kafka_error initialize_state(struct shard *shard, struct stored_stat
     state->leader_epoch = state->fence_epoch; /* so that the fence survives pruning */
     state->start_offset = item->start_offset;
     state->complete_count = item->start_offset == -1 ? -1 : 0;
-    state->batches.count = 0;
+    stored_state_clear(state);
     stored_state_write_snapshot(shard, state);
     return KAFKA_NONE;
 }
@@ -89,6 +89,7 @@ static enum kafka_error read_state(struct shard *shard, struct stored_state *sta
                                    struct share_state_item *item)
 {
     enum kafka_error error = check_state_leader(state, item->leader_epoch);
+    struct state_batches copy = {0};
 
     if (error != KAFKA_NONE)
         return error;
@@ -98,12 +99,11 @@ static enum kafka_error read_state(struct shard *shard, struct stored_state *sta
         state->leader_epoch = state->fence_epoch = item->leader_epoch;
         write_state_change(shard, state, NULL, 0);
     }
-    item->batches = malloc((state->batches.count + 1) * sizeof *item->batches);
-    if (item->batches == NULL)
+    if (state_batches_merge(&copy, state->batches.at, state->batches.count, 0) != PST_OK)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    STATE_BATCHES_COPY(item->batches, state->batches.at, state->batches.count)
+    item->batches = copy.at;
     state->is_unread &= item->leader_epoch == -1;
-    item->batch_count = state->batches.count;
+    item->batch_count = copy.count;
     item->state_epoch = state->state_epoch;
     item->start_offset = state->start_offset;
     return KAFKA_NONE;
@@ -126,7 +126,7 @@ static enum kafka_error write_state(struct shard *shard, struct stored_state *st
         return KAFKA_INVALID_REQUEST;
     start_offset = max_i64(item->start_offset, state->start_offset);
     if (!shard_is_writable(shard) ||
-        state_batches_merge(&state->batches, item->batches, item->batch_count, start_offset) != PST_OK)
+        stored_state_merge(state, item->batches, item->batch_count, start_offset) != PST_OK)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (item->start_offset == start_offset || item->start_offset == -1)
         state->complete_count = item->delivery_complete_count;
@@ -291,12 +291,8 @@ static void close_state_table(struct shard *shard, enum kafka_error error)
     void *value;
 
     (void)error; /* no request waits in the table */
-    while (hashmap_next(table->states, &cursor, NULL, &value)) {
-        struct stored_state *state = value;
-
-        free(state->batches.at);
-        free(state);
-    }
+    while (hashmap_next(table->states, &cursor, NULL, &value))
+        stored_state_free(value);
     hashmap_free(table->states);
     free(table);
 }

@@ -144,6 +144,19 @@ const void *share_state_request_of(const struct share_state_call *call, struct a
     }
 }
 
+/* The response outlives the call's items. Returns false if out of memory. */
+static bool copy_reasons_into(struct arena *arena,
+                              struct read_share_group_state_response_partition_result *entry)
+{
+    for (int32_t i = 0; i < entry->state_batches_count; i++) {
+        struct str *reason = &entry->state_batches[i].reason;
+
+        if (reason->length > 0 && (reason->at = arena_str_dup(arena, *reason)) == NULL)
+            return false;
+    }
+    return true;
+}
+
 const void *share_state_response_of(const struct share_state_call *call, struct arena *arena)
 {
     switch (call->operation) {
@@ -163,6 +176,8 @@ const void *share_state_response_of(const struct share_state_call *call, struct 
             entry->state_epoch = item->state_epoch;
             entry->start_offset = item->start_offset;
             PUT_STATE_BATCHES()
+            if (!copy_reasons_into(arena, entry))
+                return NULL;
         });
     default:
         BUILD_RESPONSE(write_share_group_state_response, {});
@@ -214,6 +229,26 @@ static struct share_state_item *find_open_item(const struct share_state_call *ca
     return NULL;
 }
 
+static enum kafka_error
+read_stored_batches(const struct read_share_group_state_response_partition_result *entry,
+                    struct share_state_item *item)
+{
+    struct state_batches list = {.count = (uint32_t)entry->state_batches_count,
+                                 .capacity = (size_t)entry->state_batches_count + 1};
+
+    list.at = malloc(list.capacity * sizeof *list.at);
+    if (list.at == NULL)
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    STATE_BATCHES_COPY(list.at, entry->state_batches, list.count)
+    if (!state_batches_keep_reasons(&list)) {
+        free(list.at);
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    }
+    item->batches = list.at;
+    item->batch_count = list.count;
+    return KAFKA_NONE;
+}
+
 void share_state_read_response(struct share_state_call *call, const void *body)
 {
     for (uint32_t i = 0; i < call->item_count; i++)
@@ -234,10 +269,7 @@ void share_state_read_response(struct share_state_call *call, const void *body)
         READ_RESPONSE(read_share_group_state_response, {
             item->state_epoch = entry->state_epoch;
             item->start_offset = entry->start_offset;
-            item->batches = malloc(((size_t)entry->state_batches_count + 1) * sizeof *item->batches);
-            item->batch_count = item->batches == NULL ? 0 : (uint32_t)entry->state_batches_count;
-            item->error = item->batches == NULL ? KAFKA_COORDINATOR_NOT_AVAILABLE : KAFKA_NONE;
-            STATE_BATCHES_COPY(item->batches, entry->state_batches, item->batch_count)
+            item->error = read_stored_batches(entry, item);
         });
     default:
         READ_RESPONSE(write_share_group_state_response, {});

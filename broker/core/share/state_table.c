@@ -1,5 +1,6 @@
 #include "broker/core/share/state_table.h"
 
+#include "common/os/memory_budget.h"
 #include "protocol/error_codes.h"
 
 #include "msg/share_snapshot_log.h"
@@ -23,6 +24,35 @@ struct str share_key_format(struct str group_id, const struct uuid *topic_id, in
     return str_of_bytes(room, group_id.length + (size_t)length);
 }
 
+static void charge_stored_state(struct stored_state *state)
+{
+    const struct state_batches *list = &state->batches;
+    size_t bytes =
+        sizeof *state + 2 * state->key.length + list->capacity * sizeof *list->at + list->reason_bytes;
+
+    memory_state_add((int64_t)bytes - state->charged_bytes);
+    state->charged_bytes = (int64_t)bytes;
+}
+
+void stored_state_clear(struct stored_state *state)
+{
+    free(state->batches.at);
+    state->batches = (struct state_batches){0};
+    charge_stored_state(state);
+}
+
+enum pst_status stored_state_merge(struct stored_state *state, const struct state_batch *batches,
+                                   uint32_t count, int64_t start_offset)
+{
+    enum pst_status status = state_batches_merge(&state->batches, batches, count, start_offset);
+
+    if (state->batches.count == 0)
+        stored_state_clear(state);
+    else
+        charge_stored_state(state);
+    return status;
+}
+
 struct stored_state *stored_state_add(struct state_table *table, struct str group_id,
                                       const struct uuid *topic_id, int32_t partition)
 {
@@ -41,14 +71,21 @@ struct stored_state *stored_state_add(struct state_table *table, struct str grou
         free(state);
         return NULL;
     }
+    charge_stored_state(state);
     return state;
+}
+
+void stored_state_free(struct stored_state *state)
+{
+    memory_state_add(-state->charged_bytes);
+    free(state->batches.at);
+    free(state);
 }
 
 void stored_state_drop(struct state_table *table, struct stored_state *state)
 {
     hashmap_remove(table->states, state->key);
-    free(state->batches.at);
-    free(state);
+    stored_state_free(state);
 }
 
 /* ---- replay ---- */
@@ -64,7 +101,7 @@ static enum pst_status replay_state_batches(struct stored_state *state, const st
 {
     if (!state_batches_are_valid(state->start_offset, batches, (uint32_t)count))
         return PST_CORRUPT;
-    return state_batches_merge(&state->batches, batches, (uint32_t)count, state->start_offset);
+    return stored_state_merge(state, batches, (uint32_t)count, state->start_offset);
 }
 
 static enum pst_status replay_share_snapshot(struct shard *shard, struct stored_state *state, int16_t version,
@@ -85,7 +122,7 @@ static enum pst_status replay_share_snapshot(struct shard *shard, struct stored_
     state->start_offset = value.start_offset;
     state->complete_count = value.delivery_complete_count;
     state->update_count = 0;
-    state->batches.count = 0;
+    stored_state_clear(state);
     return replay_state_batches(state, batches, value.state_batches_count);
 }
 

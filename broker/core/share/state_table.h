@@ -22,7 +22,8 @@ struct stored_state {
     uint32_t update_count; /* since the last snapshot */
     bool is_unread;        /* it is new, and no leader has read it; not stored, so false after a load */
     struct state_batches batches;
-    struct str group_id; /* the beginning of `key` */
+    int64_t charged_bytes; /* to the memory budget */
+    struct str group_id;   /* the beginning of `key` */
     struct str key;
     char text[];
 };
@@ -49,6 +50,11 @@ struct str share_key_format(struct str group_id, const struct uuid *topic_id, in
 /* Adds a state without a start offset. Returns NULL if out of memory. */
 struct stored_state *stored_state_add(struct state_table *table, struct str group_id,
                                       const struct uuid *topic_id, int32_t partition);
+/* Like state_batches_merge, and charges the memory. */
+MUST_CHECK enum pst_status stored_state_merge(struct stored_state *state, const struct state_batch *batches,
+                                              uint32_t count, int64_t start_offset);
+void stored_state_clear(struct stored_state *state); /* removes its batches */
+void stored_state_free(struct stored_state *state);  /* leaves its entry in the table */
 void stored_state_drop(struct state_table *table, struct stored_state *state);
 
 /* The replay callback of struct shard_kind. */

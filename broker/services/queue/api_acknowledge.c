@@ -6,13 +6,12 @@
 #include "common/json/json_writer.h"
 #include "protocol/error_codes.h"
 
-#define RELEASE_DELAY_MS_MAX 600000
-
 /* It lives in the call's arena, and is call->state. */
 struct ack_call {
     struct job_acks acks;
     struct http_call *call;
     enum ack_type type;
+    bool counts_attempt;
     struct str texts[JOBS_PER_REQUEST_MAX]; /* the receipts, in the request's body */
     struct job_ack entries[JOBS_PER_REQUEST_MAX];
 };
@@ -29,9 +28,8 @@ static void put_ack_error(struct buf *to, enum kafka_error error)
     const char *detail = queue_error_text(error);
 
     if (error == KAFKA_INVALID_RECORD_STATE)
-        detail = "this receipt holds no job for you in this group: it was used already, its lock has "
-                 "expired, or the "
-                 "partition's leader has changed; an unfinished job comes again";
+        detail = "this receipt holds no job for you in this group: it was used already, or its lock has "
+                 "ended; an unfinished job comes again";
     json_put_number(to, "status", is_final_ack_error(error) ? 409 : 503);
     json_put_text(to, "code", str_of(kafka_error_name(error)));
     json_put_text(to, "detail", str_of(detail));
@@ -111,12 +109,28 @@ static void read_receipt_texts(struct ack_call *ack, struct json_reader *reader)
     }
 }
 
+/* A long reason, such as a stack trace, is cut between two characters. Refusing it would leave the job
+ * locked. */
+static void read_ack_reason(struct json_reader *reader, struct str *ret)
+{
+    size_t length = REASON_BYTES_MAX;
+
+    if (json_take_null(reader) || !json_text(reader, ret) || ret->length <= length)
+        return;
+    while (length > 0 && ((uint8_t)ret->at[length] & 0xc0) == 0x80)
+        length--;
+    ret->length = length;
+}
+
 static bool read_ack_body(struct ack_call *ack)
 {
     struct json_reader reader = api_body(ack->call);
+    struct ack_options *options = &ack->acks.options;
     bool has_receipts = false;
     bool has_delay = false;
-    int64_t delay_ms = 0;
+    bool has_lock = false;
+    int64_t delay_ms = GROUP_BACKOFF;
+    int64_t lock_ms = 0;
     struct str name;
 
     json_enter(&reader, '{');
@@ -126,15 +140,23 @@ static bool read_ack_body(struct ack_call *ack)
             read_receipt_texts(ack, &reader);
         } else if (str_equal_text(name, "delay_ms") && ack->type == ACK_RELEASE) {
             has_delay = json_number(&reader, &delay_ms);
+        } else if (str_equal_text(name, "count_attempt") && ack->type == ACK_RELEASE) {
+            json_bool(&reader, &ack->counts_attempt);
+        } else if (str_equal_text(name, "reason") && (ack->type == ACK_RELEASE || ack->type == ACK_REJECT)) {
+            read_ack_reason(&reader, &options->reason);
+        } else if (str_equal_text(name, "lock_ms") && ack->type == ACK_RENEW) {
+            has_lock = json_number(&reader, &lock_ms);
         } else {
             api_body_unknown(&reader);
         }
     }
     if (reader.problem == NULL && !has_receipts)
         json_fail(&reader, "the field receipts is missing");
-    ack->acks.release_delay_ms = has_delay ? (int32_t)delay_ms : GROUP_BACKOFF;
+    options->delay_ms = (int32_t)delay_ms;
+    options->lock_ms = (int32_t)lock_ms;
     return api_body_end(ack->call, &reader) &&
-           queue_require_range(ack->call, "delay_ms", delay_ms, 0, RELEASE_DELAY_MS_MAX);
+           (!has_delay || queue_require_range(ack->call, "delay_ms", delay_ms, 0, DUE_MS_MAX)) &&
+           (!has_lock || queue_require_range(ack->call, "lock_ms", lock_ms, LOCK_MS_MIN, DUE_MS_MAX));
 }
 
 static bool parse_ack_receipts(struct ack_call *ack)
@@ -159,7 +181,7 @@ static bool parse_ack_receipts(struct ack_call *ack)
         ack->acks.at[i] = (struct job_ack){.key = {receipt.topic_id, receipt.partition},
                                            .offset = receipt.offset,
                                            .lock_owner = owner,
-                                           .type = (int8_t)ack->type};
+                                           .type = (int8_t)(ack->counts_attempt ? (int)ack->type : ACK_UNDO)};
     }
     return true;
 }
@@ -205,6 +227,7 @@ static void acknowledge_jobs(struct http_call *call, enum ack_type type)
     call->state = ack;
     ack->call = call;
     ack->type = type;
+    ack->counts_attempt = true;
     ack->acks = (struct job_acks){.queues = call->admin->queues,
                                   .arena = call->arena,
                                   .user = call->principal,

@@ -142,7 +142,9 @@ static struct share_acknowledge_request *add_ack_call(struct job_acks *acks, int
                                                   .share_session_epoch = QUEUE_SESSION_EPOCH,
                                                   .topics = topics,
                                                   .by_receipt = true,
-                                                  .release_delay_ms = acks->release_delay_ms};
+                                                  .release_delay_ms = acks->options.delay_ms,
+                                                  .lock_ms = acks->options.lock_ms,
+                                                  .reason = acks->options.reason};
     acks->remote.at[acks->remote.count++] =
         (struct peer_call){leader, API_SHARE_ACKNOWLEDGE, QUEUE_SHARE_VERSION, request, .response = response};
     return request;
@@ -194,7 +196,8 @@ void job_acks_send(struct job_acks *acks)
 
     acks->local = (struct share_request){.arena = acks->arena,
                                          .by_receipt = true,
-                                         .release_delay_ms = acks->release_delay_ms,
+                                         .user = acks->user == NULL ? STR_LITERAL("") : acks->user->name,
+                                         .options = acks->options,
                                          .group_id = acks->group,
                                          .find = queue_find_partition,
                                          .done = local_acks_done};

@@ -22,7 +22,7 @@ struct job_acks {
     struct arena *arena;
     const struct principal *user; /* NULL: the broker itself */
     struct str group;
-    int32_t release_delay_ms; /* or GROUP_BACKOFF */
+    struct ack_options options;
     struct job_ack *at;
     uint32_t count;
     /* Called once, on any thread, when all results are committed or have failed. It must not block. */

@@ -27,6 +27,8 @@ bool dead_letter_read(const struct record *record, struct dead_letter *ret)
             ret->group = header.value;
         else if (str_equal_text(header.key, DEAD_LETTER_MESSAGE))
             ret->message = header.value;
+        else if (str_equal_text(header.key, DEAD_LETTER_REASON))
+            ret->reason = header.value;
         else if (str_equal_text(header.key, DEAD_LETTER_PARTITION))
             ret->partition = (int32_t)number_in_header(header.value, INT32_MAX);
         else if (str_equal_text(header.key, DEAD_LETTER_OFFSET))

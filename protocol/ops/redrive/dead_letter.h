@@ -14,6 +14,7 @@
 #define DEAD_LETTER_GROUP     DEAD_LETTER_PREFIX "group"
 #define DEAD_LETTER_COUNT     DEAD_LETTER_PREFIX "delivery.count"
 #define DEAD_LETTER_MESSAGE   DEAD_LETTER_PREFIX "message"
+#define DEAD_LETTER_REASON    DEAD_LETTER_PREFIX "reason" /* Penstock's own; only if a worker gave one */
 
 /* Where a dead letter came from. The strings point into its record. */
 struct dead_letter {
@@ -23,6 +24,7 @@ struct dead_letter {
     int64_t offset;
     struct str group; /* empty: unknown */
     struct str message;
+    struct str reason;      /* the worker's own words; null: none */
     int32_t delivery_count; /* -1: unknown */
     bool has_copy;          /* it has a key or a value */
 };

@@ -119,7 +119,7 @@ def bad_requests_change_nothing() -> None:
             ("receive", {"topic": "bad", "wait_ms": 2**32}, 400, "60000"), ("accept", {}, 400, "receipts"),
             ("accept", {"receipts": [receipt, changed]}, 400, "receipts[1]"), ("accept", {"receipts": [None]}, 400, "receipts[0]"),
             ("accept", {"receipts": [receipt] * 101}, 400, "100"), ("accept", {"receipts": [receipt] * 300}, 413, "fewer"),
-            ("accept", {"receipts": [receipt], "delay_ms": 1}, 400, "field"), ("release", {"receipts": [receipt], "delay_ms": -1}, 400, "600000")]:
+            ("accept", {"receipts": [receipt], "delay_ms": 1}, 400, "field"), ("release", {"receipts": [receipt], "delay_ms": -1}, 400, "604800000")]:
         answer = answer_of(worker.begin(action, **body))
         assert answer[0] == status and text in answer[1]["detail"], (body, answer)
     assert replace(worker, group="%20").try_receive()[0] == 400
@@ -266,17 +266,15 @@ def only_stored_results_are_confirmed() -> None:
     faulty.fail("pwritev", STATE_TOPIC, "ENOSPC")
     assert worker.send("accept", jobs[1:2])[0] == 503
     faulty.work()
-    jobs = worker.take(2)
-    worker.settle("accept", jobs[:1])
+    wait_for(lambda: worker.send("accept", jobs[1:2])[0] == 200, "the coordinator")
     faulty.fail("*", STATE_TOPIC, "EIO")
-    assert worker.send("accept", jobs[1:])[0] == 503
+    assert worker.send("accept", jobs[2:])[0] == 503
     assert worker.try_receive()[0] == 503, "a queue that cannot be read is not empty"
     faulty.kill()
     faulty.work()
     faulty.start()
-    again = worker.take(1)
-    assert counts(again) == counts(jobs[1:]) == [(2, 1)] and worker.send("accept", jobs[1:])[0] == 409
-    worker.settle("accept", again)
+    assert worker.join().send("accept", jobs[:2])[1]["succeeded"] == 0
+    worker.settle("accept", jobs[2:])
     faulty.stop()
 
 

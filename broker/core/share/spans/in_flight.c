@@ -5,6 +5,12 @@
 
 #include <stdlib.h>
 
+/* While dead letters cannot be written, their reasons add up. Beyond these sizes, new ones are left out. */
+#define ALL_REASONS_BYTES_MAX  (4 << 20)
+#define REASON_BYTES_PER_ENTRY 256 /* of entries_max */
+
+#define BATCH_ENTRIES_SPARE    100 /* the rest of a batch exceeds entries_max by at most this */
+
 /* ---- the list ---- */
 
 static int64_t span_size(const struct span *span)
@@ -31,7 +37,32 @@ static bool are_spans_alike(const struct span *a, const struct span *b)
 {
     return a->state == b->state && a->delivery_count == b->delivery_count && a->owner == b->owner &&
            a->due_ms == b->due_ms && a->cause == b->cause && a->is_dirty == b->is_dirty &&
-           a->is_behind_key == b->is_behind_key;
+           a->is_behind_key == b->is_behind_key && a->reason == NULL && b->reason == NULL;
+}
+
+static bool is_receipt_owner(uint64_t owner)
+{
+    return (owner & RECEIPT_OWNER_BIT) != 0;
+}
+
+/* Gives a span without a reason its own copy of one. Without the memory for that, it gets none. */
+static void set_span_reason(struct in_flight *flight, struct span *span, struct str reason)
+{
+    size_t length = min_size(reason.length, REASON_BYTES_MAX);
+
+    span->reason = length == 0 ? NULL : malloc(length);
+    span->reason_length = span->reason == NULL ? 0 : (uint16_t)length;
+    if (span->reason != NULL)
+        memcpy(span->reason, reason.at, length);
+    flight->reason_bytes += span->reason_length;
+}
+
+static void clear_span_reason(struct in_flight *flight, struct span *span)
+{
+    flight->reason_bytes -= span->reason_length;
+    free(span->reason);
+    span->reason = NULL;
+    span->reason_length = 0;
 }
 
 /* `sign` is 1 or -1. */
@@ -101,6 +132,7 @@ static bool insert_span(struct in_flight *flight, struct span *previous, const s
     }
     *span = *like;
     span->first = first;
+    set_span_reason(flight, span, span_reason(like));
     span_tree_insert(&flight->spans, previous, span);
     end_span_change(flight, span);
     return true;
@@ -110,6 +142,7 @@ static void delete_span(struct in_flight *flight, struct span *span)
 {
     add_span_to_sums(flight, span, -1);
     span_tree_remove(&flight->spans, span);
+    clear_span_reason(flight, span);
     free(span);
 }
 
@@ -125,7 +158,7 @@ static void append_span(struct in_flight *flight, struct span value)
     else if (!insert_span(flight, tail, &value, flight->end))
         return;
     flight->end = value.last + 1;
-    flight->is_dirty |= value.is_dirty;
+    flight->is_dirty |= value.is_dirty && value.state != RECORD_ACQUIRED;
 }
 
 /* Moves the offsets from `offset` on into a new span after this one. Returns false if out of memory. */
@@ -208,14 +241,48 @@ static int64_t count_free_locks(const struct in_flight *flight)
            flight->by_state[RECORD_ARCHIVING];
 }
 
+static int64_t count_free_entries(const struct in_flight *flight, int64_t limit, int64_t spare)
+{
+    if (flight->entries_max > 0)
+        limit = min_i64(limit, flight->entries_max + min_i64(spare, flight->entries_max));
+    return limit - flight->entries;
+}
+
 int64_t in_flight_room(const struct in_flight *flight)
 {
-    return min_i64(count_free_locks(flight), STATE_ENTRIES_FULL - flight->entries);
+    return min_i64(count_free_locks(flight), count_free_entries(flight, STATE_ENTRIES_FULL, 0));
 }
 
 int64_t in_flight_room_in_batch(const struct in_flight *flight)
 {
-    return min_i64(count_free_locks(flight) + BATCH_OVERSHOOT_MAX, STATE_ENTRIES_MAX - flight->entries);
+    return min_i64(count_free_locks(flight) + BATCH_OVERSHOOT_MAX,
+                   count_free_entries(flight, STATE_ENTRIES_MAX, BATCH_ENTRIES_SPARE));
+}
+
+/* The span borrows the reason. */
+static struct span span_of_stored(const struct state_batch *batch, int64_t limit)
+{
+    struct span span = {.last = min_i64(batch->last_offset, limit - 1),
+                        .origin_size =
+                            (uint32_t)min_i64(batch->last_offset - batch->first_offset + 1, UINT32_MAX),
+                        .delivery_count = batch->delivery_count,
+                        .state = batch->delivery_state == RECORD_ACQUIRED ? RECORD_AVAILABLE
+                                                                          : (uint8_t)batch->delivery_state};
+
+    if (span.state == RECORD_ARCHIVING) {
+        span.cause = (uint8_t)batch->cause < ARCHIVE_CAUSES ? (uint8_t)batch->cause : CAUSE_UNKNOWN;
+        span.reason = (char *)(uintptr_t)batch->reason.at;
+        span.reason_length = (uint16_t)min_size(batch->reason.length, REASON_BYTES_MAX);
+    }
+    if (span.state == RECORD_AVAILABLE)
+        span.due_ms = batch->due_ms;
+    if (span.due_ms != 0 && is_receipt_owner((uint64_t)batch->lock_owner) &&
+        span.delivery_count < INT16_MAX) {
+        span.state = RECORD_ACQUIRED;
+        span.owner = (uint64_t)batch->lock_owner;
+        span.delivery_count++;
+    }
+    return span;
 }
 
 void in_flight_load(struct in_flight *flight, int64_t start, const struct state_batch *batches,
@@ -223,16 +290,8 @@ void in_flight_load(struct in_flight *flight, int64_t start, const struct state_
 {
     flight->start = flight->end = min_i64(start, limit);
     for (uint32_t i = 0; i < count && batches[i].first_offset < limit; i++) {
-        const struct state_batch *batch = &batches[i];
-        int64_t size = batch->last_offset - batch->first_offset + 1;
-
-        in_flight_extend(flight, batch->first_offset - 1);
-        append_span(flight, (struct span){.last = min_i64(batch->last_offset, limit - 1),
-                                          .origin_size = size < UINT32_MAX ? (uint32_t)size : UINT32_MAX,
-                                          .delivery_count = batch->delivery_count,
-                                          .state = batch->delivery_state == RECORD_ACQUIRED
-                                                       ? RECORD_AVAILABLE
-                                                       : (uint8_t)batch->delivery_state});
+        in_flight_extend(flight, batches[i].first_offset - 1);
+        append_span(flight, span_of_stored(&batches[i], limit));
     }
     in_flight_settle(flight);
 }
@@ -250,6 +309,7 @@ static void move_span(struct in_flight *flight, struct span *span, enum record_s
     begin_span_change(flight, span);
     span->state = (uint8_t)state;
     span->cause = CAUSE_UNKNOWN;
+    clear_span_reason(flight, span);
     span->owner = 0;
     span->due_ms = 0;
     span->is_dirty = flight->is_dirty = true;
@@ -265,6 +325,8 @@ static void give_up_span(struct in_flight *flight, struct span *span, enum archi
     move_span(flight, span, flight->rules->has_dead_letters ? RECORD_ARCHIVING : RECORD_ARCHIVED);
     if (span->state == RECORD_ARCHIVING)
         span->cause = (uint8_t)cause;
+    else
+        flight->dropped[cause] += span_size(span);
 }
 
 /* Returns the end of the back-off after a failed delivery, or 0 if there is none. */
@@ -313,12 +375,14 @@ int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last,
     struct span *span;
 
     flight->counts->delivered += (uint64_t)(last - first + 1);
+    flight->has_new_locks |= is_receipt_owner(owner);
     if (first == flight->end) {
         append_span(flight, (struct span){.last = last,
                                           .due_ms = due_ms,
                                           .owner = owner,
                                           .delivery_count = 1,
-                                          .state = RECORD_ACQUIRED});
+                                          .state = RECORD_ACQUIRED,
+                                          .is_dirty = is_receipt_owner(owner)});
         return 1;
     }
     span = cut_span(flight, first, last);
@@ -327,6 +391,7 @@ int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last,
     begin_span_change(flight, span);
     span->state = RECORD_ACQUIRED;
     span->owner = owner;
+    span->is_dirty |= is_receipt_owner(owner);
     span->due_ms = due_ms;
     if (span->delivery_count < INT16_MAX)
         span->delivery_count++;
@@ -372,9 +437,9 @@ int64_t in_flight_give_up(struct in_flight *flight, int64_t first, int64_t last,
     return count;
 }
 
-void in_flight_archive(struct in_flight *flight, int64_t first, int64_t last)
+int64_t in_flight_archive(struct in_flight *flight, int64_t first, int64_t last)
 {
-    archive_spans(flight, first, last, SPAN_ARCHIVING);
+    return archive_spans(flight, first, last, SPAN_ARCHIVING);
 }
 
 void in_flight_release_all(struct in_flight *flight, uint64_t owner)
@@ -511,31 +576,71 @@ static bool holds_whole_batch(struct in_flight *flight, uint64_t owner, const st
     return true;
 }
 
-bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t owner, const struct ack_batch *batch,
-                                int32_t delay_ms, int64_t now_ms)
+static bool has_room_for_reason(const struct in_flight *flight)
 {
-    int8_t type = batch->types[0];
+    return flight->reason_bytes < ALL_REASONS_BYTES_MAX &&
+           (flight->entries_max == 0 || flight->reason_bytes < flight->entries_max * REASON_BYTES_PER_ENTRY);
+}
 
+static void acknowledge_held_span(struct in_flight *flight, struct span *span, int8_t type,
+                                  const struct ack_options *options, int64_t now_ms)
+{
+    int64_t retry_ms = options->delay_ms > 0 ? now_ms + options->delay_ms + 1 : 0;
+
+    if (type == ACK_UNDO) {
+        move_span(flight, span, RECORD_AVAILABLE);
+        span->delivery_count--;
+        set_span_due(flight, span, retry_ms);
+    } else if (type == ACK_RENEW) {
+        span->is_dirty = flight->is_dirty = true;
+        set_span_due(flight, span,
+                     now_ms + (options->lock_ms > 0 ? options->lock_ms : flight->rules->lock_duration_ms));
+    } else if (type == ACK_RELEASE && options->delay_ms != GROUP_BACKOFF) {
+        flight->counts->released += (uint64_t)span_size(span);
+        release_span(flight, span, retry_ms);
+    } else {
+        acknowledge_span(flight, span, (enum ack_type)type, now_ms);
+    }
+    if (span->state == RECORD_ARCHIVING && has_room_for_reason(flight))
+        set_span_reason(flight, span, options->reason);
+}
+
+bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t owner, const struct ack_batch *batch,
+                                const struct ack_options *options, int64_t now_ms)
+{
     if (!holds_whole_batch(flight, owner, batch))
         return false;
     for (int64_t at = batch->first; at <= batch->last;) {
         struct span *span = cut_span(flight, at, batch->last);
 
-        if (type == ACK_UNDO) {
-            move_span(flight, span, RECORD_AVAILABLE);
-            span->delivery_count--;
-        } else if (type == ACK_RELEASE && delay_ms != GROUP_BACKOFF) {
-            flight->counts->released += (uint64_t)span_size(span);
-            release_span(flight, span, delay_ms > 0 ? now_ms + delay_ms + 1 : 0);
-        } else {
-            acknowledge_span(flight, span, (enum ack_type)type, now_ms);
-        }
+        acknowledge_held_span(flight, span, batch->types[0], options, now_ms);
         at = span->last + 1;
     }
     return true;
 }
 
 /* ---- storing ---- */
+
+static struct state_batch stored_form_of(const struct span *span)
+{
+    struct state_batch batch = {.first_offset = span->first,
+                                .last_offset = span->last,
+                                .delivery_state = (int8_t)span->state,
+                                .delivery_count = span->delivery_count,
+                                .cause = (int8_t)span->cause,
+                                .due_ms = span->due_ms,
+                                .reason = span_reason(span)};
+
+    if (span->state != RECORD_ACQUIRED)
+        return batch;
+    batch.delivery_state = RECORD_AVAILABLE;
+    batch.delivery_count--;
+    if (is_receipt_owner(span->owner))
+        batch.lock_owner = (int64_t)span->owner;
+    else
+        batch.due_ms = 0;
+    return batch;
+}
 
 struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *ret_count)
 {
@@ -544,18 +649,14 @@ struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *r
     size_t count = 0;
 
     *ret_count = 0;
-    flight->is_dirty = false;
+    flight->is_dirty = flight->has_new_locks = false;
     for (struct span *span = first; span != NULL; span = span_tree_marked(span->next, SPAN_DIRTY))
         count++;
     batches = count == 0 ? NULL : malloc(count * sizeof *batches);
     flight->is_broken |= count > 0 && batches == NULL;
     for (struct span *span = first; span != NULL && batches != NULL;
          span = span_tree_marked(span->next, SPAN_DIRTY)) {
-        bool is_acquired = span->state == RECORD_ACQUIRED;
-
-        batches[(*ret_count)++] = (struct state_batch){span->first, span->last,
-                                                       (int8_t)(is_acquired ? RECORD_AVAILABLE : span->state),
-                                                       (int16_t)(span->delivery_count - is_acquired)};
+        batches[(*ret_count)++] = stored_form_of(span);
         set_span_dirty(flight, span, false);
     }
     return batches;

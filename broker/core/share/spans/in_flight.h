@@ -13,10 +13,17 @@
 #include "protocol/error_codes.h"
 
 #define BACKOFF_STEPS_MAX   32
+#define LOCK_MS_MIN         1000
+#define DUE_MS_MAX          604800000 /* the longest lock or back-off: seven days */
+#define REASON_BYTES_MAX    1000
+/* The owner of a session never has this bit. Only locks with it are stored, because a session does not
+ * outlast its leader. */
+#define RECEIPT_OWNER_BIT   (UINT64_C(1) << 63)
 
 /* The bounds of the state, in entries. Each unfinished record is an entry, and so is each finished span. No
  * acknowledgement raises their number. A stored range takes 20 bytes, so a snapshot with the longest group id
- * fits into the 1 MiB that Kafka's share coordinator writes at most. */
+ * fits into the 1 MiB that Kafka's share coordinator writes at most. That coordinator drops our tagged
+ * fields. */
 #define STATE_ENTRIES_FULL  45000 /* no new batch enters */
 #define STATE_ENTRIES_MAX   50000 /* not even the rest of a batch */
 /* The rest of a batch takes the locks at most this far beyond max_record_locks. */
@@ -32,9 +39,6 @@ struct delivery_rules {
         backoff_ms[BACKOFF_STEPS_MAX]; /* after the first delivery, the second, ...; the last one repeats */
 };
 
-/* Why a record becomes a dead letter. It is not stored, so it is unknown after a load. */
-enum archive_cause { CAUSE_UNKNOWN, CAUSE_REJECTED, CAUSE_EXHAUSTED, CAUSE_EXPIRED, CAUSE_REMOVED };
-
 struct in_flight {
     const struct delivery_rules *rules;
     struct share_counts *counts;
@@ -45,17 +49,21 @@ struct in_flight {
      * state, it may call only in_flight_set_behind_key. */
     void (*on_done)(void *arg, struct in_flight *flight, int64_t first, int64_t last);
     void *arg;
-    bool is_dirty; /* there is something to store */
+    bool is_dirty;      /* there is something to store */
+    bool has_new_locks; /* of receipts; the next write stores them, but they do not ask for one */
     bool is_broken;
     int64_t by_state[RECORD_ARCHIVED + 1]; /* offsets */
     int64_t ready;                         /* available offsets that may be acquired now */
     int64_t delayed;                       /* available offsets in their back-off */
     int64_t entries;
+    int64_t entries_max;             /* how many the memory allows; 0: any number */
+    int64_t reason_bytes;            /* of all spans */
+    int64_t dropped[ARCHIVE_CAUSES]; /* offsets given up without a dead letter; the owner resets them */
     int64_t next_due_ms; /* when to call in_flight_tick, as of in_flight_settle; INT64_MAX: never */
 };
 
 /* Begins with valid stored batches in offset order. Offsets between them count as never delivered, and
- * offsets from `limit` on are dropped. */
+ * offsets from `limit` on are dropped. The caller has made their times monotonic. */
 void in_flight_load(struct in_flight *flight, int64_t start, const struct state_batch *batches,
                     uint32_t count, int64_t limit);
 void in_flight_free(struct in_flight *flight);
@@ -69,10 +77,20 @@ int64_t in_flight_room(const struct in_flight *flight);
 /* The same for the rest of a batch that has begun to enter. */
 int64_t in_flight_room_in_batch(const struct in_flight *flight);
 
+static inline bool in_flight_lacks_memory(const struct in_flight *flight)
+{
+    return flight->entries_max > 0 && flight->entries >= flight->entries_max;
+}
+
 /* Returns the number of available offsets that wait only for an earlier record with their key. */
 static inline int64_t in_flight_behind_keys(const struct in_flight *flight)
 {
     return flight->by_state[RECORD_AVAILABLE] - flight->ready - flight->delayed;
+}
+
+static inline struct str span_reason(const struct span *span)
+{
+    return span->reason == NULL ? str_null() : str_of_bytes(span->reason, span->reason_length);
 }
 
 /* Returns the span of an offset in [start, end). */
@@ -117,24 +135,34 @@ MUST_CHECK enum kafka_error in_flight_acknowledge(struct in_flight *flight, uint
                                                   const struct ack_batch *batches, uint32_t count,
                                                   int64_t now_ms);
 
-#define ACK_UNDO      (-1) /* for in_flight_acknowledge_held: no worker has got the records */
+#define ACK_UNDO      (-1) /* for in_flight_acknowledge_held: a release that does not count the delivery */
 #define GROUP_BACKOFF (-1) /* as a delay */
 
+/* What a worker can add to an acknowledgement by receipt. */
+struct ack_options {
+    int32_t delay_ms;  /* of a release, or GROUP_BACKOFF, which is none for ACK_UNDO */
+    int32_t lock_ms;   /* of a renewal; 0: the group's */
+    struct str reason; /* for the dead letter, if this gives up the records; or null */
+};
+
 /* Applies one type to a range, if `owner` (not 0) holds all of it. Otherwise returns false and changes
- * nothing. A release waits for `delay_ms`. ACK_UNDO releases at once, and does not count the delivery. */
+ * nothing. */
 MUST_CHECK bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t owner,
-                                           const struct ack_batch *batch, int32_t delay_ms, int64_t now_ms);
+                                           const struct ack_batch *batch, const struct ack_options *options,
+                                           int64_t now_ms);
 /* Releases all records of a session that has ended, without a back-off. */
 void in_flight_release_all(struct in_flight *flight, uint64_t owner);
 /* Ends the locks and the back-offs that are due. */
 void in_flight_tick(struct in_flight *flight, int64_t now_ms);
-/* Archives the records of the range that were waiting for their dead letter. */
-void in_flight_archive(struct in_flight *flight, int64_t first, int64_t last);
+/* Archives the records of the range that were waiting for their dead letter, and returns their number. */
+int64_t in_flight_archive(struct in_flight *flight, int64_t first, int64_t last);
 
 /* ---- storing ---- */
 
 /* Returns the changes since the last call in a malloc'ed array, which is NULL if there are none. Call it on a
- * settled state. An acquired record is stored as it was before its delivery. */
+ * settled state. An acquired record is stored as it was before its delivery, with the lock of a receipt. The
+ * times are monotonic. A span's reason stays in its place until the span is archived, so the changes borrow
+ * it. */
 struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *ret_count);
 /* Marks everything as changed. */
 void in_flight_touch(struct in_flight *flight);

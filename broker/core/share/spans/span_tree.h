@@ -22,9 +22,11 @@ struct span {
     int64_t first;
     int64_t last;
     int64_t due_ms; /* when the lock of an acquired span ends, or the back-off of an available one; else 0 */
-    uint64_t owner; /* the session that has acquired it; else 0 */
+    uint64_t owner; /* the session or the receipt that has acquired it; else 0 */
+    char *reason;   /* malloc'ed: why a worker has given up an archiving span; or NULL */
     uint32_t origin_size; /* how many records were delivered together with these */
     int16_t delivery_count;
+    uint16_t reason_length;
     uint8_t state;      /* enum record_state */
     uint8_t cause;      /* enum archive_cause */
     bool is_dirty;      /* changed since in_flight_take_changes */

@@ -23,16 +23,54 @@ bool state_batches_are_valid(int64_t start_offset, const struct state_batch *bat
     return start_offset >= -1 && start_offset <= SHARE_OFFSET_MAX;
 }
 
+static size_t count_reason_bytes(const struct state_batch *batches, uint32_t count)
+{
+    size_t bytes = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        bytes += batches[i].reason.length;
+    return bytes;
+}
+
+bool state_batches_keep_reasons(struct state_batches *list)
+{
+    size_t bytes = count_reason_bytes(list->at, list->count);
+    struct state_batch *at = bytes == 0 ? NULL : realloc(list->at, list->capacity * sizeof *at + bytes);
+    char *text;
+
+    if (at == NULL)
+        return bytes == 0;
+    list->at = at;
+    list->reason_bytes = bytes;
+    text = (char *)(at + list->capacity);
+    for (uint32_t i = 0; i < list->count; i++) {
+        struct str *reason = &at[i].reason;
+
+        if (reason->length > 0)
+            reason->at = memcpy(text, reason->at, reason->length);
+        text += reason->length;
+    }
+    return true;
+}
+
+static bool are_state_batches_alike(const struct state_batch *a, const struct state_batch *b)
+{
+    return a->delivery_state == b->delivery_state && a->delivery_count == b->delivery_count &&
+           a->due_ms == b->due_ms && a->lock_owner == b->lock_owner && a->cause == b->cause &&
+           str_equal(a->reason, b->reason);
+}
+
 static void append_state_batch(struct state_batches *to, const struct state_batch *like, int64_t first,
                                int64_t last)
 {
-    struct state_batch *previous = to->count == 0 ? NULL : &to->at[to->count - 1];
+    struct state_batch *tail = to->count == 0 ? NULL : &to->at[to->count - 1];
 
-    if (previous != NULL && previous->last_offset + 1 == first &&
-        previous->delivery_state == like->delivery_state && previous->delivery_count == like->delivery_count)
-        previous->last_offset = last;
-    else
-        to->at[to->count++] = (struct state_batch){first, last, like->delivery_state, like->delivery_count};
+    if (tail == NULL || tail->last_offset + 1 != first || !are_state_batches_alike(tail, like)) {
+        tail = &to->at[to->count++];
+        *tail = *like;
+        tail->first_offset = first;
+    }
+    tail->last_offset = last;
 }
 
 static bool outranks(const struct state_batch *a, const struct state_batch *b)
@@ -79,7 +117,7 @@ static void overlay_state_batches(const struct state_batch *lists[2], const uint
             batch = &lists[side][next[side]];
             edge = batch->first_offset > at ? batch->first_offset : batch->last_offset + 1;
             until = min_i64(edge, until);
-            if (batch->first_offset <= at && (winner == NULL || outranks(batch, winner)))
+            if (batch->first_offset <= at && (winner == NULL || !outranks(winner, batch)))
                 winner = batch;
         }
         if (until == INT64_MAX)
@@ -117,7 +155,7 @@ static bool can_splice_changes(const struct state_batches *to, const struct stat
 {
     uint32_t first;
 
-    if (to->count < LONG_LIST_BATCHES || count > SPLICES_MAX ||
+    if (to->count < LONG_LIST_BATCHES || count > SPLICES_MAX || count_reason_bytes(changes, count) > 0 ||
         to->capacity - to->count < count * (TOUCHED_MAX + 2))
         return false;
     for (uint32_t i = 0; i < count; i++) /* the change before this one can add a neighbour */
@@ -203,6 +241,10 @@ enum pst_status state_batches_merge(struct state_batches *to, const struct state
     if (merged.at == NULL)
         return PST_NOMEM;
     overlay_state_batches(lists, counts, start_offset, &merged);
+    if (!state_batches_keep_reasons(&merged)) {
+        free(merged.at);
+        return PST_NOMEM;
+    }
     free(to->at);
     *to = merged;
     return PST_OK;

@@ -4,6 +4,7 @@
 #define PENSTOCK_BROKER_CORE_SHARE_SPANS_STATE_BATCH_H
 
 #include "common/status.h"
+#include "common/str.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -21,19 +22,40 @@ enum record_state {
     RECORD_ARCHIVED = 4,
 };
 
+/* Why a record is given up. The values are stored. */
+enum archive_cause {
+    CAUSE_UNKNOWN,
+    CAUSE_REJECTED,
+    CAUSE_EXHAUSTED,
+    CAUSE_EXPIRED,
+    CAUSE_REMOVED,
+    ARCHIVE_CAUSES
+};
+
 struct state_batch {
     int64_t first_offset;
     int64_t last_offset;
     int8_t delivery_state; /* enum record_state */
     int16_t delivery_count;
+
+    /* Penstock's tagged fields, which other brokers drop. Without them the rest is still right. */
+    int8_t cause;       /* enum archive_cause, of archiving records */
+    int64_t due_ms;     /* wall clock: when the lock or the back-off of available records ends; or 0 */
+    int64_t lock_owner; /* who holds them, in a delivery that delivery_count leaves out; or 0 */
+    struct str reason;  /* why the worker has given up archiving records; or null */
 };
 
-/* Copies between struct state_batch and the generated structs, which have the same fields. */
+/* Copies between struct state_batch and the generated structs, which have the same fields. The copies borrow
+ * the reasons. */
 #define STATE_BATCHES_COPY(to, from, count)                                                                  \
     for (int64_t copied = 0; copied < (int64_t)(count); copied++) {                                          \
         (to)[copied].first_offset = (from)[copied].first_offset;                                             \
         (to)[copied].last_offset = (from)[copied].last_offset;                                               \
         (to)[copied].delivery_state = (from)[copied].delivery_state;                                         \
+        (to)[copied].cause = (from)[copied].cause;                                                           \
+        (to)[copied].due_ms = (from)[copied].due_ms;                                                         \
+        (to)[copied].lock_owner = (from)[copied].lock_owner;                                                 \
+        (to)[copied].reason = (from)[copied].reason;                                                         \
         (to)[copied].delivery_count = (from)[copied].delivery_count;                                         \
     }
 
@@ -42,13 +64,18 @@ struct state_batches {
     struct state_batch *at;
     uint32_t count;
     size_t capacity;
+    size_t reason_bytes; /* in the same allocation, after the batches */
 };
+
+/* Makes a list whose `at` comes from malloc hold its own copy of the reasons. Returns false, and changes
+ * nothing, if out of memory. */
+MUST_CHECK bool state_batches_keep_reasons(struct state_batches *list);
 
 bool state_batches_are_valid(int64_t start_offset, const struct state_batch *batches, uint32_t count);
 
 /* Lays valid batches, which may overlap and be in any order, over those of `to`. In an overlap the higher
- * delivery count wins, and then the higher state. Offsets below start_offset are dropped, and equal
- * neighbours are joined. After PST_NOMEM, `to` is unchanged. */
+ * delivery count wins, then the higher state, and then the later batch. Offsets below start_offset are
+ * dropped, and equal neighbours are joined. After PST_NOMEM, `to` is unchanged. */
 MUST_CHECK enum pst_status state_batches_merge(struct state_batches *to, const struct state_batch *batches,
                                                uint32_t count, int64_t start_offset);
 

@@ -1,6 +1,7 @@
 #include "broker/services/admin/metrics/metrics_shares.h"
 
 #include "broker/core/share/share_stats.h"
+#include "common/os/memory_budget.h"
 #include "common/text/prometheus.h"
 #include "protocol/error_codes.h"
 
@@ -103,6 +104,17 @@ static void write_share_counts(const struct share_counts *counts, struct buf *to
     }
 }
 
+static void write_share_drops(const struct share_stats *stats, struct buf *to)
+{
+    metric_family(to, "penstock_share_dropped_records_total", "counter",
+                  "Records that a group has given up without a dead letter. The log has the reason.");
+    for (uint32_t i = 0; i < stats->group_count; i++) {
+        metric_name(to, "penstock_share_dropped_records_total");
+        metric_label(to, "group", stats->drops[i].group_id);
+        metric_value(to, (int64_t)stats->drops[i].count);
+    }
+}
+
 void metrics_write_shares(struct shares *shares, struct buf *to)
 {
     struct arena *arena = arena_new(FIGURES_BYTES_MAX);
@@ -110,7 +122,10 @@ void metrics_write_shares(struct shares *shares, struct buf *to)
 
     if (arena != NULL && share_stats_get(shares, arena, &stats)) {
         metric_single(to, "penstock_share_sessions", "gauge", "Open share sessions.", stats.session_count);
+        metric_single(to, "penstock_share_state_bytes", "gauge",
+                      "Memory that the state of share groups holds or has reserved.", memory_state_used());
         write_share_counts(&stats.counts, to);
+        write_share_drops(&stats, to);
         for (enum share_gauge gauge = 0; gauge < SHARE_GAUGES; gauge++)
             write_share_gauge(&stats, gauge, to);
     }

@@ -1,0 +1,162 @@
+"""What the queue over HTTP stores of locks, retry times and reasons, what that costs, and what it reports of dropped jobs."""
+import re
+import time
+
+from tests.harness.admin import GROUP, alter, create
+from tests.harness.batches import batch
+from tests.harness.http_workers import HttpWorker, counts, new_queue
+from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.share_client import SETTINGS, read_records, state, topic_id
+
+STATE_TOPIC = "__share_group_state"
+SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "penstock.log.append.mode=write",
+         "share.coordinator.snapshot.update.records.per.snapshot=3"]
+HOUR, WEEK = 3600000, 604800000
+LETTERS = {"errors.deadletterqueue.group.enable": "true"}
+
+
+def crash(ahead_ms: int = 0) -> None:
+    broker.kill()
+    broker.shift_clock(ahead_ms)
+    broker.start()
+
+
+def count_writes() -> int:
+    return len(read_records(broker.client(), STATE_TOPIC))
+
+
+def dropped(group: str) -> int:
+    return int(re.search(r'share_dropped_records_total{group="%s"} (\d+)' % group, broker.send("/metrics").read().decode())[1])
+
+
+def a_short_job_costs_one_write() -> None:
+    worker = new_queue(broker, "short", {"penstock.share.lock.ms": str(WEEK)})
+    worker.add(21)
+    worker.settle("accept", worker.take(1))
+    before, slow = count_writes(), 0
+    for _ in range(20):
+        began = time.monotonic()
+        worker.settle("accept", worker.take(1))
+        slow += time.monotonic() - began > 0.99
+    assert 20 <= count_writes() - before <= 20 + slow
+
+
+def a_clean_restart_repeats_no_job() -> None:
+    worker = new_queue(broker, "clean", {"penstock.share.order": "key", "penstock.share.retry.backoff.ms": str(WEEK)})
+    worker.add(batch([b"v"] * 4, keys=[b"a", b"b"] * 2))
+    worker.settle("release", worker.take(1))
+    running = worker.take(1)
+    broker.restart()
+    worker.join()
+    broker.restart()
+    worker.settle("accept", running)
+    assert worker.send("accept", running)[0] == 409 and counts(worker.take(1)) == [(3, 1)] and worker.receive() == []
+
+
+def long_locks_and_retry_times_outlast_a_crash() -> None:
+    worker = new_queue(broker, "crash")
+    worker.add(4)
+    extended, sooner, later = worker.take(3)
+    assert worker.send("extend", [extended], lock_ms=WEEK)[1]["lock_ms"] == WEEK
+    worker.settle("release", [sooner], delay_ms=HOUR)
+    worker.settle("release", [later], delay_ms=3 * HOUR)
+    held, client = worker.take(1), broker.client()
+    partition = topic_id(client, "crash"), 0
+    wait_for(lambda: state(client, "ReadShareGroupState", "crash", partition, leaderEpoch=-1)["stateBatches"][-1]["lastOffset"] == 3, "the stored lock")
+    crash()
+    worker.join()
+    assert alter(broker.client(), GROUP, "crash", {"penstock.share.lock.ms": "1000"})[0] == 0
+    crash(2 * HOUR)
+    first = worker.take(1)
+    assert counts(first) == [(1, 2)]
+    wait_for(lambda: 3 in dict(counts(worker.take(1))), "the lock that has run out")
+    assert worker.send("accept", held)[0] == 409
+    worker.settle("accept", [extended])
+
+
+def a_lock_that_ends_in_an_outage_can_still_be_used() -> None:
+    worker = new_queue(broker, "outage")
+    worker.add(1)
+    jobs = worker.take(1)
+    worker.settle("extend", jobs)
+    crash(4 * HOUR)
+    worker.settle("accept", jobs)
+
+
+def a_release_need_not_use_an_attempt() -> None:
+    worker = new_queue(broker, "free", {"share.delivery.count.limit": "2", "penstock.share.retry.backoff.ms": str(WEEK)})
+    worker.add(1)
+    for more in ({}, {}, {"delay_ms": WEEK}):
+        jobs = worker.take(1)
+        assert counts(jobs) == [(0, 1)]
+        worker.settle("release", jobs, count_attempt=False, **more)
+    assert worker.receive() == []
+    for action, more in [("extend", {"lock_ms": 999}), ("extend", {"lock_ms": WEEK + 1}), ("release", {"delay_ms": WEEK + 1}),
+                         ("accept", {"reason": "x"}), ("reject", {"reason": 1}), ("reject", {"count_attempt": False})]:
+        assert worker.send(action, jobs, **more)[0] == 400, more
+
+
+def a_dead_letter_has_its_reason_after_a_crash() -> None:
+    worker = new_queue(broker, "why", {"errors.deadletterqueue.topic.name": "dlq.why", "share.delivery.count.limit": "2"})
+    worker.add(5)
+    jobs = worker.take(5)
+    worker.settle("reject", jobs[:2], reason="no\0such\naddress")
+    worker.settle("reject", jobs[2:3], reason="€" * 400)
+    worker.settle("reject", jobs[3:4], reason=None)
+    worker.settle("release", jobs[4:], reason="first")
+    worker.settle("release", worker.take(1), reason="last")
+    crash()
+    client = broker.client()
+    create(client, "dlq.why", LETTERS)
+    worker.join()
+    wait_for(lambda: len(read_records(client, "dlq.why")) == 5, "the dead letters")
+    letters = [one.headers for one in read_records(client, "dlq.why")]
+    assert [one.get("__dlq.errors.reason") for one in letters] == [*[b"no\0such\naddress"] * 2, "€".encode() * 333, None, b"last"]
+    assert [b"rejected by" in one["__dlq.errors.message"] for one in letters] == [True] * 4 + [False]
+    assert dropped("why") == 0
+
+
+def dropped_jobs_are_logged_and_counted() -> None:
+    client, worker = broker.client(), HttpWorker(broker, "drops", "drops")
+    create(client, "drops")
+    settings = {"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "2", "errors.deadletterqueue.topic.name": "dlq.none"}
+    assert alter(client, GROUP, "drops", settings)[0] == 0
+    worker.add(15)
+    client.delete_records("drops", 8)
+    worker.settle("reject", worker.take(1))
+    assert dropped("drops") == 8
+    assert alter(client, GROUP, "drops", {"errors.deadletterqueue.topic.name": None})[0] == 0
+    wait_for(lambda: dropped("drops") == 9, "the job that waited for its dead letter")
+    worker.settle("reject", worker.take(2))
+    for _ in range(2):
+        worker.settle("release", worker.take(1), delay_ms=0)
+    client.delete_records("drops", 15)
+    wait_for(lambda: worker.receive() == [] and dropped("drops") == 15, "all jobs")
+    broker.restart()
+    reported = re.findall(r'share.lost group="drops" .* count=(\d+) reason="(\w+ \w+)', broker.text())
+    assert sorted(reported) == [("1", "records got"), ("1", "records have"), ("2", "workers have"), ("3", "retention or"), ("8", "retention or")], reported
+
+
+def a_full_disk_stops_deliveries() -> None:
+    full = Broker("full", [*SMALL, "share.coordinator.write.timeout.ms=20"], http=True, faults=True).start()
+    worker = new_queue(full, "full")
+    worker.add(2)
+    running = worker.take(1)
+    worker.settle("extend", running)
+    full.fail("pwritev", STATE_TOPIC, "ENOSPC")
+    assert worker.send("accept", running)[0] == 503
+    client = full.client()
+    for _ in range(3):
+        state(client, "ReadShareGroupStateSummary", "full", (topic_id(client, "full"), 0))  # waits for the coordinator to load again
+        assert not worker.try_receive()[1].get("jobs")
+    full.work()
+    wait_for(lambda: worker.send("accept", running)[0] == 200, "the receipt to work")
+    assert counts(worker.take(1)) == [(1, 1)]
+    full.stop()
+
+
+broker = Broker("queue", SMALL, http=True, faults=True).start()
+run(a_short_job_costs_one_write, a_clean_restart_repeats_no_job, long_locks_and_retry_times_outlast_a_crash,
+    a_lock_that_ends_in_an_outage_can_still_be_used, a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash,
+    dropped_jobs_are_logged_and_counted, a_full_disk_stops_deliveries)
+broker.stop()
