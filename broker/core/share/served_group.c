@@ -1,6 +1,7 @@
 #include "broker/core/share/served_group.h"
 
 #include "broker/core/quota/work_accounts.h"
+#include "common/minmax.h"
 #include "common/os/memory_budget.h"
 
 #include <stdlib.h>
@@ -78,18 +79,30 @@ static int64_t fair_part_of_room(int64_t room, int64_t held)
     return (room + held) / 8 * 7 - held;
 }
 
+/* Every partition keeps a few records in flight, so many partitions can take the state past its limit. */
+static bool is_state_far_past_limit(void)
+{
+    return memory_state_used() > 2 * memory_state_limit();
+}
+
+static int64_t small_user_bytes(void)
+{
+    return memory_state_limit() / 16;
+}
+
 int64_t served_group_room(const struct served_group *group, const struct work_account *user)
 {
-    int64_t room = fair_part_of_room(memory_state_limit() - memory_state_used(),
-                                     user == NULL ? 0 : user->share_state_bytes);
+    int64_t held = user == NULL ? 0 : user->share_state_bytes;
+    int64_t room = fair_part_of_room(memory_state_limit() - memory_state_used(), held);
 
+    if (!is_state_far_past_limit())
+        room = max_i64(room, small_user_bytes() - held);
     return fair_part_of_room(room, group->state_bytes);
 }
 
 bool is_share_memory_exhausted(const struct work_account *user)
 {
-    return user != NULL && memory_state_used() > 2 * memory_state_limit() &&
-           user->share_state_bytes > memory_state_limit() / 16;
+    return user != NULL && is_state_far_past_limit() && user->share_state_bytes > small_user_bytes();
 }
 
 static void forget_dropped_count(struct share_timer *timer)

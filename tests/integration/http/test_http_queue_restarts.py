@@ -21,6 +21,10 @@ def crash(ahead_ms: int = 0) -> None:
     broker.start()
 
 
+def assert_empty(worker: HttpWorker) -> None:
+    assert wait_for(lambda: (answer := worker.try_receive())[0] == 200 and answer[1], "the coordinators", 60)["jobs"] == []
+
+
 def count_writes() -> int:
     return len(read_records(broker.client(), STATE_TOPIC))
 
@@ -46,9 +50,11 @@ def a_clean_restart_repeats_no_job() -> None:
     worker.add(batch([b"v"] * 4, keys=[b"a", b"b"] * 2))
     worker.settle("release", worker.take(1))
     running = worker.take(1)
-    broker.restart()
-    worker.join()
-    broker.restart()
+    broker.stop()
+    broker.start()
+    assert_empty(worker)
+    broker.stop()
+    broker.start()
     worker.settle("accept", running)
     assert worker.send("accept", running)[0] == 409 and counts(worker.take(1)) == [(3, 1)] and worker.receive() == []
 
@@ -64,7 +70,7 @@ def long_locks_and_retry_times_outlast_a_crash() -> None:
     partition = topic_id(client, "crash"), 0
     wait_for(lambda: state(client, "ReadShareGroupState", "crash", partition, leaderEpoch=-1)["stateBatches"][-1]["lastOffset"] == 3, "the stored lock")
     crash()
-    worker.join()
+    assert_empty(worker)
     assert alter(broker.client(), GROUP, "crash", {"penstock.share.lock.ms": "1000"})[0] == 0
     crash(2 * HOUR)
     first = worker.take(1)
@@ -108,7 +114,7 @@ def a_dead_letter_has_its_reason_after_a_crash() -> None:
     crash()
     client = broker.client()
     create(client, "dlq.why", LETTERS)
-    worker.join()
+    assert_empty(worker)
     wait_for(lambda: len(read_records(client, "dlq.why")) == 5, "the dead letters")
     letters = [one.headers for one in read_records(client, "dlq.why")]
     assert [one.get("__dlq.errors.reason") for one in letters] == [*[b"no\0such\naddress"] * 2, "€".encode() * 333, None, b"last"]
@@ -132,7 +138,8 @@ def dropped_jobs_are_logged_and_counted() -> None:
         worker.settle("release", worker.take(1), delay_ms=0)
     client.delete_records("drops", 15)
     wait_for(lambda: worker.receive() == [] and dropped("drops") == 15, "all jobs")
-    broker.restart()
+    broker.stop()
+    broker.start()
     reported = re.findall(r'share.lost group="drops" .* count=(\d+) reason="(\w+ \w+)', broker.text())
     assert sorted(reported) == [("1", "records got"), ("1", "records have"), ("2", "workers have"), ("3", "retention or"), ("8", "retention or")], reported
 
