@@ -5,7 +5,7 @@ from dataclasses import replace
 from tests.cluster.combined import CombinedCluster
 from tests.cluster.nodes import eventually
 from tests.cluster.test_two_teams import Node
-from tests.harness.admin import GROUP, alter
+from tests.harness.admin import GROUP, TOPIC, alter
 from tests.harness.batches import batch
 from tests.harness.http_workers import HttpWorker, answer_of, await_waiting, content, counts
 from tests.harness.messages import ask
@@ -84,7 +84,11 @@ def receipts_outlive_their_node_and_their_leader() -> None:
     victim, worker = survivor % 3 + 1, workers[survivor]
     add_job(survivor)
     kept = workers[victim].take(1)
-    assert alter(admin[survivor], GROUP, "workers", {"errors.deadletterqueue.topic.name": "dlq.jobs"})[0] == 0
+    ask(admin[survivor], "CreateTopics", 4, {"timeoutMs": 60000, "topics": [
+        {"name": "dlq.jobs", "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [survivor]}],
+         "configs": [{"name": "errors.deadletterqueue.group.enable", "value": "true"},
+                     {"name": "max.message.bytes", "value": "100"}]}]})  # so the new leader has to write the dead letter
+    eventually(lambda: alter(admin[survivor], GROUP, "workers", {"errors.deadletterqueue.topic.name": "dlq.jobs"})[0] == 0)
     eventually(lambda: all("dlq.jobs" in str(node.get("/groups/workers/delivery")) for node in nodes.values()))
     add_job(victim, batch([b"v"] * 5))
     extended, delayed, rejected, returned = workers[victim].take(4)
@@ -98,9 +102,7 @@ def receipts_outlive_their_node_and_their_leader() -> None:
     again = eventually(worker.receive, PATIENCE_SECONDS)
     assert counts(again) == counts([returned]) and worker.send("accept", [returned])[0] == 409
     worker.settle("accept", [*kept, extended, *again])
-    ask(admin[survivor], "CreateTopics", 4, {"timeoutMs": 60000, "topics": [
-        {"name": "dlq.jobs", "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [survivor]}],
-         "configs": [{"name": "errors.deadletterqueue.group.enable", "value": "true"}]}]})
+    eventually(lambda: alter(admin[survivor], TOPIC, "dlq.jobs", {"max.message.bytes": None})[0] == 0, PATIENCE_SECONDS)
     letters = eventually(lambda: read_records(admin[survivor], "dlq.jobs"), PATIENCE_SECONDS)
     assert letters[0].headers["__dlq.errors.reason"] == b"no such address"
     waiting = worker.begin_waiting()

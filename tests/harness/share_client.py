@@ -92,7 +92,7 @@ def stored(client: Client, group: str, partition: Partition) -> tuple[int, list[
     """Returns the start offset, and the batches as (first offset, last offset, state, delivery count)."""
     result = state(client, "ReadShareGroupState", group, partition, leaderEpoch=-1)
     assert result["errorCode"] == 0, result
-    return result["startOffset"], [tuple(one.values()) for one in result["stateBatches"]]
+    return result["startOffset"], [tuple(one.values())[:4] for one in result["stateBatches"]]
 
 
 class Member:

@@ -1,6 +1,7 @@
 #include "broker/core/share/backlog.h"
 
 #include "broker/core/partition/batch_reader.h"
+#include "broker/core/share/persister.h"
 #include "broker/core/share/share_turn.h"
 #include "common/minmax.h"
 
@@ -76,8 +77,8 @@ static void begin_backlog_item(struct backlog_call *call, struct share_backlog *
     backlog->wait.wake = count_loaded_share;
     if (backlog->share->phase == SHARE_READY || backlog->share->phase == SHARE_DISCARDED)
         count_loaded_share(&backlog->wait);
-    else /* a wait for write 0 ends with the load */
-        list_push_back(&backlog->share->write_waits, &backlog->wait.link);
+    else
+        persister_await_load(backlog->share, &backlog->wait);
 }
 
 static void begin_backlog_call(struct mail *mail)

@@ -20,6 +20,12 @@ def acquire(member: Member, most: int) -> tuple[list[int], bytes]:
     return [offset for one in part["acquiredRecords"] for offset in range(one["firstOffset"], one["lastOffset"] + 1)], part["records"]
 
 
+def restart_after_back_offs() -> None:
+    broker.kill()
+    broker.shift_clock(next(clock_shifts))
+    broker.start()
+
+
 def jobs_in_their_back_off_hold_up_nobody() -> None:
     queue = Queue(broker, "failing", {BACKOFF: 600000, LOCKS: 100})
     queue.add(100, batches=20)
@@ -28,7 +34,7 @@ def jobs_in_their_back_off_hold_up_nobody() -> None:
         assert offsets(member.take()) == list(range(first, first + 100))
         assert member.ack((first, first + 9, RELEASE), (first + 10, first + 99, ACCEPT)) == 0
     assert gauge(queue, "backoff_records") == 200 and gauge(queue, "window_blocked_seconds") == 0
-    broker.restart()
+    restart_after_back_offs()
     member, taken = queue.member(), []
     while len(taken) < 200:
         held = member.take()
@@ -60,7 +66,7 @@ def the_stored_state_is_bounded() -> None:
         end = taken[-1] + 1
     assert end == ENTRIES_MAX and member.fetch() == []
     assert len(queue.stored()[1]) == ENTRIES_MAX and gauge(queue, "window_blocked_seconds") > 0
-    broker.restart()
+    restart_after_back_offs()
     assert acquire(queue.member(), 3)[0] == [0, 2, 4], "the largest snapshot can be written and loaded"
 
 
@@ -163,7 +169,8 @@ def a_last_delivery_is_alone_in_its_response() -> None:
     assert counts == [[1]] + [[3]] * 8
 
 
-broker = Broker("data", [*SETTINGS, "share.coordinator.snapshot.update.records.per.snapshot=0", "log.cleaner.backoff.ms=100"], http=True).start()
+clock_shifts = iter((700000, 1400000))
+broker = Broker("data", [*SETTINGS, "share.coordinator.snapshot.update.records.per.snapshot=0", "log.cleaner.backoff.ms=100"], http=True, faults=True).start()
 run(jobs_in_their_back_off_hold_up_nobody, a_distant_retry_comes_with_new_records, the_stored_state_is_bounded,
     a_busy_key_keeps_no_other_key_from_an_idle_member, keys_stay_in_order_whatever_the_members_do, a_large_batch_is_not_sent_again_for_each_step,
     a_batch_that_is_too_large_to_keep_is_sent_whole, finished_batches_make_room_for_other_partitions,

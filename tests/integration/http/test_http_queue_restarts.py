@@ -2,7 +2,7 @@
 import re
 import time
 
-from tests.harness.admin import GROUP, alter, create
+from tests.harness.admin import GROUP, TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.http_workers import HttpWorker, counts, new_queue
 from tests.harness.penstock import Broker, run, wait_for
@@ -27,6 +27,10 @@ def assert_empty(worker: HttpWorker) -> None:
 
 def count_writes() -> int:
     return len(read_records(broker.client(), STATE_TOPIC))
+
+
+def accept_letters(topic: str, is_enabled: bool) -> None:
+    assert alter(broker.client(), TOPIC, topic, dict.fromkeys(LETTERS, str(is_enabled).lower()))[0] == 0
 
 
 def dropped(group: str) -> int:
@@ -103,7 +107,9 @@ def a_release_need_not_use_an_attempt() -> None:
 
 
 def a_dead_letter_has_its_reason_after_a_crash() -> None:
+    create(broker.client(), "dlq.why", LETTERS)
     worker = new_queue(broker, "why", {"errors.deadletterqueue.topic.name": "dlq.why", "share.delivery.count.limit": "2"})
+    accept_letters("dlq.why", False)
     worker.add(5)
     jobs = worker.take(5)
     worker.settle("reject", jobs[:2], reason="no\0such\naddress")
@@ -113,7 +119,7 @@ def a_dead_letter_has_its_reason_after_a_crash() -> None:
     worker.settle("release", worker.take(1), reason="last")
     crash()
     client = broker.client()
-    create(client, "dlq.why", LETTERS)
+    accept_letters("dlq.why", True)
     assert_empty(worker)
     wait_for(lambda: len(read_records(client, "dlq.why")) == 5, "the dead letters")
     letters = [one.headers for one in read_records(client, "dlq.why")]
@@ -125,8 +131,10 @@ def a_dead_letter_has_its_reason_after_a_crash() -> None:
 def dropped_jobs_are_logged_and_counted() -> None:
     client, worker = broker.client(), HttpWorker(broker, "drops", "drops")
     create(client, "drops")
+    create(client, "dlq.none", LETTERS)
     settings = {"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "2", "errors.deadletterqueue.topic.name": "dlq.none"}
     assert alter(client, GROUP, "drops", settings)[0] == 0
+    accept_letters("dlq.none", False)
     worker.add(15)
     client.delete_records("drops", 8)
     worker.settle("reject", worker.take(1))

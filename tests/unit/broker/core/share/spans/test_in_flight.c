@@ -252,7 +252,7 @@ static void store(struct world *world)
 
         world->durable[offset] = cell->state == RECORD_ACQUIRED
                                      ? (struct cell){RECORD_AVAILABLE, cell->count - 1}
-                                     : (struct cell){cell->state, cell->count};
+                                     : (struct cell){cell->state, cell->count, 0, cell->due_ms};
     }
 }
 
@@ -266,6 +266,7 @@ static void restart(struct world *world)
     while (world->end > 0 && world->cells[world->end - 1].state == RECORD_AVAILABLE &&
            world->cells[world->end - 1].count == 0)
         world->end--;
+    pass_time(world, 0); /* the end of a back-off is not stored */
 }
 
 static void take_step(struct world *world)
@@ -334,7 +335,7 @@ static void batches_in_any_order_merge_by_kafkas_rule(void **state)
     (void)state;
     for (unsigned round = 0; round < 2000; round++) {
         int rank[40] = {0}; /* 1 + 5 * count + state */
-        struct state_batch batches[12];
+        struct state_batch batches[12] = {0};
         struct state_batches merged = {0};
         uint32_t older = dice_roll(&dice, 12);
         int64_t start = (int64_t)dice_roll(&dice, 12) - 1;
@@ -379,7 +380,7 @@ static void a_long_list_is_changed_in_place_with_the_same_result(void **state)
     (void)state;
     for (int64_t start = 0; start < 5000; start++) {
         uintptr_t before = (uintptr_t)list.at;
-        struct state_batch changes[4];
+        struct state_batch changes[4] = {0};
         uint32_t count = dice_roll(&dice, 5);
         int64_t at = start - start % 50 + dice_roll(&dice, 4000);
 
