@@ -14,7 +14,8 @@
 #define ZOOKEEPER_CLUSTER                                                                                    \
     "with zookeeper.connect this suggests one of several brokers, but Penstock does not use ZooKeeper, so "  \
     "each would start a separate cluster. For a cluster, set process.roles=broker,controller and " VOTERS    \
-    ". For a single node, delete zookeeper.connect"
+    ". For a single node, delete zookeeper.connect (KAFKA_ZOOKEEPER_CONNECT or KAFKA_CFG_ZOOKEEPER_CONNECT " \
+    "in a container)"
 
 static bool has_role_of_broker(const struct broker_options *options)
 {
@@ -225,9 +226,13 @@ static bool has_metadata_log(struct str dirs)
  * that has already run standalone keeps starting. */
 static enum pst_status check_zookeeper(const struct broker_options *options, struct buf *reason)
 {
-    const char *key = options->names_zookeeper ? find_replicated_setting(options) : NULL;
+    const char *key = find_replicated_setting(options);
 
-    if (key == NULL || has_metadata_log(str_of(options->log_dirs)) ||
+    /* Kafka's default of three replicas does not work on a single broker */
+    if (key == NULL && options->node_id > 1 &&
+        !options_is_set(options, options_find("offsets.topic.replication.factor")))
+        key = "node.id";
+    if (!options->names_zookeeper || key == NULL || has_metadata_log(str_of(options->log_dirs)) ||
         has_metadata_log(str_of(options->metadata_log_dir)))
         return PST_OK;
     return options_refuse(options, key, reason, ZOOKEEPER_CLUSTER);

@@ -2,6 +2,7 @@
 #include "broker/core/options/environment_internal.h"
 
 #include "broker/core/log/files/meta_properties.h"
+#include "broker/core/options/cluster_options.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -256,6 +257,20 @@ static void derive_listeners(struct environment *environment, const char *own_te
     environment_set(environment, "listeners", text, WHERE);
 }
 
+/* A file for Kafka expects the host name in place of localhost.  A cluster can advertise only one host, so it
+ * takes the host name only if its brokers need it to reach each other. */
+static bool advertises_host_name(const struct environment *environment, const struct listener_address *own)
+{
+    const struct broker_options *options = environment->options;
+
+    if (strcmp(own->host, "localhost") != 0)
+        return false;
+    if (options_join_cluster(options))
+        return strcasecmp(listeners_inter_broker_name(options), own->name) == 0;
+    return environment->is_bitnami || options->names_zookeeper ||
+           options_is_set(options, options_find("process.roles"));
+}
+
 /* Advertises the image's default host for the listener of the same name, if that listener is bound to all
  * addresses. */
 static void derive_advertised(struct environment *environment, const char *own_text)
@@ -266,8 +281,12 @@ static void derive_advertised(struct environment *environment, const char *own_t
     if (!parse_quietly(environment->options->listeners, &listeners) || !parse_quietly(own_text, &own))
         return;
     for (unsigned i = 0; i < listeners.count; i++) {
-        if (strcmp(listeners.at[i].name, own.at[0].name) == 0 &&
-            listener_host_is_wildcard(listeners.at[i].host))
+        if (strcmp(listeners.at[i].name, own.at[0].name) != 0 ||
+            !listener_host_is_wildcard(listeners.at[i].host))
+            continue;
+        if (advertises_host_name(environment, &own.at[0]))
+            environment->options->has_two_hosts = !options_join_cluster(environment->options);
+        else
             environment_set(environment, "advertised.listeners",
                             environment_text(environment, "%s://%s:%u", own.at[0].name, own.at[0].host,
                                              listeners.at[i].port),

@@ -167,8 +167,8 @@ static void warn_of_controllers(const struct broker_options *options,
 
     buf_init(&reason, REASON_BYTES_MAX);
     if (listeners_parse(options->listeners, &all, &reason) == PST_OK && all.count != listeners->count)
-        buf_printf(messages, "warning: listeners: %s is ignored: this node runs no controller\n",
-                   options->controller_listener_names);
+        buf_printf(messages, "%s: listeners: %s is ignored: this node runs no controller\n",
+                   options_join_cluster(options) ? "warning" : "note", options->controller_listener_names);
     buf_free(&reason);
 }
 

@@ -276,6 +276,15 @@ const struct option_row *options_find_base(const char *key)
     return listener == NULL ? options_find(key) : row_of_listener_key(listener, &has_mechanism);
 }
 
+static bool repeats_value(const struct broker_options *options, const struct option_row *row, struct str text)
+{
+    int64_t number;
+
+    if (row == options_find("node.id"))
+        return str_parse_i64(text, &number) && number == options->node_id;
+    return str_equal_text(text, options_value(options, row).text);
+}
+
 /* A synonym is ignored if the current name is set, but overrides an earlier use of itself. */
 static enum pst_status set_by_synonym(struct broker_options *options, size_t index,
                                       const struct option_source *source, struct buf *messages)
@@ -283,8 +292,9 @@ static enum pst_status set_by_synonym(struct broker_options *options, size_t ind
     const struct option_row *row = options_find(synonyms[index].of);
 
     if (options_is_set(options, row) && (options->set_by_synonym & 1u << index) == 0) {
-        buf_printf(messages, "warning: %s: %s has no effect: %s overrides it\n", source->where, source->key,
-                   row->key);
+        if (!repeats_value(options, row, properties_trim(source->text)))
+            buf_printf(messages, "warning: %s: %s has no effect: %s overrides it\n", source->where,
+                       source->key, row->key);
         return PST_OK;
     }
     options->set_by_synonym |= (uint8_t)(1u << index);

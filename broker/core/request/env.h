@@ -64,6 +64,7 @@ struct api_env {
     struct add_partitions_manager *add_partitions_manager;
     struct copy_limits *copy_limits;             /* replication throttles; NULL on a standalone broker */
     const struct listener_addresses *advertised; /* indexed by listener */
+    const struct container_network *container;   /* NULL unless options->has_two_hosts */
     struct api_loop **loops;                     /* indexed by loop_index */
     int32_t node_id;
     struct health *health;

@@ -1,5 +1,6 @@
 #include "broker/core/request/lookup.h"
 
+#include "broker/core/net/container_network.h"
 #include "broker/core/options/listeners.h"
 #include "protocol/error_codes.h"
 
@@ -20,7 +21,19 @@ const struct metadata_image *call_image(struct call *call)
 
 const struct metadata_endpoint *call_endpoint(const struct call *call, const struct metadata_broker *broker)
 {
-    return metadata_broker_endpoint(broker, str_of(call->env->advertised->at[call->listener].name));
+    struct str name = str_of(call->env->advertised->at[call->listener].name);
+    const struct metadata_endpoint *endpoint = metadata_broker_endpoint(broker, name);
+    struct metadata_endpoint *published;
+
+    if (call->env->container == NULL || endpoint == NULL || !str_equal_text(name, "PLAINTEXT") ||
+        container_network_knows_name(call->env->container, call->principal->host))
+        return endpoint;
+    published = arena_alloc(call->arena, sizeof *published);
+    if (published != NULL) {
+        *published = *endpoint;
+        published->host = STR_LITERAL("localhost");
+    }
+    return published;
 }
 
 bool call_reachable_brokers(const struct call *call, const struct metadata_image *image,

@@ -238,6 +238,10 @@ enum pst_status socket_server_open(struct socket_server *network, struct api_env
     network->api = api;
     api->advertised = &network->advertised;
     api->loops = network->api_loops;
+    if (api->options->has_two_hosts) {
+        container_network_read(&network->container);
+        api->container = &network->container;
+    }
     pthread_mutex_init(&network->lock, NULL);
     status = parse_addresses(network, messages);
     if (status == PST_OK)

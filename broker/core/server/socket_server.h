@@ -7,6 +7,7 @@
 #ifndef PENSTOCK_BROKER_CORE_SERVER_SOCKET_SERVER_H
 #define PENSTOCK_BROKER_CORE_SERVER_SOCKET_SERVER_H
 
+#include "broker/core/net/container_network.h"
 #include "broker/core/net/heap_trim.h"
 #include "broker/core/net/listener.h"
 #include "broker/core/net/loop.h"
@@ -22,6 +23,7 @@ struct socket_server {
     struct api_env *api;
     struct listener_addresses listen;
     struct listener_addresses advertised; /* socket_server_fill_ports replaces port 0 */
+    struct container_network container;
     struct listener_context contexts[LISTENERS_MAX];
     struct listener *listeners[LISTENERS_MAX];
     struct admission *admission;

@@ -171,11 +171,14 @@ def a_setting_is_refused_only_where_it_would_apply():
 
     zookeeper = ("zookeeper.connect=127.0.0.1:9", "log.dirs=" + os.path.join(TMP, "zookeeper"))
     status, said = check(*zookeeper, "broker.id=2")
+    assert status == 2 and "delete zookeeper.connect" in said, said
+    status, said = check(*zookeeper, "broker.id=2", "offsets.topic.replication.factor=1")
     assert status == 0 and "warning: node.id=2" in said, said
     assert check(*zookeeper, "default.replication.factor=3")[0] == 2
     Broker("zookeeper", ["penstock.http.listener="]).start().stop()
     status, said = check(*zookeeper, "default.replication.factor=3")
     assert status == 0 and "a separate cluster" in said, said
+    assert check(*zookeeper, "broker.id=2")[0] == 0
 
 
 run(settings_that_restrict_clients_are_refused, obeyed_variables_are_known, every_name_has_the_verdict_that_the_manual_gives,

@@ -85,9 +85,9 @@ class Encrypted(Client):
         return self.socket.getpeercert()["serialNumber"]
 
 
-def only_the_controller_listener_causes_a_warning():
+def the_file_causes_no_warning():
     said = [line for line in broker.text().splitlines() if line.startswith(("warning", "error"))]
-    assert said == ["warning: listeners: CONTROLLER is ignored: this node runs no controller"], said
+    assert said == [], said
 
 
 def authenticated_users_get_the_configured_permissions():
@@ -152,7 +152,7 @@ def a_certificate_is_changed_while_it_runs():
     client.close()
 
 
-run(only_the_controller_listener_causes_a_warning, authenticated_users_get_the_configured_permissions,
+run(the_file_causes_no_warning, authenticated_users_get_the_configured_permissions,
     settings_are_shown_as_kafka_shows_them, invalid_values_are_reported_before_missing_permissions,
     a_certificate_is_changed_while_it_runs)
 broker.stop()

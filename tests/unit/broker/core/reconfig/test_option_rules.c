@@ -153,7 +153,7 @@ static void addresses_that_nobody_can_use_are_refused(void **state)
          "advertised.listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093\n"
          "controller.listener.names=CONTROLLER\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT,"
          "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
-         "warning: listeners: CONTROLLER is ignored: this node runs no controller"},
+         "note: listeners: CONTROLLER is ignored: this node runs no controller"},
         {"listener.name.plaintext.ssl.keystore.type=PEM\nlistener.name.plaintext.plain.connections.max."
          "reauth.ms=1\n"
          "listener.name.controller.ssl.keystore.type=PEM",
