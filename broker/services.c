@@ -1,7 +1,6 @@
 /* The only file outside broker/services that names the services. */
 #include "broker/services.h"
 
-#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/reconfig/option_rules.h"
 #include "broker/core/service/missing_services.h"
@@ -15,6 +14,7 @@
 #include "broker/services/relay/relay_service.h"
 #include "broker/services/schemas/rest/schemas_service.h"
 #include "broker/services/tier/tier_service.h"
+#include "protocol/topic_name.h"
 
 #define REASON_BYTES_MAX 65536
 

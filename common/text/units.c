@@ -26,7 +26,12 @@ static const struct unit_row size_units[] = {{"", 1},
                                              {"MiB", INT64_C(1) << 20},
                                              {"GiB", INT64_C(1) << 30},
                                              {"TiB", INT64_C(1) << 40},
-                                             {"PiB", INT64_C(1) << 50}};
+                                             {"PiB", INT64_C(1) << 50},
+                                             {"Ki", INT64_C(1) << 10},
+                                             {"Mi", INT64_C(1) << 20},
+                                             {"Gi", INT64_C(1) << 30},
+                                             {"Ti", INT64_C(1) << 40},
+                                             {"Pi", INT64_C(1) << 50}};
 
 /* whole + fraction / scale, and the name that follows the number. */
 struct quantity {

@@ -175,6 +175,17 @@ static const char *change_fault(const struct metadata_altered_quota *quota,
     return NULL;
 }
 
+const char *metadata_quota_fault(struct metadata_altered_quota *quota, struct arena *arena)
+{
+    const char *text;
+
+    sort_parts(quota);
+    text = entity_fault(quota, arena);
+    for (int32_t i = 0; i < quota->change_count && text == NULL; i++)
+        text = change_fault(quota, &quota->changes[i], arena);
+    return text;
+}
+
 static void add_quota_change(struct local_write *write, const struct metadata_altered_quota *quota,
                              const struct metadata_quota_change *change)
 {
@@ -207,10 +218,7 @@ void metadata_alter_quotas(struct metadata *md, struct metadata_altered_quota *q
     for (unsigned i = 0; i < count; i++) {
         if (quotas[i].error != KAFKA_NONE)
             continue;
-        sort_parts(&quotas[i]);
-        text = entity_fault(&quotas[i], arena);
-        for (int32_t k = 0; k < quotas[i].change_count && text == NULL; k++)
-            text = change_fault(&quotas[i], &quotas[i].changes[k], arena);
+        text = metadata_quota_fault(&quotas[i], arena);
         if (text != NULL)
             refuse_quota(&quotas[i], KAFKA_INVALID_REQUEST, text);
         for (int32_t k = 0; k < quotas[i].change_count && text == NULL && !validate_only; k++)

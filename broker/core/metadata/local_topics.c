@@ -8,6 +8,7 @@
 #include "common/hashmap.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
+#include "protocol/topic_name.h"
 
 #include "msg/config_record.h"
 #include "msg/partition_record.h"
@@ -17,7 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TOPIC_NAME_LENGTH_MAX     249u
 #define PARTITIONS_OF_REQUEST_MAX 10000 /* the limit of Kafka's ReplicationControlManager */
 
 static void refuse_topic(enum kafka_error *error, const char **error_text, enum kafka_error code,
@@ -31,12 +31,6 @@ static const char lack_of_memory[] = "The request needs too much memory.";
 
 /* ---- names ---- */
 
-static bool is_name_character(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-           c == '_' || c == '-';
-}
-
 const char *metadata_topic_name_fault(struct str name, struct arena *arena)
 {
     if (name.length == 0)
@@ -49,28 +43,12 @@ const char *metadata_topic_name_fault(struct str name, struct arena *arena)
         return arena_printf(
             arena, "Topic name is invalid: the length of '%.*s' is longer than the max allowed length %u",
             STR_FORMAT(name), TOPIC_NAME_LENGTH_MAX);
-    for (size_t i = 0; i < name.length; i++) {
-        if (!is_name_character(name.at[i]))
-            return arena_printf(
-                arena,
-                "Topic name is invalid: '%.*s' contains one or more characters other than ASCII "
-                "alphanumerics, '.', '_' and '-'",
-                STR_FORMAT(name));
-    }
+    if (!topic_name_has_valid_characters(name))
+        return arena_printf(arena,
+                            "Topic name is invalid: '%.*s' contains one or more characters other than ASCII "
+                            "alphanumerics, '.', '_' and '-'",
+                            STR_FORMAT(name));
     return NULL;
-}
-
-/* '.' and '_' are the same character in metric names. Returns the name with '_' for both, or a null string if
- * it cannot collide. */
-static struct str collision_key(struct str name, char room[TOPIC_NAME_LENGTH_MAX])
-{
-    bool may_collide = false;
-
-    for (size_t i = 0; i < name.length && name.length <= TOPIC_NAME_LENGTH_MAX; i++) {
-        room[i] = name.at[i] == '.' ? '_' : name.at[i];
-        may_collide |= room[i] == '_';
-    }
-    return may_collide ? str_of_bytes(room, name.length) : str_null();
 }
 
 /* `taken` has an entry for the key of each new topic: the name of the topic that has this key, or a null
@@ -78,7 +56,7 @@ static struct str collision_key(struct str name, char room[TOPIC_NAME_LENGTH_MAX
 static struct str *find_taken_name(const struct hashmap *taken, struct str name)
 {
     char room[TOPIC_NAME_LENGTH_MAX];
-    struct str key = collision_key(name, room);
+    struct str key = topic_collision_key(name, room);
 
     return str_is_null(key) ? NULL : hashmap_get(taken, key);
 }
@@ -102,7 +80,8 @@ static struct hashmap *list_taken_names(const struct metadata_image *image,
     char room[TOPIC_NAME_LENGTH_MAX];
 
     for (unsigned i = 0; i < count && taken != NULL; i++) {
-        struct str key = topics[i].error == KAFKA_NONE ? collision_key(topics[i].name, room) : str_null();
+        struct str key =
+            topics[i].error == KAFKA_NONE ? topic_collision_key(topics[i].name, room) : str_null();
 
         if (!str_is_null(key) && hashmap_put(taken, key, &entries[i]) != PST_OK) {
             hashmap_free(taken);

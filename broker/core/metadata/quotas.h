@@ -45,6 +45,10 @@ struct metadata_altered_quota {
     const char *error_text;
 };
 
+/* Sorts the parts. Returns why the entity or a change is invalid (static or in the arena), or NULL. Any
+ * thread. */
+const char *metadata_quota_fault(struct metadata_altered_quota *quota, struct arena *arena);
+
 /* A metadata operation (metadata.h). Applies or rejects all changes of an entity together. */
 void metadata_alter_quotas(struct metadata *md, struct metadata_altered_quota *quotas, unsigned count,
                            bool validate_only, struct arena *arena, struct metadata_op *op);

@@ -3,7 +3,6 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/extra_configs.h"
-#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/dir_moves.h"
@@ -23,6 +22,7 @@
 #include "common/os/workers.h"
 #include "common/text/properties.h"
 #include "protocol/ops/scheduled/headers.h"
+#include "protocol/topic_name.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,7 @@
 #include "broker/services/apply/apply_at_start.h"
 
+#include "broker/core/api/admin/node_health.h"
+#include "broker/core/metadata/acls.h"
 #include "broker/core/metadata/configs/config_rows.h"
 #include "broker/core/options/options.h"
 #include "broker/core/peers/in_cluster.h"
@@ -7,11 +9,14 @@
 #include "broker/core/security/audit.h"
 #include "broker/core/server/broker_client.h"
 #include "broker/core/server/socket_server.h"
+#include "broker/services/apply/file_check.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 #include "common/os/ticker.h"
+#include "protocol/access/acl_flaws.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/apply/check.h"
 #include "protocol/ops/apply/file.h"
 #include "protocol/ops/apply/target.h"
 
@@ -24,6 +29,8 @@
 #define LONGEST_PAUSE_US      8000000
 #define ATTEMPTS_MAX          80 /* about ten minutes */
 #define ACL_ATTEMPTS_MAX      20 /* five seconds if the controllers refuse, 105 if they do not respond */
+#define LONGEST_RECHECK_US    32000000
+#define PROBLEM_BYTES         1024
 #define IDLE_US               INT64_C(86400000000)
 
 /* Belongs to the ticker's thread while that runs. */
@@ -32,12 +39,50 @@ struct start_apply {
     struct request_sender sender;
     struct broker_client client;
     struct apply_items file, list;   /* emptied once they are applied */
-    struct apply_items restrictions; /* the file's ACLs that take access away */
+    struct apply_items restrictions; /* the file's ACLs that must precede the first client */
     struct ticker ticker;
     int64_t pause_us;
     unsigned attempts;
+    bool has_ended;    /* no more changes are made */
+    bool has_mistakes; /* entries of the file were left out */
+    char *path;
     _Atomic bool is_stopping;
+    pthread_mutex_t lock;        /* guards the next */
+    char problem[PROBLEM_BYTES]; /* why the file is not applied; empty if it is */
 };
+
+static void set_file_problem(struct start_apply *apply, const char *item, const char *reason)
+{
+    pthread_mutex_lock(&apply->lock);
+    snprintf(apply->problem, sizeof apply->problem, "%.400s%s%.600s", item, item[0] != '\0' ? ": " : "",
+             reason);
+    pthread_mutex_unlock(&apply->lock);
+}
+
+void start_apply_health(struct start_apply *apply, struct node_health *health)
+{
+    pthread_mutex_lock(&apply->lock);
+    if (apply->problem[0] != '\0')
+        node_problem_add(health, CHECK_APPLY_FAILED, "%s: %s", apply->path, apply->problem);
+    pthread_mutex_unlock(&apply->lock);
+}
+
+/* Logs each line of the target's problem, and empties it. */
+static void log_problem_lines(struct start_apply *apply, bool is_of_file)
+{
+    struct audit_text reason;
+
+    for (struct str rest = buf_view(&apply->target.problem), line; str_next_part(&rest, '\n', &line);) {
+        if (line.length == 0)
+            continue;
+        audit_escape(line, &reason);
+        LOG_WARN("apply.failed", "option=%s reason=\"%s\"",
+                 is_of_file ? "penstock.apply.file" : "penstock.create.topics", reason.text);
+        if (is_of_file)
+            set_file_problem(apply, "", reason.text);
+    }
+    buf_reset(&apply->target.problem);
+}
 
 /* The broker forwards to the controller what is meant for it. */
 static enum kafka_error send_to_own_broker(struct request_sender *sender,
@@ -67,11 +112,14 @@ static void log_applied_change(struct apply_target *target, const struct apply_c
     apply_change_describe(change, &text);
     audit_escape(buf_view(&text), &item);
     buf_free(&text);
+    audit_escape(buf_view(&target->problem), &reason);
+    if (error != 0 && change->item->line > 0) /* the list has no lines */
+        set_file_problem(CONTAINER_OF(target, struct start_apply, target), item.text, reason.text);
     if (change->action == APPLY_CONFLICT)
         LOG_WARN("apply.conflict", "item=\"%s\"", item.text);
     else if (error != 0)
         LOG_WARN("apply.failed", "item=\"%s\" error=%s reason=\"%s\"", item.text, kafka_error_name(error),
-                 audit_escape(buf_view(&target->problem), &reason));
+                 reason.text);
     else
         LOG_INFO("apply.changed", "action=%s item=\"%s\"", apply_action_name(change->action), item.text);
 }
@@ -82,18 +130,18 @@ static bool make_missing_changes(struct apply_target *target, const struct apply
 {
     struct apply_items found = {0};
     struct apply_plan plan = {0};
-    struct audit_text reason;
+    struct start_apply *apply = CONTAINER_OF(target, struct start_apply, target);
     bool is_done = apply_target_read(target, wanted->kinds, wanted, &found);
 
     if (!is_done)
-        LOG_WARN("apply.failed", "reason=\"%s\"", audit_escape(buf_view(&target->problem), &reason));
+        log_problem_lines(apply, wanted != &apply->list);
     is_done = is_done && apply_plan_make(wanted, &found, 0, &plan);
     if (is_done) {
         /* an operator may have raised the retention since the last start */
         apply_plan_keep_records(&plan, config_keeps_fewer_records);
         is_done = apply_target_change(target, &plan);
     }
-    for (size_t i = 0; is_done && i < plan.conflict_count; i++)
+    for (size_t i = 0; (is_done || apply->attempts == 0) && i < plan.conflict_count; i++)
         log_applied_change(target, &plan.changes[i], 0);
     *ret_count = plan.count;
     free(plan.changes);
@@ -114,13 +162,60 @@ static bool try_to_apply(struct apply_target *target, struct apply_items *wanted
 }
 
 /* With allow.everyone.if.no.acl.found, an allow closes its resource to all other users. */
-static bool collect_restrictions(struct start_apply *apply, const struct broker_options *options)
+static bool takes_access_away(const struct acl *acl, const struct broker_options *options)
+{
+    return acl->permission == ACL_DENY || options->allow_everyone_if_no_acl_found;
+}
+
+static bool is_other_acl(void *wanted, const struct acl *acl)
+{
+    return !acl_matches_filter(acl, wanted);
+}
+
+/* An ACL that an earlier release has created leaves no more open than before, so it must not stop an upgrade.
+ */
+static bool newly_leaves_access_open(const struct api_env *api, struct acl acl)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    bool is_open = takes_access_away(&acl, api->options) && acl_naming_flaw(&acl) != NULL &&
+                   metadata_acl_each(image, is_other_acl, &acl);
+
+    metadata_release(image);
+    return is_open;
+}
+
+/* Takes the ACLs that match nothing out of the file.  Returns false if the broker must not serve without one.
+ */
+static bool drop_flawed_acls(struct start_apply *apply)
+{
+    size_t kept = 0;
+    bool is_safe = true;
+
+    for (size_t i = 0; i < apply->file.count; i++) {
+        const struct apply_item item = apply->file.at[i];
+        const char *flaw = apply_acl_flaw(&item);
+
+        if (flaw != NULL) {
+            apply_item_complain(&item, str_of(flaw), &apply->target.problem);
+            apply->has_mistakes = true;
+            is_safe = is_safe && !newly_leaves_access_open(apply->client.api, item.acl);
+        }
+        /* One with a useless operation stays, because it may still close its resource to other users. */
+        if (flaw == NULL || acl_naming_flaw(&item.acl) == NULL)
+            apply->file.at[kept++] = item;
+    }
+    apply->file.count = kept;
+    log_problem_lines(apply, true);
+    return is_safe;
+}
+
+static bool collect_restrictions(struct start_apply *apply, const struct broker_options *options,
+                                 bool takes_all_acls)
 {
     for (size_t i = 0; i < apply->file.count; i++) {
         const struct apply_item *item = &apply->file.at[i];
-        bool restricts = item->acl.permission == ACL_DENY || options->allow_everyone_if_no_acl_found;
 
-        if (item->kind != APPLY_ACL || !restricts)
+        if (item->kind != APPLY_ACL || !(takes_all_acls || takes_access_away(&item->acl, options)))
             continue;
         apply->restrictions.kinds = APPLY_ACL;
         if (!apply_items_add(&apply->restrictions, *item, &apply->target.problem))
@@ -143,28 +238,80 @@ static bool enforce_restrictions(struct start_apply *apply)
     return false;
 }
 
+/* The list must not create a topic without the settings that the file has for it. */
+static void drop_listed_topics_of_file(struct start_apply *apply)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < apply->list.count; i++)
+        if (apply_items_find_topic(&apply->file, apply->list.at[i].topic) == NULL)
+            apply->list.at[kept++] = apply->list.at[i];
+    apply->list.count = kept;
+}
+
 static bool apply_file_and_list(struct start_apply *apply)
 {
-    if (!try_to_apply(&apply->target, &apply->file) || !try_to_apply(&apply->target, &apply->list))
+    bool is_file_done = try_to_apply(&apply->target, &apply->file);
+
+    if (is_file_done && !apply->has_mistakes)
+        set_file_problem(apply, "", "");
+    drop_listed_topics_of_file(apply);
+    if (!try_to_apply(&apply->target, &apply->list) || !is_file_done)
         return false;
-    LOG_INFO("apply.done", "attempts=%u", apply->attempts + 1);
+    if (!apply->has_mistakes)
+        LOG_INFO("apply.done", "attempts=%u", apply->attempts + 1);
     return true;
 }
 
-/* Every attempt plans anew, so it does no harm that other nodes make the same changes. */
-static int64_t apply_in_cluster(void *arg)
+/* Reads the file again, and changes nothing. */
+static bool cluster_matches_file(struct start_apply *apply)
 {
-    struct start_apply *apply = arg;
+    struct buf *problem = &apply->target.problem;
+    struct apply_items wanted = {0}, found = {0};
+    struct apply_plan plan = {0};
+    bool matches;
 
-    if (apply->pause_us == IDLE_US || apply_file_and_list(apply)) {
-        apply->pause_us = IDLE_US;
+    buf_reset(problem);
+    matches = apply_file_read(apply->path, &wanted, problem) && wanted.skipped == 0 &&
+              apply_items_check(&wanted, &(struct apply_items){.kinds = APPLY_ACL}, problem, problem) == 0 &&
+              apply_target_read(&apply->target, wanted.kinds, &wanted, &found) &&
+              apply_plan_make(&wanted, &found, 0, &plan) && plan.count == plan.conflict_count;
+    free(plan.changes);
+    apply_items_free(&wanted);
+    apply_items_free(&found);
+    arena_clear(apply->target.arena);
+    return matches;
+}
+
+/* Every attempt plans anew, so it does no harm that other nodes make the same changes. */
+static void apply_in_cluster(struct start_apply *apply)
+{
+    if (apply->has_ended || apply_file_and_list(apply)) {
+        apply->has_ended = true;
     } else if (++apply->attempts == ATTEMPTS_MAX) {
         LOG_ERROR("apply.abandoned",
                   "help=\"correct what apply.failed reports, then run penstock apply or restart this node\"");
-        apply->pause_us = IDLE_US;
+        apply->has_ended = true;
     } else if (apply->pause_us < LONGEST_PAUSE_US) {
         apply->pause_us *= 2;
     }
+}
+
+/* Only this thread writes the problem, so it reads it without the lock. */
+static int64_t continue_applying(void *arg)
+{
+    struct start_apply *apply = arg;
+
+    if (apply->problem[0] != '\0' && cluster_matches_file(apply)) {
+        apply_items_free(&apply->file);
+        apply->has_mistakes = false;
+        set_file_problem(apply, "", "");
+    }
+    apply_in_cluster(apply);
+    if (apply->has_ended && apply->problem[0] == '\0')
+        apply->pause_us = IDLE_US;
+    else if (apply->has_ended && apply->pause_us < LONGEST_RECHECK_US)
+        apply->pause_us *= 2;
     return clock_monotonic_us(&real_clock) + apply->pause_us;
 }
 
@@ -185,16 +332,18 @@ static enum pst_status read_start_items(struct start_apply *apply, const struct 
                                         struct buf *messages)
 {
     struct buf *lines = &apply->target.problem;
-    struct audit_text reason;
 
-    if (!apply_options_read(options->apply_file, options->create_topics, &apply->file, &apply->list, lines)) {
-        buf_append(messages, lines->at, lines->length);
+    if (apply->path[0] != '\0' && !apply_file_read(apply->path, &apply->file, lines)) {
+        apply_file_complain(apply->path, lines, messages);
         return PST_INVALID;
     }
-    for (struct str rest = buf_view(lines), line; str_next_part(&rest, '\n', &line);)
-        if (line.length > 0)
-            LOG_WARN("apply.failed", "reason=\"%s\"", audit_escape(line, &reason));
-    return collect_restrictions(apply, options) ? PST_OK : PST_NOMEM;
+    apply->has_mistakes = apply->file.skipped > 0;
+    log_problem_lines(apply, true);
+    if (options->create_topics[0] != '\0' &&
+        !apply_topic_list_parse(options->create_topics, &apply->list, lines))
+        return PST_NOMEM;
+    log_problem_lines(apply, false);
+    return PST_OK;
 }
 
 enum pst_status start_apply_new(const struct broker_options *options, struct start_apply **ret,
@@ -207,13 +356,15 @@ enum pst_status start_apply_new(const struct broker_options *options, struct sta
     apply = *ret = calloc(1, sizeof *apply);
     if (apply == NULL)
         return PST_NOMEM;
+    pthread_mutex_init(&apply->lock, NULL);
+    apply->path = strdup(options->apply_file);
     apply->sender.send = send_to_own_broker;
     apply->target =
         (struct apply_target){&apply->sender, log_applied_change, .arena = arena_new(APPLY_ARENA_BYTES)};
     buf_init(&apply->target.problem, APPLY_TEXT_BYTES);
     apply->client = (struct broker_client){
         .user = new_applying_principal(options), .client_id = "penstock-apply", .arena = apply->target.arena};
-    if (apply->client.user == NULL || apply->client.arena == NULL)
+    if (apply->path == NULL || apply->client.user == NULL || apply->client.arena == NULL)
         return PST_NOMEM;
     return read_start_items(apply, options, messages);
 }
@@ -229,18 +380,27 @@ enum pst_status start_apply_run(struct start_apply *apply, struct socket_server 
     apply->client.network = network;
     apply->client.timeout_ms = is_standalone ? STANDALONE_TIMEOUT_MS : CLUSTER_TIMEOUT_MS;
     apply->target.timeout_ms = apply->client.timeout_ms;
-    if (!is_standalone && enforce_restrictions(apply)) {
-        apply->pause_us = FIRST_PAUSE_US;
-        apply->ticker = (struct ticker){.tick = apply_in_cluster, .arg = apply};
-        return ticker_start(&apply->ticker, "apply") ? PST_OK : PST_NOMEM;
+    if (!drop_flawed_acls(apply)) {
+        buf_append_text(messages,
+                        "error: penstock.apply.file: an ACL that matches nothing would leave access open; "
+                        "see apply.failed above. If its names are right, add force: true to it\n");
+        return PST_INVALID;
     }
-    if (is_standalone && (apply_file_and_list(apply) || apply->file.count == 0))
+    if (!collect_restrictions(apply, network->api->options, is_standalone))
+        return PST_NOMEM;
+    if (!(is_standalone ? try_to_apply(&apply->target, &apply->restrictions) : enforce_restrictions(apply))) {
+        buf_append_text(messages, "error: penstock.apply.file: an ACL has failed; see apply.failed above. "
+                                  "The broker creates ACLs as the first of super.users\n");
+        return PST_INVALID;
+    }
+    apply->has_ended = is_standalone;
+    if (is_standalone)
+        apply_file_and_list(apply);
+    if (is_standalone && apply->problem[0] == '\0')
         return PST_OK;
-    buf_append_text(
-        messages,
-        "error: penstock.apply.file: a change has failed; see apply.failed above. With an authorizer, "
-        "the broker makes the changes as the first of super.users\n");
-    return PST_INVALID;
+    apply->pause_us = FIRST_PAUSE_US;
+    apply->ticker = (struct ticker){.tick = continue_applying, .arg = apply};
+    return ticker_start(&apply->ticker, "apply") ? PST_OK : PST_NOMEM;
 }
 
 void start_apply_stop(struct start_apply *apply)
@@ -259,5 +419,7 @@ void start_apply_free(struct start_apply *apply)
     buf_free(&apply->target.problem);
     arena_free(apply->target.arena);
     principal_unref(apply->client.user);
+    pthread_mutex_destroy(&apply->lock);
+    free(apply->path);
     free(apply);
 }

@@ -1,18 +1,7 @@
 #include "broker/services/apply/apply_service.h"
 
-#include "broker/core/options/options.h"
 #include "broker/services/apply/apply_at_start.h"
-#include "protocol/ops/apply/file.h"
-
-static enum pst_status check_apply_options(const struct broker_options *options, struct buf *messages)
-{
-    struct apply_items file = {0}, list = {0};
-    bool is_valid = apply_options_read(options->apply_file, options->create_topics, &file, &list, messages);
-
-    apply_items_free(&file);
-    apply_items_free(&list);
-    return is_valid ? PST_OK : PST_INVALID;
-}
+#include "broker/services/apply/file_check.h"
 
 static enum pst_status create_apply_service(const struct service_host *host, void **state)
 {
@@ -28,7 +17,14 @@ static enum pst_status run_apply_service(const struct service_host *host, void *
     return start_apply_run(*state, host->network, host->messages);
 }
 
-/* Only a member of a cluster has a thread to stop. */
+static void read_apply_health(const struct api_env *api, struct node_health *health)
+{
+    struct start_apply *apply = service_state(api, "apply");
+
+    if (apply != NULL)
+        start_apply_health(apply, health);
+}
+
 static void stop_apply_service(void *state)
 {
     start_apply_stop(state);
@@ -40,9 +36,11 @@ static void free_apply_service(void *state)
 }
 
 const struct service apply_service = {
-    .check_files = check_apply_options,
+    .check_files = apply_options_check,
     .start[SERVICE_CREATE] = create_apply_service,
     .start[SERVICE_PREPARE] = run_apply_service,
     .stop[SERVICE_LEAVE] = stop_apply_service,
+    .stop[SERVICE_STOP] = stop_apply_service,
     .stop[SERVICE_FREE] = free_apply_service,
+    .node_health = read_apply_health,
 };

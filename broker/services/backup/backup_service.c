@@ -1,13 +1,13 @@
 #include "broker/services/backup/backup_service.h"
 
 #include "broker/core/log/log.h"
-#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/options/options.h"
 #include "broker/core/service/store_health.h"
 #include "broker/services/backup/backup.h"
 #include "broker/services/tier/metrics_store.h"
 #include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_service.h"
+#include "protocol/topic_name.h"
 
 #include <inttypes.h>
 

@@ -6,10 +6,10 @@
 #ifndef PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_STATE_H
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_STATE_H
 
-#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/services/schemas/schema_version.h"
 #include "common/minmax.h"
 #include "common/persistent_map.h"
+#include "protocol/topic_name.h"
 
 #define SKIPPED_SCHEMA_IDS 100000
 

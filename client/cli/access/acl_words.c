@@ -4,6 +4,7 @@
 
 #include "common/os/peer_address.h"
 #include "common/str.h"
+#include "protocol/access/acl_flaws.h"
 #include "protocol/acl.h"
 #include "protocol/error_codes.h"
 
@@ -13,21 +14,6 @@
 
 #define CLUSTER_NAME   "kafka-cluster"
 #define BIT(operation) (1u << (operation))
-
-/* The operations that a broker ever checks, by resource type. */
-static const unsigned sensible[] = {
-    [PST_ACL_TOPIC] = BIT(PST_ACL_READ) | BIT(PST_ACL_WRITE) | BIT(PST_ACL_CREATE) | BIT(PST_ACL_DELETE) |
-                      BIT(PST_ACL_ALTER) | BIT(PST_ACL_DESCRIBE) | BIT(PST_ACL_DESCRIBE_CONFIGS) |
-                      BIT(PST_ACL_ALTER_CONFIGS),
-    [PST_ACL_GROUP] = BIT(PST_ACL_READ) | BIT(PST_ACL_DELETE) | BIT(PST_ACL_DESCRIBE) |
-                      BIT(PST_ACL_DESCRIBE_CONFIGS) | BIT(PST_ACL_ALTER_CONFIGS),
-    [PST_ACL_CLUSTER] = BIT(PST_ACL_CREATE) | BIT(PST_ACL_DELETE) | BIT(PST_ACL_ALTER) |
-                        BIT(PST_ACL_DESCRIBE) | BIT(PST_ACL_CLUSTER_ACTION) | BIT(PST_ACL_DESCRIBE_CONFIGS) |
-                        BIT(PST_ACL_ALTER_CONFIGS) | BIT(PST_ACL_IDEMPOTENT_WRITE),
-    [PST_ACL_TRANSACTIONAL_ID] = BIT(PST_ACL_WRITE) | BIT(PST_ACL_DESCRIBE) | BIT(PST_ACL_TWO_PHASE_COMMIT),
-    [PST_ACL_DELEGATION_TOKEN] = BIT(PST_ACL_DESCRIBE),
-    [PST_ACL_USER] = BIT(PST_ACL_CREATE_TOKENS) | BIT(PST_ACL_DESCRIBE_TOKENS),
-};
 
 /* ---- Kafka's names in lower case, with dashes ---- */
 
@@ -60,15 +46,13 @@ static int find_code(name_fn *name_of, int first, struct str word)
     return 0;
 }
 
-/* Joins the names whose bits are set in `which` with commas. */
-static void join_names(name_fn *name_of, int first, unsigned which, char *to, size_t room)
+/* Joins the names with commas. */
+static void join_names(name_fn *name_of, int first, char *to, size_t room)
 {
     size_t length = 0;
 
     to[0] = '\0';
     for (int code = first; name_of(code) != NULL && length + 3 < room; code++) {
-        if ((which >> code & 1) == 0)
-            continue;
         if (length > 0)
             length += (size_t)snprintf(to + length, room - length, ", ");
         put_small(name_of(code), to + length, room - length);
@@ -97,7 +81,7 @@ static int read_operations(const struct acls *acls, const char *list, unsigned *
         int operation = find_code(pst_acl_operation_name, PST_ACL_ALL, word);
 
         if (operation == 0) {
-            join_names(pst_acl_operation_name, PST_ACL_ALL, UINT32_MAX, names, sizeof names);
+            join_names(pst_acl_operation_name, PST_ACL_ALL, names, sizeof names);
             return cli_usage(&acls->cli, "unknown operation '%.*s'; expected one of %s", STR_FORMAT(word),
                              names);
         }
@@ -120,24 +104,21 @@ static int read_resource(const struct acls *acls, const char *word, int *ret)
     *ret = find_code(pst_acl_resource_name, PST_ACL_TOPIC, str_of(word));
     if (*ret != 0)
         return CLI_OK;
-    join_names(pst_acl_resource_name, PST_ACL_TOPIC, UINT32_MAX, names, sizeof names);
+    join_names(pst_acl_resource_name, PST_ACL_TOPIC, names, sizeof names);
     return cli_usage(&acls->cli, "unknown resource type '%s'; expected one of %s", word, names);
 }
 
 /* Brokers compare addresses as strings, so the address is normalized to their format. */
-static int read_host(const struct acls *acls, struct str host, struct acl_args *words)
+static int read_host(struct str host, struct acl_args *words)
 {
-    char text[PEER_HOST_BYTES] = "*", *copy = str_dup(host);
-    bool is_address = copy != NULL && peer_host_normalize(copy, text);
+    char text[PEER_HOST_BYTES], *copy = str_dup(host);
 
-    free(copy);
-    if (!is_address && !str_equal_text(host, "*"))
-        return cli_usage(&acls->cli,
-                         "--host %.*s: expected an address such as 10.0.0.1, not a host name; for networks, "
-                         "use kafka-acls.sh of Kafka 4.4",
-                         STR_FORMAT(host));
-    words->hosts[words->host_count++] = strdup(text);
-    return words->hosts[words->host_count - 1] == NULL ? CLI_FAILED : CLI_OK;
+    if (copy != NULL && peer_host_normalize(copy, text)) {
+        free(copy);
+        copy = strdup(text);
+    }
+    words->hosts[words->host_count++] = copy;
+    return copy == NULL ? CLI_FAILED : CLI_OK;
 }
 
 static int read_hosts(const struct acls *acls, struct acl_args *words)
@@ -152,23 +133,8 @@ static int read_hosts(const struct acls *acls, struct acl_args *words)
     if (words->hosts == NULL)
         return CLI_FAILED;
     while (code == CLI_OK && str_next_item(&rest, &host))
-        code = read_host(acls, host, words);
+        code = read_host(host, words);
     return code;
-}
-
-/* Kafka accepts any combination of operation and resource, but some never have an effect. */
-static int check_fit(const struct acls *acls, const struct acl_args *words)
-{
-    unsigned strange = words->operations & ~(sensible[words->resource] | BIT(PST_ACL_ALL));
-    char wrong[128], right[256], resource[32];
-
-    if (strange == 0)
-        return CLI_OK;
-    put_small(pst_acl_resource_name(words->resource), resource, sizeof resource);
-    join_names(pst_acl_operation_name, PST_ACL_ALL, strange, wrong, sizeof wrong);
-    join_names(pst_acl_operation_name, PST_ACL_ALL, sensible[words->resource] | BIT(PST_ACL_ALL), right,
-               sizeof right);
-    return cli_usage(&acls->cli, "brokers never check for %s on a %s, only for %s", wrong, resource, right);
 }
 
 static int check_names(const struct acls *acls, bool whole, struct acl_args *words)
@@ -184,18 +150,9 @@ static int check_names(const struct acls *acls, bool whole, struct acl_args *wor
     if (whole && words->name_count == 0)
         return cli_usage(&acls->cli, "which %s? Give a name, or '*' (with the quotes) for all",
                          acls->cli.argv[3]);
-    for (int i = 0; i < words->name_count; i++) {
-        const char *name = words->names[i], *star = strchr(name, '*');
-
-        if (name[0] == '\0')
+    for (int i = 0; i < words->name_count; i++)
+        if (words->names[i][0] == '\0')
             return cli_usage(&acls->cli, "a name is empty");
-        if (whole && acls->prefix && strcmp(name, "*") == 0)
-            return cli_usage(&acls->cli, "with --prefix, '*' matches only names that start with a star; omit "
-                                         "--prefix to match every name");
-        if (words->resource == PST_ACL_TOPIC && star != NULL && strcmp(name, "*") != 0)
-            return cli_usage(&acls->cli, "%s: names have no wildcards; to match a prefix, use --prefix %.*s",
-                             name, (int)(star - name), name);
-    }
     return CLI_OK;
 }
 
@@ -207,9 +164,6 @@ int acl_args_read(const struct acls *acls, bool whole, struct acl_args *ret)
     *ret = (struct acl_args){.principal = read_principal(argv[1]), .resource = PST_ACL_RESOURCE_ANY};
     if (ret->principal == NULL)
         return CLI_FAILED;
-    if (whole && strncasecmp(argv[1], "User:", 5) == 0 && !text_starts_with(argv[1], "User:"))
-        return cli_usage(&acls->cli, "%s would match no user: write User:%s, or the name alone", argv[1],
-                         argv[1] + 5);
     if (argc > 2)
         code = read_operations(acls, argv[2], &ret->operations);
     if (code == CLI_OK && argc > 3)
@@ -220,8 +174,6 @@ int acl_args_read(const struct acls *acls, bool whole, struct acl_args *ret)
     }
     if (code == CLI_OK)
         code = check_names(acls, whole, ret);
-    if (code == CLI_OK && whole)
-        code = check_fit(acls, ret);
     if (code == CLI_OK && acls->hosts != NULL)
         code = read_hosts(acls, ret);
     return code;
@@ -234,6 +186,25 @@ void acl_args_free(struct acl_args *words)
     free(words->hosts);
     free(words->principal);
     *words = (struct acl_args){0};
+}
+
+static const char *acls_find_flaw(const struct pst_acl *acl)
+{
+    return acl_flaw(&(struct acl){(int8_t)acl->resource, (int8_t)acl->pattern, (int8_t)acl->operation,
+                                  (int8_t)acl->permission, str_of(acl->name), str_of(acl->principal),
+                                  str_of(acl->host)});
+}
+
+bool acls_report_flaw(const struct acls *acls, const char *verdict, const struct pst_acl *acl)
+{
+    const char *flaw = acls_find_flaw(acl);
+
+    if (flaw == NULL)
+        return false;
+    fprintf(stderr, "penstock %s: %s: ", acls->cli.command, verdict);
+    acl_args_print(acl, stderr);
+    fprintf(stderr, ": %s\n", flaw);
+    return true;
 }
 
 /* ---- printing ---- */

@@ -35,7 +35,9 @@ static const struct cli_flag flags[] = {
     {0, "deny", NULL, CLI_SWITCH(struct acls, only_deny), "delete",
      "only ACLs that deny; without either flag, a terminal asks before it deletes one"},
     {'H', "host", "ADDRESS,...", CLI_TEXT(struct acls, hosts), "allow,deny,delete,check",
-     "only for clients at these IP addresses"},
+     "only for clients at these IP addresses or in these subnets"},
+    {0, "force", NULL, CLI_SWITCH(struct acls, force), "allow,deny",
+     "accept a name that looks like a mistake, such as one with a comma"},
     {'G', "group", "GROUP", CLI_TEXT(struct acls, group), "allow,deny,list",
      "also allow or deny reading this group, or list the ACLs that apply to it"},
     {'t', "topic", "TOPIC", CLI_TEXT(struct acls, topic), "list", "only the ACLs that apply to this topic"},
@@ -160,10 +162,13 @@ static int grant(struct acls *acls, int permission)
     struct acl_list list = {0};
     int code = acl_args_read(acls, true, &words);
 
-    if (code == CLI_OK && (!combine(&words, acls->group, entry, &list) || !cli_connect(&acls->cli)))
+    if (code == CLI_OK && !combine(&words, acls->group, entry, &list))
         code = CLI_FAILED;
+    for (size_t i = 0; i < list.count && code == CLI_OK && !acls->force; i++)
+        if (acls_report_flaw(acls, "nothing was created", &list.at[i]))
+            code = CLI_USAGE;
     if (code == CLI_OK)
-        code = create_entries(acls, &list);
+        code = cli_connect(&acls->cli) ? create_entries(acls, &list) : CLI_FAILED;
     free(list.at);
     acl_args_free(&words);
     return code;
@@ -293,6 +298,7 @@ static int show_acls(void *arg)
     for (size_t i = 0; i < found->count; i++)
         if (is_listed(acls, &found->acls[i])) {
             print_acl_outcome(acls, NULL, &found->acls[i]);
+            acls_report_flaw(acls, "warning", &found->acls[i]);
             listed++;
         }
     if (listed == 0)

@@ -14,6 +14,7 @@ struct acls {
     const char *group;          /* -G */
     bool only_allow, only_deny; /* for delete */
     bool prefix;                /* the names are prefixes */
+    bool force;                 /* create ACLs that look like mistakes */
 };
 
 /* The parsed arguments after the verb. The strings are valid until acl_args_free. */
@@ -27,10 +28,13 @@ struct acl_args {
     int host_count;
 };
 
-/* Parses the arguments. If `whole` is set, none may be omitted, and the operations must apply to the
- * resource. Returns CLI_OK, CLI_USAGE after printing an error, or CLI_FAILED if memory runs out. */
+/* Parses the arguments. If `whole` is set, none may be omitted.
+ * Returns CLI_OK, CLI_USAGE after printing an error, or CLI_FAILED if memory runs out. */
 int acl_args_read(const struct acls *acls, bool whole, struct acl_args *ret);
 void acl_args_free(struct acl_args *words);
+
+/* If the ACL has a mistake of acl_flaws.h, prints that after `verdict` and returns true. */
+bool acls_report_flaw(const struct acls *acls, const char *verdict, const struct pst_acl *acl);
 
 /* Prints an ACL as arguments that can be typed again. */
 void acl_args_print(const struct pst_acl *acl, FILE *out);

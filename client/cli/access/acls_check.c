@@ -4,6 +4,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 
+#include "common/os/peer_address.h"
 #include "protocol/access/acl_rules.h"
 #include "protocol/error_codes.h"
 
@@ -129,6 +130,11 @@ int acls_check(void *arg)
     if (code == CLI_OK && (__builtin_popcount(words.operations) != 1 ||
                            words.operations == 1u << PST_ACL_ALL || words.host_count > 1))
         code = cli_usage(&acls->cli, "check takes one operation and at most one host");
+    if (code == CLI_OK && words.host_count == 1 && strcmp(words.hosts[0], "*") != 0 &&
+        !peer_host_normalize(words.hosts[0], (char[PEER_HOST_BYTES]){0}))
+        code = cli_usage(&acls->cli,
+                         "--host %s: expected one address such as 10.0.0.1, not a host name or a subnet",
+                         words.hosts[0]);
     if (code == CLI_OK && !cli_connect(&acls->cli))
         code = CLI_FAILED;
     if (code == CLI_OK &&

@@ -4,6 +4,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/ops/cli_sender.h"
 #include "common/list.h"
+#include "protocol/ops/apply/check.h"
 #include "protocol/ops/apply/file.h"
 #include "protocol/ops/apply/target.h"
 
@@ -13,7 +14,8 @@ static const char apply_usage[] =
     "usage: penstock apply FILE [--execute] [--delete KIND,...]\n"
     "\n"
     "Shows the changes that give the cluster the topics, ACLs and quotas of a YAML file (- is standard\n"
-    "input).  penstock export writes such a file.  What the file omits stays, unless --delete names it.\n";
+    "input).  penstock export writes such a file.  What the file omits stays, unless --delete names it.\n"
+    "The cluster validates every change first, and nothing is changed if it refuses one.\n";
 
 static const char apply_examples[] =
     "  echo 'topics: [{name: invoices, partitions: 3, config: {retention.ms: 7d}}]' > topics.yaml\n"
@@ -36,6 +38,7 @@ struct apply_command {
     struct apply_target target;
     struct apply_items wanted, found;
     struct apply_plan plan;
+    size_t refused_count, unchecked_count; /* of the validation */
     struct buf text;
 };
 
@@ -98,14 +101,30 @@ static void print_planned_change(struct apply_command *command, const struct app
     }
 }
 
+/* A reviewer may see a plan without the right to execute it, and a plan's first ACLs may grant that right. */
+static bool may_stay_unchecked(const struct apply_command *command, const struct apply_change *change,
+                               enum kafka_error error)
+{
+    const struct apply_change *first = command->plan.changes;
+
+    if (error != KAFKA_TOPIC_AUTHORIZATION_FAILED && error != KAFKA_GROUP_AUTHORIZATION_FAILED &&
+        error != KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+        return false;
+    return !command->execute ||
+           (change != first && first->item->kind == APPLY_ACL && first->action == APPLY_CREATE);
+}
+
 static void print_change_outcome(struct apply_target *target, const struct apply_change *change,
                                  enum kafka_error error)
 {
     struct apply_command *command = CONTAINER_OF(target, struct apply_command, target);
 
-    if (error != 0) {
+    if (target->validate_only && may_stay_unchecked(command, change, error)) {
+        command->unchecked_count++;
+    } else if (error != 0) {
         struct str text = text_of_change(command, change);
 
+        command->refused_count++;
         cli_error(&command->cli, "cannot %s %.*s: %.*s", apply_action_name(change->action), STR_FORMAT(text),
                   STR_FORMAT(buf_view(&target->problem)));
     } else if (!command->cli.quiet) {
@@ -113,10 +132,46 @@ static void print_change_outcome(struct apply_target *target, const struct apply
     }
 }
 
+static void print_problem_lines(const struct cli *cli, const char *subject, const struct buf *lines)
+{
+    for (struct str rest = buf_view(lines), line; str_next_part(&rest, '\n', &line);)
+        if (line.length > 0)
+            cli_error(cli, "%s: %.*s", subject, STR_FORMAT(line));
+}
+
 static int report_apply_problem(const struct apply_command *command, const char *subject)
 {
-    cli_error(&command->cli, "%s: %.*s", subject, STR_FORMAT(buf_view(&command->target.problem)));
+    print_problem_lines(&command->cli, subject, &command->target.problem);
     return CLI_FAILED;
+}
+
+/* Prints the mistakes and the warnings, and returns whether there is no mistake. */
+static bool check_declared_items(struct apply_command *command, const struct apply_items *items,
+                                 const char *subject)
+{
+    size_t count;
+
+    buf_reset(&command->text);
+    count = apply_items_check(items, &command->found, &command->target.problem, &command->text);
+    print_problem_lines(&command->cli, "warning", &command->text);
+    print_problem_lines(&command->cli, subject, &command->target.problem);
+    return count == 0;
+}
+
+static bool validate_plan(struct apply_command *command)
+{
+    const struct cli *cli = &command->cli;
+
+    if (command->plan.skips_schemas)
+        cli_error(cli, "warning: ignoring _schemas with one replica, because the schema registry creates its "
+                       "own topic; remove it from the file");
+    apply_target_validate(&command->target, &command->plan);
+    if (command->unchecked_count > 0 && !command->execute)
+        cli_error(cli,
+                  "warning: the plan was not fully validated, because you may not make some of its changes");
+    if (command->refused_count > 0)
+        cli_error(cli, "nothing was changed, because the plan cannot be executed");
+    return command->refused_count == 0;
 }
 
 static bool read_wanted_items(struct apply_command *command, const char *path)
@@ -167,7 +222,7 @@ static int run_apply(struct apply_command *command)
         return cli_usage(cli, "expected one FILE");
     if (command->check && command->execute)
         return cli_usage(cli, "give only one of --check and --execute");
-    if (!read_wanted_items(command, cli->argv[0]))
+    if (!read_wanted_items(command, cli->argv[0]) || command->wanted.skipped > 0)
         return report_apply_problem(command, cli->argv[0]);
     if ((command->deleted_kinds & ~command->wanted.kinds) != 0)
         return cli_usage(cli, "--delete names a section that the file lacks; to delete all of a kind, write "
@@ -180,8 +235,10 @@ static int run_apply(struct apply_command *command)
         return CLI_FAILED;
     if (!apply_target_read(&command->target, command->wanted.kinds, &command->wanted, &command->found))
         return report_apply_problem(command, "nothing was changed");
+    if (!check_declared_items(command, &command->wanted, cli->argv[0]))
+        return CLI_FAILED;
     if (apply_plan_make(&command->wanted, &command->found, command->deleted_kinds, &command->plan))
-        return show_or_execute_plan(command);
+        return validate_plan(command) ? show_or_execute_plan(command) : CLI_FAILED;
     cli_error(cli, "out of memory");
     return CLI_FAILED;
 }
@@ -204,6 +261,7 @@ static int export_cluster_items(struct apply_command *command)
         !apply_file_write(&command->found, &command->text, &command->target.problem))
         return report_apply_problem(command, "nothing was exported");
     fwrite(command->text.at, 1, command->text.length, stdout);
+    check_declared_items(command, &command->found, "warning");
     return CLI_OK;
 }
 

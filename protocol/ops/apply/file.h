@@ -1,7 +1,10 @@
 /* The YAML file of `penstock apply`, which broker/docs/apply.md describes.  Any thread.
  *
  * On failure, these functions append the reason to `problem`, which may quote the input, and return false.
- * The readers fill and sort an empty list, which the caller frees in either case. */
+ * The readers fill and sort an empty list, which the caller frees in either case.
+ *
+ * A mistake that cannot hide an ACL is no failure: the reader leaves the entry out, counts it in `skipped`,
+ * and appends a line to `problem`. */
 #ifndef PENSTOCK_PROTOCOL_OPS_APPLY_FILE_H
 #define PENSTOCK_PROTOCOL_OPS_APPLY_FILE_H
 
@@ -13,9 +16,6 @@ MUST_CHECK bool apply_file_parse(struct str text, struct apply_items *ret, struc
 MUST_CHECK bool apply_file_read(const char *path, struct apply_items *ret, struct buf *problem);
 /* Parses the value of KAFKA_CREATE_TOPICS.  Skips an invalid entry, with a line of warning in `problem`. */
 MUST_CHECK bool apply_topic_list_parse(const char *text, struct apply_items *ret, struct buf *problem);
-/* Reads both for the broker's options, which may be empty.  The problem is a line that names the option. */
-MUST_CHECK bool apply_options_read(const char *path, const char *list, struct apply_items *ret_file,
-                                   struct apply_items *ret_list, struct buf *messages);
 /* Appends a sorted list, without its internal items.  The text is printable ASCII. */
 MUST_CHECK bool apply_file_write(const struct apply_items *items, struct buf *to, struct buf *problem);
 

@@ -10,9 +10,9 @@
 #include <strings.h>
 #include <yaml.h>
 
-#define VALUE_BYTES_MAX 32000 /* with "User:", it fits a string of the protocol */
-#define LIST_OPTION     "penstock.create.topics (KAFKA_CREATE_TOPICS)"
-#define RESOURCE_FIELDS "topic, group, transactional-id, cluster, delegation-token, user"
+#define VALUE_BYTES_MAX   32000 /* with "User:", it fits a string of the protocol */
+#define MERGED_FIELDS_MAX 256
+#define RESOURCE_FIELDS   "topic, group, transactional-id, cluster, delegation-token, user"
 #define QUOTA_FIELDS                                                                                         \
     "producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate, "                 \
     "connection_creation_rate"
@@ -21,6 +21,8 @@ struct file_reader {
     yaml_document_t document;
     struct apply_items *items;
     struct buf *problem;
+    size_t merged_count; /* of all merged fields */
+    bool may_have_acls;
     struct buf scratch; /* a principal, or the joined values of a setting */
 };
 
@@ -95,7 +97,48 @@ static const yaml_node_t *field_node(struct file_reader *reader, const yaml_node
     return pair == NULL ? NULL : node_at(reader, pair->value);
 }
 
-/* Checks that the node is a mapping with only these fields, each at most once. */
+static bool merge_fields(struct file_reader *reader, int into, const yaml_node_t *source)
+{
+    const yaml_node_t *map = node_at(reader, into);
+
+    if (source->type != YAML_MAPPING_NODE || source == map)
+        return refuse_node(reader, map, "<<: expected an alias of other fields, such as *defaults");
+    for (const yaml_node_pair_t *pair = source->data.mapping.pairs.start;
+         pair < source->data.mapping.pairs.top; pair++) {
+        if (++reader->merged_count > APPLY_ITEMS_MAX ||
+            map->data.mapping.pairs.top - map->data.mapping.pairs.start > MERGED_FIELDS_MAX)
+            return refuse_node(reader, map, "<<: there are too many fields to merge");
+        if (find_pair(reader, map, scalar_of(node_at(reader, pair->key))) == NULL &&
+            !yaml_document_append_mapping_pair(&reader->document, into, pair->key, pair->value))
+            return refuse_node(reader, map, "out of memory");
+    }
+    return true;
+}
+
+/* Replaces each "<<" with the fields that it names.  An anchor precedes its aliases, so one pass is enough.
+ */
+static bool expand_merges(struct file_reader *reader)
+{
+    yaml_node_t *map;
+
+    for (int index = 1; (map = yaml_document_get_node(&reader->document, index)) != NULL; index++) {
+        const yaml_node_pair_t *merge =
+            map->type == YAML_MAPPING_NODE ? find_pair(reader, map, str_of("<<")) : NULL;
+        const yaml_node_t *sources, *source;
+
+        if (merge == NULL)
+            continue;
+        sources = node_at(reader, merge->value);
+        map->data.mapping.pairs.start[merge - map->data.mapping.pairs.start] = *--map->data.mapping.pairs.top;
+        for (int i = 0; (source = element_at(reader, sources, i)) != NULL; i++)
+            if (!merge_fields(reader, index, source))
+                return false;
+    }
+    return true;
+}
+
+/* Checks that the node is a mapping with only these fields, each at most once.  As in a Compose file, fields
+ * that begin with x- are ignored, so that they can hold anchors. */
 static bool check_field_names(struct file_reader *reader, const yaml_node_t *map, const char *names)
 {
     if (map->type != YAML_MAPPING_NODE)
@@ -104,6 +147,8 @@ static bool check_field_names(struct file_reader *reader, const yaml_node_t *map
          pair++) {
         const yaml_node_t *key = node_at(reader, pair->key);
 
+        if (str_starts_with(scalar_of(key), "x-"))
+            continue;
         if (!str_list_has(str_of(names), scalar_of(key)))
             return refuse_node(reader, key, "unknown field '%.100s'; expected one of %s", scalar_of(key).at,
                                names);
@@ -135,6 +180,17 @@ static bool read_text_field(struct file_reader *reader, const yaml_node_t *map, 
     *ret = scalar_of(node);
     return check_scalar(reader, node) &&
            (ret->length > 0 || refuse_node(reader, node, "%.*s is empty", STR_FORMAT(name)));
+}
+
+static bool read_flag_field(struct file_reader *reader, const yaml_node_t *map, const char *name, bool *ret)
+{
+    struct str text = STR_LITERAL("false");
+
+    if (!read_text_field(reader, map, str_of(name), &text))
+        return false;
+    *ret = strcasecmp(text.at, "true") == 0 || strcasecmp(text.at, "yes") == 0;
+    return *ret || strcasecmp(text.at, "false") == 0 || strcasecmp(text.at, "no") == 0 ||
+           refuse_node(reader, map, "%s: expected true or false", name);
 }
 
 /* ---- topics ---- */
@@ -227,60 +283,30 @@ static int8_t code_of_acl_word(enum acl_field field, struct str word)
     return code > ACL_ANY ? (int8_t)code : 0;
 }
 
-/* Reads the one field of `names` that the ACL must have.  The field's name gives the code. */
-static bool read_acl_choice(struct file_reader *reader, const yaml_node_t *map, enum acl_field field,
-                            const char *names, int8_t *ret_code, struct str *ret_text)
+/* Returns the one field of `names` that the ACL must have, which is a name or a list of names, or NULL.  The
+ * field's own name gives the code. */
+static const yaml_node_t *read_acl_choice(struct file_reader *reader, const yaml_node_t *map,
+                                          enum acl_field field, const char *names, int8_t *ret_code)
 {
+    const yaml_node_t *list = NULL, *element;
     struct str rest = str_of(names), name;
     unsigned count = 0;
 
     while (str_next_item(&rest, &name)) {
         if (field_node(reader, map, name) == NULL)
             continue;
-        if (!read_text_field(reader, map, name, ret_text))
-            return false;
+        list = field_node(reader, map, name);
         *ret_code = code_of_acl_word(field, name);
         count++;
     }
-    return count == 1 || refuse_node(reader, map, "an ACL needs exactly one of %s", names);
-}
-
-static bool read_acl_principal(struct file_reader *reader, const yaml_node_t *map, struct acl *acl)
-{
-    struct str name = STR_LITERAL("");
-
-    if (!read_acl_choice(reader, map, ACL_FIELD_PERMISSION, "allow, deny", &acl->permission, &name))
-        return false;
-    if (strncasecmp(name.at, "User:", strlen("User:")) == 0 && !str_starts_with(name, "User:"))
-        return refuse_node(reader, map, "%s would match no user: write User:NAME, or the name alone",
-                           name.at);
-    buf_reset(&reader->scratch);
-    buf_printf(&reader->scratch, "%s%s", acl_principal_has_type(name.at) ? "" : "User:", name.at);
-    acl->principal = buf_view(&reader->scratch);
-    return reader->scratch.status == PST_OK || refuse_node(reader, map, "out of memory");
-}
-
-/* Refuses names that match nothing, because such a deny would leave access open. */
-static bool read_acl_resource(struct file_reader *reader, const yaml_node_t *map, struct acl *acl)
-{
-    struct str prefix = STR_LITERAL("false");
-    bool has_useless_star;
-
-    if (!read_acl_choice(reader, map, ACL_FIELD_RESOURCE, RESOURCE_FIELDS, &acl->resource, &acl->name) ||
-        !read_text_field(reader, map, str_of("prefix"), &prefix))
-        return false;
-    if (!str_list_has(STR_LITERAL("true,false"), prefix))
-        return refuse_node(reader, map, "prefix: expected true or false");
-    acl->pattern = str_equal_text(prefix, "true") ? ACL_PREFIXED : ACL_LITERAL;
-    if (acl->resource == ACL_CLUSTER && !str_equal(acl->name, ACL_CLUSTER_NAME))
-        return refuse_node(reader, map, "the cluster's name is always kafka-cluster");
-    if (str_equal_text(acl->name, ACL_EVERY_NAME))
-        has_useless_star = acl->pattern == ACL_PREFIXED;
-    else
-        has_useless_star = acl->resource == ACL_TOPIC && strchr(acl->name.at, '*') != NULL;
-    return !has_useless_star ||
-           refuse_node(reader, map,
-                       "names have no wildcards; use \"*\" alone, or prefix: true without a star");
+    if (count != 1 || list == NULL || element_at(reader, list, 0) == NULL) {
+        refuse_node(reader, map, "an ACL needs exactly one of %s, with a name or a list of names", names);
+        return NULL;
+    }
+    for (int i = 0; (element = element_at(reader, list, i)) != NULL; i++)
+        if (!check_scalar(reader, element))
+            return NULL;
+    return list;
 }
 
 static bool read_acl_operations(struct file_reader *reader, const yaml_node_t *map, struct apply_item item)
@@ -301,20 +327,49 @@ static bool read_acl_operations(struct file_reader *reader, const yaml_node_t *m
     return true;
 }
 
+static bool add_acls_of_user(struct file_reader *reader, const yaml_node_t *map, struct apply_item item,
+                             struct str user)
+{
+    const yaml_node_t *names = read_acl_choice(reader, map, ACL_FIELD_RESOURCE, RESOURCE_FIELDS,
+                                               &item.acl.resource),
+                      *name;
+
+    if (user.length == 0)
+        return refuse_node(reader, map, "the user's name is empty");
+    buf_reset(&reader->scratch);
+    buf_printf(&reader->scratch, "%s%s", acl_principal_has_type(user.at) ? "" : "User:", user.at);
+    item.acl.principal = buf_view(&reader->scratch);
+    if (reader->scratch.status != PST_OK)
+        return refuse_node(reader, map, "out of memory");
+    for (int i = 0; names != NULL && (name = element_at(reader, names, i)) != NULL; i++) {
+        item.acl.name = scalar_of(name);
+        if (!read_acl_operations(reader, map, item))
+            return false;
+    }
+    return names != NULL;
+}
+
 static bool read_declared_acl(struct file_reader *reader, const yaml_node_t *map)
 {
     struct apply_item item = {APPLY_ACL, line_of_node(map), .acl.host = STR_LITERAL(ACL_EVERYWHERE)};
+    const yaml_node_t *users, *user;
     char host[PEER_HOST_BYTES];
+    bool is_prefix;
 
-    if (!check_field_names(reader, map, "allow, deny, operations, " RESOURCE_FIELDS ", prefix, host") ||
-        !read_acl_principal(reader, map, &item.acl) || !read_acl_resource(reader, map, &item.acl) ||
+    if (!check_field_names(reader, map,
+                           "allow, deny, operations, " RESOURCE_FIELDS ", prefix, host, force") ||
+        !read_flag_field(reader, map, "prefix", &is_prefix) ||
+        !read_flag_field(reader, map, "force", &item.is_forced) ||
         !read_text_field(reader, map, str_of("host"), &item.acl.host))
         return false;
+    item.acl.pattern = is_prefix ? ACL_PREFIXED : ACL_LITERAL;
     if (peer_host_normalize(item.acl.host.at, host))
         item.acl.host = str_of(host);
-    else if (!str_equal_text(item.acl.host, ACL_EVERYWHERE) && strchr(item.acl.host.at, '/') == NULL)
-        return refuse_node(reader, map, "host: expected an address such as 10.0.0.1, not a host name");
-    return read_acl_operations(reader, map, item);
+    users = read_acl_choice(reader, map, ACL_FIELD_PERMISSION, "allow, deny", &item.acl.permission);
+    for (int i = 0; users != NULL && (user = element_at(reader, users, i)) != NULL; i++)
+        if (!add_acls_of_user(reader, map, item, scalar_of(user)))
+            return false;
+    return users != NULL;
 }
 
 /* ---- quotas ---- */
@@ -360,6 +415,29 @@ static bool read_declared_quota(struct file_reader *reader, const yaml_node_t *m
 
 /* ---- the file ---- */
 
+/* Ends the line about a mistake. */
+static void count_skipped_entry(struct apply_items *items, struct buf *problem)
+{
+    items->skipped++;
+    buf_put_u8(problem, '\n');
+}
+
+static bool has_acl_field(struct file_reader *reader, const yaml_node_t *node)
+{
+    return node != NULL && node->type == YAML_MAPPING_NODE &&
+           (find_pair(reader, node, str_of("acls")) != NULL ||
+            find_pair(reader, node, str_of("deny")) != NULL ||
+            find_pair(reader, node, str_of("allow")) != NULL);
+}
+
+/* Wrong indentation can put ACLs into another section. */
+static bool holds_misplaced_acls(struct file_reader *reader, const yaml_node_t *entry)
+{
+    return entry->type == YAML_MAPPING_NODE &&
+           (has_acl_field(reader, entry) ||
+            has_acl_field(reader, field_node(reader, entry, str_of("config"))));
+}
+
 static bool read_file_section(struct file_reader *reader, const char *name, unsigned kinds,
                               bool (*read_entry)(struct file_reader *, const yaml_node_t *))
 {
@@ -372,15 +450,22 @@ static bool read_file_section(struct file_reader *reader, const char *name, unsi
     if (list->type != YAML_SEQUENCE_NODE)
         return refuse_node(reader, list, "%s: expected a list, in which each entry begins with a dash", name);
     reader->items->kinds |= kinds;
-    for (int i = 0; (entry = element_at(reader, list, i)) != NULL; i++)
-        if (!read_entry(reader, entry))
+    for (int i = 0; (entry = element_at(reader, list, i)) != NULL; i++) {
+        size_t count_before = reader->items->count;
+
+        if (read_entry(reader, entry))
+            continue;
+        if (kinds == APPLY_ACL || holds_misplaced_acls(reader, entry) || reader->problem->status != PST_OK)
             return false;
+        reader->items->count = count_before;
+        count_skipped_entry(reader->items, reader->problem);
+    }
     return true;
 }
 
 static bool read_file_sections(struct file_reader *reader, const yaml_node_t *root)
 {
-    return check_field_names(reader, root, "topics, acls, quotas") &&
+    return expand_merges(reader) && check_field_names(reader, root, "topics, acls, quotas") &&
            read_file_section(reader, "topics", APPLY_TOPIC | APPLY_SETTING, read_declared_topic) &&
            read_file_section(reader, "acls", APPLY_ACL, read_declared_acl) &&
            read_file_section(reader, "quotas", APPLY_QUOTA, read_declared_quota);
@@ -397,7 +482,8 @@ static bool read_yaml_documents(struct file_reader *reader, yaml_parser_t *parse
             buf_printf(reader->problem, "line %zu: invalid YAML: %s%s", parser->problem_mark.line + 1,
                        parser->problem != NULL ? parser->problem : "out of memory",
                        str_ends_with(str_of(parser->context), "alias") ? "; write \"*\" with quotes" : "");
-            return false;
+            count_skipped_entry(reader->items, reader->problem);
+            return !reader->may_have_acls;
         }
         root = yaml_document_get_root_node(&reader->document);
         has_ended = root == NULL;
@@ -407,30 +493,57 @@ static bool read_yaml_documents(struct file_reader *reader, yaml_parser_t *parse
     return is_valid;
 }
 
-/* Drops repeated ACLs, which cannot contradict each other, and refuses other repetitions. */
-static bool sort_declared_items(struct apply_items *items, struct buf *problem)
+/* Returns the end of the items that stand or fall with the first: a topic's settings, and repetitions. */
+static size_t end_of_declaration(const struct apply_items *items, size_t first,
+                                 const struct apply_item **ret_repeated)
+{
+    size_t end = first + 1;
+
+    for (*ret_repeated = NULL; end < items->count; end++) {
+        if (apply_item_compare(&items->at[end - 1], &items->at[end]) == 0)
+            *ret_repeated = *ret_repeated != NULL ? *ret_repeated : &items->at[end];
+        else if (items->at[end].kind != APPLY_SETTING)
+            break;
+    }
+    return end;
+}
+
+/* Keeps one of several equal ACLs, which cannot contradict each other.  Other repetitions are mistakes. */
+static void sort_declared_items(struct apply_items *items, struct buf *problem)
 {
     size_t kept = 0;
 
     apply_items_sort(items);
-    for (size_t i = 0; i < items->count; i++) {
-        if (kept == 0 || apply_item_compare(&items->at[kept - 1], &items->at[i]) != 0) {
-            items->at[kept++] = items->at[i];
-        } else if (items->at[i].kind != APPLY_ACL) {
-            if (items->at[i].line > 0)
-                buf_printf(problem, "line %u: ", items->at[i].line);
-            apply_item_describe(&items->at[i], problem);
+    for (size_t first = 0, end; first < items->count; first = end) {
+        const struct apply_item *repeated;
+
+        end = end_of_declaration(items, first, &repeated);
+        if (repeated == NULL) {
+            memmove(&items->at[kept], &items->at[first], (end - first) * sizeof *items->at);
+            kept += end - first;
+        } else if (repeated->kind == APPLY_ACL) {
+            items->at[kept++] = items->at[first];
+        } else {
+            buf_printf(problem, "line %u: ", repeated->line);
+            apply_item_describe(repeated, problem);
             buf_append_text(problem, " appears twice");
-            return false;
+            count_skipped_entry(items, problem);
         }
     }
     items->count = kept;
-    return true;
+}
+
+/* For a text that is not valid YAML.  One with a NUL may be UTF-16. */
+static bool mentions_acls(struct str text)
+{
+    return text.length > 0 &&
+           (memmem(text.at, text.length, "acls", 4) != NULL ||
+            memmem(text.at, text.length, "deny", 4) != NULL || memchr(text.at, 0, text.length) != NULL);
 }
 
 bool apply_file_parse(struct str text, struct apply_items *ret, struct buf *problem)
 {
-    struct file_reader reader = {.items = ret, .problem = problem};
+    struct file_reader reader = {.items = ret, .problem = problem, .may_have_acls = mentions_acls(text)};
     yaml_parser_t parser;
     bool is_valid;
 
@@ -441,7 +554,9 @@ bool apply_file_parse(struct str text, struct apply_items *ret, struct buf *prob
     buf_init(&reader.scratch, INT16_MAX);
     yaml_parser_set_input_string(&parser, (const unsigned char *)(text.length > 0 ? text.at : ""),
                                  text.length);
-    is_valid = read_yaml_documents(&reader, &parser) && sort_declared_items(ret, problem);
+    is_valid = read_yaml_documents(&reader, &parser);
+    if (is_valid)
+        sort_declared_items(ret, problem);
     yaml_parser_delete(&parser);
     buf_free(&reader.scratch);
     return is_valid;
@@ -486,7 +601,7 @@ static bool parse_listed_topic(struct str entry, struct apply_items *items, stru
         !parse_topic_count(partitions, INT32_MAX, &topic.partitions) ||
         !parse_topic_count(replicas, INT16_MAX, &topic.replicas)) {
         buf_printf(problem,
-                   "warning: " LIST_OPTION ": ignoring %.*s: expected each topic once, as "
+                   "ignoring %.*s: expected each topic once, as "
                    "NAME[:PARTITIONS[:REPLICAS[:CLEANUP.POLICY]]]\n",
                    STR_FORMAT(entry));
         return true;
@@ -509,24 +624,6 @@ bool apply_topic_list_parse(const char *text, struct apply_items *ret, struct bu
             return false;
         text += entry.length;
     }
-    return sort_declared_items(ret, problem);
-}
-
-bool apply_options_read(const char *path, const char *list, struct apply_items *ret_file,
-                        struct apply_items *ret_list, struct buf *messages)
-{
-    struct buf problem;
-    bool is_valid = false;
-
-    buf_init(&problem, APPLY_TEXT_BYTES);
-    if (path[0] != '\0' && !apply_file_read(path, ret_file, &problem))
-        buf_printf(messages, "error: penstock.apply.file: %s: %.*s\n", path, STR_FORMAT(buf_view(&problem)));
-    else if (list[0] != '\0' && !apply_topic_list_parse(list, ret_list, &problem))
-        buf_printf(messages, "error: " LIST_OPTION ": %.*s\n", STR_FORMAT(buf_view(&problem)));
-    else
-        is_valid = true;
-    if (is_valid && problem.length > 0)
-        buf_append(messages, problem.at, problem.length);
-    buf_free(&problem);
-    return is_valid;
+    apply_items_sort(ret);
+    return true;
 }

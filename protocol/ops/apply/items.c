@@ -1,11 +1,13 @@
 #include "protocol/ops/apply/items.h"
 
 #include "common/array.h"
+#include "protocol/topic_name.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 
 const char *const apply_entity_types[APPLY_ENTITY_PARTS] = {"user", "client-id", "ip"};
+const char *const apply_link_keys[APPLY_LINK_KEYS] = {"penstock.copy.of", "penstock.deliver.to"};
 
 static bool copy_item_strings(struct arena *arena, struct apply_item *item)
 {
@@ -95,9 +97,16 @@ const struct apply_item *apply_items_find_topic(const struct apply_items *items,
     return apply_items_find(items, &(struct apply_item){.kind = APPLY_TOPIC, .topic = name});
 }
 
+const struct apply_item *apply_items_find_setting(const struct apply_items *items, struct str topic,
+                                                  const char *key)
+{
+    return apply_items_find(items, &(struct apply_item){APPLY_SETTING, .topic = topic, .key = str_of(key)});
+}
+
 bool apply_item_is_internal(const struct apply_item *item)
 {
-    return str_starts_with(item->topic, "__") || str_ends_with(item->key, ".replication.throttled.replicas");
+    return str_starts_with(item->topic, "__") || str_equal_text(item->topic, SCHEMAS_TOPIC) ||
+           str_ends_with(item->key, ".replication.throttled.replicas");
 }
 
 const char *apply_acl_word(enum acl_field field, int code, char word[APPLY_WORD_BYTES])
@@ -139,4 +148,12 @@ void apply_item_describe(const struct apply_item *item, struct buf *to)
     for (size_t i = 0; i < APPLY_ENTITY_PARTS; i++)
         if (!str_is_null(item->entity[i]))
             buf_printf(to, " %s %.*s", apply_entity_types[i], STR_FORMAT(item->entity[i]));
+}
+
+void apply_item_complain(const struct apply_item *item, struct str reason, struct buf *to)
+{
+    if (item->line > 0)
+        buf_printf(to, "line %u: ", item->line);
+    apply_item_describe(item, to);
+    buf_printf(to, ": %.*s\n", STR_FORMAT(reason));
 }

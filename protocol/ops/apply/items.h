@@ -18,6 +18,9 @@ enum apply_kind { APPLY_TOPIC = 1, APPLY_SETTING = 2, APPLY_ACL = 4, APPLY_QUOTA
 #define APPLY_ENTITY_PARTS 3
 extern const char *const apply_entity_types[APPLY_ENTITY_PARTS]; /* user, client-id, ip */
 
+#define APPLY_LINK_KEYS 2
+extern const char *const apply_link_keys[APPLY_LINK_KEYS]; /* the settings whose value is another topic */
+
 /* The fields of other kinds are zero. */
 struct apply_item {
     enum apply_kind kind;
@@ -28,6 +31,7 @@ struct apply_item {
     struct str value;             /* of a setting */
     bool is_text;                 /* the broker keeps the spelling of that value */
     struct acl acl;
+    bool is_forced;                        /* the file says that the ACL is no mistake */
     struct str entity[APPLY_ENTITY_PARTS]; /* of a quota; null: no such part; "*": the default */
     double rate;
 };
@@ -37,6 +41,7 @@ struct apply_items {
     struct apply_item *at;
     size_t count, capacity;
     unsigned kinds;      /* that the list covers, even if it has no such item */
+    unsigned skipped;    /* the entries of the file that have mistakes, and are not in the list */
     struct arena *arena; /* owns the strings */
 };
 
@@ -46,14 +51,19 @@ void apply_items_sort(struct apply_items *items);
 void apply_items_free(struct apply_items *items);
 /* Orders by what the items name, and ignores their values. */
 int apply_item_compare(const struct apply_item *a, const struct apply_item *b);
-/* These two search a sorted list, and return NULL if it has no such item. */
+/* These three search a sorted list, and return NULL if it has no such item. */
 const struct apply_item *apply_items_find(const struct apply_items *items, const struct apply_item *like);
 const struct apply_item *apply_items_find_topic(const struct apply_items *items, struct str name);
-/* Returns whether the item belongs to the brokers: a topic that begins with "__", or a throttle of a move. */
+const struct apply_item *apply_items_find_setting(const struct apply_items *items, struct str topic,
+                                                  const char *key);
+/* Returns whether the item belongs to the brokers: a topic that begins with "__", _schemas, or a throttle of
+ * a move. */
 bool apply_item_is_internal(const struct apply_item *item);
 
 /* Appends what the item names, such as "setting retention.ms of orders".  Names are not escaped. */
 void apply_item_describe(const struct apply_item *item, struct buf *to);
+/* Appends a line such as "line 3: topic orders: REASON". */
+void apply_item_complain(const struct apply_item *item, struct str reason, struct buf *to);
 /* Returns `word`, filled with the file's spelling of an ACL's code, such as "describe-configs". */
 const char *apply_acl_word(enum acl_field field, int code, char word[APPLY_WORD_BYTES]);
 

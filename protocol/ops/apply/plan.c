@@ -1,5 +1,7 @@
 #include "protocol/ops/apply/plan.h"
 
+#include "protocol/topic_name.h"
+
 #include <stdlib.h>
 #include <strings.h>
 
@@ -51,6 +53,8 @@ static void plan_wanted_item(struct apply_plan *plan, const struct apply_item *i
 
     if ((found->kinds & APPLY_SETTING) == 0 && apply_items_find_topic(found, item->topic) != NULL)
         return;
+    if (plan->skips_schemas && str_equal_text(item->topic, SCHEMAS_TOPIC))
+        return;
     if (old == NULL) {
         plan->changes[plan->count++] = (struct apply_change){APPLY_CREATE, item};
         return;
@@ -73,12 +77,10 @@ static bool is_unwanted_item(const struct apply_item *item, const struct apply_i
 
 static unsigned find_link_depth(const struct apply_items *items, struct str topic, unsigned depth)
 {
-    static const char *const keys[] = {"penstock.copy.of", "penstock.deliver.to"};
     unsigned deepest = depth;
 
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0] && depth < LINK_DEPTH_MAX; i++) {
-        const struct apply_item like = {APPLY_SETTING, .topic = topic, .key = str_of(keys[i])};
-        const struct apply_item *link = apply_items_find(items, &like);
+    for (size_t i = 0; i < APPLY_LINK_KEYS && depth < LINK_DEPTH_MAX; i++) {
+        const struct apply_item *link = apply_items_find_setting(items, topic, apply_link_keys[i]);
         unsigned below = link == NULL ? depth : find_link_depth(items, link->value, depth + 1);
 
         if (below > deepest)
@@ -118,12 +120,25 @@ static int compare_planned_changes(const void *left, const void *right)
     return apply_item_compare(a->item, b->item);
 }
 
+/* Earlier releases exported the built-in registry's topic.  That entry would put a cluster's schemas on one
+ * disk. */
+static bool pins_schemas_to_one_replica(const struct apply_items *wanted, const struct apply_items *found)
+{
+    const struct str name = STR_LITERAL(SCHEMAS_TOPIC);
+    const struct apply_item *item = apply_items_find_topic(wanted, name),
+                            *old = apply_items_find_topic(found, name);
+
+    return item != NULL && item->replicas == 1 && (old == NULL || old->replicas > 1) &&
+           apply_items_find_setting(wanted, name, "flush.messages") != NULL;
+}
+
 bool apply_plan_make(const struct apply_items *wanted, const struct apply_items *found,
                      unsigned deleted_kinds, struct apply_plan *ret)
 {
     *ret = (struct apply_plan){.changes = calloc(wanted->count + found->count + 1, sizeof *ret->changes)};
     if (ret->changes == NULL)
         return false;
+    ret->skips_schemas = pins_schemas_to_one_replica(wanted, found);
     for (size_t i = 0; i < wanted->count; i++)
         plan_wanted_item(ret, &wanted->at[i], found);
     for (size_t i = 0; i < found->count; i++)

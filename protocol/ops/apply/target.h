@@ -16,15 +16,18 @@ struct apply_target {
     int32_t timeout_ms;  /* that a request gives the controller */
     struct arena *arena; /* the caller's; cleared between requests */
     struct buf problem;  /* the caller's */
+    bool validate_only;  /* set during apply_target_validate */
 };
 
 /* Fills and sorts an empty list with what the cluster has of `kinds`.  If `wanted` is not NULL, only its
  * topics get their settings.  Returns false with a text in `problem`.  The caller frees the list anyway. */
 MUST_CHECK bool apply_target_read(struct apply_target *target, unsigned kinds,
                                   const struct apply_items *wanted, struct apply_items *ret);
+/* Asks whether the cluster would make the changes, and reports those that it refuses.  Changes nothing. */
+void apply_target_validate(struct apply_target *target, const struct apply_plan *plan);
 /* Makes and reports the changes in order, except for conflicts, and returns whether all have succeeded.  It
- * ends at a failed ACL, a failure to add partitions or a missing response, and deletes no topic, ACL or quota
- * after any failure. */
+ * ends at a failed ACL or a missing response, adds no more partitions after a failure, and deletes no topic,
+ * ACL or quota after any failure. */
 MUST_CHECK bool apply_target_change(struct apply_target *target, const struct apply_plan *plan);
 
 /* Sends a request to the controller, and waits.  The response's data lives in `arena`.  Returns false, with a

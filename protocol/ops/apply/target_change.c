@@ -12,8 +12,10 @@
 #include "msg/delete_acls.h"
 #include "msg/delete_topics.h"
 #include "msg/incremental_alter_configs.h"
+#include "msg/metadata.h"
 
 #include <poll.h>
+#include <stdlib.h>
 
 #define NO_RESPONSE   KAFKA_NETWORK_EXCEPTION
 #define LINK_ATTEMPTS 20
@@ -36,8 +38,10 @@ static enum kafka_error send_topic_creation(struct apply_target *target, const s
     struct create_topics_request_creatable_topic topic = {.name = item->topic,
                                                           .num_partitions = item->partitions,
                                                           .replication_factor = (int16_t)item->replicas};
-    struct create_topics_request request = {
-        .topics = &topic, .topics_count = 1, .timeout_ms = target->timeout_ms};
+    struct create_topics_request request = {.topics = &topic,
+                                            .topics_count = 1,
+                                            .timeout_ms = target->timeout_ms,
+                                            .validate_only = target->validate_only};
     struct create_topics_response response;
 
     if (!MESSAGE_ARRAY(target->arena, topic.configs, count - 1))
@@ -55,8 +59,10 @@ static enum kafka_error send_topic_growth(struct apply_target *target, const str
 {
     struct create_partitions_request_topic topic = {
         .name = item->topic, .count = item->partitions, .assignments_count = -1};
-    struct create_partitions_request request = {
-        .topics = &topic, .topics_count = 1, .timeout_ms = target->timeout_ms};
+    struct create_partitions_request request = {.topics = &topic,
+                                                .topics_count = 1,
+                                                .timeout_ms = target->timeout_ms,
+                                                .validate_only = target->validate_only};
     struct create_partitions_response response;
 
     if (!apply_target_send(target, API_CREATE_PARTITIONS, 2, &request, &response))
@@ -80,7 +86,8 @@ static enum kafka_error send_setting_changes(struct apply_target *target, const 
 {
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = APPLY_TOPIC_RESOURCE, .resource_name = changes[0].item->topic};
-    struct incremental_alter_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct incremental_alter_configs_request request = {
+        .resources = &resource, .resources_count = 1, .validate_only = target->validate_only};
     struct incremental_alter_configs_response response;
 
     if (!MESSAGE_ARRAY(target->arena, resource.configs, count))
@@ -142,7 +149,8 @@ static enum kafka_error send_quota_change(struct apply_target *target, const str
     struct alter_client_quotas_request_op_data op = {
         .key = item->key, .value = item->rate, .remove = is_deletion};
     struct alter_client_quotas_request_entry_data entry = {.entity = parts, .ops = &op, .ops_count = 1};
-    struct alter_client_quotas_request request = {.entries = &entry, .entries_count = 1};
+    struct alter_client_quotas_request request = {
+        .entries = &entry, .entries_count = 1, .validate_only = target->validate_only};
     struct alter_client_quotas_response response;
 
     for (size_t i = 0; i < APPLY_ENTITY_PARTS; i++)
@@ -155,6 +163,29 @@ static enum kafka_error send_quota_change(struct apply_target *target, const str
     return ERROR_OF_RESULT(target, response.entries);
 }
 
+/* The requests that change ACLs and delete topics cannot be validated, so this asks for the permission. */
+static enum kafka_error ask_for_permission(struct apply_target *target, const struct apply_item *item)
+{
+    bool is_acl = item->kind == APPLY_ACL;
+    struct metadata_request_topic topic = {.name = item->topic};
+    struct metadata_request request = {.topics = &topic,
+                                       .topics_count = is_acl ? 0 : 1,
+                                       .include_cluster_authorized_operations = true,
+                                       .include_topic_authorized_operations = true};
+    struct metadata_response response;
+    uint32_t allowed;
+
+    if (!apply_target_send(target, API_METADATA, 9, &request, &response))
+        return NO_RESPONSE;
+    allowed = (uint32_t)response.cluster_authorized_operations;
+    if (!is_acl && response.topics_count == 1)
+        allowed |= (uint32_t)response.topics->topic_authorized_operations;
+    if ((allowed & ACL_BIT(is_acl ? ACL_ALTER : ACL_DELETE)) != 0)
+        return KAFKA_NONE;
+    return apply_target_note_error(
+        target, is_acl ? KAFKA_CLUSTER_AUTHORIZATION_FAILED : KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null());
+}
+
 static enum kafka_error send_planned_changes(struct apply_target *target, const struct apply_change *changes,
                                              size_t count)
 {
@@ -163,6 +194,8 @@ static enum kafka_error send_planned_changes(struct apply_target *target, const 
 
     arena_clear(target->arena);
     buf_reset(&target->problem);
+    if (target->validate_only && (item->kind == APPLY_ACL || (item->kind == APPLY_TOPIC && is_deletion)))
+        return ask_for_permission(target, item);
     if (item->kind == APPLY_SETTING)
         return send_setting_changes(target, changes, count);
     if (item->kind == APPLY_ACL)
@@ -174,13 +207,23 @@ static enum kafka_error send_planned_changes(struct apply_target *target, const 
     return is_deletion ? send_topic_deletion(target, item->topic) : send_topic_growth(target, item);
 }
 
+/* The error code does not tell this refusal from that of a wrong value. */
+static bool names_missing_topic(const struct apply_target *target, enum kafka_error error)
+{
+    static const char words[] = "The topic does not exist";
+
+    return error == KAFKA_INVALID_CONFIG && target->problem.length > 0 &&
+           memmem(target->problem.at, target->problem.length, words, strlen(words)) != NULL;
+}
+
 /* A broker refuses a link to a topic that is so new that it has not heard of it. */
 static enum kafka_error send_until_linked(struct apply_target *target, const struct apply_change *changes,
                                           size_t count)
 {
     enum kafka_error error = send_planned_changes(target, changes, count);
 
-    for (int i = 1; i < LINK_ATTEMPTS && changes[0].link_depth > 0 && error == KAFKA_INVALID_CONFIG; i++) {
+    for (int i = 1; i < LINK_ATTEMPTS && changes[0].link_depth > 0 && names_missing_topic(target, error);
+         i++) {
         poll(NULL, 0, LINK_PAUSE_MS);
         error = send_planned_changes(target, changes, count);
     }
@@ -200,11 +243,59 @@ static size_t count_joint_changes(const struct apply_change *changes, size_t lef
     return count;
 }
 
-/* An allow must not come without its deny, and a source must not grow without its derived topic. */
-static bool guards_later_changes(const struct apply_change *change)
+/* Returns whether the change sets a topic's name that the plan creates before `first`. */
+static bool refers_to_planned_topic(const struct apply_plan *plan, const struct apply_change *first,
+                                    const struct apply_change *change)
 {
-    return change->item->kind == APPLY_ACL ||
-           (change->item->kind == APPLY_TOPIC && change->action == APPLY_CHANGE);
+    bool is_link = false;
+
+    for (size_t i = 0; i < APPLY_LINK_KEYS; i++)
+        is_link |= str_equal_text(change->item->key, apply_link_keys[i]);
+    for (const struct apply_change *other = plan->changes; is_link && other < first; other++)
+        if (other->action == APPLY_CREATE && other->item->kind == APPLY_TOPIC &&
+            str_equal(other->item->topic, change->item->value))
+            return true;
+    return false;
+}
+
+/* A broker checks Penstock's own settings first, and stops at a topic that the plan has yet to create.  A
+ * second request without that setting, and without the filter that depends on it, checks the rest. */
+static enum kafka_error validate_joint_changes(struct apply_target *target, const struct apply_plan *plan,
+                                               const struct apply_change *changes, size_t count)
+{
+    enum kafka_error error = send_planned_changes(target, changes, count);
+    struct apply_change *rest = names_missing_topic(target, error) ? calloc(count, sizeof *rest) : NULL;
+    size_t kept = 0;
+
+    if (rest == NULL)
+        return error;
+    for (size_t i = 0; i < count; i++)
+        if (!refers_to_planned_topic(plan, changes, &changes[i]) &&
+            !str_equal_text(changes[i].item->key, "penstock.copy.filter"))
+            rest[kept++] = changes[i];
+    error = kept == 0 ? KAFKA_NONE : send_planned_changes(target, rest, kept);
+    free(rest);
+    return error;
+}
+
+void apply_target_validate(struct apply_target *target, const struct apply_plan *plan)
+{
+    enum kafka_error error = KAFKA_NONE;
+    bool has_seen_acl = false; /* one permission covers all */
+
+    target->validate_only = true;
+    for (size_t next = plan->conflict_count, count; next < plan->count && error != NO_RESPONSE;
+         next += count) {
+        const struct apply_change *changes = &plan->changes[next];
+        bool is_acl = changes[0].item->kind == APPLY_ACL;
+
+        count = count_joint_changes(changes, plan->count - next);
+        error = is_acl && has_seen_acl ? KAFKA_NONE : validate_joint_changes(target, plan, changes, count);
+        has_seen_acl |= is_acl;
+        if (error != KAFKA_NONE)
+            target->report(target, changes, error);
+    }
+    target->validate_only = false;
 }
 
 bool apply_target_change(struct apply_target *target, const struct apply_plan *plan)
@@ -218,13 +309,16 @@ bool apply_target_change(struct apply_target *target, const struct apply_plan *p
 
         if (has_failed && changes[0].action == APPLY_DELETE && changes[0].item->kind != APPLY_SETTING)
             return false;
+        next += count;
+        /* A source must not grow without its filtered topic, and an allow must not come without its deny. */
+        if (has_failed && changes[0].action == APPLY_CHANGE && changes[0].item->kind == APPLY_TOPIC)
+            continue;
         error = send_until_linked(target, changes, count);
         for (size_t i = 0; i < (error == KAFKA_NONE ? count : 1); i++)
             target->report(target, &changes[i], error);
-        if (error == NO_RESPONSE || (error != KAFKA_NONE && guards_later_changes(changes)))
+        if (error == NO_RESPONSE || (error != KAFKA_NONE && changes[0].item->kind == APPLY_ACL))
             return false;
         has_failed |= error != KAFKA_NONE;
-        next += count;
     }
     return !has_failed;
 }

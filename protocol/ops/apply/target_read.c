@@ -43,7 +43,8 @@ static bool was_readable(struct apply_target *target, struct str what, enum kafk
     return apply_target_note_error(target, error, message) == KAFKA_NONE;
 }
 
-static bool read_target_topics(struct apply_target *target, struct apply_items *items)
+/* A single node has no choice of replicas, so its export leaves them to the cluster that gets the file. */
+static bool read_target_topics(struct apply_target *target, bool is_export, struct apply_items *items)
 {
     struct metadata_request request = {.topics_count = -1};
     struct metadata_response response;
@@ -57,6 +58,8 @@ static bool read_target_topics(struct apply_target *target, struct apply_items *
         for (int32_t k = 0; k < topic->partitions_count; k++) /* a partition that moves has more replicas */
             if (k == 0 || topic->partitions[k].replica_nodes_count < item.replicas)
                 item.replicas = topic->partitions[k].replica_nodes_count;
+        if (is_export && response.brokers_count == 1 && item.replicas == 1)
+            item.replicas = -1;
         if (!was_readable(target, topic->name, topic->error_code, str_null()) ||
             !apply_items_add(items, item, &target->problem))
             return false;
@@ -182,7 +185,7 @@ bool apply_target_read(struct apply_target *target, unsigned kinds, const struct
     ret->kinds = kinds;
     buf_reset(&target->problem);
     arena_clear(target->arena);
-    if ((kinds & APPLY_TOPIC) != 0 && !read_target_topics(target, ret))
+    if ((kinds & APPLY_TOPIC) != 0 && !read_target_topics(target, wanted == NULL, ret))
         return false;
     if ((kinds & APPLY_SETTING) != 0 && !read_target_settings(target, wanted, ret))
         return false;

@@ -3,7 +3,7 @@
 import os, re, subprocess
 from pathlib import Path
 
-from tests.harness.penstock import BUILD, TMP, Broker, run
+from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 from tests.harness.tiering import TieredBroker
 
 AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
@@ -154,10 +154,108 @@ def the_next_start_completes_what_a_disk_has_interrupted():
         broker.stop()
         broker.settings.append(file_option(FILE))
         broker.fail("pwritev", "__cluster_metadata-0/*.log", error, after=6)
-        assert broker.launch().process.wait(60) == 1 and broker.has_logged("apply.changed") and broker.has_logged("apply.failed"), broker.text()
+        broker.launch().wait_for_event("apply.failed")
+        assert broker.has_logged("apply.changed")
+        broker.kill()
         broker.work()
         assert apply(broker.start(), FILE) == MATCHES
         broker.stop()
+
+
+def check_config(broker: Broker) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([*broker.command(), "--check-config"], capture_output=True, text=True)
+
+
+def command(broker: Broker, *words: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([os.path.join(BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % broker.port], capture_output=True, text=True, timeout=60)
+
+
+def status_of(broker: Broker) -> str:
+    return command(broker, "cluster", "status").stdout
+
+
+TYPOS = {"{name: a, config: {retention.hours: 24}}": "retention.hours", "{name: b, config: {cleanup.policy: compacted}}": "compacted",
+         "{name: c, replicas: 3}": "replica", "{name: d, replicationFactor: 1}": "unknown field", "{name: e}, {name: e}": "twice",
+         "{name: f, config: {penstock.copy.of: good, segment.ms: soon}}": "soon", "{name: g, config: {penstock.ttl.ms: 7x}}": "a duration",
+         "{name: h, config: {penstock.copy.of: good, penstock.copy.filter: tag}}": "tag:a|b", "{name: 'i j'}": "INVALID_TOPIC"}
+
+
+def the_plan_and_check_config_refuse_what_would_fail() -> None:
+    broker = Broker("validated").start()
+    clashes = {"{name: a.b}, {name: a_b}": "underscores", "{name: a, config: {penstock.copy.of: b}}, {name: b, config: {penstock.copy.of: a}}": "cycle"}
+    files = {"topics: [{name: good}, %s]" % entry: error for entry, error in (TYPOS | clashes).items()}
+    files["{topics: [{name: good}], quotas: [{ip: 10.0.0.1, producer_byte_rate: 5}]}"] = "Invalid configuration key"
+    files["acls: [{deny: a, operations: all, topic: a}]"] = "SECURITY_DISABLED"
+    broker.settings.append(file_option(""))
+    for text, error in files.items():
+        assert apply(broker, text, status=1, error=error) == apply(broker, text, "--execute", status=1, error=error) == ""
+        file_option(text)
+        checked = check_config(broker)
+        assert checked.returncode == 2 and error in checked.stderr, checked
+    apply(broker, "topics: [{name: a, config: {penstock.copy.of: absent}}]", status=1, error="does not exist")
+    assert broker.cli("export", "topics") == "topics: []\n"
+    assert check_config(Broker("valid", [*SECURED, file_option(FILE)])).returncode == 0
+    broker.stop()
+
+
+def a_reviewer_sees_a_plan_without_the_right_to_execute_it() -> None:
+    rights = "acls: [{allow: ANONYMOUS, operations: [create, describe], topic: [a, old]}]\ntopics: [{name: old}]"
+    broker = Broker("reviewed", [AUTHORIZER, "super.users=User:admin", file_option(rights)]).start()
+    assert "create topic b" in apply(broker, "topics: [{name: a}, {name: b}]", error="not fully validated")
+    assert apply(broker, "topics: [{name: a}, {name: b}]", "--execute", status=1, error="AUTHORIZATION_FAILED") == ""
+    assert apply(broker, "topics: [{name: a}]", "--execute", "--delete", "topics", status=1, error="cannot delete topic old") == ""
+    broker.stop()
+
+
+def a_typo_in_a_topic_shows_in_health_until_it_is_corrected() -> None:
+    broker = Broker("typos", [file_option("topics: [%s, {name: good}]" % ", ".join(TYPOS)), "penstock.create.topics=a,listed"]).start()
+    assert broker.cli("topics", "list").split() == ["good", "listed"] and "not applied all" in status_of(broker)
+    assert all(error in broker.text() for error in TYPOS.values()) and not broker.has_logged("apply.done"), broker.text()
+    file_option("topics: [{name: a")
+    assert "invalid YAML" in status_of(broker.restart())
+    file_option("topics: [{name: a}]")
+    apply(broker, "topics: [{name: a}]", "--execute")
+    wait_for(lambda: "not applied all" not in status_of(broker), "the end of the finding")
+    broker.stop()
+    for hidden in "topics:\n- name: a\n  acls: [{deny: a}]", "topics: [{name: a\nacls: []":
+        file_option(hidden)
+        assert broker.launch().process.wait(60) == 1
+
+
+def an_acl_that_matches_nothing_is_refused_unless_it_exists() -> None:
+    broker = Broker("flawed", SECURED).start()
+    for user, kind, name in (("bob", "topic", "a, b"), ("bob", "topic", "a b"), ("alice, bob", "topic", "a"), ("User: bob", "topic", "a"),
+                             ("user:bob", "topic", "a"), ("svc-*", "topic", "a"), ("bob", "group", "app-*"), ("bob", "transactional-id", "a")):
+        refused = command(broker, "acls", "deny", user, "read", kind, name)
+        assert refused.returncode == 2, refused
+        apply(broker, "acls: [{deny: '%s', operations: read, %s: '%s'}]" % (user, kind, name), status=1, error=refused.stderr.rpartition(": ")[2])
+    broker.cli("acls", "deny", "bob", "read", "topic", "a, b", "--force")
+    exported = command(broker, "export", "acls")
+    assert "count as one" in exported.stderr and "count as one" in command(broker, "acls", "list").stderr
+    assert apply(broker, exported.stdout, error="warning") == MATCHES
+    broker.settings.append(file_option(exported.stdout))
+    assert "count as one" in status_of(broker.restart())
+    broker.cli("acls", "delete", "bob", "read", "topic", "a, b")
+    broker.stop()
+    assert broker.launch().process.wait(60) == 1 and "leave access open" in broker.text()
+    file_option(exported.stdout + "  force: true\n")
+    assert broker.start().cli("export", "acls") == exported.stdout
+    broker.stop()
+
+
+def lists_merges_and_usual_spellings_are_read() -> None:
+    broker = Broker("spellings", SECURED).start()
+    apply(broker, """
+x-usual: &usual {partitions: 2, config: {retention.bytes: 10Gi}}
+topics: [{<<: *usual, name: a}, {partitions: 3, <<: [*usual], name: b}, {name: _schemas, replicas: 1, config: {flush.messages: 1}}]
+acls: [{deny: [alice, "CN=b,O=c"], operations: read, topic: [a, shop/], prefix: True, host: 10.0.0.0/8}]
+""", "--execute", error="ignoring _schemas")
+    broker.cli("topics", "create", "_schemas")
+    entry = "- name: %s\n  partitions: %d\n  config:\n    retention.bytes: 10737418240\n"
+    assert broker.cli("export", "topics") == "topics:\n" + entry % ("a", 2) + entry % ("b", 3)
+    broker.cli("acls", "deny", "eve", "read", "topic", "a", "--prefix", "--host", "10.0.0.0/8")
+    assert broker.cli("acls", "list").count("--prefix --host 10.0.0.0/8") == 5
+    broker.stop()
 
 
 def kafka_create_topics_creates_missing_topics():
@@ -174,4 +272,7 @@ def kafka_create_topics_creates_missing_topics():
 run(a_file_is_planned_applied_and_exported, only_the_named_kinds_are_deleted, mistakes_are_named, a_restart_restores_the_file_and_deletes_nothing,
     a_node_that_cannot_apply_its_file_does_not_serve, the_next_start_completes_what_a_disk_has_interrupted,
     a_start_does_not_turn_tiering_off, a_start_refuses_exactly_the_changes_that_remove_records,
-    a_restart_does_not_take_back_a_longer_retention, kafka_create_topics_creates_missing_topics)
+    a_restart_does_not_take_back_a_longer_retention, kafka_create_topics_creates_missing_topics,
+    the_plan_and_check_config_refuse_what_would_fail, a_reviewer_sees_a_plan_without_the_right_to_execute_it,
+    a_typo_in_a_topic_shows_in_health_until_it_is_corrected, an_acl_that_matches_nothing_is_refused_unless_it_exists,
+    lists_merges_and_usual_spellings_are_read)

@@ -251,8 +251,8 @@ def what_list_prints_can_be_typed_again():
 def meaningless_acls_are_rejected():
     for words, why in ((["alice", "red", "topic", "x"], "describe-configs"), (["alice", "read", "tpic", "x"], "transactional-id"),
                        (["alice", "read", "topic"], "which topic"), (["alice", "write", "group", "x"], "only for"),
-                       (["alice", "read", "topic", "x*"], "--prefix x"), (["alice", "describe", "cluster", "x"], "no name"),
-                       (["alice", "read", "topic", "x", "-H", "10.0.0.0/8"], "an address"), (["alice", "read"], "expected"),
+                       (["alice", "read", "topic", "x*"], "--prefix"), (["alice", "describe", "cluster", "x"], "no name"),
+                       (["alice", "read", "topic", "x", "-H", "web"], "an address"), (["alice", "read"], "expected"),
                        (["alice", "read", "topic", ""], "empty")):
         assert why in penstock("acls", "allow", *words, "-F", ADMIN, status=2), words
     assert "one operation" in penstock("acls", "check", "alice", "read,write", "topic", "x", status=2)

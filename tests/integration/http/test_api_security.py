@@ -76,7 +76,8 @@ def acls_are_changed_one_by_one_and_explained() -> None:
         assert status("DELETE", "/acls", {"acls": [filters]}) == 400, filters
     assert status("POST", "/acls", {"acls": [read] * 101}) == 400
     refused = broker.ask("POST", "/acls", {"acls": [read, {**read, "principal": "eve"}]})
-    assert refused[0] == 422 and "1 of 2 ACLs were created, but not acls[1]" in refused[1]["detail"], refused
+    assert refused[0] == 422 and "No ACL was created, because of acls[1]" in refused[1]["detail"], refused
+    assert status("POST", "/acls", {"acls": [{**denied, "name": "a, b"}]}) == 422
     assert broker.ask("DELETE", "/acls", {"acls": [read, {**denied, "name": "*"}]}) == (200, {"deleted": 1})
     assert broker.ask("DELETE", "/acls", {"acls": [denied, local]}) == (200, {"deleted": 2})
     assert ' acl.created principal="User:root" ' in broker.text() and ' acl.deleted principal="User:root" ' in broker.text()

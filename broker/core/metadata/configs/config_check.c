@@ -5,10 +5,10 @@
 #include "common/text/properties.h"
 #include "common/text/regex.h"
 #include "protocol/error_codes.h"
+#include "protocol/topic_name.h"
 
 #include <inttypes.h>
 
-#define TOPIC_BYTES_MAX 249
 #define MATCH_NAMES                                                                                          \
     "client_id,client_instance_id,client_software_name,client_software_version,client_source_address,"       \
     "client_source_port"
@@ -117,15 +117,7 @@ static bool is_offset_reset(struct str value)
 
 static bool is_usable_topic_name(struct str name)
 {
-    for (size_t i = 0; i < name.length; i++) {
-        char c = name.at[i];
-
-        if ((c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '.' && c != '_' &&
-            c != '-')
-            return false;
-    }
-    return name.length <= TOPIC_BYTES_MAX && !str_equal_text(name, ".") && !str_equal_text(name, "..") &&
-           !str_take_prefix(&name, "__");
+    return name.length == 0 || (topic_name_is_valid(name) && !str_starts_with(name, "__"));
 }
 
 static bool is_valid_filter(struct str filter)

@@ -8,6 +8,7 @@
 #include "broker/services/http/local_client.h"
 #include "common/json/json_writer.h"
 #include "common/os/peer_address.h"
+#include "protocol/access/acl_flaws.h"
 #include "protocol/access/acl_rules.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -31,6 +32,8 @@ static void put_acl_entry(struct buf *to, const char *name, const struct acl *ac
     json_put_text(to, "name", acl->name);
     json_put_text(to, "pattern", str_of(acl_code_name(ACL_FIELD_PATTERN, acl->pattern)));
     json_put_text(to, "host", acl->host);
+    if (acl_flaw(acl) != NULL)
+        json_put_text(to, "warning", str_of(acl_flaw(acl)));
     json_close(to, '}');
 }
 
@@ -128,6 +131,8 @@ static void read_acl_entry(struct json_reader *reader, struct acl *ret)
             json_text(reader, &ret->name);
         else if (str_equal_text(name, "host"))
             json_text(reader, &ret->host);
+        else if (str_equal_text(name, "warning")) /* a client may send back what it has listed */
+            json_text(reader, &(struct str){0});
         else if (str_equal_text(name, "permission"))
             read_acl_code(reader, ACL_FIELD_PERMISSION, "\"permission\" is ALLOW or DENY", &ret->permission);
         else if (str_equal_text(name, "pattern"))
@@ -218,6 +223,21 @@ static void respond_acl_failure(struct http_call *call, const struct acl_outcome
     http_kafka_problem(call, outcome->error, text, NULL);
 }
 
+static bool check_new_acls(struct http_call *call, const struct acl_batch *batch)
+{
+    for (int32_t i = 0; i < batch->count; i++) {
+        const char *flaw = acl_flaw(&batch->at[i]);
+
+        if (flaw == NULL)
+            continue;
+        http_kafka_problem(
+            call, KAFKA_INVALID_REQUEST,
+            str_of(arena_printf(call->arena, "No ACL was created, because of acls[%d]: %s", i, flaw)), NULL);
+        return false;
+    }
+    return true;
+}
+
 void handle_post_acls(struct http_call *call)
 {
     struct create_acls_request_acl_creation creations[ACLS_PER_REQUEST_MAX];
@@ -226,7 +246,7 @@ void handle_post_acls(struct http_call *call)
     struct acl_outcome outcome = {0};
     struct acl_batch batch;
 
-    if (!read_acl_batch(call, &batch))
+    if (!read_acl_batch(call, &batch) || !check_new_acls(call, &batch))
         return;
     for (const struct acl *acl = batch.at; acl < batch.at + batch.count; acl++)
         creations[request.creations_count++] =

@@ -70,7 +70,8 @@ static const char *finding_link(enum health_check check, bool standalone)
         return "#/disk";
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
         check == CHECK_REQUESTS_FAILING || check == CHECK_NO_INODES || check == CHECK_INODES_LOW ||
-        check == CHECK_ACLS_SUSPENDED || check == CHECK_METADATA_UNPROTECTED || check == CHECK_STRAY_FOLDERS)
+        check == CHECK_ACLS_SUSPENDED || check == CHECK_METADATA_UNPROTECTED ||
+        check == CHECK_STRAY_FOLDERS || check == CHECK_APPLY_FAILED || check == CHECK_REGISTRY_BROKEN)
         return NULL;
     return standalone ? "#/topics" : "#/cluster";
 }

@@ -37,6 +37,7 @@ static struct start_apply *apply_of_an_allow_and_a_deny(void)
     struct apply_item item = {.kind = APPLY_ACL, .acl.permission = ACL_DENY};
 
     assert_non_null(apply);
+    pthread_mutex_init(&apply->lock, NULL);
     apply->target.arena = arena_new(APPLY_ARENA_BYTES);
     buf_init(&apply->target.problem, APPLY_TEXT_BYTES);
     apply->pause_us = FIRST_PAUSE_US;
@@ -55,8 +56,8 @@ static void the_acls_that_take_access_away_come_first(void **state)
     for (int is_open = 0; is_open <= 1; is_open++) {
         struct start_apply *apply = apply_of_an_allow_and_a_deny();
 
-        assert_true(
-            collect_restrictions(apply, &(struct broker_options){.allow_everyone_if_no_acl_found = is_open}));
+        assert_true(collect_restrictions(
+            apply, &(struct broker_options){.allow_everyone_if_no_acl_found = is_open}, false));
         reads = 0;
         assert_true(enforce_restrictions(apply));
         assert_int_equal(reads, 2); /* the second shows that they are in force */
@@ -73,7 +74,7 @@ static void attempts_slow_down_and_end_at_success_or_the_limit(void **state)
         unsigned failures;
         int64_t pause_us;
         size_t applied;
-    } rows[] = {{0, 250000, 2}, {1, 500000, 2}, {79, 8000000, 2}, {80, IDLE_US, 0}};
+    } rows[] = {{0, 250000, 2}, {1, 500000, 2}, {79, 8000000, 2}, {80, 8000000, 0}};
 
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
