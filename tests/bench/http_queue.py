@@ -29,14 +29,15 @@ Rows = dict[str, dict[str, float]]
 
 class Worker:
     """One connection. It parses no JSON, so that the client is not the limit."""
+    ROOT = b"groups"
 
     def __init__(self, port: int, name: str) -> None:
         self.socket, self.name = socket.create_connection(("127.0.0.1", port), 70), name.encode()
         self.held = 0  # the jobs whose acceptance is under way
 
     def post(self, action: bytes, body: bytes) -> None:
-        self.socket.sendall(b"POST /api/v1/groups/%s/%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
-                            b"Content-Length: %d\r\n\r\n%s" % (self.name, action, len(body), body))
+        self.socket.sendall(b"POST /api/v1/%s/%s/%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+                            b"Content-Length: %d\r\n\r\n%s" % (self.ROOT, self.name, action, len(body), body))
 
     def receive(self, wait_ms: int = 60000) -> None:
         self.held = 0
@@ -156,4 +157,5 @@ def main() -> int:
     return 1 if series.failures else 0
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,154 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
+"""Compares the server's CPU time for a job that is sent, received and accepted with that of BullMQ on Redis or Valkey.
+It needs Node.js, and redis-server or valkey-server. README.md describes the load."""
+import argparse
+import contextlib
+import functools
+import gc
+import json
+import os
+import selectors
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from tests import ROOT
+from tests.bench.brokers import HERE, Conditions, Penstock
+from tests.bench.http_queue import NUMBERS, VALUE, Worker
+from tests.bench.method import Failed, Meter, Series, add_arguments
+from tests.bench.tables import median, record, table
+from tests.clients.kafka import free_ports
+from tests.harness.penstock import wait_for
+from tests.harness.queue_client import create_queue
+
+LIST_JOBS = 10
+LIST = json.dumps({"jobs": [{"body": VALUE.decode()}] * LIST_JOBS}).encode()
+# What has happened to a change when the server confirms it: Penstock's settings, and Redis's appendfsync
+DURABILITIES: dict[str, tuple[list[str], str]] = {"written": ([], "no"), "synced": (["log.flush.interval.messages=1"], "always")}
+LOADS = [("written", 16, 20000), ("written", 1, 10000), ("synced", 16, 8000)]  # the durability, the clients, and the jobs
+
+
+class QueueWorker(Worker):
+    ROOT = b"queues"
+
+    def receive(self, wait_ms: int = 60000) -> None:
+        self.held = 0
+        self.post(b"receive", b'{"limit":%d,"wait_ms":%d}' % (LIST_JOBS, wait_ms))
+
+
+class QueueServer:
+    name = "auto"
+
+    def __init__(self, broker: Penstock) -> None:
+        self.http, self.process, self.queue = broker.server, broker.process, "jobs-%d" % next(NUMBERS)
+        create_queue(self.http, self.queue).join()
+
+    def run(self, clients: int, jobs: int) -> float:
+        """Returns the seconds until all jobs were accepted."""
+        port, began, sent, finished = self.http.http_port, time.monotonic(), clients * LIST_JOBS, 0
+        with selectors.DefaultSelector() as ready, contextlib.ExitStack() as sockets:
+            for _ in range(clients):
+                sender, worker = QueueWorker(port, self.queue), QueueWorker(port, self.queue)
+                sender.post(b"jobs", LIST)
+                worker.receive()
+                for client in (sender, worker):
+                    ready.register(sockets.enter_context(client.socket), selectors.EVENT_READ, (client, client is sender))
+            while finished < jobs:
+                for client, is_sender in (key.data for key, _ in ready.select()):
+                    if receipts := client.read():
+                        client.accept(receipts)
+                    elif client.held:
+                        finished += client.held
+                        client.receive()
+                    elif not is_sender:
+                        raise Failed("only %d of %d jobs have arrived" % (finished, jobs))
+                    elif sent < jobs:
+                        sent += LIST_JOBS
+                        client.post(b"jobs", LIST)
+                    else:
+                        ready.unregister(client.socket)
+            return time.monotonic() - began
+
+
+class Redis:
+    name = "bullmq"
+
+    def __init__(self, program: str, conditions: Conditions, appendfsync: str) -> None:
+        folder, self.port = Path(conditions.folder, "redis-" + appendfsync), str(free_ports(1)[0])
+        folder.mkdir()
+        self.load, self.log = Path(conditions.folder, "bullmq/load.mjs"), folder / "log"
+        self.process = subprocess.Popen(
+            [program, "--bind", "127.0.0.1", "--port", self.port, "--dir", folder, "--logfile", self.log, "--save", "", "--appendonly", "yes",
+             "--appendfsync", appendfsync, "--auto-aof-rewrite-percentage", "0"], preexec_fn=conditions.on_broker_cpu)
+
+    def run(self, clients: int, jobs: int) -> float:
+        wait_for(lambda: self.log.exists() and "Ready to accept" in self.log.read_text(), "the start of Redis")
+        return float(subprocess.check_output(["node", self.load, self.port, str(clients), str(jobs)], timeout=120))
+
+
+@contextlib.contextmanager
+def servers(durability: str, build: str, redis_program: str, conditions: Conditions) -> Iterator[list[QueueServer | Redis]]:
+    settings, appendfsync = DURABILITIES[durability]
+    broker = Penstock(durability, os.path.join(build, "penstockd"), conditions, ["penstock.http.listener=127.0.0.1:0", *settings])
+    redis = Redis(redis_program, conditions, appendfsync)
+    try:
+        broker.start()
+        broker.server.wait_until_ready()
+        yield [QueueServer(broker), redis]
+    finally:
+        broker.kill()
+        redis.process.kill()
+        redis.process.wait()
+
+
+def install_bullmq(conditions: Conditions) -> str:
+    """Returns its version."""
+    folder = shutil.copytree(Path(HERE, "bullmq"), Path(conditions.folder, "bullmq"))
+    subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--silent"], cwd=folder, check=True)
+    return json.loads((folder / "package.json").read_text())["dependencies"]["bullmq"]
+
+
+def measure(server: QueueServer | Redis, row: str, clients: int, jobs: int) -> dict[str, dict[str, float]]:
+    os.sync()
+    meter = Meter(server)
+    return {row: {"rate": jobs / server.run(clients, jobs), **meter.stop(1e6 / jobs)}}
+
+
+def report(series: Series) -> str:
+    return table([["durability, clients", "Penstock, µs per job", "BullMQ, µs per job", "ratio", "Penstock, jobs/s", "BullMQ, jobs/s"], *(
+        [row, series.cost(row, "auto"), series.cost(row, "bullmq"), series.ratio(row, "bullmq", "total"),
+         *(median(series.values(row, name, "rate")) for name in ("auto", "bullmq"))] for row, who in series.results if who == "auto")])
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    add_arguments(parser, ROOT, passes=5, kafka=False)
+    parser.set_defaults(minutes=1.5)
+    options = parser.parse_args()
+    redis = shutil.which("valkey-server") or shutil.which("redis-server")
+    if redis is None or shutil.which("npm") is None:
+        parser.error("install npm, and valkey-server or redis-server")
+    series = Series(options.quick, options.passes, options.minutes)
+    gc.disable()
+    with Conditions(tune=not options.quick) as conditions, contextlib.ExitStack() as stack:
+        version = subprocess.check_output([redis, "--version"], text=True).split(" sha=")[0].replace("server v=", "")
+        series.notes.append("BullMQ %s on %s." % (install_bullmq(conditions), version))
+        pairs = {name: stack.enter_context(servers(name, options.build, redis, conditions)) for name in DURABILITIES}
+        conditions.on_client_cpu()
+        for _ in series.turns():
+            for durability, clients, jobs in LOADS:
+                for server in series.in_order(pairs[durability]):
+                    row = "%s, %d" % (durability, clients)
+                    series.measure(server.name, row, functools.partial(measure, server, row, clients, 500 if options.quick else jobs))
+        text = report(series) + "\n\n" + series.describe(conditions)
+    print(text)
+    if options.record:
+        record(os.path.join(HERE, "README.md"), "BullMQ figures", text, "tests/bench/queue_cost.py")
+    return 1 if series.failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
