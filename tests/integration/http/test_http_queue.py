@@ -16,6 +16,7 @@ from tests.harness.http_workers import HttpWorker, answer_of, await_waiting, con
 from tests.harness.messages import ask
 from tests.harness.openapi import Description
 from tests.harness.penstock import TMP, Broker, left_out, run, wait_for
+from tests.harness.queue_client import create_queue
 from tests.harness.share_client import ACCEPT, INVALID_RECORD_STATE, SETTINGS, Member, offsets, topic_id
 from tests.harness.teams import packed
 from tests.harness.transactions import Producer
@@ -234,26 +235,24 @@ def a_damaged_job_can_be_rejected() -> None:
     worker.settle("reject", found["unreadable"])
 
 
-def the_manuals_workers_finish_their_jobs() -> None:
-    create(client, "jobs")
-    worker = HttpWorker(broker, "workers", "jobs").join()
-    programs = {block.language: block.text for block in manual.blocks("broker/docs/http-queue.md") if "tested by" in block.notes}
-    environment = {name: value for name, value in os.environ.items() if "proxy" not in name.lower()}
-    for language, name, tools in (("sh", "worker.sh", ["sh", "curl", "jq"]), ("js", "worker.mjs", ["node"])):
-        if not all(map(shutil.which, tools)):
-            left_out("%s needs %s" % (name, ", ".join(tools)))
-            continue
-        Path(TMP, name).write_text(programs[language])
-        with subprocess.Popen([tools[0], Path(TMP, name), "http://127.0.0.1:%d" % broker.http_port], env=environment,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as process:
-            try:
-                await_waiting(broker, 1)
-                worker.add(batch([b"one", None, b'"t\\wo" $x']))
-                await_finished(worker)
-            finally:
-                os.killpg(process.pid, signal.SIGKILL)
-            assert process.stdout.read() == b'one\n"t\\wo" $x\n'
-        await_waiting(broker, 0)
+def the_manuals_worker_goes_on_beside_a_slow_job() -> None:
+    if not shutil.which("node"):
+        left_out("the manual's worker needs node")
+        return
+    queue, path = create_queue(broker, "mail", max_attempts=2, backoff_ms=[1]), Path(TMP, "worker.mjs")
+    program, = (block.text for block in manual.blocks("broker/docs/http-queue.md") if "tested by" in block.notes)
+    path.write_text(program.replace("console.log(body);", 'if (body === "slow") await sleep(1e6); console.log(body.trim());'))
+    queue.put({"body": "slow"})
+    with subprocess.Popen(["node", path, "http://127.0.0.1:%d" % broker.http_port], stdout=subprocess.PIPE) as process:
+        try:
+            await_waiting(broker, 9)
+            queue.put({"body": None}, {"body": "quick"})
+            wanted = {"ready": 0, "running": 1, "dead": 1}
+            wait_for(lambda: wanted.items() <= broker.get("/queues/mail")["status"].items(), "the end of the other jobs", 60)
+        finally:
+            process.kill()
+        assert process.stdout.read() == b"quick\n"
+    await_waiting(broker, 0)
 
 
 def only_stored_results_are_confirmed() -> None:
@@ -286,8 +285,30 @@ def members_of(group: str) -> list[str]:
     return [member["memberId"][:5] for member in wait_for(described, "the coordinator")["members"]]
 
 
+def workers_take_no_partitions_from_consumers() -> None:
+    new_queue(broker, "divided", {"share.assignment.interval.ms": "0"}, partitions=4)
+    joined = ask(client, "ShareGroupHeartbeat", 1, {"groupId": "divided", "memberId": "java", "memberEpoch": 0, "subscribedTopicNames": ["divided"]})
+    assert sorted(joined["assignment"]["topicPartitions"][0]["partitions"]) == [0, 1, 2, 3], joined
+
+
+def a_plain_group_says_what_it_skips() -> None:
+    create(client, "early")
+    worker = HttpWorker(broker, "late", "early")
+    worker.add(3)
+    worker.join()
+    wait_for(lambda: any("late" in line and "records=3 " in line for line in broker.logged_lines("coordinator.share.skipped")), "the warning")
+
+
+def a_worker_begins_a_long_job() -> None:
+    """The last test looks at its member."""
+    worker = new_queue(broker, "long", {"penstock.share.lock.ms": "600000"})
+    worker.add(1)
+    long_jobs.extend(worker.take(1))
+
+
 def members_leave_when_they_are_idle_or_the_broker_stops() -> None:
     wait_for(lambda: members_of("whole") == [], "the first test's member to leave", 40)
+    assert members_of("long") == ["http-"]
     waiting = [HttpWorker(broker, "whole", "whole").join().begin_waiting() for _ in range(2)]
     await_waiting(broker, 2)
     assert members_of("whole") == ["http-"]
@@ -295,14 +316,19 @@ def members_leave_when_they_are_idle_or_the_broker_stops() -> None:
     assert [answer_of(one)[0] for one in waiting] == [503, 503]
     broker.start()
     wait_for(lambda: members_of("whole") == [], "an empty group", 40)
+    wait_for(lambda: HttpWorker(broker, "long", "long").send("extend", long_jobs)[0] == 200, "an extend")
+    wait_for(lambda: members_of("long") == ["http-"], "the member of the long job")
 
 
 broker = Broker("queue", SMALL, http=True).start()
 client = broker.client(120)
-run(a_job_is_the_whole_record_and_matches_the_description, jobs_are_accepted_released_and_rejected, a_delay_replaces_the_back_off,
+long_jobs: list[dict] = []
+run(a_worker_begins_a_long_job,
+    a_job_is_the_whole_record_and_matches_the_description, jobs_are_accepted_released_and_rejected, a_delay_replaces_the_back_off,
     extend_restarts_the_lock, a_receipt_fits_only_its_delivery, bad_requests_change_nothing, workers_share_a_group_with_kafkas_consumers,
     a_client_that_leaves_uses_no_delivery, a_waiting_receive_keeps_its_own_limit_and_sees_new_partitions, compressed_jobs_come_in_bounded_responses,
     a_job_that_is_too_large_holds_up_no_other,
     transactions_follow_the_groups_isolation_level, offsets_that_compaction_has_removed_are_finished, a_damaged_job_can_be_rejected,
-    the_manuals_workers_finish_their_jobs, only_stored_results_are_confirmed, members_leave_when_they_are_idle_or_the_broker_stops)
+    the_manuals_worker_goes_on_beside_a_slow_job, workers_take_no_partitions_from_consumers, a_plain_group_says_what_it_skips,
+    only_stored_results_are_confirmed, members_leave_when_they_are_idle_or_the_broker_stops)
 broker.stop()
