@@ -9,6 +9,7 @@ from tests.harness.batches import Sent
 from tests.harness.groups import GroupClient
 from tests.harness.http_workers import new_queue
 from tests.harness.penstock import wait_for
+from tests.harness.queue_client import create_queue
 from tests.harness.relaying import HOUR, named, now_ms, scheduled, send
 from tests.harness.schemas import NEW_FIELDS, Schemas
 from tests.harness.teams import TeamBroker, grant
@@ -36,6 +37,12 @@ def new_receipt(broker):
     broker.worker.add(1)
     grant(broker.admin, "alice", *EVERYTHING)
     return {"receipts": [broker.worker.take(1)[0]["receipt"]]}
+
+
+def new_job_receipt(broker):
+    grant(broker.admin, "alice", *EVERYTHING)
+    broker.queue.put({"body": "v"})
+    return {"receipts": [broker.queue.take(1)[0]["receipt"]]}
 
 
 def planned_reset(broker):
@@ -99,6 +106,9 @@ QUEUE = below(
     Row("GET /queues/{made}/dead-letters", "READ Topic made.dead, DESCRIBE Topic made"),
     Row("POST /queues/{made}/redrive", "READ Topic made.dead, WRITE Topic made", {}),
     Row("DELETE /queues/{made}", "ALL Group made, ALL Topic made, ALL Topic made.later, ALL Topic made.dead"),
+    Row("POST /queues/{work}/jobs", "WRITE Topic work, WRITE Topic work.later", {"jobs": [{"body": "v", "delay_ms": HOUR}]}),
+    Row("POST /queues/{work}/receive", "READ Group work, READ Topic work", {"wait_ms": 0}),
+    *(Row("POST /queues/{work}/" + verb, "READ Group work, READ Topic work", new_job_receipt) for verb in ("accept", "reject", "extend", "release")),
     Row("GET /topics/{later}/scheduled", "READ Topic later"),
     Row("POST /topics/{later}/scheduled/reschedule", "READ Topic later, WRITE Topic later", {"id": "first", "delay_ms": HOUR}),
     Row("POST /topics/{later}/scheduled/cancel", "READ Topic later, WRITE Topic later", {"id": "second"}),
@@ -139,6 +149,7 @@ class RouteBroker(TeamBroker):
         send(admin, "later", [named(name, now_ms() + HOUR) for name in (b"first", b"second")])
         grant(admin, "alice", *EVERYTHING)
         self.worker, self.bob = new_queue(self, "jobs", login="alice:secret"), self.client_of("bob")
+        self.queue = create_queue(self, "work", "alice:secret", partitions=1).join()
         groups = GroupClient(self.port)
         groups.find_coordinator("readers")
         groups.commit("readers", {("t", 0): 0, ("dead", 0): 0})
