@@ -74,6 +74,8 @@ def mistakes_are_explained():
                             ("topics[0].name=a,topics[0].replicas=4", "more replicas"), ("topics[0].name=a,topics[1].name=a", "twice"),
                             ("image.tag=0.4.0", "image with the controller"), ("resources.requests.memory=8Gi", "limits.memory"),
                             ("resources.limits.cpu=0.4", "limits.cpu"), ("storage.enabled=false,backup.url=s3://a", "storage.enabled=true"),
+                            (r"acls[0].deny=bob,acls[0].topic=a\,b,acls[0].operations=all", "does not match"),
+                            (r"acls[0].deny=alice\,bob,acls[0].topic=a,acls[0].operations=all", "does not match"),
                             ("config.num.partitions=3", "write each dot"), ("config.listeners=a", "remove listeners")):
         done = template(values if "tls." in values else "tls.source=certManager," + values)
         assert done.returncode != 0 and message in done.stderr, (values, done.stderr)

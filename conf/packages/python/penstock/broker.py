@@ -61,6 +61,7 @@ class Broker:
             raise ValueError("Broker chooses the ports and the directory itself. Remove %s from the settings. "
                              'For a SASL listener, pass users={"alice": "secret"}.' % ", ".join(fixed))
         self._users = checked_users(users or {})
+        self._users_to_create = set(self._users)
         if topics is not None and not isinstance(topics, Mapping):
             raise TypeError('topics must map names to partition counts, as in {"orders": 3}.')
         self.timeout = timeout
@@ -99,6 +100,9 @@ class Broker:
             self._process = self._launch()
             self._wait_until_ready(self._process)
             self._refuse_unknown_settings()
+            for name in list(self._users_to_create):
+                self.run("users", "add", name, input=self._users[name] + "\n")
+                self._users_to_create.remove(name)
             for name, partitions in list(self._topics_to_create.items()):
                 self.create_topic(name, partitions)
                 del self._topics_to_create[name]
@@ -169,18 +173,13 @@ class Broker:
         registry = self.settings.get("schema.registry.url") or self.http_url + "/registry"
         profile.write_text("bootstrap.servers=%s\nschema.registry.url=%s\n" % (self._command_address, registry))
 
-    def _prepare_logins(self) -> dict[str, object]:
-        """Writes the users' files, and returns the settings for SASL."""
-        folder = self._directory / "users"
-        folder.mkdir(exist_ok=True)
+    def _login_settings(self) -> dict[str, object]:
         plain = "org.apache.kafka.common.security.plain.PlainLoginModule required"
         for name, password in self._users.items():
-            (folder / name).write_text(password, "utf-8")
             plain += ' user_%s="%s"' % (name, password.replace("\\", "\\\\").replace('"', '\\"'))
         return {"listeners": "SASL_PLAINTEXT://%s,PLAINTEXT://%s" % (self.bootstrap_servers, self._command_address),
                 "sasl.enabled.mechanisms": self.settings.get("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"),
                 "listener.name.sasl_plaintext.plain.sasl.jaas.config": plain + ";",
-                "penstock.scram.users.dir": folder,
                 "penstock.http.auth.listener": "PLAINTEXT",
                 "super.users": "User:ANONYMOUS;%s" % self.settings.get("super.users", "")}
 
@@ -193,7 +192,7 @@ class Broker:
     def _launch(self) -> subprocess.Popen[bytes]:
         fixed = {"listeners": "PLAINTEXT://" + self.bootstrap_servers, "log.dirs": self.data_dir, "penstock.http.listener": self.http_url}
         command = [PENSTOCKD]
-        for key, value in {**self.settings, **fixed, **(self._prepare_logins() if self._users else {})}.items():
+        for key, value in {**self.settings, **fixed, **(self._login_settings() if self._users else {})}.items():
             command += ["--set", "%s=%s" % (key, setting_text(value))]
         # In sessions of their own, the children survive a Ctrl-C in the debugger.
         with self._log_path.open("ab") as log:
