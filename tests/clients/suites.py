@@ -5,6 +5,7 @@ from collections.abc import Callable
 from tests import ROOT
 from tests.clients import applications, cleaners, comparisons, decoders, exactly_once, members, old_clients, own_settings, queues, secured, sign_on, turns
 from tests.clients.connect_guide import connect_guide
+from tests.clients.generated_clients import generated_python, generated_typescript
 from tests.clients.install import INSTALL, Failure, Skip, command, go, java, java_client, librdkafka, need, node, python, tail
 from tests.clients.kafka import Kafka
 from tests.clients.librdkafka_tests import librdkafka_tests
@@ -537,6 +538,7 @@ SUITES = {
                                runs=PLATFORMATIC_RUNS),
     "groups-mixed": mixed,
     "resets": resets,
+    "generated-typescript": generated_typescript,
     "decoders": decoders.decoders,
     "secured": secured.secured,
     "hello": connect_guide,
@@ -557,6 +559,7 @@ LONG_SUITES = {
     "librdkafka-tests-848": librdkafka_tests("consumer"),
     "streams-tests": streams_tests,
     "schema-pairs": decoders.schema_pairs,
+    "generated-python": generated_python,
     "protoc": decoders.protoc,
     "registry-clients": registry_clients,
     "turns": turns.turns,
