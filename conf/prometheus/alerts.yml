@@ -367,6 +367,31 @@ groups:
         annotations:
           summary: "A share group has lost unfinished records ({{ $labels.outcome }})"
           action: The broker's log (coordinator.share.lost) names the group. Add workers, or raise the retention or the TTL.
+      - alert: PenstockJobsDropped
+        expr: >-
+          increase(penstock_share_dropped_records_total[30m]) > 0
+          or (penstock_share_dropped_records_total > 0 unless last_over_time(penstock_share_dropped_records_total[1h] offset 30m))
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }} has given up jobs without a dead letter"
+          action: The broker's log (coordinator.share.lost) says why. Give the group a dead letter queue, or use `penstock queues create`.
+      - alert: PenstockDeadLettersGrowing
+        expr: >-
+          max without (instance, pod, state) (penstock_queue_jobs{state="dead"})
+          > min without (instance, pod, state) (min_over_time(penstock_queue_jobs{state="dead"}[30m]))
+        labels: {severity: ticket}
+        annotations:
+          summary: "The queue {{ $labels.queue }} has new dead letters"
+          action: Read their reasons on the console's Queues page, fix the cause, and redrive them.
+      - alert: PenstockJobsWaiting
+        expr: >-
+          max without (instance, pod) (penstock_queue_oldest_job_age_seconds) > 3600
+          and max without (instance, pod, state) (penstock_queue_jobs{state="ready"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The queue {{ $labels.queue }} has a backlog, and a job that is over an hour old"
+          action: Check that its workers run, and add more if they cannot keep up.
       - alert: PenstockShareGroupOvertaken
         expr: penstock_share_removed_offsets > 0
         for: 5m

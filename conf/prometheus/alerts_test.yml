@@ -342,6 +342,69 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'penstock_share_dropped_records_total{group="rising"}'
+        values: 0x55 1x4
+      - series: 'penstock_share_dropped_records_total{group="new"}'
+        values: _x55 3x5
+      - series: 'penstock_share_dropped_records_total{group="earlier"}'
+        values: 0 3x59
+      - series: 'penstock_share_dropped_records_total{group="fine"}'
+        values: _x55 0x5
+      - series: 'penstock_queue_jobs{queue="failing", state="dead", instance="a"}'
+        values: 2x55 3x4
+      - series: 'penstock_queue_jobs{queue="steady", state="dead", instance="a"}'
+        values: 9x60
+      - series: 'penstock_queue_jobs{queue="redriven", state="dead", instance="a"}'
+        values: 0x40 9x9 0x9
+      - series: 'penstock_queue_jobs{queue="moved", state="dead", instance="a"}'
+        values: 2x50 stale
+      - series: 'penstock_queue_jobs{queue="moved", state="dead", instance="b"}'
+        values: _x51 3x9
+      - series: 'penstock_queue_oldest_job_age_seconds{queue="stuck", instance="a"}'
+        values: 4000x60
+      - series: 'penstock_queue_jobs{queue="stuck", state="ready", instance="a"}'
+        values: 1x60
+      - series: 'penstock_queue_oldest_job_age_seconds{queue="retrying", instance="a"}'
+        values: 4000x60
+      - series: 'penstock_queue_jobs{queue="retrying", state="ready", instance="a"}'
+        values: 0x59 1
+      - series: 'penstock_queue_oldest_job_age_seconds{queue="busy", instance="a"}'
+        values: 30x60
+      - series: 'penstock_queue_jobs{queue="busy", state="ready", instance="a"}'
+        values: 0+9x60
+    alert_rule_test:
+      - alertname: PenstockJobsDropped
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: rising}
+            exp_annotations:
+              summary: rising has given up jobs without a dead letter
+              action: The broker's log (coordinator.share.lost) says why. Give the group a dead letter queue, or use `penstock queues create`.
+          - exp_labels: {severity: ticket, group: new}
+            exp_annotations:
+              summary: new has given up jobs without a dead letter
+              action: The broker's log (coordinator.share.lost) says why. Give the group a dead letter queue, or use `penstock queues create`.
+      - alertname: PenstockDeadLettersGrowing
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: ticket, queue: failing}
+            exp_annotations:
+              summary: The queue failing has new dead letters
+              action: Read their reasons on the console's Queues page, fix the cause, and redrive them.
+          - exp_labels: {severity: ticket, queue: moved}
+            exp_annotations:
+              summary: The queue moved has new dead letters
+              action: Read their reasons on the console's Queues page, fix the cause, and redrive them.
+      - alertname: PenstockJobsWaiting
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: ticket, queue: stuck}
+            exp_annotations:
+              summary: The queue stuck has a backlog, and a job that is over an hour old
+              action: Check that its workers run, and add more if they cannot keep up.
+
+  - interval: 1m
+    input_series:
       - series: 'penstock_log_dir_stalled{instance="a", dir="/d"}'
         values: 1+0x10
       - series: 'penstock_log_dir_stalled{instance="a", dir="/good"}'

@@ -19,7 +19,7 @@ const RECORDS = [
   { key: 'bytes', payload_base64: 'AAAAABH//gEC' },
 ];
 
-/** {console, port, command(...), stop()}: the page's address, the clients' port, and the command line for this daemon. */
+/** {console, port, command(...), post(...), stop()}: the page's address, the clients' port, and the command line and JSON API of this daemon. */
 export async function startDaemon(...more) {
   const folder = mkdtempSync(join(process.env.PENSTOCK_TMP ?? tmpdir(), 'penstock-browser-'));
   const settings = ['listeners=PLAINTEXT://127.0.0.1:0', 'penstock.http.listener=http://127.0.0.1:0', `log.dirs=${folder}`, ...more];
@@ -40,6 +40,11 @@ export async function startDaemon(...more) {
     console: seen.console,
     port: Number(seen.broker.split(':').pop()),
     command,
+    async post(path, body) {
+      const response = await fetch(`${seen.console}api/v1/${path}`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
+      if (!response.ok) throw new Error(await response.text());
+      return response.json();
+    },
     async stop() {
       daemon.kill('SIGTERM');
       await ended;

@@ -43,6 +43,7 @@ test('a reader sees dead letters with their originals, and cannot redrive', () =
 
 test('redrive the dead letters of one group', () =>
   asUser('root', 'groups/workers', async (page) => {
+    await page.locator('.numbers > div', { hasText: /^Dead letters4$/ }).waitFor();
     await page.getByRole('link', { name: 'not sent back' }).click();
     await page.getByText('4 dead letters not sent back').waitFor();
     await look(page, 'dead-letters');

@@ -11,7 +11,7 @@ const CONSOLES = process.env.CONSOLES.split(' ');
 const THIRD = CONSOLES[2];
 const REPORTING = 'team a/reporting ü';
 const SENSORS = 'warehouse.cold-storage.sensor-readings.eu-central-1.v2';
-const OPTIONS = { ignoreHTTPSErrors: true, timezoneId: 'Europe/Berlin', allowed: /status of 4(0[0139]|22)/ };
+const OPTIONS = { ignoreHTTPSErrors: true, timezoneId: 'Europe/Berlin', allowed: /status of 4(0[01349]|22)/ };
 
 let browser;
 let session; // of admin, at the third broker
@@ -347,6 +347,18 @@ test('security: a new user and its ACLs work on another broker, and quotas', () 
     await look(page, 'quotas-set');
     await submit(page, 'Save');
     await sees(row(page, 'user bob'), '1.5 MB/s');
+  }));
+
+test('queues: create one, and find it in the list', () =>
+  asAdmin('queues', async (page) => {
+    await button(page, 'Create queue').click();
+    await page.getByLabel('Name').fill('mail');
+    await submit(page, 'Create');
+    await page.getByRole('heading', { name: 'Rules' }).waitFor();
+    await look(page, 'queue');
+    await visit(page, 'queues');
+    await sees(row(page, 'mail'), /mail\s*0\s*0\s*0\s*0/);
+    await look(page, 'queues');
   }));
 
 test('schemas: register one, and find it by its ID and its topic', () =>

@@ -2,7 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { execSync } from 'node:child_process';
 import { after, before, test } from 'node:test';
-import { button, findBarriers, row, startBrowser } from './browser.js';
+import { button, findBarriers, row, startBrowser, submit } from './browser.js';
 import { MARKUP, startDaemon } from './daemon.js';
 import { cutOff, look } from './screens.js';
 
@@ -102,3 +102,60 @@ test('resend a dead letter unchanged, and corrected to its origin', () => {
     assert.equal(withRegistry('consume payments -o beginning -e'), '{"cents":8}\n');
   });
 });
+
+test("produce starts with the topic's schema, warns about plain text, and the list names each format", () => {
+  daemon.command(['topics', 'create', 'refunds']);
+  withRegistry('schemas register refunds-value - --type avro', order());
+  return browser.inPage('topics/refunds/produce', async (page) => {
+    assert.deepEqual(JSON.parse(await box(page, 'Value').inputValue()), { total: 0 });
+    await button(page, 'Send').click();
+    await page.getByText('Avro', { exact: true }).waitFor();
+    await page.evaluate(() => (location.hash = '#/topics/refunds/produce'));
+    await page.getByRole('group', { name: 'Value' }).getByLabel('Text').check();
+    await button(page, 'Send').click();
+    await page.getByRole('alert').filter({ hasText: /Avro.*plain text/ }).waitFor();
+    await button(page, 'Send anyway').click();
+    await page.getByText('Plain JSON').waitFor();
+    await page.evaluate(() => (location.hash = '#/topics/refunds'));
+    await row(page, '0').waitFor();
+    assert.deepEqual(await page.locator('.record-format').allInnerTexts(), ['Plain JSON', 'Avro']);
+  });
+});
+
+test('set compatibility levels, and delete a version and a subject', () => {
+  for (const type of ['"int"', '"long"', '"double"']) withRegistry('schemas register doomed/x - --type avro', type);
+  const versions = async () => (await fetch(`${daemon.console}registry/subjects/doomed%2Fx/versions`)).json();
+  return browser.inPage('schemas', async (page) => {
+    const setLevel = async (opener, level) => {
+      await button(page, opener).click();
+      await page.getByLabel('Level').selectOption(level);
+      await submit(page, 'Save');
+    };
+    const remove = async (scope) => {
+      await button(page, 'Delete…').click();
+      await page.getByLabel('Versions').selectOption(scope);
+      await page.getByLabel('to confirm').fill('doomed/x');
+      await submit(page, 'Delete');
+    };
+    await setLevel('Default compatibility…', 'FULL');
+    await open(page, 'doomed/x');
+    for (const [level, shown] of [['NONE', 'NONE'], ['', 'FULL']]) {
+      await setLevel('Compatibility…', level);
+      await page.getByText(shown, { exact: true }).waitFor();
+    }
+    await remove('version');
+    assert.deepEqual(await versions(), [1, 2]);
+    await open(page, 'doomed/x');
+    await remove('all');
+    assert.equal((await versions()).error_code, 40401);
+  }, { allowed: /status of 404/ });
+});
+
+test("_schemas is shown as the registry's", () =>
+  browser.inPage('topics?internal=1', async (page) => {
+    await page.getByRole('row', { name: /_schemas.*schema registry/ }).getByRole('link').click();
+    await page.getByText('keeps all its schemas in this topic').waitFor();
+    await open(page, 'Settings');
+    await button(page, 'Delete topic…').click();
+    await page.getByRole('dialog').getByText('every schema of the schema registry').waitFor();
+  }));

@@ -4,6 +4,7 @@
 #include "common/bug.h"
 #include "common/json/emit.h"
 #include "protocol/decode/avro.h"
+#include "protocol/decode/schema_example.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { IS_JSON = 1, IS_STRICT = 2, REFERS_TO_FIRST = 4 };
@@ -76,6 +77,8 @@ static void use_schemas(uint8_t flags, const struct schema_text texts[2], struct
         return;
     print_schema(source, &second, arena);
     encode_document(&second, json);
+    buf_reset(&out);
+    schema_example(&second, &out);
     compare_schemas(&second, has_first ? &first : &second);
     if (has_first)
         compare_schemas(&first, &second);

@@ -84,6 +84,7 @@ JSON_API = below(
     Row("PATCH /topics/{t}/settings", "ALTER_CONFIGS Topic t", {"set": {"max.message.bytes": "5000"}, "execute": True}),
     *(Row("GET /topics/{t}" + path, "READ Topic t") for path in (
         "/records?from=oldest", "/find?key=k", "/records/{0}/{0}", "/records/{0}/{0}/key", "/records/{0}/{0}/value", "/records/{0}/{0}/headers/{0}")),
+    Row("GET /topics/{t}/examples", "WRITE Topic t"),
     Row("POST /topics/{t}/records", "WRITE Topic t", {"value": {"text": "v"}}),
     Row("DELETE /topics/{t}/records", "DELETE Topic t", {"before": {"0": 1}}),
     Row("GET /groups", "DESCRIBE Group readers or DESCRIBE Cluster", hides='"readers"'),
@@ -138,7 +139,8 @@ REGISTRY = below(
 
 class RouteBroker(TeamBroker):
     def __init__(self, name):
-        super().__init__(name, [topic + ".num.partitions=1" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")])
+        small = [topic + ".num.partitions=1" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")]
+        super().__init__(name, [*small, "group.initial.rebalance.delay.ms=0"])
 
     def prepare(self):
         """Creates all that the rows name."""

@@ -44,6 +44,8 @@ static struct acl_authorizer *authorizer_of(const struct authorizer *base)
 
 /* ---- deciding ---- */
 
+struct principal principal_monitor = {{"Broker", 6}, {"penstock-metrics", 16}, {"", 0}, 0};
+
 static uint32_t operations_on(const struct authorizer *base, const struct principal *principal,
                               enum acl_resource resource, struct str name)
 {
@@ -55,6 +57,8 @@ static uint32_t operations_on(const struct authorizer *base, const struct princi
 
     if (str_is_null(name)) /* the request omitted an optional name */
         return 0;
+    if (principal == &principal_monitor)
+        return ACL_BIT(ACL_DESCRIBE);
     if (!acl_cache_get(authorizer->cache, &hash, &operations)) {
         version = pin_rules(authorizer);
         operations = version->rules == NULL

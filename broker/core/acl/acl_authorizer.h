@@ -45,4 +45,8 @@ MUST_CHECK bool acl_authorizer_explain(const struct authorizer *base, const stru
                                        enum acl_operation operation, enum acl_resource resource,
                                        struct str name, struct arena *arena, struct acl_verdict *ret);
 
+/* For the requests by which a broker collects its own metrics. It may describe everything, and do nothing
+ * else. The authorizer knows it by its address, so no login can become it. */
+extern struct principal principal_monitor;
+
 #endif

@@ -66,6 +66,8 @@ static const struct http_route routes[] = {
      "from, until, partition, key, value, header, match, path, equals, limit, max_bytes, follow, isolation, "
      "where, fields, key_format, value_format, export",
      HTTP_READS_RECORDS},
+    {HTTP_GET, "/api/v1/topics/{}/examples", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_examples, "",
+     HTTP_NO_RECORDS},
     {HTTP_POST, "/api/v1/topics/{}/records", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_post_record, "",
      HTTP_WRITES_RECORDS},
     {HTTP_DELETE, "/api/v1/topics/{}/records", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_topic_records,

@@ -4,6 +4,7 @@
 #include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/offset_times.h"
+#include "protocol/ops/queue/names.h"
 #include "protocol/ops/redrive/dead_letter.h"
 #include "protocol/ops/redrive/progress.h"
 
@@ -93,7 +94,8 @@ static void keep_surveyed_leaders(struct arena *arena, const struct metadata_res
 
 static void find_surveyed_leaders(struct status_survey *survey, const struct str *names)
 {
-    static const char *const suffixes[STATUS_QUESTIONS] = {"", ".later", ".dead", ".dead"};
+    static const char *const suffixes[STATUS_QUESTIONS] = {"", QUEUE_DELAY_SUFFIX, QUEUE_DEAD_SUFFIX,
+                                                           QUEUE_DEAD_SUFFIX};
     struct metadata_request_topic wanted[ASK_DEAD_END * QUEUES_AT_ONCE];
     struct metadata_request request = {.topics = wanted};
     struct metadata_response response;
@@ -153,12 +155,14 @@ static void survey_leader(struct status_survey *survey, enum status_question que
 {
     int64_t timestamp = question == ASK_DEAD_END ? TIME_LATEST : TIME_EARLIEST;
     struct list_offsets_request_topic wanted[QUEUES_AT_ONCE];
-    struct list_offsets_request request = {.replica_id = -1,
-                                           .topics = wanted,
-                                           .wants_backlog = question == ASK_BACKLOG,
-                                           .wants_delivery = question == ASK_DELAYED};
+    struct list_offsets_request request;
     struct list_offsets_response response;
 
+    message_init(&list_offsets_request_schema, &request);
+    request.replica_id = -1;
+    request.topics = wanted;
+    request.wants_backlog = question == ASK_BACKLOG;
+    request.wants_delivery = question == ASK_DELAYED;
     for (size_t i = 0; i < survey->count; i++) {
         if (take_partitions_of_leader(survey->arena, &survey->topics[question][i], leader, timestamp,
                                       &wanted[request.topics_count]))

@@ -37,6 +37,9 @@ export const seesCluster = (daemon) => daemon.disk !== null;
 /** Whether the schema IDs in records are those of the built-in registry. */
 export const usesOwnRegistry = (daemon) => daemon.has_registry && !daemon.uses_other_registry;
 
+/** Whether the built-in registry stores its schemas in this topic. */
+export const isRegistryTopic = (daemon, topic) => topic === '_schemas' && daemon.has_registry;
+
 export const registryUrl = () => new URL('registry', location.origin + location.pathname).href;
 
 const isOffered = ({ can_write }, operation) => can_write !== false || operation.startsWith('DESCRIBE');
@@ -72,7 +75,7 @@ export async function get(path, signal) {
   return (await request(path, { signal })).json();
 }
 
-/** Sends a POST, PATCH or DELETE.  Returns the parsed response, or null if it has no body. */
+/** Sends a POST, PUT, PATCH or DELETE.  Returns the parsed response, or null if it has no body. */
 export async function send(method, path, body) {
   const options = { method };
   if (body !== undefined) {

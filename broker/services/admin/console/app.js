@@ -22,6 +22,8 @@ const SCREENS = [
   ['schemas/new', 'schema_form', 'NewSchema'],
   ['schemas/subjects/*', 'schemas', 'Subject'],
   ['schemas/ids/*', 'schemas', 'SchemaById'],
+  ['queues', 'queues', 'Queues'],
+  ['queues/*', 'queues', 'Queue'],
   ['groups', 'groups', 'Groups'],
   ['groups/*', 'group', 'Group'],
   ['groups/*/reset', 'reset', 'Reset'],
@@ -85,11 +87,12 @@ const KEYS = [
   ['/', 'Search'],
   ['o', 'Overview'],
   ['t', 'Topics'],
+  ['q', 'Queues'],
   ['g', 'Groups'],
   ['?', 'Show this list'],
   ['Esc', 'Close'],
 ];
-const PLACES = { o: '#/', t: '#/topics', g: '#/groups' };
+const PLACES = { o: '#/', t: '#/topics', q: '#/queues', g: '#/groups' };
 const KEYS_OFF = 'penstock.keys.off';
 
 function useKeys(showHelp) {

@@ -16,10 +16,10 @@ const STEP_RECORDS = 10_000;
 const columns = (name) => [
   { title: 'Dead letter', cell: (row) => html`<a href=${link(['topics', name, 'records', row.partition, row.offset])}>${row.partition}/${row.offset}</a>` },
   { title: 'Given up', less: 1, cell: (row) => (row.time_ms == null ? NONE : ago(row.time_ms)) },
-  { title: 'Group', wide: true, less: 2, cell: (row) => row.share_group },
-  { title: 'Original', less: 1, cell: (row) => `${row.original_partition}/${row.original_offset}` },
+  { title: 'Group', notInQueue: true, wide: true, less: 2, cell: (row) => row.share_group },
+  { title: 'Original', notInQueue: true, less: 1, cell: (row) => `${row.original_partition}/${row.original_offset}` },
   { title: 'Deliveries', number: true, less: 1, cell: (row) => count(row.deliveries) },
-  { title: 'Reason', wide: true, less: 2, cell: (row) => row.reason },
+  { title: 'Reason', wide: true, cell: (row) => row.reason },
   { title: 'Key', wide: true, less: 2, cell: (row) => (row.record ? html`<${PartPreview} part=${row.record.key} />` : NONE) },
   { title: 'Value', wide: true, cell: (row) => (row.state === 'ready' ? html`<${PartPreview} part=${row.record?.value} />` : html`<${Badge} kind="warn">${SKIPPED[row.state]}<//>`) },
 ];
@@ -87,7 +87,7 @@ function Redrive({ name, choice, onClose }) {
   };
   return html`<${Dialog} title="Redrive" onClose=${onClose}>
     <form onSubmit=${submit}>
-      <p>This sends the dead letters of ${choice.share_group ? html`<b>${choice.share_group}</b>` : 'all groups'} back to <b>${choice.topic}</b>. Every group that reads that topic gets them again.</p>
+      <p>This sends ${choice.share_group ? html`the dead letters of <b>${choice.share_group}</b>` : 'all dead letters'} back to <b>${choice.topic}</b>. Every group that reads that topic gets them again.</p>
       <${Field} label="Records at most"><input type="number" min="1" placeholder="all" ...${bind('count')} /><//>
       <${Field} label="Records per second"><input type="number" min="1" placeholder="no limit" ...${bind('rate')} /><//>
       <label class="check"><input type="checkbox" checked=${form.skip_missing} onChange=${() => change({ skip_missing: !form.skip_missing })} /> Skip dead letters whose original is gone</label>
@@ -103,22 +103,25 @@ function Redrive({ name, choice, onClose }) {
   <//>`;
 }
 
-/** @param {{name: string, choice: Choice}} props */
-function Unsent({ name, choice }) {
+/** The list is read again when `total` changes.
+ * @param {{name: string, choice: Choice, isQueue?: boolean, total?: number, onChange?: () => void}} props */
+export function Unsent({ name, choice, isQueue, total, onChange }) {
   const may = useTopicRights(choice.topic);
   const polled = usePolled(api`topics/${name}/dead-letters` + query(choice), false);
   const [redrives, setRedrives] = useState(false);
   const close = () => {
     setRedrives(false);
     polled.load();
+    onChange?.();
   };
+  useEffect(() => void polled.load(), [total]);
   /** @param {Api['DeadLetters']} list */
   const show = ({ dead_letters: rows, more }) => html`
     <div class="pages">
       <span role="status">${more && 'More than '}${plural(rows.length, 'dead letter')} not sent back</span>
       ${rows.length > 0 && may('WRITE') && html`<button type="button" class="main" onClick=${() => setRedrives(true)}>Redrive…</button>`}
     </div>
-    ${rows.length > 0 && html`<${Table} caption="Dead letters" columns=${columns(name)} rows=${rows} id=${(/** @type {Api['DeadLetter']} */ row) => `${row.partition}/${row.offset}`} />`}`;
+    ${rows.length > 0 && html`<${Table} caption="Dead letters" columns=${columns(name).filter((column) => !(isQueue && column.notInQueue))} rows=${rows} id=${(/** @type {Api['DeadLetter']} */ row) => `${row.partition}/${row.offset}`} />`}`;
   return html`<${Loaded} from=${polled}>${show}<//>${redrives && html`<${Redrive} name=${name} choice=${choice} onClose=${close} />`}`;
 }
 

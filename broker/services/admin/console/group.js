@@ -78,7 +78,7 @@ export function Group({ names: [group] }) {
     ${alone === false && g.lag_complete && !g.lag_s_complete && html`<p class="intro">Broker ${node_id} knows the time lag only of the partitions that it has a replica of.</p>`}
     ${g.lag_complete === false && html`<p class="note">Some partitions cannot be read now. Their lag is not included.</p>`}`}<//>
     <${LagChart} group=${group} />
-    ${isShare && html`<${ShareDelivery} group=${group} />`}
+    ${isShare && html`<${ShareDelivery} group=${group} topics=${topics} />`}
     <h2>Partitions</h2>
     <${Loaded} from=${offsets}>${({ partitions }) =>
       partitions.length > 0

@@ -1,6 +1,6 @@
 // Components that the screens share.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { query, useDaemon, useTopic, usesOwnRegistry } from './api.js';
+import { isRegistryTopic, query, useDaemon, useTopic, usesOwnRegistry } from './api.js';
 import { NONE, ago, bytes, count, hexWords, plural, rate, readFramed, retention, span, time } from './text.js';
 
 /** Builds a URL such as "#/topics/a%2Fb?find=x". */
@@ -404,6 +404,7 @@ export function TopicHead({ topic, tab, actions }) {
       <div><dt>Partitions</dt><dd>${count(facts.partitions)}${facts.replication_factor > 1 && html` <span class="dim">× ${facts.replication_factor} replicas</span>`}</dd></div>
       <div><dt>Last write</dt><dd>${facts.written_ms == null ? NONE : ago(facts.written_ms)}</dd></div>
     </dl>
+    ${isRegistryTopic(useDaemon(), topic) && html`<p class="note"><span>The schema registry keeps all its schemas in this topic. Change them under <a href="#/schemas">Schemas</a>.</span></p>`}
     ${(facts.delivery || facts.copy) && html`<${Relaying} of=${facts} />`}
     <${Tabs} current=${tab} tabs=${tabs.filter(Boolean)} />
   `;

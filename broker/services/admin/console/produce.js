@@ -2,7 +2,7 @@
 import { html, useEffect, useState } from './preact.js';
 import { api, get, registryUrl, seesCluster, send, useDaemon, usePolled, useTopic, usesOwnRegistry } from './api.js';
 import { Copy, Empty, Field, Refused, TopicHead, go, link, useAction } from './parts.js';
-import { splitVersion } from './schema_text.js';
+import { TYPES, splitVersion } from './schema_text.js';
 import { indentJson, shellWord, toBase64 } from './text.js';
 
 const NULL = { kind: 'null', content: '' };
@@ -122,6 +122,16 @@ function useBrokerAddress() {
 }
 
 const looksLikeJson = ({ kind, content }) => kind === 'text' && /^\s*[{[]/.test(content);
+
+/** Returns why the user may not want to send this record, or undefined.  `examples` is for the record's topic. */
+function findDoubt(record, examples) {
+  const plain = ['value', 'key'].find((name) => examples[name] && record[name].kind === 'text');
+  if (plain) return `The topic's ${plain}s have a schema (${TYPES[examples[plain].schema_type]}), but this ${plain} is plain text. Consumers that expect the schema will fail on it.`;
+  if (looksLikeJson(record.value) && indentJson(record.value.content) == null) return 'The value looks like JSON but is not valid JSON.';
+  return undefined;
+}
+
+const getExamples = (topic) => get(api`topics/${topic}/examples`);
 const isTruncated = (record) => [record.key, record.value, ...record.headers.map((header) => header.value)].some((part) => part?.cut);
 
 /** A copy stays in its partition, or returns to its origin's, unless the key has changed. */
@@ -146,6 +156,10 @@ function Form({ initial }) {
   const chooseOrigin = () => set({ topic: origin.topic, partition: null, headers: record.headers.filter(({ name }) => !ERROR_HEADER.test(name)) });
   const produce = useAction(async () => {
     const { partition, key, value, headers } = outgoing;
+    const unknown = (problem) => (problem.status === 503 ? `It is unknown whether the topic has a schema: ${problem.message}.` : Promise.reject(problem));
+    const doubt = !warned && (await getExamples(topic).then((examples) => findDoubt(record, examples), unknown));
+    setWarned(doubt);
+    if (doubt) return;
     const sent = await send('POST', api`topics/${topic}/records`, {
       partition: partition === '' ? null : Number(partition),
       key: toApi(key),
@@ -156,8 +170,7 @@ function Form({ initial }) {
   });
   const submit = (event) => {
     event.preventDefault();
-    if (!warned && looksLikeJson(record.value) && indentJson(record.value.content) == null) setWarned(true);
-    else produce.run();
+    produce.run();
   };
   return html`<form class="column" onSubmit=${submit}>
     ${initial.places && html`<div>
@@ -168,7 +181,7 @@ function Form({ initial }) {
     <${Content} name="Value" topic=${topic} rows="6" part=${record.value} onChange=${(value) => set({ value })} />
     <${Headers} headers=${record.headers} onChange=${(headers) => set({ headers })} />
     <${Field} label="Partition" hint="Leave empty to choose by key"><input type="number" min="0" value=${outgoing.partition} onInput=${(e) => set({ partition: e.target.value })} /><//>
-    ${warned && html`<p class="note" role="alert">The value looks like JSON but is not valid JSON. Send it anyway?</p>`}
+    ${warned && html`<p class="note" role="alert">${warned} Send it anyway?</p>`}
     <${Refused} problem=${produce.problem} />
     <div class="buttons">
       <button class="main" disabled=${produce.busy}>${warned ? 'Send anyway' : 'Send'}</button>
@@ -177,13 +190,18 @@ function Form({ initial }) {
   </form>`;
 }
 
-const FRESH = { key: NULL, value: TEXT, headers: [] };
+/** A new record starts with the topic's schemas.  If they cannot be read, sending reports that. */
+async function newRecord(topic) {
+  const { key, value } = await getExamples(topic).catch(() => ({}));
+  const fromExample = (example) => example && { kind: 'json', content: indentJson(example.json) ?? example.json };
+  return { topic, key: fromExample(key) ?? NULL, value: fromExample(value) ?? TEXT, headers: [] };
+}
 
 export function Produce({ names: [topic], values: { copy } }) {
   const { can_write } = useDaemon();
   const { about, may } = useTopic(topic, false);
   const refusal = can_write === false ? 'This console is read-only (penstock.http.write).' : !copy && about && !may('WRITE') && 'Producing needs the permission WRITE on this topic.';
-  const [initial, setInitial] = useState(copy ? null : { ...FRESH, topic });
+  const [initial, setInitial] = useState(null);
   const load = useAction(async () => {
     const [partition, offset] = copy.split('/');
     const record = await get(api`topics/${topic}/records/${partition}/${offset}?isolation=read_uncommitted`);
@@ -193,6 +211,7 @@ export function Produce({ names: [topic], values: { copy } }) {
   });
   useEffect(() => {
     if (copy) load.run();
+    else newRecord(topic).then(setInitial);
   }, [copy]);
   return html`
     <${TopicHead} topic=${topic} tab="Produce" />

@@ -4,7 +4,7 @@ import { api, get, query } from './api.js';
 import { Refused, TransactionState, link } from './parts.js';
 import { JsonLine, parseJson, splitFields } from './record_json.js';
 import { timeIn } from './record_time.js';
-import { ANY, PartPreview, RecordFacts, RecordParts, formatsOf, useMemo } from './record_view.js';
+import { ANY, PartPreview, RecordFacts, RecordParts, formatOf, formatsOf, useMemo } from './record_view.js';
 import { NONE, bytes } from './text.js';
 
 const place = (record) => `${record.partition}/${record.offset}`;
@@ -35,9 +35,10 @@ function Row({ topic, record, values, zone, fields, opened, toggle }) {
       <td class="wide record-key"><${PartPreview} part=${record.key} /></td>
       ${fields.map((_, i) => html`<td class="wide"><${FieldCell} field=${record.fields?.[i]} /></td>`)}
       ${!fields.length && html`<td class="wide most"><${PartPreview} part=${record.value} /></td>`}
+      <td class="less2 dim record-format">${formatOf(record.value)}</td>
       <td class="number less2">${bytes(record.bytes)}</td>
     </tr>
-    ${opened && html`<tr class="details"><td colspan=${6 + (fields.length || 1)}><div>
+    ${opened && html`<tr class="details"><td colspan=${7 + (fields.length || 1)}><div>
       <${RecordFacts} record=${record} zone=${zone} inList />
       <${Refused} problem=${opened.problem} />
       <${RecordParts} record=${opened.record} path=${pathOf(topic, record)} inList />
@@ -65,7 +66,7 @@ export function RecordTable({ topic, rows, opened, setOpened, values, zone }) {
       <caption class="unseen">Records</caption>
       <thead><tr>
         ${head(html`<span class="unseen">Details</span>`)}${head('Offset')}${head('Partition', 'number less2')}${head(`Time (${zone})`, 'less1')}${head('Key')}
-        ${fields.length ? fields.map((field) => head(field)) : head('Value')}${head('Size', 'number less2')}
+        ${fields.length ? fields.map((field) => head(field)) : head('Value')}${head('Format', 'less2')}${head('Size', 'number less2')}
       </tr></thead>
       <tbody>
         ${rows.map((record) => html`<${Row} key=${place(record)} topic=${topic} record=${record} values=${values} zone=${zone} fields=${fields}

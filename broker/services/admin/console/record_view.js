@@ -4,7 +4,7 @@ import { query, useDaemon, usesOwnRegistry } from './api.js';
 import { Badge, Copy, Preview, Table, TransactionState, link } from './parts.js';
 import { JsonLine, JsonTree, parseJson } from './record_json.js';
 import { offsetName, timeIn } from './record_time.js';
-import { ago, bytes, count, hexDump, toBase64 } from './text.js';
+import { NONE, ago, bytes, count, hexDump, toBase64 } from './text.js';
 
 await new Promise((resolve) => {
   document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href: 'console/records.css', onload: resolve, onerror: resolve }));
@@ -35,6 +35,14 @@ export function treeOf(part) {
 
 const formatName = ({ format, guessed }) => (FORMATS[format] ?? 'Internal record') + (guessed ? ', guessed' : '');
 
+/** Names the format of a value, since Avro and plain JSON look alike once they are decoded. */
+export function formatOf(part) {
+  if (part?.decoded) return part.decoded.format === 'json' && part.schema ? 'JSON Schema' : formatName(part.decoded);
+  if (!part?.bytes) return NONE;
+  if (part.text == null) return 'Binary';
+  return treeOf(part) ? 'Plain JSON' : 'Text';
+}
+
 /** The beginning of a key or value. */
 export function PartPreview({ part }) {
   return useMemo(() => {
@@ -55,7 +63,7 @@ function Part({ title, part, path, Title }) {
   const way = ways.includes(chosen) ? chosen : ways[0];
   const { decoded } = part;
   const text = way === 'Bytes' ? hexDump(part.base64 ?? toBase64(part.text ?? '')) : ((way === 'JSON' ? decoded?.json : null) ?? part.text);
-  const about = [decoded && formatName(decoded), decoded?.type, decoded && part.schema && !linksSchema && `schema ${part.schema}`].filter(Boolean);
+  const about = [formatOf(part), decoded?.type, decoded && part.schema && !linksSchema && `schema ${part.schema}`].filter(Boolean);
   return html`<div>
     <div class="part">
       ${heading}

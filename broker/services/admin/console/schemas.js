@@ -1,7 +1,8 @@
 // The subjects and versions of the built-in schema registry.
 import { html } from './preact.js';
 import { api, query, registryUrl, useDaemon, usePolled } from './api.js';
-import { Badge, Copy, Empty, Field, Find, Heading, Loaded, Pages, Table, TopicHead, link, refine } from './parts.js';
+import { Badge, Copy, Empty, Field, Find, Heading, Loaded, Pages, Table, TopicHead, go, link, refine, useDialog } from './parts.js';
+import { DeleteSchema, SetCompatibility } from './schema_changes.js';
 import { Difference, TYPES, schemaText } from './schema_text.js';
 import { NONE, plural } from './text.js';
 
@@ -43,6 +44,7 @@ const SubjectTable = ({ rows }) => html`<${Table} caption="Subjects" columns=${C
 export function Subjects({ values: { find, after } }) {
   const offset = Number(after) || 0;
   const polled = usePolled(`registry/schemas${query({ latestOnly: 'true', subjectPrefix: find, offset, limit: PAGE + 1 })}`, false);
+  const [configures, open, closing] = useDialog(polled);
   const show = (/** @type {Version[]} */ rows) => {
     if (rows.length === 0 && (find || after)) return html`<${Empty}>No subject matches.<//>`;
     if (rows.length === 0) return html`<${Empty} command=${`schema.registry.url=${registryUrl()}`}>There are no schemas yet. Register one here, or give your serializers this setting:<//>`;
@@ -53,7 +55,8 @@ export function Subjects({ values: { find, after } }) {
         to=${(/** @type {object} */ changes) => link(['schemas'], { find, ...changes })} />`;
   };
   return html`
-    <${Heading} actions=${html`<${NewLink}>Register a schema…<//>`}>Schemas<//>
+    <${Heading} actions=${html`${useDaemon().can_write && html`<button type="button" onClick=${() => open(true)}>Default compatibility…</button>`}<${NewLink}>Register a schema…<//>`}>Schemas<//>
+    ${configures && html`<${SetCompatibility} ...${closing} />`}
     ${useDaemon().uses_other_registry && html`<p class="note">This page shows the built-in registry, but the broker decodes records with the one in schema.registry.url.</p>`}
     <div class="tools"><${Find} label="Subject starts with" value=${find} /></div>
     <${Loaded} from=${polled}>${show}<//>
@@ -98,7 +101,11 @@ export function Subject({ names: [subject], values: { version, compare } }) {
   const shown = usePolled(path + (version ? api`/${version}?deleted=true` : '/latest'), false);
   const other = usePolled(compare ? path + api`/${compare}?deleted=true` : null, false);
   const live = usePolled(path, false);
-  const config = usePolled(api`registry/config/${subject}?defaultToGlobal=true`, false).data;
+  const config = usePolled(api`registry/config/${subject}?defaultToGlobal=true`, false);
+  const [dialog, open, closing] = useDialog(config);
+  const changes = useDaemon().can_write && live.data?.includes(shown.data?.version) && html`
+    <button type="button" onClick=${() => open('level')}>Compatibility…</button>
+    <button type="button" class="danger" onClick=${() => open('delete')}>Delete…</button>`;
   const show = (/** @type {Version} */ schema) => {
     const numbers = [...new Set([...(live.data ?? []), schema.version])];
     const isDeleted = live.data ? !live.data.includes(schema.version) : live.problem?.status === 404;
@@ -106,7 +113,7 @@ export function Subject({ names: [subject], values: { version, compare } }) {
       <dl class="facts key-figures">
         <${Fact} name="Type">${typeName(schema)}<//>
         <${Fact} name="ID"><a href=${link(['schemas', 'ids', String(schema.id)])}>${schema.id}</a> ${isDeleted && html`<${Badge} kind="warn">deleted<//>`}<//>
-        <${Fact} name="Compatibility">${config?.compatibilityLevel ?? NONE}<//>
+        <${Fact} name="Compatibility">${config.data?.compatibilityLevel ?? NONE}<//>
       </dl>
       <div class="tools">
         <${VersionChoice} label="Version" name="version" value=${schema.version} numbers=${numbers} />
@@ -116,7 +123,9 @@ export function Subject({ names: [subject], values: { version, compare } }) {
     `;
   };
   return html`
-    <${Heading} path=${CRUMBS} actions=${html`<${NewLink} subject=${subject}>New version…<//>`}>${subject}<//>
+    <${Heading} path=${CRUMBS} actions=${html`<${NewLink} subject=${subject}>New version…<//>${changes}`}>${subject}<//>
+    ${dialog === 'level' && html`<${SetCompatibility} subject=${subject} ...${closing} />`}
+    ${dialog === 'delete' && html`<${DeleteSchema} subject=${subject} version=${shown.data.version} onClose=${closing.onClose} onDone=${() => go('#/schemas')} />`}
     <${Loaded} from=${shown}>${show}<//>
   `;
 }

@@ -1,6 +1,6 @@
 // What a share group's members hold, what waits for a retry, and its dead letters.
-import { html } from './preact.js';
-import { groupPath, useDaemon, usePolled } from './api.js';
+import { html, useEffect, useState } from './preact.js';
+import { api, get, groupPath, query, useDaemon, usePolled } from './api.js';
 import { Loaded, Tile, link } from './parts.js';
 import { count, span } from './text.js';
 
@@ -20,7 +20,28 @@ const Rules = ({ group, rules }) => html`<dl class="facts">
   ${rules.order === 'key' && html`<div><dt>Order</dt><dd>by key</dd></div>`}
 </dl>`;
 
-export function ShareDelivery({ group }) {
+/** A queue knows its count.  Other groups may share their dead letter topic, so theirs comes from the first page of each list. */
+async function countDeadLetters(group, deadTopic, topics, signal) {
+  const queue = deadTopic === `${group}.dead` && (await get(api`queues/${group}`, signal).catch(() => null));
+  if (queue) return count(queue.status.dead);
+  const lists = [];
+  for (const topic of topics) lists.push(await get(api`topics/${deadTopic}/dead-letters` + query({ topic, share_group: group }), signal));
+  if (lists.length === 0) return count(null);
+  return `${lists.some((list) => list.more) ? '> ' : ''}${count(lists.reduce((total, list) => total + list.dead_letters.length, 0))}`;
+}
+
+function DeadLetterCount({ group, deadTopic, topics }) {
+  const [text, setText] = useState(count(null));
+  const written = usePolled(api`topics/${deadTopic}`).data?.end_offsets_total;
+  useEffect(() => {
+    const control = new AbortController();
+    if (written != null) countDeadLetters(group, deadTopic, topics, control.signal).then(setText, () => control.signal.aborted || setText(count(null)));
+    return () => control.abort();
+  }, [deadTopic, topics.join(), written]);
+  return html`<${Tile} name="Dead letters" to=${link(['topics', deadTopic, 'dead-letters'], { share_group: group })}>${text}<//>`;
+}
+
+export function ShareDelivery({ group, topics }) {
   const { alone, node_id } = useDaemon();
   const polled = usePolled(groupPath(group, '/delivery'));
   return html`<h2>Delivery</h2><${Loaded} from=${polled}>${({ rules, partitions }) => {
@@ -34,8 +55,9 @@ export function ShareDelivery({ group }) {
         <${Tile} name="Held by members">${sum('acquired')}<//>
         <${Tile} name="Waiting for a retry">${sum('in_backoff')}<//>
         <${Tile} name="Dead letters to be written">${sum('dead_letters_waiting')}<//>
+        ${rules?.dead_letter_topic && html`<${DeadLetterCount} group=${group} deadTopic=${rules.dead_letter_topic} topics=${topics} />`}
       </dl>
-      ${alone === false && html`<p class="intro">These three figures count only the partitions that broker ${node_id} leads.</p>`}
+      ${alone === false && html`<p class="intro">The first three figures count only the partitions that broker ${node_id} leads.</p>`}
       ${rules && html`<${Rules} group=${group} rules=${rules} />`}`;
   }}<//>`;
 }

@@ -116,6 +116,7 @@ export function TopicSettings({ names: [topic], values }) {
     <${Settings} path=${api`topics/${topic}/settings`} values=${values} permitted=${may('ALTER_CONFIGS')} />
     ${deletes && html`<${Confirm} title="Delete topic" button="Delete" word=${topic} act=${remove} onClose=${() => setDeletes(false)}>
       <p>This permanently deletes the topic${data && ` with ${bytes(data.bytes)} in ${plural(data.partitions, 'partition')}`}${data?.remote_bytes > 0 && `, and its ${bytes(data.remote_bytes)} in the bucket`}.</p>
+      ${topic === '_schemas' && html`<p class="note bad">This topic holds every schema of the schema registry. Without it, records that were written with a schema cannot be decoded.</p>`}
     <//>`}
   `;
 }

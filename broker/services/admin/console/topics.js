@@ -1,11 +1,11 @@
 // The list of topics, and the dialog that creates one.
 import { html, useState } from './preact.js';
-import { query, send, useDaemon, usePolled } from './api.js';
+import { isRegistryTopic, query, send, useDaemon, usePolled } from './api.js';
 import { Badge, Empty, Field, Find, FormDialog, Heading, Loaded, Pages, RecordCount, Table, go, link, options, refine, topicRate, useForm } from './parts.js';
 import { NONE, ago, bytes, count, plural, retention, usesStore } from './text.js';
 
-const columns = (at, tiered) => [
-  { title: 'Topic', name: 'name', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>${t.internal && html` <${Badge}>internal<//>`}` },
+const columns = (daemon, at, tiered) => [
+  { title: 'Topic', name: 'name', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>${t.internal && html` <${Badge}>internal<//>`}${isRegistryTopic(daemon, t.name) && html` <${Badge}>schema registry<//>`}` },
   { title: 'Partitions', number: true, less: 1, cell: (t) => count(t.partitions) },
   { title: tiered ? 'On disk' : 'Size', name: '-bytes', number: true, cell: (t) => bytes(t.bytes) },
   tiered && { title: 'In the bucket', number: true, less: 2, cell: (t) => bytes(t.remote_bytes) },
@@ -61,7 +61,8 @@ function Create({ onClose }) {
 const isNarrowed = ({ find, after }) => find || after;
 
 export function Topics({ values }) {
-  const { can_write, can_create_topics, alone } = useDaemon();
+  const daemon = useDaemon();
+  const { can_write, can_create_topics, alone } = daemon;
   const [creates, setCreates] = useState(false);
   const { find, internal, after, sort = 'name' } = values;
   const polled = usePolled(`topics${query({ find, internal, after, sort, limit: 100 })}`);
@@ -75,7 +76,7 @@ export function Topics({ values }) {
     </div>
     <${Loaded} from=${polled}>${({ topics, total, hidden_internal: hidden, next }) =>
       topics.length > 0
-        ? html`<${Table} caption="Topics" columns=${columns(polled.at, topics.some(usesStore))} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
+        ? html`<${Table} caption="Topics" columns=${columns(daemon, polled.at, topics.some(usesStore))} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
             <${Pages} what=${`${plural(total, 'topic')}${hidden ? `, ${count(hidden)} internal hidden` : ''}`} next=${next} after=${after} to=${to} />`
         : html`<${Empty} command=${!isNarrowed(values) && 'penstock topics create orders'}>${isNarrowed(values) ? 'No topic matches' : 'There are no topics to show'}${hidden ? `; ${plural(hidden, 'internal topic')} hidden` : ''}.<//>`}<//>
     ${creates && html`<${Create} onClose=${() => setCreates(false)} />`}

@@ -15,6 +15,7 @@
 #include "broker/services/admin/metrics/metrics_groups.h"
 #include "broker/services/admin/metrics/metrics_leaders.h"
 #include "broker/services/admin/metrics/metrics_partitions.h"
+#include "broker/services/admin/metrics/metrics_queues.h"
 #include "broker/services/admin/metrics/metrics_quorum.h"
 #include "broker/services/admin/metrics/metrics_replicas.h"
 #include "broker/services/admin/metrics/metrics_shares.h"
@@ -288,6 +289,7 @@ static void write_blocking_metrics(const struct admin *admin, struct buf *to)
     if (groups != NULL)
         metrics_write_groups(groups, to);
     metrics_write_shares(admin->api->shares, to);
+    metrics_write_queues(admin, to);
     write_transactions(admin, to);
     write_coordinators(admin->api, to);
     lag_snapshot_free(groups);

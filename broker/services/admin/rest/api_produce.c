@@ -514,3 +514,14 @@ void handle_delete_topic_records(struct http_call *call)
     }
     put_starts(call, results, result_count);
 }
+
+void handle_get_examples(struct http_call *call)
+{
+    if (!api_require(call, ACL_WRITE, ACL_TOPIC, call->values[0]) || api_topic(call) == NULL)
+        return;
+    json_open(&call->response_body, NULL, '{');
+    if (!new_part_put_example(call, RECORD_KEY) || !new_part_put_example(call, RECORD_VALUE))
+        return;
+    json_close(&call->response_body, '}');
+    api_respond(call);
+}

@@ -2,6 +2,8 @@
 
 #include "broker/services/http/api_read.h"
 #include "broker/services/schemas/rest/schema_source.h"
+#include "common/json/json_writer.h"
+#include "protocol/decode/schema_example.h"
 
 #define ENCODED_BYTES_MAX (2u << 20)
 
@@ -109,4 +111,40 @@ bool new_part_encode(struct http_call *call, enum record_part which, struct new_
     buf_free(&bytes);
     buf_free(&reason);
     return !str_is_null(part->bytes);
+}
+
+static void put_schema_example(const struct schema *schema, const char *field, struct buf *to)
+{
+    struct buf json;
+
+    buf_init(&json, ENCODED_BYTES_MAX);
+    schema_example(&(struct parsed_schema){schema->kind, schema->avro, schema->proto, schema->json}, &json);
+    json_open(to, field, '{');
+    json_put_text(to, "schema_type", str_of(schema_kind_name(schema->kind)));
+    json_put_text(to, "json", json.status == PST_OK ? buf_view(&json) : STR_LITERAL("{}"));
+    json_close(to, '}');
+    buf_free(&json);
+}
+
+bool new_part_put_example(struct http_call *call, enum record_part which)
+{
+    const char *field = which == RECORD_KEY ? "key" : "value";
+    struct schema_cache *cache = schema_cache_of_call(call);
+    enum pst_status status = PST_NOT_FOUND;
+    struct schema *schema = NULL;
+    struct buf reason;
+
+    buf_init(&reason, 8192);
+    if (cache != NULL)
+        status =
+            encoder_find_schema(cache, &(struct schema_choice){0}, call->values[0], which, &schema, &reason);
+    if (status == PST_OK)
+        put_schema_example(schema, field, &call->response_body);
+    else if (status == PST_NOT_FOUND)
+        json_put_null(&call->response_body, field);
+    else
+        http_problem(call, 503, NULL, field, "%.*s", STR_FORMAT(buf_view(&reason)));
+    schema_unref(schema);
+    buf_free(&reason);
+    return status == PST_OK || status == PST_NOT_FOUND;
 }

@@ -19,5 +19,8 @@ bool new_part_read(struct json_reader *reader, struct new_part *ret);
 /* Sets `bytes` from `json`, for the topic in the call's path. May wait for the registry. Returns false if it
  * has ended the call with an error. */
 MUST_CHECK bool new_part_encode(struct http_call *call, enum record_part which, struct new_part *part);
+/* Adds the field "key" or "value" to the response: JSON for the topic's schema, or null without one. It waits
+ * and fails like new_part_encode. */
+MUST_CHECK bool new_part_put_example(struct http_call *call, enum record_part which);
 
 #endif

@@ -1,0 +1,85 @@
+// A queue's rules, and the dialog that creates a queue or changes them.
+import { html, useState } from './preact.js';
+import { api, get, send } from './api.js';
+import { Field, FormDialog, useForm } from './parts.js';
+import { NONE, count, span } from './text.js';
+
+/** @type {Record<string, number>} */
+const UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
+const FOREVER = -1;
+
+/** @param {string} text */
+function parseDuration(text) {
+  const word = text.trim().toLowerCase();
+  const [, amount, unit] = /^(\d+(?:\.\d+)?) *(ms|[dhms])$/.exec(word) ?? [];
+  if (word === 'forever') return FOREVER;
+  if (!unit) throw new Error(`"${text.trim()}" is not a duration. Write one such as 500ms, 30s, 5m, 2h or 7d.`);
+  return Math.round(Number(amount) * UNITS[unit]);
+}
+
+/** @param {number} ms */
+function durationText(ms) {
+  const unit = Object.keys(UNITS).find((name) => ms >= UNITS[name] && ms % UNITS[name] === 0) ?? 'ms';
+  return ms === FOREVER ? 'forever' : `${ms / UNITS[unit]}${unit}`;
+}
+
+/** How a value is shown, written into its field, and read from there.
+ * @typedef {{type?: string, show: (value: any) => string, write: (value: any) => string, parse: (text: string) => unknown}} Kind */
+/** @type {Kind} */
+const NUMBER = { type: 'number', show: count, write: String, parse: Number };
+/** @type {Kind} */
+const DURATION = { show: (ms) => (ms === FOREVER ? 'forever' : span(ms)), write: durationText, parse: parseDuration };
+/** @type {Kind} */
+const DURATIONS = { show: (list) => list.map(DURATION.show).join(', '), write: (list) => list.map(durationText).join(', '), parse: (text) => text.split(',').map(parseDuration) };
+
+/** @type {(Kind & {name: keyof Api['QueueRules'], label: string, hint?: string})[]} */
+const RULES = [
+  { name: 'max_attempts', label: 'Attempts', ...NUMBER },
+  { name: 'backoff_ms', label: 'Wait before each retry', hint: 'Such as 1s, 30s, 5m. The last one repeats.', ...DURATIONS },
+  { name: 'lock_ms', label: 'Lock', hint: 'How long a worker has for a job, unless it asks for more', ...DURATION },
+  { name: 'retention_ms', label: 'Keep jobs', hint: 'Such as 14d, or forever', ...DURATION },
+  { name: 'dead_retention_ms', label: 'Keep dead letters', ...DURATION },
+];
+
+/** @param {{rules: Api['QueueRules']}} props */
+export const Rules = ({ rules }) => html`<dl class="facts">
+  ${RULES.map(({ name, label, show }) => html`<div><dt>${label}</dt><dd>${rules[name] == null ? NONE : show(rules[name])}</dd></div>`)}
+  <div><dt>Order</dt><dd>${rules.ordered ? 'by key' : 'any'}</dd></div>
+</dl>`;
+
+/** @type {(before?: number, after?: number) => boolean} */
+const isShorter = (before, after) => before != null && after != null && after !== FOREVER && (before === FOREVER || after < before);
+
+/** @param {string} name */
+const exists = (name) => get(api`queues/${name}`).then((queue) => queue.complete, (problem) => (problem.status === 404 ? false : Promise.reject(problem)));
+
+/** It sends only the rules that the user has changed, so that it undoes nobody else's change.
+ * @param {{queue?: Api['Queue'], onDone: (name: string) => void, onClose: () => void}} props */
+export function QueueForm({ queue, onDone, onClose }) {
+  const rules = queue?.rules ?? {};
+  const texts = Object.fromEntries(RULES.map(({ name, write }) => [name, rules[name] == null ? '' : write(rules[name])]));
+  const [initial] = useState({ ...texts, name: queue?.name ?? '', ordered: rules.ordered ?? false });
+  const [form, bind, change] = useForm(initial);
+  const [warned, setWarned] = useState(null);
+  const act = async () => {
+    const changed = RULES.filter(({ name }) => form[name].trim() !== '' && form[name] !== initial[name]);
+    /** @type {Api['QueueRules']} */
+    const body = Object.fromEntries(changed.map(({ name, parse }) => [name, parse(form[name])]));
+    const name = form.name.trim();
+    if (form.ordered !== initial.ordered) body.ordered = form.ordered;
+    if (!queue && (await exists(name))) throw new Error(`The queue ${name} exists already. Open it to edit its rules.`);
+    if (warned !== form && (isShorter(rules.retention_ms, body.retention_ms) || isShorter(rules.dead_retention_ms, body.dead_retention_ms))) {
+      setWarned(form);
+      return;
+    }
+    await send('PUT', api`queues/${name}`, body);
+    onDone(name);
+  };
+  const save = warned === form ? 'Save anyway' : 'Save';
+  return html`<${FormDialog} title=${queue ? 'Edit rules' : 'Create a queue'} button=${queue ? save : 'Create'} act=${act} onClose=${onClose}>
+    ${!queue && html`<${Field} label="Name"><input required ...${bind('name')} /><//>`}
+    ${RULES.map(({ name, label, hint, type }) => html`<${Field} label=${label} hint=${hint}><input type=${type} placeholder=${queue ? 'unchanged' : 'default'} ...${bind(name)} /><//>`)}
+    <label class="check"><input type="checkbox" checked=${form.ordered} onChange=${() => change({ ordered: !form.ordered })} /> Run jobs with the same key in order</label>
+    ${warned === form && html`<p class="note" role="alert">With a shorter time to keep them, the broker permanently deletes older jobs or dead letters, even unfinished ones.</p>`}
+  <//>`;
+}

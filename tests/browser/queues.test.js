@@ -1,0 +1,88 @@
+// Tests the console's pages for queues.
+import { strict as assert } from 'node:assert';
+import { after, before, test } from 'node:test';
+import { button, findBarriers, row, startBrowser, submit } from './browser.js';
+import { MARKUP, startDaemon } from './daemon.js';
+import { cutOff, look } from './screens.js';
+
+let daemon;
+let browser;
+
+const describe = (name) => JSON.parse(daemon.command(['queues', 'describe', name, '-J']));
+const tile = (page, text) => page.locator('.numbers > div', { hasText: new RegExp(`^${text}(?!\\d)`) }).waitFor();
+
+before(async () => {
+  daemon = await startDaemon('offsets.topic.num.partitions=1', 'share.coordinator.state.topic.num.partitions=1');
+  daemon.command(['queues', 'create', 'mail']);
+  await daemon.post('queues/mail/jobs', { jobs: Array.from({ length: 10 }, (_, i) => ({ body: `job ${i}`, key: 'k', delay_ms: i < 3 ? 3_600_000 : 0 })) });
+  const { jobs } = await daemon.post('queues/mail/receive', { limit: 3, wait_ms: 60_000 });
+  await daemon.post('queues/mail/extend', { receipts: jobs.map((job) => job.receipt), lock_ms: 600_000 });
+  await daemon.post('queues/mail/reject', { receipts: [jobs[0].receipt], reason: MARKUP });
+  daemon.command(['consume', 'mail.dead', '-o', 'beginning', '-c', '1']);
+  browser = await startBrowser(daemon.console);
+});
+after(async () => {
+  await browser?.stop();
+  await daemon?.stop();
+});
+
+test("a queue's status, the reason of a dead letter, and a redrive", () =>
+  browser.inPage('groups/mail', async (page) => {
+    await tile(page, 'Dead letters1');
+    await button(page, 'Resume updates').click();
+    await page.getByRole('link', { name: 'Queues' }).click();
+    await row(page, 'mail').filter({ hasText: 'mail4231' }).waitFor();
+    await look(page, 'queues');
+    await page.getByRole('link', { name: 'mail' }).click();
+    for (const text of ['Ready4', 'Running2', 'Delayed3', 'Dead1']) await tile(page, text);
+    await page.getByRole('row').filter({ hasText: MARKUP }).filter({ hasText: 'job 3' }).waitFor();
+    await look(page, 'queue');
+    assert.deepEqual(await findBarriers(page), []);
+    for (const name of ['Redrive…', 'Preview', 'Send back']) await button(page, name).click();
+    await submit(page, 'Done');
+    for (const text of ['Ready5', 'Dead0']) await tile(page, text);
+    assert.deepEqual(cutOff, []);
+  }));
+
+test('an unknown figure is not shown as 0', () =>
+  browser.inPage('queues', async (page) => {
+    const queue = describe('mail');
+    await page.route('**/api/v1/queues/mail', (route) => route.fulfill({ json: { ...queue, status: { ...queue.status, ready: null, oldest_age_ms: null } } }));
+    await page.getByRole('link', { name: 'mail' }).click();
+    for (const text of ['Readyunknown', 'Oldest jobunknown']) await tile(page, text);
+  }));
+
+test('create a queue, edit its rules and delete it', () =>
+  browser.inPage('queues', async (page) => {
+    const refuses = async (name, hasText) => {
+      await button(page, name).click();
+      await page.getByRole('alert').filter({ hasText }).waitFor();
+    };
+    await button(page, 'Create queue').click();
+    await page.getByLabel('Name').fill('mail');
+    await refuses('Create', 'exists already');
+    await page.getByLabel('Name').fill('reports');
+    await page.getByLabel('Wait before').fill('5');
+    await refuses('Create', 'not a duration');
+    await page.getByLabel('Wait before').fill('1.5S, 2 m');
+    await look(page, 'queue-create');
+    await submit(page, 'Create');
+    const { rules } = describe('reports');
+    assert.deepEqual(rules.backoff_ms, [1500, 120_000]);
+
+    await button(page, 'Edit rules…').click();
+    await page.getByLabel('Attempts').fill('7');
+    await page.getByLabel('same key').check();
+    await page.getByLabel('Keep dead letters').fill('1d');
+    await refuses('Save', 'permanently deletes');
+    assert.deepEqual(describe('reports').rules, rules);
+    await submit(page, 'Save anyway');
+    await page.getByText('by key').waitFor();
+    assert.deepEqual(describe('reports').rules, { ...rules, max_attempts: 7, ordered: true, dead_retention_ms: 86_400_000 });
+
+    await button(page, 'Delete queue…').click();
+    await page.getByLabel('to confirm').fill('reports');
+    await submit(page, 'Delete');
+    assert.doesNotMatch(daemon.command(['topics', 'list']), /reports/);
+    assert.deepEqual(cutOff, []);
+  }, { allowed: /status of 404/ }));
