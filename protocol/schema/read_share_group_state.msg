@@ -28,6 +28,7 @@ message ReadShareGroupStateResponse response 84 0 flexible 0+ {
                 LockOwner int64 0+ tag 1001 ignorable
                 Cause int8 0+ tag 1002 ignorable
                 Reason string 0+ null 0+ tag 1003 default null ignorable
+                WaitMs int32 0+ tag 1004 ignorable
             }
         }
     }

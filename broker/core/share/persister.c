@@ -104,7 +104,7 @@ static void make_due_times_monotonic(const struct share_partition *share, struct
 
     for (uint32_t i = 0; i < list->count; i++) {
         struct state_batch *batch = &list->at[i];
-        int64_t left_ms = clamp_i64(batch->due_ms, wall_ms, wall_ms + DUE_MS_MAX) - wall_ms;
+        int64_t left_ms = clamp_i64(batch->due_ms, wall_ms, wall_ms + max_i64(batch->wait_ms, 0)) - wall_ms;
 
         if (batch->lock_owner != 0)
             left_ms = max_i64(left_ms, grace_ms);
@@ -246,14 +246,16 @@ void persister_load(struct share_partition *share)
 static void make_due_times_wall(struct share_partition *share)
 {
     int64_t now_ms = shares_time_ms(shares_of(share));
-    /* Both clocks are rounded down, and no record may come early. */
-    int64_t ahead_ms = clock_wall_ms(shares_of(share)->settings.clock) - now_ms + 1;
+    int64_t wall_ms = clock_wall_ms(shares_of(share)->settings.clock);
 
     for (uint32_t i = 0; i < share->item.batch_count; i++) {
-        int64_t *due_ms = &share->item.batches[i].due_ms;
+        struct state_batch *batch = &share->item.batches[i];
 
-        if (*due_ms != 0)
-            *due_ms += ahead_ms;
+        if (batch->due_ms == 0)
+            continue;
+        /* Both clocks are rounded down, and no record may come early. */
+        batch->wait_ms = (int32_t)clamp_i64(batch->due_ms - now_ms + 1, 0, INT32_MAX);
+        batch->due_ms = wall_ms + batch->wait_ms;
     }
 }
 

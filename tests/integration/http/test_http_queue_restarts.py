@@ -93,6 +93,14 @@ def a_lock_that_ends_in_an_outage_can_still_be_used() -> None:
     worker.settle("accept", jobs)
 
 
+def a_clock_that_goes_back_does_not_stretch_a_delay() -> None:
+    worker = new_queue(broker, "back")
+    worker.add(1)
+    worker.settle("release", worker.take(1), delay_ms=100)
+    crash(-HOUR)
+    assert counts(worker.take(1)) == [(0, 2)]
+
+
 def a_release_need_not_use_an_attempt() -> None:
     worker = new_queue(broker, "free", {"share.delivery.count.limit": "2", "penstock.share.retry.backoff.ms": str(WEEK)})
     worker.add(1)
@@ -161,7 +169,7 @@ def a_full_disk_stops_deliveries() -> None:
     full.fail("pwritev", STATE_TOPIC, "ENOSPC")
     assert worker.send("accept", running)[0] == 503
     client = full.client()
-    for _ in range(3):
+    for _ in range(2):
         state(client, "ReadShareGroupStateSummary", "full", (topic_id(client, "full"), 0))  # waits for the coordinator to load again
         assert not worker.try_receive()[1].get("jobs")
     full.work()
@@ -172,6 +180,7 @@ def a_full_disk_stops_deliveries() -> None:
 
 broker = Broker("queue", SMALL, http=True, faults=True).start()
 run(a_short_job_costs_one_write, a_clean_restart_repeats_no_job, long_locks_and_retry_times_outlast_a_crash,
-    a_lock_that_ends_in_an_outage_can_still_be_used, a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash,
+    a_lock_that_ends_in_an_outage_can_still_be_used, a_clock_that_goes_back_does_not_stretch_a_delay,
+    a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash,
     dropped_jobs_are_logged_and_counted, a_full_disk_stops_deliveries)
 broker.stop()

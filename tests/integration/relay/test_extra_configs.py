@@ -61,7 +61,7 @@ def bad_values_are_refused(client: Client) -> None:
                             (TOPIC, "penstock.copy.filter", ("tag", ":a", "tag:", "tag:a||b", "tag:" + "x" * 2000, "tag:${file:/a:b}")),
                             (TOPIC, "penstock.index", ("header:", "key,,key", "value", "header:${env:A}")),
                             (TOPIC, "errors.deadletterqueue.group.enable", ("yes",)),
-                            (GROUP, "penstock.share.retry.backoff.ms", ("1,x", "600001", "1," * 32 + "1")), (GROUP, "penstock.share.order", ("value",)),
+                            (GROUP, "penstock.share.retry.backoff.ms", ("1,x", "604800001", "1," * 32 + "1")), (GROUP, "penstock.share.order", ("value",)),
                             (GROUP, "errors.deadletterqueue.topic.name", ("v", "dlq.missing", "dlq.v")),
                             (GROUP, "penstock.share.filter", ("tag:${file:/a:b}", "${env:A}")),
                             (GROUP, "penstock.ttl.ms", ("1",)), (TOPIC, "penstock.other", ("1",))):

@@ -56,8 +56,8 @@ bool state_batches_keep_reasons(struct state_batches *list)
 static bool are_state_batches_alike(const struct state_batch *a, const struct state_batch *b)
 {
     return a->delivery_state == b->delivery_state && a->delivery_count == b->delivery_count &&
-           a->due_ms == b->due_ms && a->lock_owner == b->lock_owner && a->cause == b->cause &&
-           str_equal(a->reason, b->reason);
+           a->due_ms == b->due_ms && a->wait_ms == b->wait_ms && a->lock_owner == b->lock_owner &&
+           a->cause == b->cause && str_equal(a->reason, b->reason);
 }
 
 static void append_state_batch(struct state_batches *to, const struct state_batch *like, int64_t first,

@@ -41,6 +41,8 @@ struct state_batch {
     /* Penstock's tagged fields, which other brokers drop. Without them the rest is still right. */
     int8_t cause;       /* enum archive_cause, of archiving records */
     int64_t due_ms;     /* wall clock: when the lock or the back-off of available records ends; or 0 */
+    int32_t wait_ms;    /* from the write to due_ms, so that a clock that is behind cannot make the wait any
+                           longer */
     int64_t lock_owner; /* who holds them, in a delivery that delivery_count leaves out; or 0 */
     struct str reason;  /* why the worker has given up archiving records; or null */
 };
@@ -54,6 +56,7 @@ struct state_batch {
         (to)[copied].delivery_state = (from)[copied].delivery_state;                                         \
         (to)[copied].cause = (from)[copied].cause;                                                           \
         (to)[copied].due_ms = (from)[copied].due_ms;                                                         \
+        (to)[copied].wait_ms = (from)[copied].wait_ms;                                                       \
         (to)[copied].lock_owner = (from)[copied].lock_owner;                                                 \
         (to)[copied].reason = (from)[copied].reason;                                                         \
         (to)[copied].delivery_count = (from)[copied].delivery_count;                                         \

@@ -1,0 +1,4 @@
+"""Compares the routes below /queues with their reference model on a few histories."""
+from tests.model.jobs import compare
+
+compare()

@@ -1,0 +1,153 @@
+"""The model of the routes below /queues, with histories of its own: python3 -m tests.model.jobs [FIRST_SEED [COUNT]]
+
+It knows jobs and their states, and nothing of topics or partitions."""
+import itertools
+import random
+import sys
+from dataclasses import dataclass, field
+from typing import Any
+
+from tests.harness.penstock import wait_for
+from tests.harness.queue_client import create_queue
+from tests.harness.relaying import HOUR, RelayBroker
+from tests.harness.share_client import SETTINGS
+from tests.model.logs import require
+from tests.model.queues import WEEK_MS
+
+ATTEMPTS, IDS = 2, "abc"
+hours = itertools.count(1)
+
+
+@dataclass
+class Job:
+    body: str
+    id: str | None
+    key: str | None
+    state: str  # scheduled, ready, running, retrying, dead or gone
+    hours_left: int = 0  # while it is scheduled or retrying
+    attempts: int = 0
+    reason: str = ""
+    delivery: dict[str, Any] = field(default_factory=dict)
+
+
+class History:
+    def __init__(self, broker: RelayBroker, seed: int) -> None:
+        self.broker, self.random, self.path = broker, random.Random(seed), "/queues/q%d" % seed
+        self.worker = create_queue(broker, "q%d" % seed, max_attempts=ATTEMPTS, backoff_ms=[HOUR // 2], partitions=self.random.choice((1, 3)))
+        self.jobs: list[Job] = []
+        self.stale: list[dict[str, Any]] = []
+
+    def having(self, *states: str) -> list[Job]:
+        return [job for job in self.jobs if job.state in states]
+
+    def ask(self, method: str, path: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
+        status, found = wait_for(lambda: (answer := self.broker.ask(method, self.path + path, body))[0] != 503 and answer, self.path + path, 60)
+        require(status == 200, "a request fails", self.path + path, found)
+        return found
+
+    def forget_scheduled(self, id: str | None) -> bool:
+        named = [job for job in self.having("scheduled") if id is not None and job.id == id]
+        for job in named:
+            job.state = "gone"
+        return bool(named)
+
+    def send(self) -> None:
+        sent = []
+        for _ in range(self.random.randint(1, 4)):
+            delay = self.random.choice((0, 0, 1, 2))
+            job = Job(str(len(self.jobs)), self.random.choice([None, *IDS]), self.random.choice([None, "x", "y"]), "scheduled" if delay else "ready", delay)
+            self.forget_scheduled(job.id)
+            self.jobs.append(job)
+            sent.append({"body": job.body, "id": job.id, "key": job.key, "delay_ms": max(delay * HOUR - HOUR // 2, 0)})
+        self.worker.put(*sent)
+
+    def cancel(self) -> None:
+        id = self.random.choice(IDS)
+        outcome = self.ask("POST", "/cancel", {"ids": [id]})["jobs"][0]["outcome"]
+        require(outcome in ("pending", "cancelled" if self.forget_scheduled(id) else "not_delayed"), "a cancellation has the wrong outcome", id, outcome)
+
+    def receive_once(self) -> bool:
+        deliveries = self.ask("POST", "/receive", {"limit": 5})["jobs"]
+        for delivery in deliveries:
+            job = self.jobs[int(delivery["body"])]
+            job.attempts += 1
+            require((job.state, job.id, job.key, job.attempts) == ("ready", delivery["id"], delivery["key"], delivery["attempt"]),
+                    "a worker gets a job that it must not get", self.path, job, delivery)
+            job.state, job.delivery = "running", delivery
+        self.worker.settle("extend", deliveries, lock_ms=WEEK_MS)
+        return not deliveries and not self.having("ready")
+
+    def receive(self) -> None:
+        wait_for(self.receive_once, "the ready jobs of " + self.path, 60)
+
+    def finish(self, job: Job) -> None:
+        way, job.reason = self.random.choice(["accept", "reject", "back off", "retry", "hand back"]), "failure %d" % len(self.stale)
+        action, more, job.state = {"accept": ("accept", {}, "gone"),
+                                   "reject": ("reject", {"reason": job.reason}, "dead"),
+                                   "back off": ("release", {"reason": job.reason}, "retrying"),
+                                   "retry": ("release", {"reason": job.reason, "delay_ms": 0}, "ready"),
+                                   "hand back": ("release", {"count_attempt": False}, "ready")}[way]
+        self.worker.settle(action, [job.delivery], **more)
+        self.stale.append(job.delivery)
+        job.attempts -= way == "hand back"
+        job.hours_left = 1
+        if action == "release" and job.attempts == ATTEMPTS:
+            job.state = "dead"
+
+    def work(self) -> None:
+        require(self.worker.send("accept", self.stale[-100:])[1]["succeeded"] == 0, "a stale receipt succeeds", self.path)
+        for job in self.having("running"):
+            if self.random.random() < 0.7:
+                self.finish(job)
+
+    def redrive(self) -> None:
+        wanted = sorted((job.body, job.id, job.key, job.reason, job.attempts) for job in self.having("dead"))
+        wait_for(lambda: wanted == sorted(tuple(one[name] for name in ("body", "id", "key", "reason", "attempts"))
+                                          for one in self.ask("GET", "/dead-letters?limit=100")["dead_letters"]), "the dead letters %s" % wanted, 60)
+        require(self.ask("POST", "/redrive", {})["sent"] == len(wanted), "a redrive reports the wrong count", self.path)
+        for job in self.having("dead"):
+            job.state, job.attempts = "ready", 0
+
+    def add_partition(self) -> None:
+        self.ask("PUT", "", {"partitions": self.ask("GET", "")["rules"]["partitions"] + 1})
+
+    def are_letters_written(self) -> bool:
+        return not any(one["dead_letters_waiting"] for one in self.broker.get("/groups/%s/delivery" % self.worker.group)["partitions"])
+
+    def restart(self) -> None:
+        """An hour may pass meanwhile. A dead letter that is being written could be repeated, so the restart waits for it."""
+        wait_for(self.are_letters_written, "the dead letters", 60)
+        self.require_status()
+        self.random.choice([self.broker.kill, self.broker.stop])()
+        if self.random.random() < 0.6:
+            self.broker.shift_clock(next(hours) * HOUR)
+            for job in self.having("scheduled", "retrying"):
+                job.hours_left -= 1
+                job.state = job.state if job.hours_left else "ready"
+        self.broker.start()
+
+    def require_status(self) -> None:
+        wanted = {state: len(self.having(state)) for state in ("ready", "running", "dead")} | {"delayed": len(self.having("scheduled", "retrying"))}
+        try:
+            wait_for(lambda: wanted.items() <= self.ask("GET", "")["status"].items(), "the status", 60)
+        except AssertionError:
+            require(False, "the status is wrong", self.ask("GET", ""), "instead of", wanted)
+
+    def run(self) -> int:
+        """Returns the number of acknowledgements."""
+        weights = {self.send: 8, self.receive: 8, self.work: 10, self.cancel: 2, self.redrive: 2, self.restart: 4, self.add_partition: 1}
+        for step in [*self.random.choices(list(weights), list(weights.values()), k=40), self.redrive, self.receive]:
+            step()
+            self.require_status()
+        return len(self.stale)
+
+
+def compare(first_seed: int = 1, count: int = 2) -> None:
+    broker = RelayBroker("jobs", [*SETTINGS, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]).start()
+    total = sum(History(broker, seed).run() for seed in range(first_seed, first_seed + count))
+    print("%d histories had %d acknowledgements" % (count, total))
+    broker.stop()
+
+
+if __name__ == "__main__":
+    compare(*map(int, sys.argv[1:]))
