@@ -14,7 +14,7 @@
 #include "broker/services/relay/relay_service.h"
 #include "broker/services/schemas/rest/schemas_service.h"
 #include "broker/services/tier/tier_service.h"
-#include "protocol/topic_name.h"
+#include "protocol/access/topic_name.h"
 
 #define REASON_BYTES_MAX 65536
 

@@ -62,6 +62,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.check }}"
           action: Run `penstock cluster status`, which names the node and the remedy.
+      - alert: PenstockRegistryBroken
+        expr: penstock_health_problems{check="registry_broken"} > 0 or rate(penstock_registry_failures_total[3m]) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The schema registry on {{ $labels.instance }} fails requests or has lost schemas"
+          action: Run `penstock cluster status`, which names the cause. Do not delete the topic _schemas.
+      - alert: PenstockFileNotApplied
+        expr: penstock_health_problems{check="apply_failed"} > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has not applied all of penstock.apply.file"
+          action: Correct what apply.failed in the broker's log names, and run `penstock apply FILE --execute`.
       - alert: PenstockDamagedRecords
         expr: penstock_damaged_replicas > 0
         for: 5m

@@ -556,3 +556,17 @@ tests:
           - {labels: '{alertname="PenstockUploadBehind", instance="a"}', value: 1}
           - {labels: '{alertname="PenstockBackupBehind", instance="a"}', value: 1}
           - {labels: '{alertname="PenstockStrayObjects", instance="a"}', value: 1}
+  - name: the schema registry and the applied file
+    interval: 1m
+    input_series:
+      - {series: 'penstock_health_problems{instance="a", check="registry_broken"}', values: 1x20}
+      - {series: 'penstock_health_problems{instance="a", check="apply_failed"}', values: 1x20}
+      - {series: 'penstock_registry_failures_total{instance="b"}', values: 0+1x20}
+      - {series: 'penstock_registry_failures_total{instance="c"}', values: 0x14 9x5}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="PenstockRegistryBroken", instance="a"}', value: 1}
+          - {labels: '{alertname="PenstockRegistryBroken", instance="b"}', value: 1}
+          - {labels: '{alertname="PenstockFileNotApplied", instance="a"}', value: 1}

@@ -2,7 +2,7 @@
 
 #include "common/os/peer_address.h"
 #include "common/subnet.h"
-#include "protocol/topic_name.h"
+#include "protocol/access/topic_name.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -417,15 +417,27 @@ const struct acl_grant *acl_next_covering(const struct acl_grantee *grantee, str
     return grant;
 }
 
-bool acl_index_covers(const struct acl_index *index, int resource, struct str name)
+static const struct acl_grantee *grantee_of_all(const struct acl_index *index, int resource)
 {
     const struct acl_grantee *all;
-    unsigned cursor = 0;
     struct buf key;
 
     buf_init(&key, KEY_BYTES_MAX);
     begin_key(&key, resource, str_null());
     all = grantee_find(index, &key);
     buf_free(&key);
+    return all;
+}
+
+bool acl_index_has_any(const struct acl_index *index, int resource)
+{
+    return grantee_of_all(index, resource) != NULL;
+}
+
+bool acl_index_covers(const struct acl_index *index, int resource, struct str name)
+{
+    const struct acl_grantee *all = grantee_of_all(index, resource);
+    unsigned cursor = 0;
+
     return all != NULL && acl_next_covering(all, name, &cursor) != NULL;
 }

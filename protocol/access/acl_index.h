@@ -63,6 +63,9 @@ const struct acl_grantee **acl_index_find(const struct acl_index *index, const s
 /* Whether an ACL of any principal covers the name. */
 bool acl_index_covers(const struct acl_index *index, int resource, struct str name);
 
+/* Whether any principal has an ACL for this type of resource. Needs counts_all, like acl_index_covers. */
+bool acl_index_has_any(const struct acl_index *index, int resource);
+
 /* Returns the next grant that covers the name, or NULL after the last. Start with *cursor = 0. */
 const struct acl_grant *acl_next_covering(const struct acl_grantee *grantee, struct str name,
                                           unsigned *cursor);

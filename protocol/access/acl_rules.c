@@ -134,20 +134,95 @@ static uint32_t allowed_by_redriven_topics(const struct acl_rules *rules, const 
     return on_letters & on_topic & ACL_BIT(ACL_DESCRIBE);
 }
 
+/* The operations of the ACLs that apply to a principal and cover a resource. */
+struct covering_operations {
+    uint32_t allowed;
+    uint32_t allowed_by_name; /* not by "*" */
+    uint32_t denied;
+};
+
+static struct covering_operations find_covering(const struct acl_rules *rules,
+                                                const struct principal *principal, enum acl_resource resource,
+                                                struct str name)
+{
+    struct covering_operations found = {0};
+    const struct acl_grantee **grantees;
+    const struct acl_grant *grant;
+    unsigned count;
+
+    if (is_super_user(rules, principal))
+        return (struct covering_operations){EVERY_OPERATION, EVERY_OPERATION, 0};
+    grantees = acl_index_find(&rules->index, principal, resource, &count);
+    for (unsigned i = 0; i < count; i++) {
+        for (unsigned cursor = 0; (grant = acl_next_covering(grantees[i], name, &cursor)) != NULL;) {
+            found.allowed |= grant->allowed;
+            found.allowed_by_name |= str_equal_text(grant->name, ACL_EVERY_NAME) ? 0u : grant->allowed;
+            found.denied |= grant->denied;
+        }
+    }
+    free(grantees);
+    return found;
+}
+
 uint32_t acl_rules_allowed(const struct acl_rules *rules, const struct principal *principal,
                            enum acl_resource resource, struct str name)
 {
-    struct acl_sum sum;
-    struct str topic;
+    struct covering_operations found = find_covering(rules, principal, resource, name);
 
-    if (is_super_user(rules, principal))
+    if ((found.allowed | found.denied) == 0 && is_open(rules, resource, name))
         return EVERY_OPERATION;
-    sum = sum_covering_acls(rules, principal, resource, name);
-    if ((sum.allowed | sum.denied) == 0 && is_open(rules, resource, name))
-        return EVERY_OPERATION;
-    if (resource == ACL_GROUP)
-        sum.allowed |= allowed_by_redriven_topics(rules, principal, name, &topic) & ~sum.denied;
-    return sum.allowed;
+    return all_allowed(found.allowed) & ~all_denied(found.denied);
+}
+
+uint32_t acl_rules_granted(const struct acl_rules *rules, const struct principal *principal,
+                           enum acl_resource resource, struct str name)
+{
+    return all_allowed(find_covering(rules, principal, resource, name).allowed);
+}
+
+uint32_t acl_rules_denied(const struct acl_rules *rules, const struct principal *principal,
+                          enum acl_resource resource, struct str name)
+{
+    return all_denied(find_covering(rules, principal, resource, name).denied);
+}
+
+/* ---- deciding for a shared resource ---- */
+
+static bool add_denied_operations(void *denied, void *grant)
+{
+    *(uint32_t *)denied |= ((const struct acl_grant *)grant)->denied;
+    return true;
+}
+
+static uint32_t denied_anywhere(const struct acl_rules *rules, const struct principal *principal,
+                                enum acl_resource resource)
+{
+    unsigned count;
+    const struct acl_grantee **grantees = acl_index_find(&rules->index, principal, resource, &count);
+    uint32_t denied = 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        persistent_map_each(&grantees[i]->literals, add_denied_operations, &denied);
+        persistent_map_each(&grantees[i]->prefixes, add_denied_operations, &denied);
+    }
+    free(grantees);
+    return all_denied(denied);
+}
+
+uint32_t acl_rules_allowed_on_shared(const struct acl_rules *rules, const struct principal *principal,
+                                     enum acl_resource resource, struct str name)
+{
+    uint32_t kept = ACL_BIT(ACL_DESCRIBE) | ACL_BIT(ACL_DESCRIBE_CONFIGS) |
+                    all_allowed(find_covering(rules, principal, resource, name).allowed_by_name);
+    uint32_t closed = is_open(rules, resource, name) && acl_index_has_any(&rules->index, resource)
+                          ? EVERY_OPERATION
+                          : denied_anywhere(rules, principal, resource);
+
+    if (closed == 0)
+        kept = EVERY_OPERATION;
+    else if ((closed & (ACL_BIT(ACL_READ) | ACL_BIT(ACL_DESCRIBE))) == 0)
+        kept |= ACL_BIT(ACL_READ);
+    return acl_rules_allowed(rules, principal, resource, name) & kept;
 }
 
 /* ---- explaining a decision ---- */
@@ -211,7 +286,8 @@ void acl_rules_explain(const struct acl_rules *rules, const struct principal *pr
     free(grantees);
     if (!ret->allowed)
         ret->allowed = is_open(rules, resource, name);
-    if (!ret->allowed && resource == ACL_GROUP && (allowed_by_redriven_topics(rules, principal, name, &topic) & ACL_BIT(operation)) != 0)
+    if (!ret->allowed && resource == ACL_GROUP &&
+        (allowed_by_redriven_topics(rules, principal, name, &topic) & ACL_BIT(operation)) != 0)
         acl_rules_explain(rules, principal, operation, ACL_TOPIC, topic, ret);
 }
 

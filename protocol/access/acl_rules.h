@@ -42,6 +42,15 @@ MUST_CHECK enum pst_status acl_rules_remove(struct acl_rules *rules, const struc
 /* Returns all operations that are allowed on the resource, as ACL_BITs. */
 uint32_t acl_rules_allowed(const struct acl_rules *rules, const struct principal *principal,
                            enum acl_resource resource, struct str name);
+/* Return the operations that ACLs allow, and that they deny. Open rules count for neither. */
+uint32_t acl_rules_granted(const struct acl_rules *rules, const struct principal *principal,
+                           enum acl_resource resource, struct str name);
+uint32_t acl_rules_denied(const struct acl_rules *rules, const struct principal *principal,
+                          enum acl_resource resource, struct str name);
+/* Like acl_rules_allowed, for a resource that holds data of all others of its type. What the principal has
+ * only through "*" or open rules counts unless another resource is closed to it. This visits all its ACLs. */
+uint32_t acl_rules_allowed_on_shared(const struct acl_rules *rules, const struct principal *principal,
+                                     enum acl_resource resource, struct str name);
 /* Whether the operation may be allowed on some resource of this type. */
 bool acl_rules_allow_any(const struct acl_rules *rules, const struct principal *principal,
                          enum acl_operation operation, enum acl_resource resource);

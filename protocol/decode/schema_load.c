@@ -57,6 +57,10 @@ static bool explain_registry_status(struct schema_loader *loader, int status)
     if (status == 404)
         return give_up_loading(loader, SCHEMA_UNUSABLE, "the registry lacks a schema that it refers to");
     buf_printf(&loader->reason, "the registry responded with HTTP status %d", status);
+    if (loader->path_count > 0)
+        buf_printf(&loader->reason, " for the reference %.*s",
+                   (int)strcspn(loader->paths[loader->path_count - 1], "?"),
+                   loader->paths[loader->path_count - 1]);
     return give_up_loading(loader, SCHEMA_UNUSABLE,
                            status == 401 || status == 403 ? "; check the login and its permissions"
                            : status / 100 == 3            ? "; redirects are not followed, so correct its URL"

@@ -13,6 +13,7 @@ from tests.harness.mock_registry import framed
 from tests.harness.penstock import run
 from tests.harness.relaying import named, now_ms, read_until, reschedule_id
 from tests.harness.schemas import Schemas, avro_record
+from tests.harness.schemas_topic import check_refusals
 from tests.harness.teams import grant, log_in
 
 ACLS = [AUTHORIZER, "super.users=User:ANONYMOUS;User:admin"]
@@ -85,6 +86,10 @@ def every_node_sees_another_owner() -> None:
     assert other.leave("schema-registry", member) == 0
 
 
+def a_node_refuses_harm_before_it_forwards() -> None:
+    check_refusals(cluster.brokers[2].client())
+
+
 def the_leader_is_killed_during_registrations() -> None:
     leader = routes.leader("_schemas", 0)
     others = [node_id for node_id in apis if node_id != leader]
@@ -109,5 +114,5 @@ with cluster:
         added.settings.append("listeners=PLAINTEXT://127.0.0.1:%d,USERS://127.0.0.1:%d" % (added.fixed_port, added.inner_port))
     apis = {node_id: Schemas(node.start()) for node_id, node in cluster.brokers.items()}
     routes = Routes(cluster)
-    run(nodes_race_for_ids, a_change_is_visible_at_once_everywhere, every_node_applies_the_users_permissions,
+    run(nodes_race_for_ids, a_change_is_visible_at_once_everywhere, every_node_applies_the_users_permissions, a_node_refuses_harm_before_it_forwards,
         an_accepted_record_is_delivered_to_another_node, every_node_sees_another_owner, the_leader_is_killed_during_registrations)

@@ -29,7 +29,7 @@ LAYERS = {
     "common/http": "an HTTP client, for OAuth tokens and keys",
     "common/store": "object stores: S3 and directories",
     "protocol": "Kafka's messages and record batches; how lag, offset resets and health are computed",
-    "protocol/access": "principals, and the evaluation of ACLs",
+    "protocol/access": "principals, names of topics, and the evaluation of ACLs",
     "protocol/link": "connections to brokers, for the library and the daemon",
     "protocol/ops": "how the operations that both programs share send their requests",
     "protocol/ops/scheduled": "the headers of scheduled records; how they are listed and changed",

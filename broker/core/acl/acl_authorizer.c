@@ -3,6 +3,7 @@
 #include "broker/core/acl/acl_audit.h"
 #include "broker/core/acl/acl_cache.h"
 #include "broker/core/metadata/acls.h"
+#include "broker/core/metadata/configs/schemas_topic.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 #include "protocol/health_report.h"
@@ -46,11 +47,15 @@ static struct acl_authorizer *authorizer_of(const struct authorizer *base)
 
 struct principal principal_monitor = {{"Broker", 6}, {"penstock-metrics", 16}, {"", 0}, 0};
 
-static uint32_t operations_on(const struct authorizer *base, const struct principal *principal,
-                              enum acl_resource resource, struct str name)
+uint32_t acl_authorizer_ask(const struct authorizer *base, enum acl_question question,
+                            const struct principal *principal, enum acl_resource resource, struct str name)
 {
+    static uint32_t (*const answers[])(const struct acl_rules *, const struct principal *, enum acl_resource,
+                                       struct str) = {acl_rules_allowed, acl_rules_granted, acl_rules_denied,
+                                                      acl_rules_allowed_on_shared};
     struct acl_authorizer *authorizer = authorizer_of(base);
-    struct acl_cache_key key = {atomic_load(&authorizer->generation), principal, (uint16_t)resource, name};
+    struct acl_cache_key key = {atomic_load(&authorizer->generation), principal,
+                                (uint16_t)((unsigned)question << 4 | resource), name};
     struct hash128 hash = acl_cache_hash(authorizer->cache, &key);
     struct acl_version *version;
     uint16_t operations;
@@ -58,16 +63,33 @@ static uint32_t operations_on(const struct authorizer *base, const struct princi
     if (str_is_null(name)) /* the request omitted an optional name */
         return 0;
     if (principal == &principal_monitor)
-        return ACL_BIT(ACL_DESCRIBE);
+        return question == ACL_DENIED ? 0 : ACL_BIT(ACL_DESCRIBE);
     if (!acl_cache_get(authorizer->cache, &hash, &operations)) {
         version = pin_rules(authorizer);
         operations = version->rules == NULL
                          ? 0
-                         : (uint16_t)acl_rules_allowed(version->rules, principal, resource, name);
+                         : (uint16_t)answers[question](version->rules, principal, resource, name);
         unpin_rules(version);
         acl_cache_put(authorizer->cache, &hash, operations);
     }
     return operations;
+}
+
+/* The built-in registry's topic has the schemas of all topics, so a wildcard must not lead around a deny. */
+static bool is_shared_resource(const struct authorizer *base, enum acl_resource resource, struct str name)
+{
+    const struct acl_authorizer *authorizer = authorizer_of(base);
+
+    return resource == ACL_TOPIC && str_equal(name, STR_LITERAL(SCHEMAS_TOPIC)) &&
+           authorizer->has_marked_schemas && OPTION_NOW(authorizer->options, registry_enable);
+}
+
+static uint32_t operations_on(const struct authorizer *base, const struct principal *principal,
+                              enum acl_resource resource, struct str name)
+{
+    return acl_authorizer_ask(base,
+                              is_shared_resource(base, resource, name) ? ACL_ALLOWED_ON_SHARED : ACL_ALLOWED,
+                              principal, resource, name);
 }
 
 static bool allows(const struct authorizer *base, const struct principal *principal,
@@ -96,6 +118,15 @@ static bool allows_any(const struct authorizer *base, const struct principal *pr
     return allowed != 0;
 }
 
+static void explain_decision(const struct authorizer *base, const struct acl_rules *rules,
+                             const struct acl_action *action, struct acl_verdict *ret)
+{
+    acl_rules_explain(rules, action->principal, action->operation, action->resource, action->name, ret);
+    if (ret->allowed && is_shared_resource(base, action->resource, action->name) &&
+        !allows(base, action->principal, action->operation, action->resource, action->name))
+        *ret = (struct acl_verdict){.reason = ACL_NO_ENTRY};
+}
+
 static void audit(const struct authorizer *base, int16_t api_key, const struct principal *principal,
                   enum acl_operation operation, enum acl_resource resource, struct str name)
 {
@@ -109,7 +140,7 @@ static void audit(const struct authorizer *base, int16_t api_key, const struct p
         return;
     version = pin_rules(authorizer_of(base));
     if (version->rules != NULL)
-        acl_rules_explain(version->rules, principal, operation, resource, name, &verdict);
+        explain_decision(base, version->rules, &action, &verdict);
     acl_audit_denial(&action, version->rules == NULL ? NULL : &verdict, repeated);
     unpin_rules(version);
 }
@@ -128,7 +159,8 @@ bool acl_authorizer_explain(const struct authorizer *base, const struct principa
     bool explained = version->rules != NULL;
 
     if (explained)
-        acl_rules_explain(version->rules, principal, operation, resource, name, ret);
+        explain_decision(base, version->rules, &(struct acl_action){-1, principal, operation, resource, name},
+                         ret);
     if (explained && ret->reason == ACL_BY_ENTRY)
         explained = keep_acl_string(arena, &ret->entry.name) &&
                     keep_acl_string(arena, &ret->entry.principal) && keep_acl_string(arena, &ret->entry.host);
@@ -231,6 +263,7 @@ void acl_authorizer_follow(void *arg, const struct metadata_image *image, const 
     bool was_suspended = authorizer->is_suspended;
     struct acl_rules *rules;
 
+    authorizer->has_marked_schemas = schemas_topic_is_marked(image);
     authorizer->is_suspended = authorizer->is_standalone && image_suspends_acls(authorizer, image);
     if (authorizer->is_suspended) {
         if (!was_suspended)

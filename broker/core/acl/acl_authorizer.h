@@ -22,7 +22,8 @@ struct acl_authorizer {
     struct authorizer base;
     bool is_standalone; /* penstock.acls.suspended applies; set it before the first image */
     bool is_suspended_by_file;
-    bool is_suspended; /* control thread */
+    bool is_suspended;               /* control thread */
+    _Atomic bool has_marked_schemas; /* see schemas_topic.h */
     const struct broker_options *options;
     struct acl_version versions[2]; /* one is current; the next update replaces the other */
     _Atomic unsigned current;
@@ -38,6 +39,13 @@ MUST_CHECK enum pst_status acl_authorizer_new(const struct broker_options *optio
 void acl_authorizer_free(struct acl_authorizer *authorizer); /* accepts NULL */
 /* A metadata_subscriber. `delta` is NULL for the first image. */
 void acl_authorizer_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
+
+/* Each stands for the function of acl_rules.h with that name. */
+enum acl_question { ACL_ALLOWED, ACL_GRANTED, ACL_DENIED, ACL_ALLOWED_ON_SHARED };
+
+/* Returns operations as ACL_BITs, mostly from the cache. `base` belongs to a struct acl_authorizer. */
+uint32_t acl_authorizer_ask(const struct authorizer *base, enum acl_question question,
+                            const struct principal *principal, enum acl_resource resource, struct str name);
 
 /* Decides one operation as the authorizer does, and reports the reason. `base` belongs to a struct
  * acl_authorizer. The strings of the deciding ACL are copied to the arena. Returns false if out of memory. */

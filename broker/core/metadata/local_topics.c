@@ -7,8 +7,8 @@
 #include "common/bug.h"
 #include "common/hashmap.h"
 #include "common/repeated.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/error_codes.h"
-#include "protocol/topic_name.h"
 
 #include "msg/config_record.h"
 #include "msg/partition_record.h"

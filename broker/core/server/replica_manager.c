@@ -3,6 +3,7 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/dir_moves.h"
@@ -22,7 +23,6 @@
 #include "common/os/workers.h"
 #include "common/text/properties.h"
 #include "protocol/ops/scheduled/headers.h"
-#include "protocol/topic_name.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -85,7 +85,11 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
 {
     topic_config_resolve(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic), replicas->env->options,
                          ret, ret_min_in_sync);
-    if (!metadata_name_is_internal(topic)) {
+    if (is_owned_schemas_topic(image, replicas->env->options, topic)) {
+        /* whatever a default, an earlier release or a request straight to a controller has set */
+        ret->compact = true;
+        ret->delete_expired = false;
+    } else if (!metadata_name_is_internal(topic)) {
         ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
         resolve_delivery(replicas, image, topic, ret);
     }

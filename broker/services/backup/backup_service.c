@@ -7,7 +7,7 @@
 #include "broker/services/tier/metrics_store.h"
 #include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_service.h"
-#include "protocol/topic_name.h"
+#include "protocol/access/topic_name.h"
 
 #include <inttypes.h>
 

@@ -45,6 +45,8 @@ enum http_traffic {
     HTTP_NO_RECORDS,
     HTTP_READS_RECORDS,
     HTTP_WRITES_RECORDS,
+    HTTP_SERVES_SERIALIZERS, /* none, and an allowance beyond the request quota, because a refusal fails the
+                                client */
 };
 
 #define HTTP_CLIENT_ID     "console" /* the client id of all HTTP requests, for quotas */
@@ -168,8 +170,9 @@ void http_resume(struct http_call *call, http_step step);
 void http_resume_briefly(struct http_call *call, http_step step);
 /* Returns whether the client of a suspended call has closed its connection. Thread: the server's. */
 bool http_client_has_left(struct http_call *call);
-/* Calls `on_input` once, when the client of a suspended call disconnects or sends more, or when the server needs the room for another request. Returns false if it
- * is gone already, or if out of memory. The watch must end before http_resume. Thread: the server's. */
+/* Calls `on_input` once, when the client of a suspended call disconnects or sends more, or when the server
+ * needs the room for another request. Returns false if it is gone already, or if out of memory. The watch
+ * must end before http_resume. Thread: the server's. */
 MUST_CHECK bool http_watch_client(struct http_call *call, http_step on_input);
 void http_unwatch_client(struct http_call *call);
 
@@ -188,7 +191,8 @@ struct http_slot {
  * ends the call with status 429, if no slot is free. */
 MUST_CHECK bool http_slot_take(struct http_call *call, const char *kind, unsigned count_max,
                                struct http_slot *ret);
-/* The same, but waits until a slot is free. All callers wait in one line, so none may exceed its user's half. */
+/* The same, but waits until a slot is free. All callers wait in one line, so none may exceed its user's half.
+ */
 void http_slot_await(struct http_call *call, const char *kind, unsigned count_max, struct http_slot *ret);
 /* The same for a user's half of `bytes_max`. A user's first slot may exceed the half, and the first of all
  * may have any size. Returns false, without ending the call, if there is no room. */

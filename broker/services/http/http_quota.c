@@ -5,14 +5,20 @@
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_internal.h"
 #include "common/hashmap.h"
+#include "common/minmax.h"
 #include "common/os/thread.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define USERS_MAX 10000u /* further users are throttled only within the quota's window */
+#define USERS_MAX          10000u /* further users are throttled only within the quota's window */
+
+/* Beyond the request quota, a user's serializers get a twentieth of a CPU, and a second of it at once. */
+#define ALLOWANCE_DIVISOR  20
+#define ALLOWANCE_BURST_US 1000000
 
 struct user_delays {
+    int64_t allowance_full_us; /* when all of that allowance is back */
     int64_t until_ms[QUOTA_KINDS];
     int64_t burst[QUOTA_KINDS]; /* identifies the limit: a changed quota ends the delay */
 };
@@ -107,6 +113,13 @@ static struct quota_client *client_of(struct http_exchange *exchange)
     return client;
 }
 
+/* Returns the time in ms until the user has some of the allowance again. */
+static int64_t use_allowance(struct user_delays *user, int64_t cpu_us, int64_t now_us)
+{
+    user->allowance_full_us = max_i64(user->allowance_full_us, now_us) + cpu_us * ALLOWANCE_DIVISOR;
+    return max_i64(0, user->allowance_full_us - now_us - ALLOWANCE_BURST_US * ALLOWANCE_DIVISOR) / 1000;
+}
+
 /* Charges `amount`, and returns the user's remaining throttle time in ms. */
 static int64_t charge(struct http_exchange *exchange, enum quota_kind kind, int64_t amount)
 {
@@ -132,6 +145,8 @@ static int64_t charge(struct http_exchange *exchange, enum quota_kind kind, int6
     if (user != NULL) {
         user->until_ms[kind] = now_ms + wait_ms;
         user->burst[kind] = burst;
+        if (kind == QUOTA_REQUEST && wait_ms > 0 && exchange->call.route->traffic == HTTP_SERVES_SERIALIZERS)
+            wait_ms = min_i64(wait_ms, use_allowance(user, amount, now_ms * 1000));
     }
     pthread_mutex_unlock(&delays->lock);
     return wait_ms;
@@ -180,7 +195,7 @@ bool http_quota_begin(struct http_call *call)
     exchange->counted = true;
     http_quota_resume(call);
     return is_within(exchange, QUOTA_REQUEST) &&
-           (traffic == HTTP_NO_RECORDS ||
+           (traffic == HTTP_NO_RECORDS || traffic == HTTP_SERVES_SERIALIZERS ||
             is_within(exchange, traffic == HTTP_WRITES_RECORDS ? QUOTA_PRODUCE : QUOTA_FETCH));
 }
 

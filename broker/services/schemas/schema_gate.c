@@ -7,6 +7,7 @@
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/replication/internal_producer.h"
 #include "broker/core/security/authorizer.h"
+#include "broker/services/schemas/schema_guard.h"
 #include "broker/services/schemas/schema_resolve.h"
 #include "broker/services/schemas/schema_store.h"
 #include "common/bytes.h"
@@ -279,6 +280,18 @@ static void append_if_ids_are_valid(const struct api_env *api, struct partition 
         refuse_unvalidated(partition, append, &validation, status);
 }
 
+static void append_to_schemas_topic(const struct api_env *api, struct partition *partition,
+                                    struct log_append *append)
+{
+    struct validation validation = {0};
+    enum pst_status status = schema_guard_check(api, append, &validation.problem, &validation.index);
+
+    if (status == PST_OK)
+        schema_log_accept(&schema_store_of(api)->log, partition, append);
+    else
+        refuse_unvalidated(partition, append, &validation, status);
+}
+
 /* Any client can set the epoch, so the permission has to prove it. */
 static bool is_own_write_of_broker(const struct api_env *api, const struct principal *sender,
                                    const struct log_append *append)
@@ -299,7 +312,7 @@ void schema_gate_append(const struct api_env *api, const struct principal *sende
         append->budget->is_exceeded = true;
         append->outcome = APPEND_BLOCKS;
     } else if (str_equal_text(partition_topic(partition), SCHEMAS_TOPIC)) {
-        schema_log_accept(&schema_store_of(api)->log, partition, append);
+        append_to_schemas_topic(api, partition, append);
     } else if (is_own_write_of_broker(api, sender, append)) {
         partition_append_blocking(partition, append);
     } else {

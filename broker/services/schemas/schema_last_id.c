@@ -135,6 +135,7 @@ int32_t schema_last_id_check(struct schema_last_id *last, int32_t topic_last_id)
 {
     if (!last->was_read)
         start_last_id(last);
+    last->lost_id = topic_last_id < last->id ? last->id : 0;
     if (topic_last_id < last->id)
         LOG_ERROR("registry.lost",
                   "last_id=%d last_id_in_topic=%d effect=\"records with the ids in between cannot be "

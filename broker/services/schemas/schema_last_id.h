@@ -10,6 +10,8 @@
 /* Starts zeroed except for `api`, and must outlive the jobs of api->syncers. */
 struct schema_last_id {
     const struct api_env *api;
+    _Atomic int32_t
+        lost_id; /* the highest that the topic lacked at the last check, or 0; any thread may read it */
 
     /* private */
     bool was_read;

@@ -9,7 +9,7 @@
 #include "broker/services/schemas/schema_version.h"
 #include "common/minmax.h"
 #include "common/persistent_map.h"
-#include "protocol/topic_name.h"
+#include "protocol/access/topic_name.h"
 
 #define SKIPPED_SCHEMA_IDS 100000
 

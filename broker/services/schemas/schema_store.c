@@ -114,6 +114,7 @@ static void refresh_schema_store(struct schema_store *store)
     store->error = schema_log_find_range(&store->log, &range);
     if (store->error == KAFKA_NONE)
         store->error = load_registry_range(store, &range, &state);
+    store->is_unreadable = store->error == KAFKA_KAFKA_STORAGE_ERROR;
     if (store->error != KAFKA_NONE) {
         store->failed_us = schema_store_now_us(store);
         schema_state_release(state);
@@ -138,7 +139,7 @@ static enum kafka_error refresh_schemas_since(struct schema_store *store, int64_
 
 /* ---- for requests ---- */
 
-static struct schema_state *hold_stored_schemas(struct schema_store *store)
+struct schema_state *schema_store_known(struct schema_store *store)
 {
     struct schema_state *state;
 
@@ -155,7 +156,7 @@ enum kafka_error schema_store_read(struct schema_store *store, int64_t since_us,
     pthread_mutex_lock(&store->refresh_lock);
     error = refresh_schemas_since(store, since_us);
     pthread_mutex_unlock(&store->refresh_lock);
-    *ret = hold_stored_schemas(store);
+    *ret = schema_store_known(store);
     return error;
 }
 
@@ -165,7 +166,7 @@ struct schema_state *schema_store_recent(struct schema_store *store)
         (void)refresh_schemas_since(store, schema_store_now_us(store) - SCHEMA_RECENT_US);
         pthread_mutex_unlock(&store->refresh_lock);
     }
-    return hold_stored_schemas(store);
+    return schema_store_known(store);
 }
 
 bool schema_store_begin_change(struct schema_store *store)

@@ -15,8 +15,10 @@
 
 struct schema_store {
     struct schema_log log;
-    struct schema_last_id last_id; /* checked and raised under refresh_lock */
-    _Atomic int64_t timed_out_us;  /* when a request's attempt last timed out */
+    struct schema_last_id last_id;            /* checked and raised under refresh_lock */
+    _Atomic int64_t timed_out_us;             /* when a request's attempt last timed out */
+    _Atomic int64_t changes, failed_requests; /* since the start */
+    _Atomic bool is_unreadable;               /* the last refresh has met damage or a failed disk */
 
     /* private */
     pthread_cond_t change_ended;
@@ -39,6 +41,9 @@ enum kafka_error schema_store_read(struct schema_store *store, int64_t since_us,
 /* Returns a state for lookups by id, or NULL. It may be SCHEMA_RECENT_US old, and older while the leader does
  * not respond. It never waits for the refresh of another thread. */
 struct schema_state *schema_store_recent(struct schema_store *store);
+
+/* Returns the last known state, or NULL, and never reads the topic. The caller releases it. */
+struct schema_state *schema_store_known(struct schema_store *store);
 
 /* The changes of one broker take turns, so that they do not fail each other's conditions. Returns false if
  * the turn has not come within some seconds. */

@@ -4,6 +4,7 @@
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/table.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/options/options.h"
 #include "broker/core/server/broker_client.h"
@@ -56,6 +57,16 @@ bool schema_topic_exists(const struct api_env *api)
     return exists;
 }
 
+bool schema_topic_is_owned(const struct api_env *api)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    bool is_owned = is_owned_schemas_topic(image, api->options, STR_LITERAL(SCHEMAS_TOPIC));
+
+    metadata_release(image);
+    return is_owned;
+}
+
+/* Further partitions are no flaw: like Confluent's, this registry uses only the first. */
 static const char *find_schema_topic_flaw(const struct metadata_image *image, struct str name)
 {
     const struct metadata_topic *topic = metadata_topic_find(image, name);
@@ -63,12 +74,10 @@ static const char *find_schema_topic_flaw(const struct metadata_image *image, st
 
     if (topic == NULL)
         return NULL;
-    if (topic->partition_count > 1)
-        return "has more than one partition; create it again with one";
     if (!str_equal_text(config_own_value(TOPIC_CLEANUP_POLICY, own), "compact"))
         return "could lose schemas to retention; set its cleanup.policy to compact";
     if (extra_config_number(image, EXTRA_TOPIC_TTL_MS, name) > 0)
-        return "hides old schemas; remove its penstock.ttl.ms";
+        return "could hide old schemas; remove its penstock.ttl.ms";
     return NULL;
 }
 
@@ -89,9 +98,7 @@ bool schema_topic_is_foreign(const struct api_env *api)
 {
     const struct str name = STR_LITERAL(SCHEMAS_TOPIC);
     const struct metadata_image *image = metadata_acquire(api->metadata);
-    const struct metadata_configs *own = metadata_configs_find(image, METADATA_RESOURCE_TOPIC, name);
-    bool is_foreign = metadata_topic_find(image, name) != NULL &&
-                      !str_equal_text(config_own_value(TOPIC_FLUSH_MESSAGES, own), "1");
+    bool is_foreign = metadata_topic_find(image, name) != NULL && !schemas_topic_is_marked(image);
 
     metadata_release(image);
     return is_foreign;

@@ -12,6 +12,7 @@
  * Kafka error code only if the attempt has not begun or not ended. */
 enum kafka_error schema_topic_create(const struct api_env *api);
 bool schema_topic_exists(const struct api_env *api);
+bool schema_topic_is_owned(const struct api_env *api); /* as schemas_topic.h defines it */
 /* Returns a static text that says which setting of the topic could lose schemas, or NULL. */
 const char *schema_topic_flaw(const struct api_env *api);
 /* Whether the topic exists without a flush.messages=1 of its own, which other registries do not set. */

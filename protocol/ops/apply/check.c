@@ -2,7 +2,7 @@
 
 #include "common/hashmap.h"
 #include "protocol/access/acl_flaws.h"
-#include "protocol/topic_name.h"
+#include "protocol/access/topic_name.h"
 
 #define CYCLE_LENGTH_MAX 16
 

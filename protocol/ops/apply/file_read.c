@@ -182,7 +182,7 @@ static bool read_text_field(struct file_reader *reader, const yaml_node_t *map, 
            (ret->length > 0 || refuse_node(reader, node, "%.*s is empty", STR_FORMAT(name)));
 }
 
-static bool read_flag_field(struct file_reader *reader, const yaml_node_t *map, const char *name, bool *ret)
+static bool read_yaml_boolean(struct file_reader *reader, const yaml_node_t *map, const char *name, bool *ret)
 {
     struct str text = STR_LITERAL("false");
 
@@ -358,8 +358,8 @@ static bool read_declared_acl(struct file_reader *reader, const yaml_node_t *map
 
     if (!check_field_names(reader, map,
                            "allow, deny, operations, " RESOURCE_FIELDS ", prefix, host, force") ||
-        !read_flag_field(reader, map, "prefix", &is_prefix) ||
-        !read_flag_field(reader, map, "force", &item.is_forced) ||
+        !read_yaml_boolean(reader, map, "prefix", &is_prefix) ||
+        !read_yaml_boolean(reader, map, "force", &item.is_forced) ||
         !read_text_field(reader, map, str_of("host"), &item.acl.host))
         return false;
     item.acl.pattern = is_prefix ? ACL_PREFIXED : ACL_LITERAL;

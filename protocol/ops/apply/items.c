@@ -1,7 +1,7 @@
 #include "protocol/ops/apply/items.h"
 
 #include "common/array.h"
-#include "protocol/topic_name.h"
+#include "protocol/access/topic_name.h"
 
 #include <ctype.h>
 #include <stdlib.h>

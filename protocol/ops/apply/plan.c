@@ -1,6 +1,6 @@
 #include "protocol/ops/apply/plan.h"
 
-#include "protocol/topic_name.h"
+#include "protocol/access/topic_name.h"
 
 #include <stdlib.h>
 #include <strings.h>

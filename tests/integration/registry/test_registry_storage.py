@@ -110,10 +110,10 @@ def compaction_forgets_no_id_and_no_deletion():
         api.purge(path)
         await_compaction(broker, "gone")
         broker.restart()
-    assert api.register("unseen", '"long"') == 3
+    assert api.register("unseen", '"long"') == 3 and api.do("DELETE", "/subjects/unseen")
     store(broker, {"keytype": "SCHEMA", "subject": "unseen", "version": 1, "magic": 1}, None)
     await_compaction(broker, "unseen")
-    assert api.get("/subjects") == [], "the tombstone was gone before this broker read it"
+    assert api.get("/subjects?deleted=true") == [], "the tombstone was gone before this broker read it"
     broker.stop()
 
 
@@ -123,7 +123,8 @@ def the_next_id_can_be_raised_after_a_restore():
     broker.stop()
     shutil.copytree(broker.dir, broker.dir + ".copy")
     broker.start()
-    assert api.register("b", '"long"') == 2 and broker.client().delete_topic("_schemas") == 0
+    assert api.register("b", '"long"') == 2 and alter(broker.client(), TOPIC, "_schemas", {"flush.messages": None})[0] == 0
+    assert broker.client().delete_topic("_schemas") == 0
     assert api.get("/subjects") == [] and api.register("c", '"float"') == 3, "a running broker remembers its ids"
     broker.stop()
     broker.dir += ".copy"
@@ -137,7 +138,7 @@ def the_next_id_can_be_raised_after_a_restore():
 
 
 def records_of_other_registries_are_understood():
-    broker, api = start_registry("foreign", {})
+    broker, api = start_registry("foreign", {"flush.messages": "2"})
     reordered = {"subject": "old", "version": 1, "magic": 1, "keytype": "SCHEMA"}
     for subject in ("won", "lost"):
         store_version(broker, subject, 1, '"int"', {"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1, "seq": 0, "node": 1})
@@ -149,6 +150,7 @@ def records_of_other_registries_are_understood():
     store(broker, {"keytype": "CONFIG", "magic": 0}, {"compatibilityLevel": "FULL"})
     store(broker, {"keytype": "CONFIG", "subject": "won", "magic": 0}, {"compatibilityGroup": "major"})
     store(broker, "no object", "neither")
+    assert alter(broker.client(), TOPIC, "_schemas", {"flush.messages": "1"})[0] == 0
     assert api.get("/subjects?deleted=true") == ["old", "won"] and api.get("/config") == {"compatibilityLevel": "FULL"}
     assert broker.has_logged("registry.skipped") and api.register("old", '"long"') == 2 and api.offer("won", '"long"')[0] == 42205
     assert api.register("new", '"bytes"') == 10

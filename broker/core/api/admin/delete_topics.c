@@ -1,13 +1,22 @@
 /* DeleteTopics: turns the request into metadata operations and reports their results. Thread: control. */
+#include "broker/core/api/admin/delete_topics.h"
+
+#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/options/options.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/call_access.h"
+#include "broker/core/request/forward.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/request/sliced.h"
 #include "common/repeated.h"
+#include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/delete_topics.h"
+
+#define IDS_FROM 6 /* the first version that can name a topic by its id */
 
 /* Returns the error message for an invalid topic entry, or NULL. */
 static const char *deletion_fault(const struct metadata_deleted_topic *topic, bool repeated)
@@ -51,6 +60,25 @@ static enum kafka_error authorize_deletion(const struct call *call, enum acl_ope
     return error;
 }
 
+static bool deletes_schemas_topic(const struct call *call, const struct metadata_image *image,
+                                  const struct metadata_deleted_topic *item)
+{
+    const struct metadata_topic *topic = find_deleted(image, item);
+
+    return topic != NULL && is_owned_schemas_topic(image, call->env->options, metadata_topic_name(topic));
+}
+
+static void admit_deletion(const struct call *call, enum acl_operation operation,
+                           const struct metadata_image *image, struct metadata_deleted_topic *item)
+{
+    item->error = authorize_deletion(call, operation, image, item);
+    item->error_text = "Topic authorization failed.";
+    if (item->error == KAFKA_NONE && deletes_schemas_topic(call, image, item)) {
+        item->error = KAFKA_POLICY_VIOLATION;
+        item->error_text = SCHEMAS_TOPIC_REFUSAL "It cannot be deleted.";
+    }
+}
+
 /* Sets the errors of invalid topics and removes duplicates, so that each topic gets one result. Returns
  * the number of topics that remain, or -1 if memory runs out. */
 static int32_t check_deletions(struct call *call, const struct metadata_image *image,
@@ -81,8 +109,7 @@ static int32_t check_deletions(struct call *call, const struct metadata_image *i
             topics[i].error = KAFKA_INVALID_REQUEST;
             topics[i].error_text = fault;
         } else {
-            topics[i].error = authorize_deletion(call, operation, image, &topics[i]);
-            topics[i].error_text = "Topic authorization failed.";
+            admit_deletion(call, operation, image, &topics[i]);
         }
         if (repeated[i].first == i)
             topics[left++] = topics[i];
@@ -95,6 +122,8 @@ struct topic_deletion {
     const struct metadata_image *image; /* from before the deletion */
     struct metadata_deleted_topic *topics;
     struct delete_topics_response response;
+    struct forwarding forwarding; /* in a cluster */
+    uint32_t forwarded_count;
 };
 
 /* From this version on clients know THROTTLING_QUOTA_EXCEEDED. */
@@ -146,11 +175,95 @@ static void end_deletion(struct call *call, struct sliced *sliced)
     call_respond(call, &CONTAINER_OF(sliced, struct topic_deletion, sliced)->response);
 }
 
-void api_handle_delete_topics(struct call *call)
+static unsigned count_named_topics(const struct call *call)
 {
     const struct delete_topics_request *request = call->request;
-    bool by_state = call->version >= 6;
-    unsigned count = (unsigned)(by_state ? request->topics_count : request->topic_names_count);
+
+    return (unsigned)(call->version >= IDS_FROM ? request->topics_count : request->topic_names_count);
+}
+
+static struct metadata_deleted_topic named_topic_at(const struct call *call, unsigned index)
+{
+    const struct delete_topics_request *request = call->request;
+
+    if (call->version < IDS_FROM)
+        return (struct metadata_deleted_topic){.name = request->topic_names[index]};
+    return (struct metadata_deleted_topic){.name = request->topics[index].name,
+                                           .id = request->topics[index].topic_id};
+}
+
+/* ---- in a cluster: the broker refuses _schemas, and the controller gets the other topics ---- */
+
+bool deletion_names_schemas_topic(struct call *call)
+{
+    const struct metadata_image *image;
+
+    if (call->row->key != API_DELETE_TOPICS)
+        return false;
+    image = call_image(call);
+    for (unsigned i = 0; i < count_named_topics(call); i++) {
+        const struct metadata_deleted_topic item = named_topic_at(call, i);
+
+        if (image == NULL || deletes_schemas_topic(call, image, &item))
+            return true;
+    }
+    return false;
+}
+
+static void other_deletions_forwarded(struct forwarding *forwarding, enum kafka_error error, const void *body)
+{
+    struct topic_deletion *deletion = CONTAINER_OF(forwarding, struct topic_deletion, forwarding);
+    const struct delete_topics_response *theirs = body;
+    struct delete_topics_response *response = &deletion->response;
+
+    if (error == KAFKA_NONE) {
+        response->throttle_time_ms = theirs->throttle_time_ms;
+        for (int32_t i = 0; i < theirs->responses_count && (uint32_t)i < deletion->forwarded_count; i++)
+            response->responses[response->responses_count++] = theirs->responses[i];
+    }
+    forward_respond(forwarding, error, response);
+}
+
+/* Returns false if memory runs out. */
+static bool forward_other_deletions(struct call *call, struct topic_deletion *deletion, unsigned count)
+{
+    const struct delete_topics_request *request = call->request;
+    struct delete_topics_request *rest = arena_alloc_zero(call->arena, sizeof *rest);
+    enum acl_operation operation = call_operation(call);
+
+    if (rest == NULL || !MESSAGE_ARRAY(call->arena, rest->topics, count) ||
+        !MESSAGE_ARRAY(call->arena, rest->topic_names, count))
+        return false;
+    rest->timeout_ms = request->timeout_ms;
+    rest->topics_count = rest->topic_names_count = 0;
+    for (unsigned i = 0; i < count; i++) {
+        if (deletes_schemas_topic(call, deletion->image, &deletion->topics[i])) {
+            admit_deletion(call, operation, deletion->image, &deletion->topics[i]);
+            add_deleted(call, &deletion->sliced, i, i + 1);
+        } else if (call->version >= IDS_FROM) {
+            rest->topics[rest->topics_count++] = request->topics[i];
+        } else {
+            rest->topic_names[rest->topic_names_count++] = request->topic_names[i];
+        }
+    }
+    deletion->forwarded_count = (uint32_t)(rest->topics_count + rest->topic_names_count);
+    deletion->forwarding =
+        (struct forwarding){.call = call,
+                            .api_key = API_DELETE_TOPICS,
+                            .version = call->version > 0 ? call->version : 1, /* Kafka 4 has no version 0 */
+                            .body = rest,
+                            .timeout_ms = FORWARD_TIMEOUT_MS,
+                            .on_response = other_deletions_forwarded};
+    if (deletion->forwarded_count == 0)
+        call_respond(call, &deletion->response);
+    else
+        forward_request(&deletion->forwarding);
+    return true;
+}
+
+void api_handle_delete_topics(struct call *call)
+{
+    unsigned count = count_named_topics(call);
     struct topic_deletion *deletion = arena_alloc_zero(call->arena, sizeof *deletion);
     int32_t left;
 
@@ -162,10 +275,12 @@ void api_handle_delete_topics(struct call *call)
     deletion->response.responses = arena_array(call->arena, count, sizeof *deletion->response.responses);
     if (deletion->image == NULL || deletion->topics == NULL || deletion->response.responses == NULL)
         goto fail;
-    for (unsigned i = 0; i < count; i++) {
-        deletion->topics[i].name = by_state ? request->topics[i].name : request->topic_names[i];
-        if (by_state)
-            deletion->topics[i].id = request->topics[i].topic_id;
+    for (unsigned i = 0; i < count; i++)
+        deletion->topics[i] = named_topic_at(call, i);
+    if (in_cluster(call->env->peers)) {
+        if (!forward_other_deletions(call, deletion, count))
+            goto fail;
+        return;
     }
     left = check_deletions(call, deletion->image, deletion->topics, count);
     if (left < 0)

@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/configs/queue_configs.h"
+#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/request/forward.h"
 #include "broker/core/request/lookup.h"
 #include "protocol/api.h"
@@ -18,13 +19,16 @@ struct partial_growth {
     struct create_partitions_response response;
 };
 
-const char *derived_growth_fault(const struct metadata_image *image, struct str name, int32_t count)
+const char *derived_growth_fault(const struct call *call, const struct metadata_image *image, struct str name,
+                                 int32_t count)
 {
     const struct metadata_topic *topic = metadata_topic_find(image, name);
     const struct metadata_topic *source;
 
     if (topic == NULL || count <= topic->partition_count)
         return NULL;
+    if (is_owned_schemas_topic(image, call->env->options, name))
+        return SCHEMAS_TOPIC_REFUSAL "It must keep its one partition.";
     source = metadata_topic_find(image, extra_config_text(image, EXTRA_TOPIC_COPY_OF, name));
     if (source == NULL || source->partition_count <= topic->partition_count)
         return queue_growth_fault(image, name);
@@ -42,7 +46,7 @@ bool derived_growth_is_refused(struct call *call)
     image = call_image(call);
     for (int32_t i = 0; i < request->topics_count; i++) {
         if (image == NULL ||
-            derived_growth_fault(image, request->topics[i].name, request->topics[i].count) != NULL)
+            derived_growth_fault(call, image, request->topics[i].name, request->topics[i].count) != NULL)
             return true;
     }
     return false;
@@ -90,7 +94,7 @@ void derived_growth_forward(struct call *call)
     growth->rest.topics_count = 0;
     for (size_t i = 0; i < count; i++) {
         struct str name = request->topics[i].name;
-        const char *fault = derived_growth_fault(image, name, request->topics[i].count);
+        const char *fault = derived_growth_fault(call, image, name, request->topics[i].count);
 
         if (fault == NULL)
             others[growth->rest.topics_count++] = request->topics[i];

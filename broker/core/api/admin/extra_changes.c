@@ -1,5 +1,7 @@
 #include "broker/core/api/admin/extra_changes.h"
 
+#include "broker/core/api/admin/schemas_settings.h"
+#include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/options/options.h"
@@ -383,8 +385,9 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
            check_topic_link(changes, change, EXTRA_TOPIC_COPY_OF);
 }
 
-/* Copies are made only of topics that their setting's user may read. A user who sends them elsewhere becomes that
- * user. The setting is written even if it looks unset, because this broker may not have seen the newest value. */
+/* Copies are made only of topics that their setting's user may read. A user who sends them elsewhere becomes
+ * that user. The setting is written even if it looks unset, because this broker may not have seen the newest
+ * value. */
 static void take_over_dead_letter_copies(struct extra_changes *changes, struct extra_change *change)
 {
     if (change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
@@ -409,10 +412,11 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
     if (!dead_letter_topic_name_is_allowed(changes->call->env->options, change->resource->name, topic))
         return refuse_extras(
             change->resource, KAFKA_INVALID_CONFIG,
-            arena_printf(changes->call->arena,
-                         "Invalid value %.*s for configuration errors.deadletterqueue.topic.name: "
-                         "The name must begin with %s (errors.deadletterqueue.topic.name.prefix), or be GROUP.dead",
-                         STR_FORMAT(topic), prefix));
+            arena_printf(
+                changes->call->arena,
+                "Invalid value %.*s for configuration errors.deadletterqueue.topic.name: "
+                "The name must begin with %s (errors.deadletterqueue.topic.name.prefix), or be GROUP.dead",
+                STR_FORMAT(topic), prefix));
     if (dead_letter_topic_is_creatable(changes->call->env->options, topic) &&
         metadata_topic_find(changes->image, topic) == NULL)
         return true;
@@ -450,6 +454,23 @@ static void refuse_internal_tiering(struct metadata_altered_resource *resource)
         refuse_extras(resource, KAFKA_INVALID_CONFIG,
                       "An internal topic cannot be tiered, because its coordinator must load without the "
                       "store. To back it up, set penstock.tier.backup.");
+}
+
+/* The permission is checked here too, because a controller lets every wildcard match _schemas. */
+static bool spares_schemas_topic(const struct extra_changes *changes,
+                                 struct metadata_altered_resource *resource, bool is_new)
+{
+    const struct call *call = changes->call;
+    const char *fault;
+
+    if (resource->type != METADATA_RESOURCE_TOPIC ||
+        !is_owned_schemas_topic(changes->image, call->env->options, STR_LITERAL(SCHEMAS_TOPIC)))
+        return true;
+    if (!is_new && str_equal_text(resource->name, SCHEMAS_TOPIC) &&
+        call_authorize(call, ACL_ALTER_CONFIGS, ACL_TOPIC, resource->name) != KAFKA_NONE)
+        return refuse_extras(resource, KAFKA_TOPIC_AUTHORIZATION_FAILED, "Topic authorization failed.");
+    fault = schemas_topic_change_fault(resource);
+    return fault == NULL || refuse_extras(resource, KAFKA_POLICY_VIOLATION, fault);
 }
 
 static bool concerns_extras(const struct extra_changes *changes,
@@ -579,7 +600,8 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
         return NULL;
     if (changes->image == NULL)
         changes->image = call_image(changes->call);
-    if (changes->image != NULL && !concerns_extras(changes, resource, is_new))
+    if (changes->image != NULL &&
+        (!spares_schemas_topic(changes, resource, is_new) || !concerns_extras(changes, resource, is_new)))
         return NULL;
     change = arena_alloc_zero(changes->call->arena, sizeof *change);
     if (change == NULL || changes->image == NULL) {

@@ -279,7 +279,7 @@ static bool prepare_more(struct call *call, const struct metadata_image *image,
         more->error = call_authorize(call, ACL_ALTER, ACL_TOPIC, want->name);
     }
     if (more->error == KAFKA_NONE) {
-        more->error_text = derived_growth_fault(image, want->name, want->count);
+        more->error_text = derived_growth_fault(call, image, want->name, want->count);
         more->error = more->error_text == NULL ? KAFKA_NONE : KAFKA_INVALID_PARTITIONS;
     }
     if (want->assignments_count < 0)

@@ -4,8 +4,8 @@
 #include "broker/core/options/options.h"
 #include "common/text/properties.h"
 #include "common/text/regex.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/error_codes.h"
-#include "protocol/topic_name.h"
 
 #include <inttypes.h>
 

@@ -60,37 +60,6 @@ struct str schema_plain_subject(struct str subject)
     return subject;
 }
 
-/* ---- permissions ---- */
-
-static struct str topic_of_subject(struct str subject)
-{
-    if (str_ends_with(subject, "-value"))
-        subject.length -= strlen("-value");
-    else if (str_ends_with(subject, "-key"))
-        subject.length -= strlen("-key");
-    return subject.length == 0 ? STR_LITERAL(SCHEMAS_TOPIC) : subject;
-}
-
-/* Describe for _schemas alone does not show what the topic holds. */
-bool schema_may(const struct schema_call *call, enum acl_operation operation, struct str subject)
-{
-    return api_may(call->http, operation, ACL_TOPIC, topic_of_subject(subject)) ||
-           api_may(call->http, operation == ACL_DESCRIBE ? ACL_READ : operation, ACL_TOPIC,
-                   STR_LITERAL(SCHEMAS_TOPIC));
-}
-
-bool schema_require(struct schema_call *call, enum acl_operation operation, struct str subject)
-{
-    struct str topic = topic_of_subject(subject);
-
-    if (schema_may(call, operation, subject))
-        return true;
-    api_audit_refusal(call->http, operation, ACL_TOPIC, topic);
-    return schema_fail(call, SR_DENIED, "%.*s needs the permission %s for topic '%.*s'.",
-                       STR_FORMAT(call->http->principal->name), acl_code_name(ACL_FIELD_OPERATION, operation),
-                       STR_FORMAT(topic));
-}
-
 /* ---- the path ---- */
 
 const struct version_list *schema_path_subject(struct schema_call *call, bool with_deleted)

@@ -52,6 +52,7 @@ struct schema_call {
     struct str body;    /* a JSON object, or null */
     int64_t begun_us;
     struct schema_state *state;
+    struct hashmap *needed;      /* private to schema_access.c */
     struct candidate *candidate; /* work that a second run need not repeat */
 
     /* out */
@@ -74,11 +75,6 @@ void schema_note_change(struct schema_call *call, const char *event, const char 
 bool schema_flag(const struct schema_call *call, const char *name); /* sets no error */
 /* Removes ":.:", which names the default context. */
 struct str schema_plain_subject(struct str subject);
-
-/* Whether the user has the permission for the subject's topic, or for _schemas. Sets no error. */
-bool schema_may(const struct schema_call *call, enum acl_operation operation, struct str subject);
-/* The same with an error and an audit line. */
-bool schema_require(struct schema_call *call, enum acl_operation operation, struct str subject);
 
 /* Returns the versions of the path's subject, if it has any. */
 const struct version_list *schema_path_subject(struct schema_call *call, bool with_deleted);

@@ -1,5 +1,6 @@
 #include "broker/services/schemas/rest/schema_candidate.h"
 
+#include "broker/services/schemas/rest/schema_access.h"
 #include "broker/services/schemas/rest/schema_settings.h"
 #include "broker/services/schemas/schema_resolve.h"
 #include "common/hashmap.h"
@@ -59,7 +60,7 @@ static bool bind_candidate_reference(struct schema_call *call, struct schema_ref
     const struct schema_version *target;
 
     reference->subject = schema_plain_subject(reference->subject);
-    if (!schema_require(call, ACL_DESCRIBE, reference->subject))
+    if (!schema_require_readable(call, reference->subject, reference->version))
         return false;
     if (reference->version == -1)
         target = version_list_latest(schemas_of_subject(call->state, reference->subject), false);

@@ -1,5 +1,6 @@
 #include "broker/services/schemas/rest/schema_deletion.h"
 
+#include "broker/services/schemas/rest/schema_access.h"
 #include "broker/services/schemas/rest/schema_settings.h"
 #include "common/json/json_writer.h"
 
@@ -7,37 +8,56 @@ struct referrer_search {
     struct str subject;
     int32_t number;
     bool with_deleted;
+    const struct schema_version *found;
 };
 
 static bool has_no_referrer(void *arg, void *value)
 {
-    const struct referrer_search *search = arg;
+    struct referrer_search *search = arg;
     const struct version_list *list = value;
 
     if (search->number == 0 && str_equal(list->key, search->subject))
         return true;
     for (size_t i = 0; i < list->count; i++) {
         if ((search->with_deleted || !list->at[i]->is_deleted) &&
-            schema_version_refers_to(list->at[i], search->subject, search->number))
+            schema_version_refers_to(list->at[i], search->subject, search->number)) {
+            search->found = list->at[i];
             return false;
+        }
     }
     return true;
 }
 
-bool schema_is_referenced(const struct schema_call *call, int32_t number, bool by_deleted)
+static const struct schema_version *find_referrer(const struct schema_call *call, int32_t number,
+                                                  bool by_deleted)
 {
     struct referrer_search search = {call->subject, number, by_deleted};
 
-    return !persistent_map_each(&call->state->lists[SCHEMAS_BY_SUBJECT], has_no_referrer, &search);
+    persistent_map_each(&call->state->lists[SCHEMAS_BY_SUBJECT], has_no_referrer, &search);
+    return search.found;
+}
+
+bool schema_is_referenced(const struct schema_call *call, int32_t number, bool by_deleted)
+{
+    return find_referrer(call, number, by_deleted) != NULL;
 }
 
 /* A softly deleted schema still decodes records, and needs its references for that. */
 static bool require_unreferenced(struct schema_call *call, int32_t number, bool is_permanent)
 {
-    if (!schema_is_referenced(call, number, is_permanent))
+    const struct schema_version *referrer = find_referrer(call, number, is_permanent);
+
+    if (referrer == NULL)
         return true;
-    return schema_fail(call, SR_REFERENCED, "Other schemas refer to subject '%.*s'. Delete them%s first.",
-                       STR_FORMAT(call->subject), is_permanent ? " permanently" : "");
+    if (!schema_may(call, ACL_DESCRIBE, referrer->subject))
+        return schema_fail(call, SR_REFERENCED,
+                           "Schema %d, which you may not read, refers to subject '%.*s' and needs it to "
+                           "decode records. An administrator can tell you whose it is.",
+                           referrer->id, STR_FORMAT(call->subject));
+    return schema_fail(call, SR_REFERENCED,
+                       "Version %d of '%.*s'%s refers to subject '%.*s' and needs it to decode records.",
+                       referrer->number, STR_FORMAT(referrer->subject),
+                       referrer->is_deleted ? ", which is softly deleted," : "", STR_FORMAT(call->subject));
 }
 
 /* Compaction will remove the records that have these ids, so the highest id gets a record of its own. */
@@ -99,7 +119,9 @@ bool schema_delete_version(struct schema_call *call)
                            "Version %d was soft deleted. Add permanent=true to remove it.", version->number);
     if (!require_unreferenced(call, version->number, is_permanent))
         return false;
-    if (is_permanent) {
+    if (is_permanent && schemas_of_subject(call->state, call->subject)->count == 1) {
+        remove_whole_subject(call, schemas_of_subject(call->state, call->subject));
+    } else if (is_permanent) {
         schema_records_put_last_id(&call->records, call->state->last_id);
         schema_records_remove_version(&call->records, version);
     } else {

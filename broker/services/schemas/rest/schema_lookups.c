@@ -1,6 +1,7 @@
 #include "broker/services/schemas/rest/schema_lookups.h"
 
 #include "broker/services/http/api_read.h"
+#include "broker/services/schemas/rest/schema_access.h"
 #include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
 
@@ -226,6 +227,7 @@ struct referrer_ids {
     size_t count;
 };
 
+/* A user who may delete the version sees all ids that prevent that. */
 static bool note_referrer_id(void *arg, void *value)
 {
     struct referrer_ids *ids = arg;
@@ -235,7 +237,8 @@ static bool note_referrer_id(void *arg, void *value)
         const struct schema_version *version = same_id->at[i];
 
         if (!version->is_deleted && schema_version_refers_to(version, ids->call->subject, ids->number) &&
-            schema_may(ids->call, ACL_DESCRIBE, version->subject)) {
+            (schema_may(ids->call, ACL_DESCRIBE, version->subject) ||
+             schema_may(ids->call, ACL_DELETE, ids->call->subject))) {
             ids->at[ids->count++] = version->id;
             break;
         }
@@ -294,6 +297,10 @@ static const struct schema_version *visible_version_with_id(struct schema_call *
     }
     for (size_t i = 0; i < list->count; i++) {
         if (schema_may(call, ACL_DESCRIBE, list->at[i]->subject))
+            return list->at[i];
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        if (schema_is_needed(call, list->at[i]))
             return list->at[i];
     }
     api_audit_refusal(call->http, ACL_READ, ACL_TOPIC, STR_LITERAL(SCHEMAS_TOPIC));

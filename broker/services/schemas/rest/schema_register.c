@@ -1,5 +1,6 @@
 #include "broker/services/schemas/rest/schema_register.h"
 
+#include "broker/services/schemas/rest/schema_access.h"
 #include "broker/services/schemas/rest/schema_candidate.h"
 #include "broker/services/schemas/rest/schema_deletion.h"
 #include "broker/services/schemas/rest/schema_settings.h"
@@ -136,7 +137,7 @@ static bool import_candidate(struct schema_call *call)
                                            ? schema_state_find(call->state, call->subject, version.number)
                                            : candidate_find_in_subject(call, false);
 
-    if (!schema_require(call, ACL_WRITE, GLOBAL_SUBJECT))
+    if (!schema_require(call, ACL_WRITE, GLOBAL_SUBJECT) || !schema_require(call, ACL_WRITE, call->subject))
         return false;
     if (same_id->count > 0 && !schema_versions_share_text(&version, same_id->at[0]))
         return schema_fail(call, SR_NOT_PERMITTED, "The id %d belongs to another schema.", version.id);

@@ -17,14 +17,15 @@
 static void handle_schema_request(struct http_call *http);
 
 static const struct http_route routes[] = {
-#define ROUTE(method, path, ...)                                                                             \
+#define ROUTE(method, path, run, permission, flags)                                                          \
     {HTTP_##method,                                                                                          \
      HTTP_REGISTRY_PATH path,                                                                                \
      HTTP_ON_REGISTRY,                                                                                       \
      HTTP_FOR_USERS,                                                                                         \
      handle_schema_request,                                                                                  \
      NULL,                                                                                                   \
-     HTTP_##method == HTTP_GET ? HTTP_NO_RECORDS : HTTP_WRITES_RECORDS},
+     (HTTP_##method & (HTTP_GET | HTTP_POST)) != 0 && ((flags)&COSTLY) == 0 ? HTTP_SERVES_SERIALIZERS        \
+                                                                            : HTTP_NO_RECORDS},
 #include "broker/services/schemas/rest/schema_routes.def"
 #undef ROUTE
 };

@@ -6,9 +6,11 @@
 #include "broker/core/security/audit.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_quota.h"
+#include "broker/services/schemas/rest/schema_access.h"
 #include "broker/services/schemas/schema_store.h"
 #include "broker/services/schemas/schema_topic.h"
 #include "common/json/json_escape.h"
+#include "common/json/json_scan.h"
 #include "protocol/error_codes.h"
 
 #define RETRIES_US        5000000 /* from the start of the request */
@@ -26,10 +28,45 @@ static int64_t schema_call_now_us(const struct schema_call *call)
     return clock_monotonic_us(env_of_schema_call(call)->clock);
 }
 
+static bool has_schema_change(const struct schema_call *call)
+{
+    return call->error == SR_OK && (call->records.builder != NULL || call->records.status != PST_OK);
+}
+
+/* With the id 0, any version counts. */
+static bool subject_has_needed_version(struct schema_call *call, int32_t id)
+{
+    const struct version_list *list = schemas_of_subject(call->state, call->subject);
+
+    for (size_t i = 0; i < list->count; i++)
+        if ((id == 0 || list->at[i]->id == id) && schema_is_needed(call, list->at[i]))
+            return true;
+    return false;
+}
+
+/* A user without access to the subject gets a version that it needs, and the same refusal in all other cases.
+ */
+static bool run_if_readable(struct schema_call *call, const struct schema_operation *operation)
+{
+    int32_t number, id;
+
+    if ((operation->flags & (BY_NUMBER | BY_CONTENT)) == 0 || schema_may(call, ACL_DESCRIBE, call->subject))
+        return operation->run(call);
+    if ((operation->flags & BY_NUMBER) != 0)
+        return schema_path_number(call, &number) && schema_require_readable(call, call->subject, number) &&
+               operation->run(call);
+    if (subject_has_needed_version(call, 0) && operation->run(call) && !has_schema_change(call) &&
+        schema_json_number(schema_json_member(json_checked(buf_view(call->response)), "id"), &id) && id > 0 &&
+        subject_has_needed_version(call, id))
+        return true;
+    return schema_refuse(call, ACL_DESCRIBE, call->subject);
+}
+
 /* Takes over the state, which may be NULL. Returns whether the operation has succeeded. */
 static bool run_on_schema_state(struct schema_call *call, const struct schema_operation *operation,
                                 struct schema_state *state)
 {
+    schema_forget_needed(call);
     schema_state_release(call->state);
     call->state = state;
     call->error = SR_OK;
@@ -37,12 +74,7 @@ static bool run_on_schema_state(struct schema_call *call, const struct schema_op
     buf_reset(call->response);
     schema_records_free(&call->records);
     schema_records_init(&call->records, clock_wall_ms(env_of_schema_call(call)->clock));
-    return state != NULL && operation->run(call);
-}
-
-static bool has_schema_change(const struct schema_call *call)
-{
-    return call->error == SR_OK && (call->records.builder != NULL || call->records.status != PST_OK);
+    return state != NULL && run_if_readable(call, operation);
 }
 
 static void fail_for_schema_store(struct schema_call *call, enum kafka_error error)
@@ -161,6 +193,7 @@ static bool append_schema_change(struct schema_attempt *attempt)
             call->http->principal, call->event, "subject=\"%s\" %s%s%s",
             audit_escape(call->subject, &subject), call->details,
             error == KAFKA_NONE ? "" : " unconfirmed=", error == KAFKA_NONE ? "" : kafka_error_name(error));
+    attempt->store->changes += error == KAFKA_NONE;
     if (error == KAFKA_NONE)
         (void)http_quota_write(call->http, (int64_t)record_batch_builder_size(call->records.builder));
     else if (call->http->route->method == HTTP_DELETE)
@@ -286,6 +319,8 @@ static bool admit_schema_operation(struct schema_call *call, const struct schema
     call->subject = has_subject ? schema_plain_subject(call->values[0]) : GLOBAL_SUBJECT;
     if (has_subject && call->subject.length == 0)
         return schema_fail(call, SR_BAD_SUBJECT, "The subject is empty.");
+    if ((operation->flags & (BY_NUMBER | BY_CONTENT)) != 0)
+        return true; /* run_if_readable decides */
     return operation->permission == ACL_NOTHING || schema_require(call, operation->permission, call->subject);
 }
 
@@ -293,6 +328,7 @@ static void end_schema_run(struct schema_call *call)
 {
     schema_records_free(&call->records);
     call->records = (struct schema_records){0};
+    schema_forget_needed(call);
     schema_state_release(call->state);
     call->state = NULL;
 }
@@ -313,5 +349,7 @@ void schema_run(struct schema_call *call, const struct schema_operation *operati
 {
     if (!schema_run_from_memory(call, operation) && admit_schema_operation(call, operation))
         run_on_current_schemas(call, operation);
+    if (schema_http_status(call->error) >= 500)
+        schema_store_of(env_of_schema_call(call))->failed_requests++;
     end_schema_run(call);
 }

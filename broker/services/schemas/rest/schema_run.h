@@ -8,6 +8,8 @@ enum schema_operation_flag {
     OF_SUBJECT = 1, /* the path begins with a subject */
     BY_ID = 2,      /* a result from schema_store_recent is good enough */
     BY_NUMBER = 4,  /* without a leader, a numbered version may come from the last known state */
+    BY_CONTENT = 8, /* the response has the id of the version that equals the body */
+    COSTLY = 16,    /* no serializer sends it, so the request quota may refuse it */
 };
 
 struct schema_operation {

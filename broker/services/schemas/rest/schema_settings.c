@@ -1,5 +1,6 @@
 #include "broker/services/schemas/rest/schema_settings.h"
 
+#include "broker/services/schemas/rest/schema_access.h"
 #include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
 

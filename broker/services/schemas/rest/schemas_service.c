@@ -2,6 +2,7 @@
 
 #include "broker/services/schemas/rest/schema_routes.h"
 #include "broker/services/schemas/schema_gate.h"
+#include "broker/services/schemas/schema_health.h"
 #include "broker/services/schemas/schema_store.h"
 
 static bool wants_schema_check(const struct api_env *api, const struct metadata_image *image,
@@ -31,4 +32,6 @@ const struct service schemas_service = {
     .start[SERVICE_CREATE] = create_schemas_service,
     .stop[SERVICE_FREE] = free_schemas_service,
     .routes = schema_routes,
+    .node_health = schema_health_read,
+    .metrics = schema_metrics_write,
 };

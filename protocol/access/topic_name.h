@@ -1,6 +1,6 @@
 /* Kafka's rules for the name of a topic. Thread: any. */
-#ifndef PENSTOCK_PROTOCOL_TOPIC_NAME_H
-#define PENSTOCK_PROTOCOL_TOPIC_NAME_H
+#ifndef PENSTOCK_PROTOCOL_ACCESS_TOPIC_NAME_H
+#define PENSTOCK_PROTOCOL_ACCESS_TOPIC_NAME_H
 
 #include "common/str.h"
 

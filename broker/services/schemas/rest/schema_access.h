@@ -1,0 +1,22 @@
+/* Who may do what with a subject. It has the ACLs of its topic, and permissions for _schemas apply to all
+ * subjects. A deny for the topic wins over every other way. Thread: the handler's. */
+#ifndef PENSTOCK_BROKER_SERVICES_SCHEMAS_REST_SCHEMA_ACCESS_H
+#define PENSTOCK_BROKER_SERVICES_SCHEMAS_REST_SCHEMA_ACCESS_H
+
+#include "broker/services/schemas/rest/schema_call.h"
+
+/* These three set no error. */
+bool schema_may(const struct schema_call *call, enum acl_operation operation, struct str subject);
+/* Whether the user needs the version to decode records: a readable version refers to it, or the broker moves
+ * records of its topic into a readable one. The first call for a state visits all subjects. */
+bool schema_is_needed(struct schema_call *call, const struct schema_version *version);
+/* Call it before call->state changes. */
+void schema_forget_needed(struct schema_call *call);
+
+/* Sets the error for a missing permission, and writes an audit line. Always returns false. */
+bool schema_refuse(struct schema_call *call, enum acl_operation operation, struct str subject);
+bool schema_require(struct schema_call *call, enum acl_operation operation, struct str subject);
+/* For one version, which may not exist; -1 is the latest. */
+bool schema_require_readable(struct schema_call *call, struct str subject, int32_t number);
+
+#endif
