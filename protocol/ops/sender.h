@@ -25,8 +25,7 @@ struct request_sender {
     /* Sends a request as the user, and returns KAFKA_NONE only if there is a response. It may repeat a
      * request to the controller or a leader, and sends any other at most once. */
     enum kafka_error (*send)(struct request_sender *sender, const struct outgoing_request *outgoing);
-    /* Pauses between requests, for at most a second. Returns false if the operation must stop. Applying a
-     * file does not pause, so its sender may leave this NULL. */
+    /* Pauses between requests, for at most a second. Returns false if the operation must stop. */
     bool (*wait)(struct request_sender *sender, int64_t wait_us);
     const char *problem; /* why `send` last failed, or NULL if its code says all; the sender owns it */
 };

@@ -93,7 +93,7 @@ def workers_of_the_guide(queues: Queues) -> dict[str, list[str]]:
     """Returns the command of each worker in the manual."""
     names = {"java": "Worker.java", "python": "worker.py", "c": "worker.c"}
     paths = {language: os.path.join(queues.suite.scratch, name) for language, name in names.items()}
-    for block in manual.blocks("broker/docs/queues.md"):
+    for block in (*manual.blocks("broker/docs/queues.md"), *manual.blocks("broker/docs/queue-reference.md")):
         if block.language in paths:
             manual.write(paths[block.language], block.text)
     compiler = os.environ.get("CC", "cc").split()
@@ -104,24 +104,22 @@ def workers_of_the_guide(queues: Queues) -> dict[str, list[str]]:
             "c": [os.path.join(queues.suite.scratch, "worker"), queues.address]}
 
 
-def share_the_jobs(queues: Queues, commands: dict[str, list[str]]) -> None:
+def share_the_jobs(queues: Queues, commands: dict[str, list[str]], topic: str, group: str) -> None:
     """Produces until every worker has had records. Each number must be printed once, and the records without a value are rejected."""
     suite, client, workers, sent = queues.suite, Client(queues.broker.port), [], 0
     paths = [os.path.join(suite.scratch, name + ".out") for name in commands]
-    queues.cli("topics create jobs -p 2")
-    queues.cli("groups reset-offsets workers --share -t jobs --to-earliest --execute")
 
     def all_have_records() -> bool:
         nonlocal sent
         time.sleep(0.2)  # leaves the CPU to the workers that are starting
         if any(worker.poll() is not None for worker in workers):
             raise Failure("a worker has exited: " + tail(suite.log))
-        if queues.lag("workers") == 0:
+        if queues.lag(group) == 0:
             for turn in range(20):
-                assert client.produce("jobs", batch([None, *(b"%d" % (sent + i) for i in range(5))]), turn % 2)[0] == 0
+                assert client.produce(topic, batch([None, *(b"%d" % (sent + i) for i in range(5))]), turn % 2)[0] == 0
                 sent += 5
             large = [Sent(b"%d" % (sent + i), [("padding", os.urandom(30))]) for i in range(2000)]  # the workers get it in parts
-            assert client.produce("jobs", batch_of(large, GZIP), sent // 100 % 2)[0] == 0
+            assert client.produce(topic, batch_of(large, GZIP), sent // 100 % 2)[0] == 0
             sent += len(large)
         return all(os.path.getsize(path) > 0 for path in paths)
 
@@ -130,13 +128,33 @@ def share_the_jobs(queues: Queues, commands: dict[str, list[str]]) -> None:
             with open(path, "wb") as out, open(suite.log, "ab") as log:
                 workers.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out, stderr=log))
         wait_for(all_have_records, "records for every worker", SECONDS)
-        wait_for(lambda: queues.lag("workers") == 0, "all acknowledgements", SECONDS)
+        wait_for(lambda: queues.lag(group) == 0, "all acknowledgements", SECONDS)
     finally:
         for worker in workers:
             worker.kill()
             worker.wait()
     printed = sorted(int(line) for path in paths for line in manual.read(path).split())
     assert printed == list(range(sent)), "%d sent, %d printed, %d of them distinct" % (sent, len(printed), len(set(printed)))
+
+
+def librdkafka_names_jobs(queues: Queues) -> None:
+    program = """
+import sys
+from confluent_kafka import Producer
+producer = Producer({"bootstrap.servers": sys.argv[1], "sticky.partitioning.linger.ms": 0})
+producer.produce("named", "direct")
+for turn in range(12):
+    for name in ("kept", "cancelled"):
+        producer.produce("named.later", "%s-%d" % (name, turn), headers={"penstock-id": name, "penstock-delay-ms": "3600000"})
+producer.produce("named.later", headers={"penstock-cancel-id": "cancelled"})
+producer.produce("named.later", headers={"penstock-reschedule-id": "kept", "penstock-delay-ms": "0"})
+sys.exit(producer.flush(120))
+"""
+    manual.write(path := os.path.join(queues.suite.scratch, "named.py"), program)
+    queues.cli("queues create named -p 6")
+    queues.suite.run(python(path, queues.address))
+    assert sorted(queues.cli("queues receive named -c 2").split()) == ["direct", "kept-11"]
+    assert "waiting" not in queues.cli("scheduled list named.later")
 
 
 def consumers_pass_expired_batches(queues: Queues, queue: own_settings.Queue) -> None:
@@ -180,11 +198,14 @@ def java_and_guide(suite: Any) -> None:
 
     def three_clients() -> None:
         INSTALL["python"]()
-        share_the_jobs(queues, workers_of_the_guide(queues))
+        queues.cli("queues create mail -p 2")
+        share_the_jobs(queues, workers_of_the_guide(queues), "mail", "mail")
+        assert "rejected" in queues.cli("queues dead-letters mail -c 1")
 
     suite.test("Java's share consumer in each of its modes", java_modes, queues)
     suite.test("kafka-console-share-consumer and kafka-share-groups", kafkas_tools, queues)
-    suite.test("the guide's Java, Python and C workers share one group", three_clients)
+    suite.test("the guide's Java, Python and C workers share one queue", three_clients)
+    suite.test("librdkafka sends, replaces and cancels jobs without keys", librdkafka_names_jobs, queues)
     suite.test("Java's consumer and libpenstock read a waiting topic from behind its TTL", consumers_pass_expired_batches, queues, queue)
     suite.test("the daemon stops cleanly, and DumpLogSegments decodes its share state", kafka_decodes_the_state, queues)
 
@@ -192,7 +213,10 @@ def java_and_guide(suite: Any) -> None:
 def franz_go(suite: Any) -> None:
     INSTALL["go"]()
     queues = Queues(suite, suite.broker("broker", SETTINGS).start())
-    suite.test("three members share one group", share_the_jobs, queues, {name: go("franz-go", "share", queues.address) for name in "abc"})
+    queues.cli("topics create jobs -p 2")
+    queues.cli("groups reset-offsets workers --share -t jobs --to-earliest --execute")
+    suite.test("three members share one group", share_the_jobs, queues, {name: go("franz-go", "share", queues.address) for name in "abc"},
+               "jobs", "workers")
     suite.test("the daemon stops cleanly", queues.broker.stop)
 
 

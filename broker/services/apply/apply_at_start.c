@@ -85,21 +85,29 @@ static void log_problem_lines(struct start_apply *apply, bool is_of_file)
 }
 
 /* The broker forwards to the controller what is meant for it. */
-static enum kafka_error send_to_own_broker(struct request_sender *sender,
-                                           const struct outgoing_request *outgoing)
+static enum kafka_error send_for_start_apply(struct request_sender *sender,
+                                             const struct outgoing_request *outgoing)
 {
     struct start_apply *apply = CONTAINER_OF(sender, struct start_apply, sender);
     const struct api_env *api = apply->client.api;
+    struct broker_client client = apply->client;
     enum pst_status status = PST_CLOSED;
 
+    client.arena = outgoing->arena;
     if (!apply->is_stopping)
-        status = send_to_broker(&apply->client, api->node_id, outgoing->api_key, outgoing->version,
-                                outgoing->request, outgoing->response);
+        status = send_to_broker(&client, outgoing->broker < 0 ? api->node_id : outgoing->broker,
+                                outgoing->api_key, outgoing->version, outgoing->request, outgoing->response);
     sender->problem = status == PST_OK
                           ? NULL
                           : arena_printf(outgoing->arena, "%s: %s", api_find(outgoing->api_key)->name,
                                          pst_status_text(status));
     return error_of_send(api, outgoing->api_key, status);
+}
+
+static bool pause_start_apply(struct request_sender *sender, int64_t wait_us)
+{
+    usleep((useconds_t)wait_us);
+    return !CONTAINER_OF(sender, struct start_apply, sender)->is_stopping;
 }
 
 static void log_applied_change(struct apply_target *target, const struct apply_change *change,
@@ -358,7 +366,8 @@ enum pst_status start_apply_new(const struct broker_options *options, struct sta
         return PST_NOMEM;
     pthread_mutex_init(&apply->lock, NULL);
     apply->path = strdup(options->apply_file);
-    apply->sender.send = send_to_own_broker;
+    apply->sender.send = send_for_start_apply;
+    apply->sender.wait = pause_start_apply;
     apply->target =
         (struct apply_target){&apply->sender, log_applied_change, .arena = arena_new(APPLY_ARENA_BYTES)};
     buf_init(&apply->target.problem, APPLY_TEXT_BYTES);

@@ -5,6 +5,7 @@
 #include "broker/core/options/cluster_options.h"
 #include "protocol/ops/apply/check.h"
 #include "protocol/ops/apply/file.h"
+#include "protocol/ops/queue/queue.h"
 
 /* Checks the settings from `first` on, which belong to one resource.  Appends to `reason` if they are wrong.
  */
@@ -12,11 +13,14 @@ static void check_declared_settings(enum metadata_resource type, const struct ap
                                     const struct apply_item *end, const struct broker_options *options,
                                     struct buf *reason)
 {
+    enum apply_kind kind = type == METADATA_RESOURCE_GROUP ? APPLY_GROUP : APPLY_SETTING;
     struct metadata_config configs[CONFIG_COUNT + 1]; /* so many include an unknown one */
     struct metadata_configs own = {.type = type, .configs = configs};
 
     for (const struct apply_item *item = first;
-         item < end && item->kind == APPLY_SETTING && own.count <= CONFIG_COUNT; item++) {
+         item < end && item->kind == kind && str_equal(item->topic, first->topic) &&
+         own.count <= CONFIG_COUNT;
+         item++) {
         const struct config_row *row = config_row_find(type, item->key);
 
         if (row == NULL || row->storage == STORAGE_KAFKA)
@@ -25,6 +29,19 @@ static void check_declared_settings(enum metadata_resource type, const struct ap
             return;
     }
     config_check(&own, options, reason);
+}
+
+static void check_declared_rule(const struct apply_item *item, const struct broker_options *options,
+                                struct buf *reason)
+{
+    enum queue_rule rule = queue_rule_find(item->key);
+    const struct apply_item setting = {APPLY_GROUP, .key = str_of(queue_rule_group_keys[rule]),
+                                       .value = item->value};
+
+    if (rule == QUEUE_REPLICAS && !str_equal_text(item->value, "1") && !options_join_cluster(options))
+        buf_append_text(reason, "a single node has only one replica; remove replicas");
+    else if (!str_is_null(setting.key))
+        check_declared_settings(METADATA_RESOURCE_GROUP, &setting, &setting + 1, options, reason);
 }
 
 static void check_declared_quota(const struct apply_item *item, struct arena *arena, struct buf *reason)
@@ -60,6 +77,12 @@ static void check_against_options(const struct apply_items *items, const struct 
             buf_append_text(&reason, "a single node has only one replica; remove replicas");
         else if (item->kind == APPLY_TOPIC)
             check_declared_settings(METADATA_RESOURCE_TOPIC, item + 1, items->at + items->count, options,
+                                    &reason);
+        else if (item->kind == APPLY_RULE)
+            check_declared_rule(item, options, &reason);
+        else if (item->kind == APPLY_GROUP &&
+                 (i == 0 || item[-1].kind != APPLY_GROUP || !str_equal(item[-1].topic, item->topic)))
+            check_declared_settings(METADATA_RESOURCE_GROUP, item, items->at + items->count, options,
                                     &reason);
         else if (item->kind == APPLY_QUOTA)
             check_declared_quota(item, items->arena, &reason);

@@ -128,6 +128,7 @@ static bool put_dead_letter(void *arg, const struct redrive_item *item)
     if (redrive->rows_left-- == 0)
         return false;
     shown.origin.group.length = min_size(shown.origin.group.length, NAME_BYTES_MAX);
+    shown.origin.reason.length = min_size(shown.origin.reason.length, NAME_BYTES_MAX);
     shown.origin.message.length = min_size(shown.origin.message.length, NAME_BYTES_MAX);
     json_open(to, NULL, '{');
     redrive_item_put(&shown, to);

@@ -7,6 +7,7 @@
 #include "protocol/access/acl_flaws.h"
 #include "protocol/acl.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/queue/names.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -147,12 +148,16 @@ static int check_names(const struct acls *acls, bool whole, struct acl_args *wor
         words->names = cluster;
         words->name_count = 1;
     }
-    if (whole && words->name_count == 0)
+    if ((whole || words->is_queue) && words->name_count == 0)
         return cli_usage(&acls->cli, "which %s? Give a name, or '*' (with the quotes) for all",
                          acls->cli.argv[3]);
     for (int i = 0; i < words->name_count; i++)
         if (words->names[i][0] == '\0')
             return cli_usage(&acls->cli, "a name is empty");
+    for (int i = 0; i < words->name_count && words->is_queue; i++)
+        if (strcmp(words->names[i], "*") != 0 && queue_name_fault(str_of(words->names[i])) != NULL)
+            return cli_usage(&acls->cli, "%s: %s", words->names[i],
+                             queue_name_fault(str_of(words->names[i])));
     return CLI_OK;
 }
 
@@ -166,8 +171,9 @@ int acl_args_read(const struct acls *acls, bool whole, struct acl_args *ret)
         return CLI_FAILED;
     if (argc > 2)
         code = read_operations(acls, argv[2], &ret->operations);
+    ret->is_queue = argc > 3 && (strcasecmp(argv[3], "queue") == 0 || strcasecmp(argv[3], "queues") == 0);
     if (code == CLI_OK && argc > 3)
-        code = read_resource(acls, argv[3], &ret->resource);
+        code = read_resource(acls, ret->is_queue ? "topic" : argv[3], &ret->resource);
     if (argc > 4) {
         ret->names = (const char *const *)(argv + 4);
         ret->name_count = argc - 4;

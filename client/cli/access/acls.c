@@ -1,6 +1,7 @@
 /* penstock acls: creates, lists and deletes ACLs. */
 #include "client/cli/access/acls.h"
 #include "client/cli/core/json_line.h"
+#include "protocol/ops/queue/names.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,8 @@ static const char usage[] =
     "USER       alice; '*' is every user, authenticated or not\n"
     "OPERATION  read, write, create, delete, alter, describe, describe-configs, alter-configs, all;\n"
     "           for the cluster also cluster-action and idempotent-write\n"
-    "RESOURCE   topic, group, transactional-id, cluster (which has no NAME)\n"
+    "RESOURCE   topic, group, transactional-id, cluster (which has no NAME);\n"
+    "           queue stands for the topics and the group of a queue\n"
     "NAME       '*' is every name\n"
     "\n"
     "A deny overrides every allow.  list prints ACLs in the form that allow and deny accept.  check shows\n"
@@ -25,6 +27,7 @@ static const char usage[] =
 static const char examples[] =
     "  penstock acls allow alice read topic orders -G billing\n"
     "  penstock acls allow bob write,create topic orders- --prefix --host 10.0.0.7\n"
+    "  penstock acls allow carol all queue shop. --prefix\n"
     "  penstock acls list -t orders\n"
     "  penstock acls check alice read topic orders\n"
     "  penstock acls delete alice read topic orders\n";
@@ -68,6 +71,7 @@ static void print_acl_outcome(const struct acls *acls, const char *outcome, cons
 struct acl_list {
     struct pst_acl *at;
     size_t count;
+    char (*topics)[QUEUE_TOPIC_BYTES]; /* room for the name of each ACL; NULL unless they are for queues */
 };
 
 /* Without --host, the host of `entry` is kept. */
@@ -78,6 +82,22 @@ static void add_for_hosts(const struct acl_args *words, struct pst_acl entry, st
             entry.host = words->hosts[i];
         list->at[list->count++] = entry;
     }
+}
+
+/* `entry` is for the topic with the queue's jobs. */
+static void add_other_queue_parts(const struct acl_args *words, struct pst_acl entry, struct acl_list *list)
+{
+    bool covers_all = entry.pattern == PST_ACL_PREFIXED || strcmp(entry.name, "*") == 0;
+    struct pst_acl part = entry;
+
+    for (enum queue_topic which = QUEUE_DELAYED; which < QUEUE_TOPIC_COUNT && !covers_all; which++) {
+        part.name = queue_topic_name(str_of(entry.name), which, list->topics[list->count]).at;
+        add_for_hosts(words, part, list);
+    }
+    entry.resource = PST_ACL_GROUP;
+    if (entry.operation != PST_ACL_WRITE && entry.operation != PST_ACL_CREATE &&
+        entry.operation != PST_ACL_ALTER)
+        add_for_hosts(words, entry, list);
 }
 
 static size_t at_least_one(int count)
@@ -91,11 +111,12 @@ static bool combine(const struct acl_args *words, const char *group, struct pst_
                     struct acl_list *ret)
 {
     size_t operations = at_least_one(__builtin_popcount(words->operations));
+    size_t names = at_least_one(words->name_count) * (words->is_queue ? QUEUE_TOPIC_COUNT + 1 : 1);
+    size_t count = (operations * names + 1) * at_least_one(words->host_count);
 
-    *ret = (struct acl_list){
-        .at = calloc((operations * at_least_one(words->name_count) + 1) * at_least_one(words->host_count),
-                     sizeof *ret->at)};
-    if (ret->at == NULL)
+    *ret = (struct acl_list){.at = calloc(count, sizeof *ret->at),
+                             .topics = words->is_queue ? calloc(count, sizeof *ret->topics) : NULL};
+    if (ret->at == NULL || (words->is_queue && ret->topics == NULL))
         return false;
     entry.principal = words->principal;
     entry.resource = words->resource;
@@ -108,6 +129,8 @@ static bool combine(const struct acl_args *words, const char *group, struct pst_
             if ((words->operations >> operation & 1) != 0) {
                 entry.operation = operation;
                 add_for_hosts(words, entry, ret);
+                if (words->is_queue)
+                    add_other_queue_parts(words, entry, ret);
             }
     }
     if (group == NULL)
@@ -169,6 +192,7 @@ static int grant(struct acls *acls, int permission)
             code = CLI_USAGE;
     if (code == CLI_OK)
         code = cli_connect(&acls->cli) ? create_entries(acls, &list) : CLI_FAILED;
+    free(list.topics);
     free(list.at);
     acl_args_free(&words);
     return code;
@@ -259,6 +283,7 @@ static int remove_acls(void *arg)
         code = print_acl_deletions(acls, deletions);
         pst_result_free(deletions);
     }
+    free(list.topics);
     free(list.at);
     acl_args_free(&words);
     return code;

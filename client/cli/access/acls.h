@@ -22,6 +22,7 @@ struct acl_args {
     char *principal;     /* "User:alice" */
     unsigned operations; /* one bit per operation; 0 if not given */
     int resource;        /* enum pst_acl_resource; PST_ACL_RESOURCE_ANY if not given */
+    bool is_queue;       /* the resource is a topic, but each name stands for all parts of a queue */
     const char *const *names;
     int name_count;
     char **hosts; /* in the brokers' address format; NULL if not given */

@@ -135,6 +135,8 @@ int acls_check(void *arg)
         code = cli_usage(&acls->cli,
                          "--host %s: expected one address such as 10.0.0.1, not a host name or a subnet",
                          words.hosts[0]);
+    if (code == CLI_OK && words.is_queue)
+        code = cli_usage(&acls->cli, "check a queue's topics and its group one by one");
     if (code == CLI_OK && !cli_connect(&acls->cli))
         code = CLI_FAILED;
     if (code == CLI_OK &&

@@ -13,8 +13,9 @@
 static const char apply_usage[] =
     "usage: penstock apply FILE [--execute] [--delete KIND,...]\n"
     "\n"
-    "Shows the changes that give the cluster the topics, ACLs and quotas of a YAML file (- is standard\n"
-    "input).  penstock export writes such a file.  What the file omits stays, unless --delete names it.\n"
+    "Shows the changes that give the cluster the topics, queues, group settings, ACLs and quotas of a YAML\n"
+    "file (- is standard input).\n"
+    "penstock export writes such a file.  What the file omits stays, unless --delete names it.\n"
     "The cluster validates every change first, and nothing is changed if it refuses one.\n";
 
 static const char apply_examples[] =
@@ -24,8 +25,8 @@ static const char apply_examples[] =
     "  penstock apply topics.yaml --delete settings --check\n";
 
 static const char export_usage[] =
-    "usage: penstock export [topics] [acls] [quotas]\n\n"
-    "Prints the topics, ACLs and quotas, or the named sections, as a YAML file for penstock apply.\n";
+    "usage: penstock export [topics] [queues] [groups] [acls] [quotas]\n\n"
+    "Prints all that you may describe, or the named sections, as a YAML file for penstock apply.\n";
 
 static const char export_examples[] = "  penstock export > cluster.yaml\n"
                                       "  penstock export topics\n";
@@ -42,13 +43,14 @@ struct apply_command {
     struct buf text;
 };
 
+static const char *const kind_words[] = {"topics", "settings", "acls",
+                                         "quotas", "queues",   "groups"}; /* as in enum apply_kind */
+
 /* Returns 0 for an unknown word. */
 static unsigned kind_of_word(struct str word)
 {
-    static const char *const words[] = {"topics", "settings", "acls", "quotas"}; /* as in enum apply_kind */
-
-    for (unsigned i = 0; i < sizeof words / sizeof words[0]; i++)
-        if (str_equal_text(word, words[i]))
+    for (unsigned i = 0; i < sizeof kind_words / sizeof kind_words[0]; i++)
+        if (str_equal_text(word, kind_words[i]))
             return 1u << i;
     return 0;
 }
@@ -59,8 +61,8 @@ static bool take_deleted_kinds(void *arg, const char *list)
     struct str rest = str_of(list), word;
 
     while (str_next_item(&rest, &word)) {
-        if (kind_of_word(word) == 0) {
-            cli_error(&command->cli, "--delete %s: expected topics, settings, acls or quotas", list);
+        if (kind_of_word(word) == 0 || kind_of_word(word) == APPLY_GROUP) {
+            cli_error(&command->cli, "--delete %s: expected topics, queues, settings, acls or quotas", list);
             return false;
         }
         command->deleted_kinds |= kind_of_word(word);
@@ -72,7 +74,8 @@ static const struct cli_flag flags[] = {
     {0, "execute", NULL, CLI_SWITCH(struct apply_command, execute), NULL, "make the changes"},
     {0, "check", NULL, CLI_SWITCH(struct apply_command, check), NULL, "exit with 1 if the plan has a change"},
     {0, "delete", "KIND,...", CLI_CALL(take_deleted_kinds), NULL,
-     "also delete what the file omits: topics (with their records), settings (of the file's topics), acls, "
+     "also delete what the file omits: topics (with their records), queues (with their jobs), settings (of "
+     "the file's topics and groups), acls, "
      "quotas"},
 };
 
@@ -227,8 +230,10 @@ static int run_apply(struct apply_command *command)
     if ((command->deleted_kinds & ~command->wanted.kinds) != 0)
         return cli_usage(cli, "--delete names a section that the file lacks; to delete all of a kind, write "
                               "an empty list such as quotas: []");
+    if ((command->deleted_kinds & APPLY_SETTING) != 0)
+        command->deleted_kinds |= APPLY_GROUP;
     if (command->wanted.kinds == 0) { /* a failed export leaves such a file */
-        cli_error(cli, "%s has no topics, acls or quotas", cli->argv[0]);
+        cli_error(cli, "%s has no topics, acls or quotas, and no queues or groups", cli->argv[0]);
         return CLI_FAILED;
     }
     if (!cli_connect(cli))
@@ -252,15 +257,19 @@ static int export_cluster_items(struct apply_command *command)
         unsigned kind = kind_of_word(str_of(cli->argv[i]));
 
         if (kind == 0 || kind == APPLY_SETTING)
-            return cli_usage(cli, "%s: expected topics, acls or quotas", cli->argv[i]);
+            return cli_usage(cli, "%s: expected topics, queues, groups, acls or quotas", cli->argv[i]);
         kinds |= kind;
     }
+    command->target.optional_kinds = cli->argc == 0 ? APPLY_ALL : APPLY_TOPIC | APPLY_QUEUE | APPLY_GROUP;
     if (!cli_connect(cli))
         return CLI_FAILED;
     if (!apply_target_read(&command->target, kinds, NULL, &command->found) ||
         !apply_file_write(&command->found, &command->text, &command->target.problem))
         return report_apply_problem(command, "nothing was exported");
     fwrite(command->text.at, 1, command->text.length, stdout);
+    for (unsigned i = 0; i < sizeof kind_words / sizeof kind_words[0]; i++)
+        if ((command->target.omitted_kinds >> i & 1) != 0)
+            cli_error(cli, "warning: the file lacks the %s that you may not describe", kind_words[i]);
     check_declared_items(command, &command->found, "warning");
     return CLI_OK;
 }

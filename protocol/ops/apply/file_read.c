@@ -3,6 +3,8 @@
 #include "common/os/file_ops.h"
 #include "common/os/peer_address.h"
 #include "common/text/units.h"
+#include "protocol/ops/queue/names.h"
+#include "protocol/ops/queue/rules.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -216,14 +218,11 @@ static bool read_count_field(struct file_reader *reader, const yaml_node_t *map,
             refuse_node(reader, map, "%s: expected a number from 1 to %d", name, max));
 }
 
-static bool read_declared_setting(struct file_reader *reader, struct str topic, const yaml_node_pair_t *pair)
+/* Leaves a value, or a list with commas, in reader->scratch, followed by a NUL. */
+static bool join_declared_values(struct file_reader *reader, const yaml_node_t *values)
 {
-    const yaml_node_t *key = node_at(reader, pair->key), *values = node_at(reader, pair->value), *value;
-    struct apply_item item = {APPLY_SETTING, line_of_node(key), .topic = topic, .key = scalar_of(key)};
-    char number[UNITS_TEXT_BYTES];
+    const yaml_node_t *value;
 
-    if (!check_scalar(reader, key))
-        return false;
     buf_reset(&reader->scratch);
     for (int i = 0; (value = element_at(reader, values, i)) != NULL; i++) {
         if (!check_scalar(reader, value))
@@ -232,7 +231,21 @@ static bool read_declared_setting(struct file_reader *reader, struct str topic, 
     }
     buf_put_u8(&reader->scratch, '\0');
     if (reader->scratch.status != PST_OK)
-        return refuse_node(reader, key, "the value is too long");
+        return refuse_node(reader, values, "the value is too long");
+    return true;
+}
+
+/* `item` has the kind and the name. */
+static bool read_declared_setting(struct file_reader *reader, struct apply_item item,
+                                  const yaml_node_pair_t *pair)
+{
+    const yaml_node_t *key = node_at(reader, pair->key);
+    char number[UNITS_TEXT_BYTES];
+
+    if (!check_scalar(reader, key) || !join_declared_values(reader, node_at(reader, pair->value)))
+        return false;
+    item.line = line_of_node(key);
+    item.key = scalar_of(key);
     item.value = str_of(units_convert_setting(item.key.at, buf_view(&reader->scratch).at, number));
     if (str_is_null(item.value))
         return refuse_node(reader, key, "%s: expected a whole number, or %s", item.key.at,
@@ -241,7 +254,7 @@ static bool read_declared_setting(struct file_reader *reader, struct str topic, 
     return apply_items_add(reader->items, item, reader->problem);
 }
 
-static bool read_declared_settings(struct file_reader *reader, struct str topic, const yaml_node_t *map)
+static bool read_declared_settings(struct file_reader *reader, struct apply_item item, const yaml_node_t *map)
 {
     if (is_absent(map))
         return true;
@@ -249,7 +262,7 @@ static bool read_declared_settings(struct file_reader *reader, struct str topic,
         return refuse_node(reader, map, "expected settings such as retention.ms: 7d");
     for (const yaml_node_pair_t *pair = map->data.mapping.pairs.start; pair < map->data.mapping.pairs.top;
          pair++)
-        if (!read_declared_setting(reader, topic, pair))
+        if (!read_declared_setting(reader, item, pair))
             return false;
     return true;
 }
@@ -266,7 +279,58 @@ static bool read_declared_topic(struct file_reader *reader, const yaml_node_t *m
     if (str_is_null(item.topic))
         return refuse_node(reader, map, "the topic has no name");
     return apply_items_add(reader->items, item, reader->problem) &&
-           read_declared_settings(reader, item.topic, field_node(reader, map, str_of("config")));
+           read_declared_settings(reader, (struct apply_item){APPLY_SETTING, .topic = item.topic},
+                                  field_node(reader, map, str_of("config")));
+}
+
+/* ---- queues and groups ---- */
+
+static bool read_declared_rule(struct file_reader *reader, struct str queue, enum queue_rule rule,
+                               const yaml_node_t *node)
+{
+    struct apply_item item = {APPLY_RULE, line_of_node(node), .topic = queue,
+                              .key = str_of(queue_rule_names[rule])};
+    struct queue_rules rules;
+    const char *fault;
+
+    if (!join_declared_values(reader, node))
+        return false;
+    fault = queue_rule_set(&rules, rule, str_of(buf_view(&reader->scratch).at));
+    item.value = queue_rule_text(&rules, rule);
+    return fault == NULL ? apply_items_add(reader->items, item, reader->problem)
+                         : refuse_node(reader, node, "%s", fault);
+}
+
+static bool read_declared_queue(struct file_reader *reader, const yaml_node_t *map)
+{
+    struct apply_item item = {APPLY_QUEUE, line_of_node(map)};
+
+    if (!check_field_names(reader, map,
+                           "name, max_attempts, backoff_ms, lock_ms, ordered, retention_ms, "
+                           "dead_retention_ms, partitions, replicas") ||
+        !read_text_field(reader, map, str_of("name"), &item.topic))
+        return false;
+    if (queue_name_fault(item.topic) != NULL)
+        return refuse_node(reader, map, "%s", queue_name_fault(item.topic));
+    for (enum queue_rule rule = QUEUE_MAX_ATTEMPTS; rule < QUEUE_RULE_COUNT; rule++) {
+        const yaml_node_t *node = field_node(reader, map, str_of(queue_rule_names[rule]));
+
+        if (node != NULL && !read_declared_rule(reader, item.topic, rule, node))
+            return false;
+    }
+    return apply_items_add(reader->items, item, reader->problem);
+}
+
+static bool read_declared_group(struct file_reader *reader, const yaml_node_t *map)
+{
+    struct apply_item item = {APPLY_GROUP};
+
+    if (!check_field_names(reader, map, "name, config") ||
+        !read_text_field(reader, map, str_of("name"), &item.topic))
+        return false;
+    if (str_is_null(item.topic))
+        return refuse_node(reader, map, "the group has no name");
+    return read_declared_settings(reader, item, field_node(reader, map, str_of("config")));
 }
 
 /* ---- ACLs ---- */
@@ -465,7 +529,9 @@ static bool read_file_section(struct file_reader *reader, const char *name, unsi
 
 static bool read_file_sections(struct file_reader *reader, const yaml_node_t *root)
 {
-    return expand_merges(reader) && check_field_names(reader, root, "topics, acls, quotas") &&
+    return expand_merges(reader) && check_field_names(reader, root, "topics, acls, quotas, queues, groups") &&
+           read_file_section(reader, "queues", APPLY_QUEUE, read_declared_queue) &&
+           read_file_section(reader, "groups", APPLY_GROUP | APPLY_SETTING, read_declared_group) &&
            read_file_section(reader, "topics", APPLY_TOPIC | APPLY_SETTING, read_declared_topic) &&
            read_file_section(reader, "acls", APPLY_ACL, read_declared_acl) &&
            read_file_section(reader, "quotas", APPLY_QUOTA, read_declared_quota);
@@ -502,7 +568,7 @@ static size_t end_of_declaration(const struct apply_items *items, size_t first,
     for (*ret_repeated = NULL; end < items->count; end++) {
         if (apply_item_compare(&items->at[end - 1], &items->at[end]) == 0)
             *ret_repeated = *ret_repeated != NULL ? *ret_repeated : &items->at[end];
-        else if (items->at[end].kind != APPLY_SETTING)
+        else if (items->at[end].kind != APPLY_SETTING && items->at[end].kind != APPLY_RULE)
             break;
     }
     return end;

@@ -130,6 +130,33 @@ static void emit_quota_entry(struct file_writer *writer)
         emit_number_field(writer, writer->next->key.at, writer->next->rate);
 }
 
+static void emit_queue_entry(struct file_writer *writer)
+{
+    emit_field(writer, "name", writer->next++->topic);
+    for (; next_item_is(writer, APPLY_RULE); writer->next++) {
+        if (!str_equal_text(writer->next->key, "backoff_ms")) {
+            emit_field(writer, writer->next->key.at, writer->next->value);
+            continue;
+        }
+        begin_list_field(writer, writer->next->key.at, YAML_FLOW_SEQUENCE_STYLE);
+        for (struct str rest = writer->next->value, value; str_next_item(&rest, &value);)
+            emit_scalar(writer, value);
+        end_list_field(writer);
+    }
+}
+
+static void emit_group_entry(struct file_writer *writer)
+{
+    const struct apply_item *first = writer->next;
+
+    emit_field(writer, "name", first->topic);
+    emit_scalar(writer, str_of("config"));
+    begin_mapping(writer);
+    for (; next_item_continues(writer, *first); writer->next++)
+        emit_field(writer, writer->next->key.at, writer->next->value);
+    end_mapping(writer);
+}
+
 static void emit_section(struct file_writer *writer, const char *name, enum apply_kind kind,
                          void (*emit_entry)(struct file_writer *))
 {
@@ -167,6 +194,11 @@ bool apply_file_write(const struct apply_items *items, struct buf *to, struct bu
         emit_section(&writer, "acls", APPLY_ACL, emit_acl_entry);
     if ((items->kinds & APPLY_QUOTA) != 0)
         emit_section(&writer, "quotas", APPLY_QUOTA, emit_quota_entry);
+    /* Without these sections, releases that have no queues can read the file too. */
+    if (next_item_is(&writer, APPLY_QUEUE))
+        emit_section(&writer, "queues", APPLY_QUEUE, emit_queue_entry);
+    if (next_item_is(&writer, APPLY_GROUP))
+        emit_section(&writer, "groups", APPLY_GROUP, emit_group_entry);
     end_mapping(&writer);
     emit_event(&writer, yaml_document_end_event_initialize(&writer.event, true));
     emit_event(&writer, yaml_stream_end_event_initialize(&writer.event));

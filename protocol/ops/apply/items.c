@@ -41,6 +41,8 @@ bool apply_items_add(struct apply_items *items, struct apply_item item, struct b
 
 static int section_of_item(const struct apply_item *item)
 {
+    if (item->kind == APPLY_RULE)
+        return APPLY_QUEUE;
     return item->kind == APPLY_SETTING ? APPLY_TOPIC : (int)item->kind;
 }
 
@@ -105,6 +107,8 @@ const struct apply_item *apply_items_find_setting(const struct apply_items *item
 
 bool apply_item_is_internal(const struct apply_item *item)
 {
+    if (item->is_hidden || item->kind == APPLY_GROUP)
+        return item->is_hidden;
     return str_starts_with(item->topic, "__") || str_equal_text(item->topic, SCHEMAS_TOPIC) ||
            str_ends_with(item->key, ".replication.throttled.replicas");
 }
@@ -141,6 +145,12 @@ void apply_item_describe(const struct apply_item *item, struct buf *to)
         buf_printf(to, "topic %.*s", STR_FORMAT(item->topic));
     else if (item->kind == APPLY_SETTING)
         buf_printf(to, "setting %.*s of %.*s", STR_FORMAT(item->key), STR_FORMAT(item->topic));
+    else if (item->kind == APPLY_QUEUE)
+        buf_printf(to, "queue %.*s", STR_FORMAT(item->topic));
+    else if (item->kind == APPLY_RULE)
+        buf_printf(to, "rule %.*s of queue %.*s", STR_FORMAT(item->key), STR_FORMAT(item->topic));
+    else if (item->kind == APPLY_GROUP)
+        buf_printf(to, "setting %.*s of group %.*s", STR_FORMAT(item->key), STR_FORMAT(item->topic));
     else if (item->kind == APPLY_ACL)
         describe_acl_item(&item->acl, to);
     else

@@ -1,4 +1,4 @@
-/* Topics, their settings, ACLs and quotas as one sorted list: what a file declares, or what a cluster has.
+/* Topics, queues, settings, ACLs and quotas as one sorted list: what a file declares, or what a cluster has.
  * Thread: the owner's. */
 #ifndef PENSTOCK_PROTOCOL_OPS_APPLY_ITEMS_H
 #define PENSTOCK_PROTOCOL_OPS_APPLY_ITEMS_H
@@ -13,7 +13,16 @@
 #define APPLY_WORD_BYTES  32
 
 /* Bits, so that they form sets. */
-enum apply_kind { APPLY_TOPIC = 1, APPLY_SETTING = 2, APPLY_ACL = 4, APPLY_QUOTA = 8, APPLY_ALL = 15 };
+enum apply_kind {
+    APPLY_TOPIC = 1,
+    APPLY_SETTING = 2,
+    APPLY_ACL = 4,
+    APPLY_QUOTA = 8,
+    APPLY_QUEUE = 16,
+    APPLY_GROUP = 32, /* one setting of a group */
+    APPLY_RULE = 64,  /* of a queue */
+    APPLY_ALL = 127,
+};
 
 #define APPLY_ENTITY_PARTS 3
 extern const char *const apply_entity_types[APPLY_ENTITY_PARTS]; /* user, client-id, ip */
@@ -25,18 +34,19 @@ extern const char *const apply_link_keys[APPLY_LINK_KEYS]; /* the settings whose
 struct apply_item {
     enum apply_kind kind;
     unsigned line;                /* in the file */
-    struct str topic;             /* also of a setting */
+    struct str topic;             /* also of a setting; or the name of a queue or a group */
     int32_t partitions, replicas; /* -1: the broker's default */
     struct str key;               /* of a setting or a quota */
     struct str value;             /* of a setting */
     bool is_text;                 /* the broker keeps the spelling of that value */
+    bool is_hidden;               /* a queue stands for it, or its settings could not be read */
     struct acl acl;
     bool is_forced;                        /* the file says that the ACL is no mistake */
     struct str entity[APPLY_ENTITY_PARTS]; /* of a quota; null: no such part; "*": the default */
     double rate;
 };
 
-/* Zeroed, it is empty.  Once sorted, each topic is followed by its settings; ACLs and quotas come last. */
+/* Zeroed, it is empty.  Once sorted, each topic is followed by its settings, and each queue by its rules. */
 struct apply_items {
     struct apply_item *at;
     size_t count, capacity;
@@ -56,8 +66,8 @@ const struct apply_item *apply_items_find(const struct apply_items *items, const
 const struct apply_item *apply_items_find_topic(const struct apply_items *items, struct str name);
 const struct apply_item *apply_items_find_setting(const struct apply_items *items, struct str topic,
                                                   const char *key);
-/* Returns whether the item belongs to the brokers: a topic that begins with "__", _schemas, or a throttle of
- * a move. */
+/* Returns whether the item is hidden, or belongs to the brokers: a topic that begins with "__", _schemas, or
+ * a throttle of a move. */
 bool apply_item_is_internal(const struct apply_item *item);
 
 /* Appends what the item names, such as "setting retention.ms of orders".  Names are not escaped. */

@@ -1,6 +1,7 @@
 #include "protocol/ops/apply/plan.h"
 
 #include "protocol/access/topic_name.h"
+#include "protocol/ops/queue/names.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -41,9 +42,28 @@ static bool wants_fewer_partitions(const struct apply_item *item, const struct a
 
 static bool needs_change(const struct apply_item *item, const struct apply_item *old)
 {
-    if (item->kind == APPLY_SETTING)
+    if (!str_is_null(item->value))
         return !has_setting_value(old, item->value);
     return item->partitions > old->partitions || item->rate != old->rate;
+}
+
+static bool is_impossible_rule(const struct apply_item *item, const struct apply_item *old)
+{
+    int64_t wanted, found;
+
+    if (item->kind != APPLY_RULE || !str_parse_i64(item->value, &wanted) ||
+        !str_parse_i64(old->value, &found))
+        return false;
+    return (str_equal_text(item->key, "partitions") && wanted < found) ||
+           (str_equal_text(item->key, "replicas") && wanted != found);
+}
+
+/* The file may list such a topic for its settings, but the queue creates it. */
+static bool is_topic_of_wanted_queue(const struct apply_item *item, const struct apply_items *wanted)
+{
+    const struct apply_item queue = {APPLY_QUEUE, .topic = queue_name_of_topic(item->topic)};
+
+    return item->kind == APPLY_TOPIC && apply_items_find(wanted, &queue) != NULL;
 }
 
 static void plan_wanted_item(struct apply_plan *plan, const struct apply_item *item,
@@ -59,18 +79,20 @@ static void plan_wanted_item(struct apply_plan *plan, const struct apply_item *i
         plan->changes[plan->count++] = (struct apply_change){APPLY_CREATE, item};
         return;
     }
-    if (wants_fewer_partitions(item, old) || (item->replicas > 0 && item->replicas != old->replicas)) {
+    if (is_impossible_rule(item, old) || wants_fewer_partitions(item, old) ||
+        (item->replicas > 0 && item->replicas != old->replicas)) {
         plan->changes[plan->count++] = (struct apply_change){APPLY_CONFLICT, item, old};
         plan->conflict_count++;
     }
-    if (needs_change(item, old))
+    if (needs_change(item, old) && !is_impossible_rule(item, old))
         plan->changes[plan->count++] = (struct apply_change){APPLY_CHANGE, item, old};
 }
 
 /* Schema registries and other tools keep their state in topics that begin with an underscore. */
 static bool is_unwanted_item(const struct apply_item *item, const struct apply_items *wanted)
 {
-    if (apply_item_is_internal(item) || (item->kind == APPLY_TOPIC && str_starts_with(item->topic, "_")))
+    if (apply_item_is_internal(item) || item->kind == APPLY_RULE ||
+        (item->kind == APPLY_TOPIC && str_starts_with(item->topic, "_")))
         return false;
     return (wanted->kinds & item->kind) != 0 && apply_items_find(wanted, item) == NULL;
 }
@@ -89,7 +111,18 @@ static unsigned find_link_depth(const struct apply_items *items, struct str topi
     return deepest;
 }
 
-enum { CONFLICTS, NEW_DENIES, NEW_ALLOWS, GROWTH, OTHER_CHANGES, OTHER_DELETIONS, OLD_ALLOWS, OLD_DENIES };
+enum {
+    CONFLICTS,
+    NEW_DENIES,
+    NEW_ALLOWS,
+    GROWTH,
+    QUEUES,
+    OTHER_CHANGES,
+    GROUPS,
+    OTHER_DELETIONS,
+    OLD_ALLOWS,
+    OLD_DENIES
+};
 
 static int stage_of_change(const struct apply_change *change)
 {
@@ -103,6 +136,10 @@ static int stage_of_change(const struct apply_change *change)
         return is_deletion ? OLD_ALLOWS : NEW_ALLOWS;
     if (change->item->kind == APPLY_TOPIC && change->action == APPLY_CHANGE)
         return GROWTH;
+    if ((change->item->kind & (APPLY_QUEUE | APPLY_RULE)) != 0 && !is_deletion)
+        return QUEUES;
+    if (change->item->kind == APPLY_GROUP)
+        return GROUPS;
     /* The settings of a topic change together, because the broker checks them against each other. */
     return is_deletion && change->item->kind != APPLY_SETTING ? OTHER_DELETIONS : OTHER_CHANGES;
 }
@@ -140,7 +177,8 @@ bool apply_plan_make(const struct apply_items *wanted, const struct apply_items 
         return false;
     ret->skips_schemas = pins_schemas_to_one_replica(wanted, found);
     for (size_t i = 0; i < wanted->count; i++)
-        plan_wanted_item(ret, &wanted->at[i], found);
+        if (!is_topic_of_wanted_queue(&wanted->at[i], wanted))
+            plan_wanted_item(ret, &wanted->at[i], found);
     for (size_t i = 0; i < found->count; i++)
         if ((found->at[i].kind & deleted_kinds) != 0 && is_unwanted_item(&found->at[i], wanted))
             ret->changes[ret->count++] = (struct apply_change){APPLY_DELETE, &found->at[i]};
@@ -154,14 +192,21 @@ bool apply_plan_make(const struct apply_items *wanted, const struct apply_items 
     return true;
 }
 
+static bool is_retention_rule(const struct apply_item *item)
+{
+    return item->kind == APPLY_RULE && str_ends_with(item->key, "retention_ms");
+}
+
 void apply_plan_keep_records(struct apply_plan *plan,
                              bool (*keeps_fewer_records)(struct str key, struct str old, struct str value))
 {
     for (size_t i = 0; i < plan->count; i++) {
         struct apply_change *change = &plan->changes[i];
+        bool is_rule = is_retention_rule(change->item);
 
-        if (change->action == APPLY_CHANGE && change->item->kind == APPLY_SETTING &&
-            keeps_fewer_records(change->item->key, change->old->value, change->item->value)) {
+        if (change->action == APPLY_CHANGE && (change->item->kind == APPLY_SETTING || is_rule) &&
+            keeps_fewer_records(is_rule ? STR_LITERAL("retention.ms") : change->item->key, change->old->value,
+                                change->item->value)) {
             change->action = APPLY_CONFLICT;
             plan->conflict_count++;
         }
@@ -200,7 +245,7 @@ static void describe_topic_change(const struct apply_change *change, struct buf 
 
 static void append_item_value(const struct apply_item *item, const char *before, struct buf *to)
 {
-    if (item->kind == APPLY_SETTING)
+    if (!str_is_null(item->value))
         buf_printf(to, "%s%.*s", before, STR_FORMAT(item->value));
     else if (item->kind == APPLY_QUOTA)
         buf_printf(to, "%s%.15g", before, item->rate);
@@ -214,6 +259,11 @@ void apply_change_describe(const struct apply_change *change, struct buf *to)
     if (change->old != NULL)
         append_item_value(change->old, ": ", to);
     append_item_value(change->item, change->old != NULL ? " -> " : ": ", to);
-    if (change->action == APPLY_CONFLICT && change->item->kind == APPLY_SETTING)
+    if (change->action == APPLY_CONFLICT &&
+        (change->item->kind == APPLY_SETTING || is_retention_rule(change->item)))
         buf_append_text(to, " keeps fewer records; correct the file, or run penstock apply");
+    else if (change->action == APPLY_CONFLICT && change->item->kind == APPLY_RULE)
+        buf_append_text(to, " cannot be applied; correct the file");
+    else if (change->action == APPLY_DELETE && change->item->kind == APPLY_QUEUE)
+        buf_append_text(to, " with all its jobs");
 }

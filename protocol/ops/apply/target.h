@@ -8,15 +8,19 @@
 #include "protocol/ops/sender.h"
 
 #define APPLY_TOPIC_RESOURCE 2 /* Kafka's resource type in requests about settings */
+#define APPLY_GROUP_RESOURCE 32
+#define APPLY_LETTERS_KEY    "errors.deadletterqueue.topic.name"
 
 struct apply_target {
     struct request_sender *sender;
     /* Reports a change that was made, if `error` is 0, or has failed for the reason in `problem`. */
     void (*report)(struct apply_target *target, const struct apply_change *change, enum kafka_error error);
-    int32_t timeout_ms;  /* that a request gives the controller */
-    struct arena *arena; /* the caller's; cleared between requests */
-    struct buf problem;  /* the caller's */
-    bool validate_only;  /* set during apply_target_validate */
+    int32_t timeout_ms;      /* that a request gives the controller */
+    struct arena *arena;     /* the caller's; cleared between requests */
+    struct buf problem;      /* the caller's */
+    bool validate_only;      /* set during apply_target_validate */
+    unsigned optional_kinds; /* reading leaves out what the user may not describe of these */
+    unsigned omitted_kinds;  /* and notes that here */
 };
 
 /* Fills and sorts an empty list with what the cluster has of `kinds`.  If `wanted` is not NULL, only its
@@ -37,5 +41,7 @@ MUST_CHECK bool apply_target_send(struct apply_target *target, int16_t api_key, 
 /* Returns `error`.  Unless that is 0, appends the broker's message, which may be null, to `problem`. */
 enum kafka_error apply_target_note_error(struct apply_target *target, enum kafka_error error,
                                          struct str message);
+/* Returns whether the error is a denial that `optional_kinds` excuses. */
+bool apply_target_omits(struct apply_target *target, enum apply_kind kind, enum kafka_error error);
 
 #endif

@@ -4,6 +4,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/message_array.h"
+#include "protocol/ops/apply/target_queues.h"
 
 #include "msg/alter_client_quotas.h"
 #include "msg/create_acls.h"
@@ -85,7 +86,8 @@ static enum kafka_error send_setting_changes(struct apply_target *target, const 
                                              size_t count)
 {
     struct incremental_alter_configs_request_alter_configs_resource resource = {
-        .resource_type = APPLY_TOPIC_RESOURCE, .resource_name = changes[0].item->topic};
+        .resource_type = changes[0].item->kind == APPLY_GROUP ? APPLY_GROUP_RESOURCE : APPLY_TOPIC_RESOURCE,
+        .resource_name = changes[0].item->topic};
     struct incremental_alter_configs_request request = {
         .resources = &resource, .resources_count = 1, .validate_only = target->validate_only};
     struct incremental_alter_configs_response response;
@@ -196,7 +198,9 @@ static enum kafka_error send_planned_changes(struct apply_target *target, const 
     buf_reset(&target->problem);
     if (target->validate_only && (item->kind == APPLY_ACL || (item->kind == APPLY_TOPIC && is_deletion)))
         return ask_for_permission(target, item);
-    if (item->kind == APPLY_SETTING)
+    if (item->kind == APPLY_QUEUE || item->kind == APPLY_RULE)
+        return apply_queue_change(target, changes, count);
+    if (item->kind == APPLY_SETTING || item->kind == APPLY_GROUP)
         return send_setting_changes(target, changes, count);
     if (item->kind == APPLY_ACL)
         return is_deletion ? send_acl_deletion(target, &item->acl) : send_acl_creation(target, &item->acl);
@@ -216,28 +220,43 @@ static bool names_missing_topic(const struct apply_target *target, enum kafka_er
            memmem(target->problem.at, target->problem.length, words, strlen(words)) != NULL;
 }
 
+/* A group's dead letter topic may also lack its setting so far. */
+static bool may_lack_other_topic(const struct apply_target *target, const struct apply_change *change,
+                                 enum kafka_error error)
+{
+    return names_missing_topic(target, error) ||
+           (error == KAFKA_INVALID_CONFIG && change->item->kind == APPLY_GROUP);
+}
+
 /* A broker refuses a link to a topic that is so new that it has not heard of it. */
 static enum kafka_error send_until_linked(struct apply_target *target, const struct apply_change *changes,
                                           size_t count)
 {
     enum kafka_error error = send_planned_changes(target, changes, count);
 
-    for (int i = 1; i < LINK_ATTEMPTS && changes[0].link_depth > 0 && names_missing_topic(target, error);
-         i++) {
+    for (int i = 1; i < LINK_ATTEMPTS && may_lack_other_topic(target, changes, error); i++) {
         poll(NULL, 0, LINK_PAUSE_MS);
         error = send_planned_changes(target, changes, count);
     }
     return error;
 }
 
+static enum apply_kind kind_of_joint_items(enum apply_kind first)
+{
+    if (first == APPLY_QUEUE || first == APPLY_RULE)
+        return APPLY_RULE;
+    return first == APPLY_GROUP ? APPLY_GROUP : APPLY_SETTING;
+}
+
 /* Returns how many of the `left` changes go into the next request. */
 static size_t count_joint_changes(const struct apply_change *changes, size_t left)
 {
+    enum apply_kind kind = kind_of_joint_items(changes[0].item->kind);
     size_t count = 1;
 
     if (changes[0].item->kind == APPLY_TOPIC && changes[0].action != APPLY_CREATE)
         return 1;
-    while (count < left && changes[count].item->kind == APPLY_SETTING &&
+    while (count < left && changes[count].item->kind == kind &&
            str_equal(changes[count].item->topic, changes[0].item->topic))
         count++;
     return count;
@@ -264,13 +283,17 @@ static enum kafka_error validate_joint_changes(struct apply_target *target, cons
                                                const struct apply_change *changes, size_t count)
 {
     enum kafka_error error = send_planned_changes(target, changes, count);
-    struct apply_change *rest = names_missing_topic(target, error) ? calloc(count, sizeof *rest) : NULL;
+    struct apply_change *rest =
+        may_lack_other_topic(target, changes, error) || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION
+            ? calloc(count, sizeof *rest)
+            : NULL;
     size_t kept = 0;
 
     if (rest == NULL)
         return error;
     for (size_t i = 0; i < count; i++)
-        if (!refers_to_planned_topic(plan, changes, &changes[i]) &&
+        if (!apply_awaits_planned_queue(plan, &changes[i]) &&
+            !refers_to_planned_topic(plan, changes, &changes[i]) &&
             !str_equal_text(changes[i].item->key, "penstock.copy.filter"))
             rest[kept++] = changes[i];
     error = kept == 0 ? KAFKA_NONE : send_planned_changes(target, rest, kept);

@@ -2,6 +2,7 @@
 
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/apply/target_queues.h"
 
 #include "msg/describe_acls.h"
 #include "msg/describe_client_quotas.h"
@@ -33,6 +34,16 @@ enum kafka_error apply_target_note_error(struct apply_target *target, enum kafka
     if (error != KAFKA_NONE)
         buf_printf(&target->problem, "%.*s (%s)", STR_FORMAT(message), kafka_error_name(error));
     return error;
+}
+
+bool apply_target_omits(struct apply_target *target, enum apply_kind kind, enum kafka_error error)
+{
+    if ((target->optional_kinds & kind) == 0 ||
+        (error != KAFKA_TOPIC_AUTHORIZATION_FAILED && error != KAFKA_GROUP_AUTHORIZATION_FAILED &&
+         error != KAFKA_CLUSTER_AUTHORIZATION_FAILED))
+        return false;
+    target->omitted_kinds |= kind;
+    return true;
 }
 
 static bool was_readable(struct apply_target *target, struct str what, enum kafka_error error,
@@ -82,6 +93,12 @@ static bool add_own_settings(struct apply_target *target,
     return was_readable(target, result->resource_name, result->error_code, result->error_message);
 }
 
+static void hide_unread_topic(struct apply_item *first, const struct apply_item *end, struct str name)
+{
+    for (struct apply_item *topic = first; topic < end; topic++)
+        topic->is_hidden |= str_equal(topic->topic, name);
+}
+
 /* `items` has only topics so far. */
 static bool read_target_settings(struct apply_target *target, const struct apply_items *wanted,
                                  struct apply_items *items)
@@ -90,6 +107,7 @@ static bool read_target_settings(struct apply_target *target, const struct apply
         struct describe_configs_request_resource resources[TOPICS_PER_REQUEST];
         struct describe_configs_request request = {.resources = resources};
         struct describe_configs_response response = {0};
+        size_t first = next;
 
         for (; next < topic_count && request.resources_count < TOPICS_PER_REQUEST; next++) {
             const struct apply_item *topic = &items->at[next];
@@ -104,9 +122,12 @@ static bool read_target_settings(struct apply_target *target, const struct apply
         if (request.resources_count > 0 &&
             !apply_target_send(target, API_DESCRIBE_CONFIGS, 3, &request, &response))
             return false;
-        for (int32_t i = 0; i < response.results_count; i++)
-            if (!add_own_settings(target, &response.results[i], items))
+        for (int32_t i = 0; i < response.results_count; i++) {
+            if (apply_target_omits(target, APPLY_TOPIC, response.results[i].error_code))
+                hide_unread_topic(items->at + first, items->at + next, response.results[i].resource_name);
+            else if (!add_own_settings(target, &response.results[i], items))
                 return false;
+        }
     }
     return true;
 }
@@ -121,7 +142,8 @@ static bool read_target_acls(struct apply_target *target, struct apply_items *it
 
     if (!apply_target_send(target, API_DESCRIBE_ACLS, 2, &request, &response))
         return false;
-    if (response.error_code == KAFKA_SECURITY_DISABLED) {
+    if (response.error_code == KAFKA_SECURITY_DISABLED ||
+        apply_target_omits(target, APPLY_ACL, response.error_code)) {
         items->kinds &= ~(unsigned)APPLY_ACL;
         return true;
     }
@@ -173,6 +195,10 @@ static bool read_target_quotas(struct apply_target *target, struct apply_items *
 
     if (!apply_target_send(target, API_DESCRIBE_CLIENT_QUOTAS, 0, &request, &response))
         return false;
+    if (apply_target_omits(target, APPLY_QUOTA, response.error_code)) {
+        items->kinds &= ~(unsigned)APPLY_QUOTA;
+        return true;
+    }
     for (int32_t i = 0; i < response.entries_count; i++)
         if (!add_entity_quotas(target, &response.entries[i], items))
             return false;
@@ -188,6 +214,10 @@ bool apply_target_read(struct apply_target *target, unsigned kinds, const struct
     if ((kinds & APPLY_TOPIC) != 0 && !read_target_topics(target, wanted == NULL, ret))
         return false;
     if ((kinds & APPLY_SETTING) != 0 && !read_target_settings(target, wanted, ret))
+        return false;
+    apply_items_sort(ret);
+    if (!apply_queues_read(target, wanted, ret) ||
+        ((kinds & APPLY_GROUP) != 0 && !apply_groups_read(target, wanted, ret)))
         return false;
     if ((kinds & APPLY_ACL) != 0 && !read_target_acls(target, ret))
         return false;

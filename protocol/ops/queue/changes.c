@@ -20,6 +20,7 @@
 #define DEFAULT_DEAD_RETENTION_MS "2592000000" /* 30 days */
 #define DELAYED_RETENTION_MS      "86400000"   /* retention never removes a job that is still delayed */
 #define DEAD_LETTER_HEADER_BYTES  16384
+#define USUAL_DEAD_LETTER_BYTES   "1064972" /* those and Kafka's default message.max.bytes */
 #define SETTINGS_MAX              48
 #define FIRST_PAUSE_US            10000
 #define LONGEST_PAUSE_US          500000
@@ -107,14 +108,27 @@ static bool set_group_rules(struct queue_attempt *attempt, bool is_check)
 
     require_part_setting(&change, "share.auto.offset.reset", STR_LITERAL("earliest"));
     offer_part_setting(&change, "share.isolation.level", str_null(), "read_committed");
-    offer_part_setting(&change, "share.delivery.count.limit", queue_rule_text(rules, QUEUE_MAX_ATTEMPTS),
+    offer_part_setting(&change, queue_rule_group_keys[QUEUE_MAX_ATTEMPTS],
+                       queue_rule_text(rules, QUEUE_MAX_ATTEMPTS), NULL);
+    offer_part_setting(&change, queue_rule_group_keys[QUEUE_LOCK_MS], queue_rule_text(rules, QUEUE_LOCK_MS),
                        NULL);
-    offer_part_setting(&change, "share.record.lock.duration.ms", queue_rule_text(rules, QUEUE_LOCK_MS), NULL);
-    offer_part_setting(&change, "penstock.share.retry.backoff.ms", queue_rule_text(rules, QUEUE_BACKOFF_MS),
-                       DEFAULT_BACKOFF_MS);
+    offer_part_setting(&change, queue_rule_group_keys[QUEUE_BACKOFF_MS],
+                       queue_rule_text(rules, QUEUE_BACKOFF_MS), DEFAULT_BACKOFF_MS);
     if (ordered >= 0)
         add_part_setting(&change, STR_LITERAL("penstock.share.order"), str_of(ordered == 1 ? "key" : NULL));
     return send_part_change(attempt->client, &change);
+}
+
+bool queue_sets_group_setting(struct str key, struct str value)
+{
+    if (str_equal_text(key, "share.isolation.level"))
+        return str_equal_text(value, "read_committed");
+    return str_starts_with(key, "errors.deadletterqueue.") ||
+           str_list_has(
+               STR_LITERAL(QUEUE_GROUP_SETTING
+                           ",share.auto.offset.reset,share.delivery.count.limit,"
+                           "penstock.share.lock.ms,penstock.share.retry.backoff.ms,penstock.share.order"),
+               key);
 }
 
 static bool mark_queue_ready(struct queue_attempt *attempt)
@@ -222,6 +236,20 @@ static void list_topic_settings(const struct queue_attempt *attempt, enum queue_
     }
 }
 
+bool queue_sets_topic_setting(struct str topic, struct str key, struct str value)
+{
+    for (const struct queue_setting *setting = queue_topic_settings; setting->key != NULL; setting++)
+        if (str_equal_text(key, setting->key))
+            return str_equal_text(value, setting->value);
+    if (str_ends_with(topic, QUEUE_DEAD_SUFFIX) && str_equal_text(key, "max.message.bytes"))
+        return str_equal_text(value, USUAL_DEAD_LETTER_BYTES);
+    if (str_ends_with(topic, QUEUE_DELAY_SUFFIX) && str_equal_text(key, "retention.ms"))
+        return str_equal_text(value, DELAYED_RETENTION_MS);
+    return str_list_has(STR_LITERAL(QUEUE_TOPIC_SETTING
+                                    ",retention.ms,penstock.deliver.to,errors.deadletterqueue.group.enable"),
+                        key);
+}
+
 static bool create_queue_topic(struct queue_client *client, const struct part_change *change,
                                int32_t partitions, int16_t replicas)
 {
@@ -292,12 +320,10 @@ static bool refuse_taken_name(struct queue_client *client, const char *kind, str
                       kind, STR_FORMAT(name));
 }
 
-static bool read_own_parts(struct queue_attempt *attempt)
+static bool check_topics_are_free(struct queue_attempt *attempt)
 {
-    struct queue_parts *parts = &attempt->parts;
+    const struct queue_parts *parts = &attempt->parts;
 
-    if (!queue_parts_read(attempt->client, attempt->name, parts))
-        return false;
     for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
         if (parts->at[which].settings != NULL && !queue_owns_topic(parts, which))
             return refuse_taken_name(attempt->client, "topic", parts->at[which].name);
@@ -334,7 +360,8 @@ static bool check_queue_size(struct queue_attempt *attempt)
 
 static bool attempt_queue_check(struct queue_attempt *attempt)
 {
-    if (!read_own_parts(attempt) || !check_queue_size(attempt) || !set_group_rules(attempt, true))
+    if (!queue_parts_read(attempt->client, attempt->name, &attempt->parts) ||
+        !check_topics_are_free(attempt) || !check_queue_size(attempt) || !set_group_rules(attempt, true))
         return false;
     for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
         if (!put_queue_topic(attempt, which, true))
@@ -369,11 +396,16 @@ static bool shows_whole_queue(const struct queue_attempt *attempt)
     return queue_is_complete(&attempt->parts);
 }
 
+static bool shows_no_queue(const struct queue_attempt *attempt)
+{
+    return !queue_has_parts(&attempt->parts);
+}
+
 /* In a cluster, a broker hears of a change a moment after the controller has confirmed it. */
 static bool await_queue_parts(struct queue_attempt *attempt,
                               bool (*is_shown)(const struct queue_attempt *attempt))
 {
-    for (int64_t waited_us = 0; read_own_parts(attempt);) {
+    for (int64_t waited_us = 0; queue_parts_read(attempt->client, attempt->name, &attempt->parts);) {
         if (is_shown(attempt))
             return true;
         if (!pause_queue_change(attempt->client, &waited_us))
@@ -398,8 +430,8 @@ static bool attempt_queue_put(struct queue_attempt *attempt)
         return false;
     /* The topic grows before the rules change, because an ordered queue cannot grow. */
     return put_queue_topic(attempt, QUEUE_JOBS, false) && set_group_rules(attempt, false) &&
-           await_queue_parts(attempt, shows_jobs_topic) && put_queue_topic(attempt, QUEUE_DEAD, false) &&
-           put_queue_topic(attempt, QUEUE_DELAYED, false) &&
+           await_queue_parts(attempt, shows_jobs_topic) && check_topics_are_free(attempt) &&
+           put_queue_topic(attempt, QUEUE_DEAD, false) && put_queue_topic(attempt, QUEUE_DELAYED, false) &&
            (attempt->first_new_partition >= jobs->partitions || pin_group_start(attempt)) &&
            mark_queue_ready(attempt) && await_queue_parts(attempt, shows_whole_queue);
 }
@@ -476,16 +508,15 @@ static bool clear_group_settings(struct queue_attempt *attempt, bool is_check)
     return send_part_change(attempt->client, &change);
 }
 
-static bool attempt_queue_deletion(struct queue_attempt *attempt)
+static bool attempt_deletion_check(struct queue_attempt *attempt)
 {
-    static const enum queue_topic order[QUEUE_TOPIC_COUNT] = {QUEUE_DELAYED, QUEUE_DEAD, QUEUE_JOBS};
     struct queue_client *client = attempt->client;
     struct queue_parts *parts = &attempt->parts;
 
     if (!queue_parts_read(client, attempt->name, parts))
         return false;
     if (!queue_has_parts(parts))
-        return attempt->has_begun || queue_is_missing(client, attempt->name);
+        return queue_is_missing(client, attempt->name);
     if (!queue_group_read(client, parts))
         return false;
     if (parts->offsets != NULL && parts->at[QUEUE_JOBS].settings != NULL &&
@@ -499,16 +530,31 @@ static bool attempt_queue_deletion(struct queue_attempt *attempt)
     for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
         if (queue_owns_topic(parts, which) && !parts->at[which].may_delete)
             return queue_succeeded(client, &parts->at[which], KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null());
-    if (!clear_group_settings(attempt, true))
-        return false;
+    return clear_group_settings(attempt, true);
+}
+
+static bool attempt_queue_deletion(struct queue_attempt *attempt)
+{
+    static const enum queue_topic order[QUEUE_TOPIC_COUNT] = {QUEUE_DELAYED, QUEUE_DEAD, QUEUE_JOBS};
+    struct queue_client *client = attempt->client;
+    const struct queue_parts *parts = &attempt->parts;
+
+    if (!attempt_deletion_check(attempt))
+        return attempt->has_begun && client->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     attempt->has_begun = true;
     for (size_t i = 0; i < QUEUE_TOPIC_COUNT; i++)
         if (queue_owns_topic(parts, order[i]) && !delete_queue_topic(client, &parts->at[order[i]]))
             return false;
-    return (parts->is_consumer_group || delete_queue_group(attempt)) && clear_group_settings(attempt, false);
+    return (parts->is_consumer_group || delete_queue_group(attempt)) &&
+           clear_group_settings(attempt, false) && await_queue_parts(attempt, shows_no_queue);
 }
 
 bool queue_delete(struct queue_client *client, struct str name)
 {
     return repeat_queue_attempt(&(struct queue_attempt){client, name}, attempt_queue_deletion);
+}
+
+bool queue_check_deletion(struct queue_client *client, struct str name)
+{
+    return repeat_queue_attempt(&(struct queue_attempt){client, name}, attempt_deletion_check);
 }

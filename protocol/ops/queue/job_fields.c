@@ -110,6 +110,7 @@ void dead_job_put(const struct redrive_item *item, size_t bytes_max, struct buf 
     job.value = cut_job_part(job.value, bytes_max, &is_cut);
     job.key = cut_job_part(job.key, bytes_max, &is_cut);
     queue_job_put(to, &job);
+    json_put_text(to, "worker_reason", cut_job_part(item->origin.reason, bytes_max, &is_cut));
     json_put_text(to, "reason", cut_job_part(item->origin.message, bytes_max, &is_cut));
     json_put_known(to, "attempts", item->origin.delivery_count);
     json_put_known(to, "time_ms", item->time_ms);

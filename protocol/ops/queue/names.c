@@ -28,6 +28,14 @@ struct str queue_topic_name(struct str queue, enum queue_topic which, char room[
     return str_of(room);
 }
 
+struct str queue_name_of_topic(struct str topic)
+{
+    for (enum queue_topic which = QUEUE_DELAYED; which < QUEUE_TOPIC_COUNT; which++)
+        if (str_ends_with(topic, topic_suffixes[which]))
+            return str_of_bytes(topic.at, topic.length - strlen(topic_suffixes[which]));
+    return topic;
+}
+
 bool queue_topic_is_named(struct str queue, enum queue_topic which, struct str topic)
 {
     return queue.length > 0 && topic.length == queue.length + strlen(topic_suffixes[which]) &&

@@ -16,6 +16,8 @@ enum queue_topic { QUEUE_JOBS, QUEUE_DELAYED, QUEUE_DEAD, QUEUE_TOPIC_COUNT };
 const char *queue_name_fault(struct str name);
 /* Returns the name, which is written to `room` with a NUL. A longer name than a queue can have is cut. */
 struct str queue_topic_name(struct str queue, enum queue_topic which, char room[QUEUE_TOPIC_BYTES]);
+/* Returns the name of the queue that the topic would be part of. */
+struct str queue_name_of_topic(struct str topic);
 bool queue_topic_is_named(struct str queue, enum queue_topic which, struct str topic);
 
 /* Returns the partition for a key as Java's producer does, or `turn` modulo the count for a null key. */

@@ -260,9 +260,11 @@ void queue_parts_rules(const struct queue_parts *parts, struct queue_rules *rule
     const struct queue_part *group = &parts->at[QUEUE_GROUP], *jobs = &parts->at[QUEUE_JOBS];
 
     *rules = (struct queue_rules){0};
-    show_rule(rules, QUEUE_MAX_ATTEMPTS, group, "share.delivery.count.limit");
-    show_rule(rules, QUEUE_BACKOFF_MS, group, "penstock.share.retry.backoff.ms");
-    show_rule(rules, QUEUE_LOCK_MS, group, "share.record.lock.duration.ms");
+    show_rule(rules, QUEUE_MAX_ATTEMPTS, group, queue_rule_group_keys[QUEUE_MAX_ATTEMPTS]);
+    show_rule(rules, QUEUE_BACKOFF_MS, group, queue_rule_group_keys[QUEUE_BACKOFF_MS]);
+    show_rule(rules, QUEUE_LOCK_MS, group, queue_rule_group_keys[QUEUE_LOCK_MS]);
+    if (queue_rule_number(rules, QUEUE_LOCK_MS) <= 0)
+        show_rule(rules, QUEUE_LOCK_MS, group, "share.record.lock.duration.ms");
     show_rule(rules, QUEUE_RETENTION_MS, jobs, "retention.ms");
     show_rule(rules, QUEUE_DEAD_RETENTION_MS, &parts->at[QUEUE_DEAD], "retention.ms");
     queue_rule_set(

@@ -38,5 +38,10 @@ MUST_CHECK bool queue_describe(struct queue_client *client, struct str name, str
 MUST_CHECK bool queue_list(struct queue_client *client, struct str **ret_names, size_t *ret_count);
 /* Deletes the queue with all its jobs and dead letters, or what is left of it. */
 MUST_CHECK bool queue_delete(struct queue_client *client, struct str name);
+MUST_CHECK bool queue_check_deletion(struct queue_client *client, struct str name);
+
+/* These return whether queue_put gives a part this setting, by itself or for a rule. */
+bool queue_sets_topic_setting(struct str topic, struct str key, struct str value);
+bool queue_sets_group_setting(struct str key, struct str value);
 
 #endif

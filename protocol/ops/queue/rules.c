@@ -7,19 +7,26 @@
 #include <stdio.h>
 #include <strings.h>
 
+#define WEEK_MS      604800000
 #define BACKOFFS_MAX 25
 
 const char *const queue_rule_names[QUEUE_RULE_COUNT] = {"max_attempts", "backoff_ms",   "lock_ms",
                                                         "ordered",      "retention_ms", "dead_retention_ms",
                                                         "partitions",   "replicas"};
 
+const char *const queue_rule_group_keys[QUEUE_RULE_COUNT] = {
+    [QUEUE_MAX_ATTEMPTS] = "share.delivery.count.limit",
+    [QUEUE_BACKOFF_MS] = "penstock.share.retry.backoff.ms",
+    [QUEUE_LOCK_MS] = "penstock.share.lock.ms",
+};
+
 static const struct {
     int64_t min, max;
     const char *advice;
 } rule_ranges[QUEUE_RULE_COUNT] = {
     [QUEUE_MAX_ATTEMPTS] = {2, 25, "max_attempts must be a number from 2 to 25"},
-    [QUEUE_BACKOFF_MS] = {0, INT32_MAX, "backoff_ms must be a list of at most 25 times in milliseconds"},
-    [QUEUE_LOCK_MS] = {1000, INT32_MAX, "lock_ms must be a time of at least 1000 milliseconds"},
+    [QUEUE_BACKOFF_MS] = {0, WEEK_MS, "backoff_ms must be a list of at most 25 times of up to 7 days"},
+    [QUEUE_LOCK_MS] = {1000, WEEK_MS, "lock_ms must be a time from 1000 milliseconds to 7 days"},
     [QUEUE_ORDERED] = {0, 0, "ordered must be true or false"},
     [QUEUE_RETENTION_MS] = {60000, INT64_MAX, "retention_ms must be at least 60000, or -1 for no limit"},
     [QUEUE_DEAD_RETENTION_MS] = {60000, INT64_MAX,

@@ -20,6 +20,8 @@ enum queue_rule {
 };
 
 extern const char *const queue_rule_names[QUEUE_RULE_COUNT];
+/* The setting of the share group that has the same value as the rule, or NULL. */
+extern const char *const queue_rule_group_keys[QUEUE_RULE_COUNT];
 
 /* A value is a decimal number, "true" or "false", or numbers with commas. An empty one is not given. */
 struct queue_rules {

@@ -451,4 +451,5 @@ void redrive_item_put(const struct redrive_item *item, struct buf *to)
     json_put_number(to, "original_offset", item->origin.offset);
     json_put_known(to, "deliveries", item->origin.delivery_count);
     json_put_text(to, "reason", item->origin.message);
+    json_put_text(to, "worker_reason", item->origin.reason);
 }

@@ -39,6 +39,39 @@ def file_option(text):
     return "penstock.apply.file=%s/file.yaml" % TMP
 
 
+def queues_and_groups_are_declared_and_exported():
+    text = """
+queues: [{name: mail, backoff_ms: [5s, 1m], lock_ms: 10m, retention_ms: 3d, partitions: 2}, {name: plain}]
+topics:
+  - {name: mail, config: {flush.messages: 1}}
+  - {name: audit, partitions: 2, config: {penstock.copy.of: mail}}
+  - {name: dlq.audit, config: {errors.deadletterqueue.group.enable: true}}
+groups:
+  - {name: auditors, config: {share.auto.offset.reset: earliest, errors.deadletterqueue.topic.name: dlq.audit}}
+  - {name: mail, config: {penstock.share.expiry.enable: true}}
+"""
+    small = ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]
+    broker = Broker("queues", small).start()
+    for right, wrong, error in (("name: plain", "name: plain, max_attempts: 25", "queue plain"), ("earliest", "first", "group auditors"),
+                                ("10m", "soon", "line 2: lock_ms"), ("name: plain", "name: mail", "twice")):
+        apply(broker, text.replace(right, wrong), "--execute", status=1, error=error)
+    assert "create queue mail" in apply(broker, text) and broker.cli("export") == "topics: []\nquotas: []\n"
+    apply(broker, text, "--execute")
+    assert apply(broker, text, "--delete", "topics,settings,queues") == MATCHES
+    assert "mail" not in apply(broker, "topics: []", "--delete", "topics")
+    assert "conflict rule partitions" in apply(broker, "queues: [{name: mail, partitions: 1}]", status=1)
+    exported = broker.cli("export")
+    assert all(part in exported for part in ("[5000, 60000]", "flush.messages", "expiry", "auditors")) and ".later" not in exported, exported
+    copy = Broker("queues-copy", [*small, file_option(exported)]).start()
+    assert copy.cli("export") == exported and apply(copy, text) == MATCHES
+    copy.cli("queues", "set", "mail", "--retention", "9d")
+    copy.cli("topics", "delete", "mail.dead")
+    assert "9d" in copy.restart().cli("queues", "describe", "mail") and copy.has_logged("apply.conflict")
+    assert apply(broker, "queues: [{name: mail}]", "--delete", "queues", "--execute") == "deleted queue plain with all its jobs\n"
+    copy.stop()
+    broker.stop()
+
+
 def a_file_is_planned_applied_and_exported():
     broker = Broker("applied", SECURED).start()
     plan = apply(broker, FILE)
@@ -269,7 +302,8 @@ def kafka_create_topics_creates_missing_topics():
     broker.stop()
 
 
-run(a_file_is_planned_applied_and_exported, only_the_named_kinds_are_deleted, mistakes_are_named, a_restart_restores_the_file_and_deletes_nothing,
+run(queues_and_groups_are_declared_and_exported,
+    a_file_is_planned_applied_and_exported, only_the_named_kinds_are_deleted, mistakes_are_named, a_restart_restores_the_file_and_deletes_nothing,
     a_node_that_cannot_apply_its_file_does_not_serve, the_next_start_completes_what_a_disk_has_interrupted,
     a_start_does_not_turn_tiering_off, a_start_refuses_exactly_the_changes_that_remove_records,
     a_restart_does_not_take_back_a_longer_retention, kafka_create_topics_creates_missing_topics,

@@ -1,9 +1,10 @@
 """No setting lets a user have the broker copy records that this user may not read."""
-from tests.harness.admin import GROUP, TOPIC, alter, create, own_settings, replace
+from tests.harness.admin import GROUP, TOPIC, alter, create, own_settings
 from tests.harness.client import Client
 from tests.harness.messages import ask
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.permissions import ADMINISTRATOR, CALLER, SETTINGS, acl_filter, creation
+from tests.harness.share_client import REJECT, Queue, read_records
 
 TARGET, COPY = "errors.deadletterqueue.topic.name", "errors.deadletterqueue.copy.record.enable"
 FILTER, SOURCE = "penstock.copy.filter", "penstock.copy.of"
@@ -27,20 +28,19 @@ def await_write(name: str, operation: str, setting: str) -> None:
     wait_for(is_logged, "the audit line of " + setting, 60)
 
 
-def copies_in_dead_letters_need_read_on_every_topic() -> None:
-    assert alter(admin, GROUP, "theirs", {TARGET: "dlq.theirs", COPY: "true"})[0] == 0
-    for rights, denied in ((["READ Topic secret"], ""), (["READ Topic *"], "READ Topic secret")):
-        grant(*rights, denied=denied)
-        for group, settings in (("new", {TARGET: "dlq.mine", COPY: "true"}), ("new", {COPY: "TRUE"}), ("theirs", {TARGET: "dlq.mine"})):
-            error, text = alter(user, GROUP, group, settings)
-            assert error == DENIED and "read every topic" in text, (rights, settings, error, text)
-    assert replace(user, GROUP, "theirs", {TARGET: "dlq.mine", COPY: "true"}) == DENIED
-    assert own_settings(admin, GROUP, "theirs") == {TARGET: "dlq.theirs", COPY: "true"} and own_settings(admin, GROUP, "new") == {}
-    assert alter(user, GROUP, "theirs", {"penstock.share.order": "key"})[0] == 0
-    assert alter(user, GROUP, "theirs", {TARGET: "dlq.mine", COPY: "false"})[0] == 0
+def a_user_who_redirects_copies_must_be_able_to_read_their_source() -> None:
+    grant("READ Topic *", denied="READ Topic theirs")
+    queue = Queue(broker, "theirs", {TARGET: "dlq.theirs", COPY: "true"})
+    assert alter(user, GROUP, "theirs", {TARGET: "dlq.mine"})[0] == 0
+    queue.add(1)
+    member = queue.member()
+    assert len(member.take()) == 1 and member.ack((0, 0, REJECT)) == 0
+    wait_for(lambda: "may not read the source" in broker.text(), "the refusal", 60)
+    assert read_records(admin, "dlq.mine") == []
+    grant("READ Topic theirs")
+    assert wait_for(lambda: read_records(admin, "dlq.mine"), "the copy", 60)[0].value is not None
     assert alter(user, GROUP, "new", {TARGET: "dlq.mine"})[0] == 0
     await_write("new", "delete", COPY)  # in a cluster, another broker may just have set it
-    grant("READ Topic *")
     assert alter(user, GROUP, "new", {COPY: "true"})[0] == 0
 
 
@@ -58,5 +58,5 @@ def a_filter_is_stored_with_the_source_that_was_authorized() -> None:
 for topic in "dlq.mine", "dlq.theirs", "secret", "view":
     create(admin, topic, {"errors.deadletterqueue.group.enable": "true"} if topic.startswith("dlq.") else None)
 ask(admin, "CreateAcls", 3, {"creations": [creation(right, ADMINISTRATOR) for right in ("ALL Cluster", "ALL Topic *", "ALL Group *")]})
-run(copies_in_dead_letters_need_read_on_every_topic, a_filter_is_stored_with_the_source_that_was_authorized)
+run(a_user_who_redirects_copies_must_be_able_to_read_their_source, a_filter_is_stored_with_the_source_that_was_authorized)
 broker.stop()

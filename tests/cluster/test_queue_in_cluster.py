@@ -1,0 +1,47 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
+"""All nodes create the same queue at once, and its delayed jobs and dead letters outlast the death of a leader."""
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+from tests.cluster.nodes import Cluster, eventually
+from tests.harness.messages import ask
+from tests.harness.penstock import run
+from tests.harness.queue_client import QueueClient
+
+HOUR = 3600000
+SETTINGS = ["penstock.http.listener=http://127.0.0.1:0", "group.share.assignment.interval.ms=0",
+            *(topic + setting for topic in ("offsets.topic", "share.coordinator.state.topic") for setting in (".num.partitions=1", ".replication.factor=3"))]
+
+
+def all_nodes_create_it_at_once() -> None:
+    with ThreadPoolExecutor() as pool:
+        answers = list(pool.map(lambda node: node.ask("PUT", "/queues/mail", {"partitions": 3, "replicas": 3, "ordered": True}), nodes))
+    assert all(status in (200, 201, 503) for status, _ in answers) and any(status == 201 for status, _ in answers), answers
+    for attempts, node in enumerate(nodes, 2):
+        eventually(lambda node=node: node.get("/queues/mail")["complete"], 120)
+        assert node.ask("PUT", "/queues/mail", {"max_attempts": attempts})[1]["rules"]["max_attempts"] == attempts
+        assert node.ask("POST", "/topics/mail.later/partitions", {"count": 2})[0] == 422
+
+
+def jobs_outlast_the_leader_of_the_delay_topic() -> None:
+    for turn, node in enumerate(nodes):
+        QueueClient(node, "mail", "mail").put(*({"body": "%s %d" % (name, turn), "id": name, "key": str(turn), "delay_ms": HOUR} for name in "ab"))
+    leader = cluster.brokers[ask(nodes[0].client(), "Metadata", 9, {"topics": [{"name": "mail.later"}]})["topics"][0]["partitions"][0]["leaderId"]]
+    first, second = (node for node in nodes if node is not leader)
+    assert first.ask("POST", "/queues/mail/cancel", {"ids": ["a"]})[1]["jobs"] == [{"id": "a", "outcome": "cancelled"}]
+    leader.kill()
+    eventually(lambda: second.get("/queues/mail")["status"]["delayed"] == 1, 120)
+    first.cli("scheduled", "reschedule", "mail.later", "b", "--delay", "0")
+    assert first.cli("queues", "receive", "mail", "-c", "1", "--ack", "reject") == "b 2\n"
+    eventually(lambda: second.get("/queues/mail/dead-letters")["dead_letters"], 120)
+    assert json.loads(first.cli("queues", "redrive", "mail", "-J"))["sent"] == 1
+    assert QueueClient(second, "mail", "mail").finish(1) == ["b 2"]
+    first.cli("queues", "delete", "mail")
+    assert first.cli("queues", "create", "mail", "-r", "2") == "created mail\n"
+
+
+with Cluster() as cluster:
+    nodes = [cluster.add(node_id, SETTINGS) for node_id in (1, 2, 3)]
+    for added in nodes:
+        added.start()
+    run(all_nodes_create_it_at_once, jobs_outlast_the_leader_of_the_delay_topic)
