@@ -74,6 +74,15 @@ static bool wait_unless_interrupted(struct request_sender *sender, int64_t wait_
     return cli_sender_wait(sender, wait_us) && !atomic_load(&is_redrive_interrupted);
 }
 
+static void print_failure_reason(const struct dead_letter *letter)
+{
+    cli_print_escaped(stdout, letter->message, "");
+    if (letter->reason.length == 0)
+        return;
+    fputs(" Reason: ", stdout);
+    cli_print_escaped(stdout, letter->reason, "");
+}
+
 static void print_dead_job(const struct cli *cli, const struct redrive_item *item)
 {
     struct str body =
@@ -87,7 +96,7 @@ static void print_dead_job(const struct cli *cli, const struct redrive_item *ite
     }
     printf("%s  attempt %d  ", when_format(item->time_ms, "-", time),
            (int)max_i64(item->origin.delivery_count, 0));
-    cli_print_escaped(stdout, item->origin.message, "");
+    print_failure_reason(&item->origin);
     fputs("\n  ", stdout);
     cli_print_escaped(stdout, str_of_bytes(body.at, min_size(body.length, SHOWN_BODY_BYTES)), "");
     puts(body.length > SHOWN_BODY_BYTES ? "..." : "");
@@ -111,7 +120,7 @@ static bool print_redrive_item(void *arg, const struct redrive_item *item)
                STR_FORMAT(command->options.topic), item->origin.partition, item->origin.offset);
     cli_print_escaped(stdout, item->origin.group, "");
     fputs(": ", stdout);
-    cli_print_escaped(stdout, item->origin.message, "");
+    print_failure_reason(&item->origin);
     putchar('\n');
     return true;
 }
