@@ -1,5 +1,7 @@
 #include "broker/core/share/persister.h"
 
+#include "broker/core/metadata/configs/config_rows.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/share/losses.h"
@@ -154,6 +156,20 @@ static void share_start_found(struct mail *mail)
     share_partition_unref(share);
 }
 
+/* Kafka's default surprises those who expect a queue. A group that has chosen it needs no warning. */
+static void warn_of_skipped_records(struct share_partition *share, int64_t count)
+{
+    const struct metadata_image *image = metadata_acquire(shares_of(share)->settings.metadata);
+    const struct metadata_configs *own =
+        metadata_configs_find(image, METADATA_RESOURCE_GROUP, share->group->id);
+
+    if (str_is_null(config_own_value(GROUP_SHARE_AUTO_OFFSET_RESET, own)))
+        LOG_SHARE(LOGGER_WARN, "coordinator.share.skipped", share, "count=%" PRId64 " reason=\"%s\"", count,
+                  "a new share group starts at the end; to get the earlier records, stop its workers and "
+                  "reset it to earliest");
+    metadata_release(image);
+}
+
 /* Applies share.auto.offset.reset. */
 static enum kafka_error find_first_share_offset(struct share_partition *share, struct partition *source,
                                                 const struct log_offsets *offsets)
@@ -169,6 +185,8 @@ static enum kafka_error find_first_share_offset(struct share_partition *share, s
     }
     if (status == PST_BUSY) /* the next fetch finds the chunk in the cache */
         return KAFKA_OFFSET_NOT_AVAILABLE;
+    if (share->reset_ms == RESET_LATEST && offsets->high_watermark > offsets->start)
+        warn_of_skipped_records(share, offsets->high_watermark - offsets->start);
     if (status == PST_OK)
         share->item.start_offset = found.offset;
     else if (status == PST_NOT_FOUND)

@@ -1,6 +1,6 @@
 #include "broker/services/queue/api_acknowledge.h"
 
-#include "broker/services/queue/job_acks.h"
+#include "broker/services/queue/job_receive.h"
 #include "broker/services/queue/queue_input.h"
 #include "broker/services/queue/receipt.h"
 #include "common/json/json_writer.h"
@@ -74,6 +74,7 @@ static void respond_to_acks(struct http_call *call)
     enum kafka_error error = overall_ack_error(&ack->acks);
     bool is_final = is_final_ack_error(error);
 
+    job_receive_note_acks(call->principal, &ack->acks);
     json_open(to, NULL, '{');
     if (error != KAFKA_NONE) {
         json_put_text(to, "title", str_of(is_final ? "Conflict" : "Service Unavailable"));

@@ -296,7 +296,7 @@ def a_plain_group_says_what_it_skips() -> None:
     worker = HttpWorker(broker, "late", "early")
     worker.add(3)
     worker.join()
-    wait_for(lambda: any("late" in line and "records=3 " in line for line in broker.logged_lines("coordinator.share.skipped")), "the warning")
+    wait_for(lambda: any("late" in line and "count=3 " in line for line in broker.logged_lines("coordinator.share.skipped")), "the warning")
 
 
 def a_worker_begins_a_long_job() -> None:

@@ -12,7 +12,6 @@ from tests.harness.file_systems import Unavailable, limit_memory
 from tests.harness.http_workers import answer_of
 from tests.harness.penstock import Broker, is_sanitized, left_out, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue
-from tests.harness.relaying import scheduled
 from tests.harness.schemas import Schemas
 from tests.harness.teams import TeamBroker, grant
 
@@ -66,7 +65,7 @@ def an_id_replaces_a_delayed_job_unless_it_is_refused() -> None:
     assert failures(queue, {"body": "new", "id": "replaced"}, {"body": "x" * 1500000, "id": "kept"}) == [(1, "MESSAGE_TOO_LARGE")]
     queue.put({"body": "last", "delay_ms": 1})
     assert sorted(queue.finish(2)) == ["last", "new"]
-    wait_for(lambda: len(scheduled(broker, "a.ids.later")) == 1, "one delayed job")
+    wait_for(lambda: broker.get("/queues/a.ids")["status"]["delayed"] == 1, "one delayed job")
 
 
 def schemas_are_validated() -> None:
