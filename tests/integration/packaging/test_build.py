@@ -33,7 +33,7 @@ def progress_is_short_and_keeps_errors() -> None:
     done = build("generated")
     assert done.returncode == 0 and re.fullmatch(r"(Building: .*\n){9}Building: (\d+) of \2\n", done.stdout)
     assert build("generated").stdout == ""
-    failed = build("all")
+    failed = build(TMP + "/broker/main.o")
     assert failed.returncode != 0 and "Error" in failed.stderr
 
 

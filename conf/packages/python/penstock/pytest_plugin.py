@@ -27,7 +27,7 @@ def marked_arguments(item: pytest.Item) -> dict[str, Any]:
     merged: dict[str, Any] = {"settings": {}, "topics": {}, "users": {}}
     for marker in item.iter_markers("penstock"):
         if marker.args or not all(name in merged and isinstance(value, dict) for name, value in marker.kwargs.items()):
-            pytest.fail('The marker takes three optional dicts: penstock(settings={"num.partitions": 3}, topics={"orders": 6}, users={"alice": "secret"}).',
+            pytest.fail('The marker takes only dicts: penstock(settings={"num.partitions": 3}, topics={"orders": 6}, users={"alice": "secret"}).',
                         pytrace=False)
         for name, value in marker.kwargs.items():
             merged[name] = {**value, **merged[name]}
