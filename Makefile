@@ -2,6 +2,9 @@
 #
 # A single, non-recursive Makefile. CONFIG selects the build tree: build/release (default), debug, asan, tsan or fuzz.
 
+# Trying the built-in rules on every header and dependency file would take most of a run that has nothing to do.
+MAKEFLAGS += --no-builtin-rules
+
 comma := ,
 
 CONFIG ?= release
