@@ -114,12 +114,12 @@ def the_schema_and_the_broker_know_the_same_fields():
         return subprocess.run([BUILD + "/penstockd", "--check-config", "--set", "penstock.apply.file=%s/apply.yaml" % TMP], capture_output=True, text=True)
 
     definitions = json.loads((CHART / "values.schema.json").read_text())["definitions"]
-    for entry in "topic", "queue", "acl", "quota":
+    for entry in "topic", "queue", "group", "acl", "quota":
         known = re.search("expected one of (.*)", check("%ss: [{nonsense: 1}]" % entry).stderr)[1]
         assert set(known.split(", ")) == set(definitions[entry]["properties"])
-    objects = parse_objects(render(PLAIN + "topics[0].name=a,queues[0].name=mail,queues[0].backoff_ms={1000,60000}"))
+    objects = parse_objects(render(PLAIN + "topics[0].name=a,groups[0].name=billing,queues[0].name=mail,queues[0].backoff_ms={1000,60000}"))
     text = objects["ConfigMap", "kafka-cluster"]["data"]["resources.yaml"]
-    assert "mail" in text and check(text).returncode == 0
+    assert "mail" in text and "billing" in text and check(text).returncode == 0
 
 
 def install(chart, values=""):

@@ -75,6 +75,8 @@ users:
 topics: []
 # Queues in the format of `penstock apply`.
 queues: []
+# The settings of groups, in the format of `penstock apply`.
+groups: []
 # ACLs in the format of `penstock apply`.
 acls: []
 # Quotas in the format of `penstock apply`.

@@ -158,10 +158,12 @@ securityContext:
 {{- if and .Values.secured .Values.monitoring.podMonitor }}
 {{- $acls = append $acls (dict "allow" "prometheus" "operations" (list "describe") "cluster" "kafka-cluster") }}
 {{- end }}
-{{- if or .Values.topics $acls .Values.quotas .Values.queues }}
+{{- if or .Values.topics $acls .Values.quotas .Values.queues .Values.groups }}
 {{- dict "topics" .Values.topics "acls" $acls "quotas" .Values.quotas | toYaml }}
-{{- with .Values.queues }}
-{{ dict "queues" . | toYaml }}
+{{- range $section, $entries := pick .Values "queues" "groups" }}
+{{- if $entries }}
+{{ dict $section $entries | toYaml }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

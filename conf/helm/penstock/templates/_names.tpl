@@ -29,7 +29,7 @@
 {{- define "penstock.emptyValues" }}
 {
   clusterDomain: "", commonLabels: {}, podLabels: {}, podAnnotations: {}, affinity: {}, backup: {}, restore: {},
-  topics: [], queues: [], acls: [], quotas: [], extraEnv: [], extraVolumeMounts: [],
+  topics: [], queues: [], groups: [], acls: [], quotas: [], extraEnv: [], extraVolumeMounts: [],
   image: {pullSecrets: []}, tls: {hosts: []}, users: {generate: [], secrets: [], superUsers: []}, racks: {enabled: false},
   external: {type: "", annotations: {}}, monitoring: {podMonitor: false, labels: {}}, service: {}, serviceAccount: {annotations: {}}
 }

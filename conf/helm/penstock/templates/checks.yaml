@@ -19,7 +19,7 @@
 {{- fail (printf "resources.requests.%s is %v, but the limit is %v; raise resources.limits.%s" $kind $request $limit $kind) }}
 {{- end }}
 {{- end }}
-{{- range $section := list "topics" "queues" }}
+{{- range $section := list "topics" "queues" "groups" }}
 {{- $seen := dict }}
 {{- range get $.Values $section }}
 {{- if hasKey $seen (toString .name) }}
