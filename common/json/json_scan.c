@@ -4,6 +4,8 @@
 #include "common/json/json_escape.h"
 #include "common/json/json_reader.h"
 
+#include <stdio.h>
+
 #define ESCAPED_NAME_BYTES_MAX 1024u /* a longer name with escapes equals no name in a path */
 
 struct json_walk {
@@ -13,7 +15,17 @@ struct json_walk {
     void *arg;
     bool is_ended;          /* by fn */
     const char *non_finite; /* the last NaN or Infinity */
+    const char *mistake;    /* where the text stops being JSON */
+    bool is_too_deep;
 };
+
+/* Returns NULL. The innermost value reports first. */
+static const char *note_json_mistake(struct json_walk *walk, const char *at)
+{
+    if (walk->mistake == NULL)
+        walk->mistake = at;
+    return NULL;
+}
 
 /* The scan_json functions return the end of what starts at `at`, or NULL if it is invalid. */
 
@@ -133,12 +145,12 @@ static const char *scan_json_container(struct json_walk *walk, const char *at, u
 
             at = at < end && *at == '"' ? scan_json_string(at, end) : NULL;
             if (at == NULL)
-                return NULL;
+                return note_json_mistake(walk, name);
             if (states != 0)
                 next = states_of_member(walk->path, states, str_of_bytes(name, (size_t)(at - name)));
             at = scan_json_space(at, end);
             if (at == end || *at != ':')
-                return NULL;
+                return note_json_mistake(walk, at);
             at = scan_json_space(at + 1, end);
         } else if (states != 0) {
             next = json_path_child_states(walk->path, states, str_null(), index);
@@ -146,7 +158,7 @@ static const char *scan_json_container(struct json_walk *walk, const char *at, u
         at = scan_json_value(walk, at, next, depth + 1);
         at = at == NULL ? end : scan_json_space(at, end);
         if (at == end || *at != ',')
-            return at < end && *at == close ? at + 1 : NULL;
+            return at < end && *at == close ? at + 1 : note_json_mistake(walk, at);
         at = scan_json_space(at + 1, end);
     }
 }
@@ -157,16 +169,20 @@ static const char *scan_json_value(struct json_walk *walk, const char *at, uint6
     uint64_t selected = states == 0 ? 0 : states & UINT64_C(1) << walk->path->count;
     const char *after;
 
-    if (at == walk->end || depth > JSON_PATH_DEPTH_MAX)
-        return NULL;
+    if (at == walk->end || depth > JSON_PATH_DEPTH_MAX) {
+        walk->is_too_deep = at != walk->end;
+        return note_json_mistake(walk, at);
+    }
     after = *at == '{' || *at == '[' ? scan_json_container(walk, at, states & ~selected, depth)
                                      : scan_json_scalar(at, walk->end);
     if (after == NULL && walk->fn != NULL)
         after = scan_non_finite(walk, at);
+    if (after == NULL)
+        return note_json_mistake(walk, at);
     /* "12 apples" is not the number 12 */
-    if (after != NULL && depth == 0 && scan_json_space(after, walk->end) != walk->end)
-        return NULL;
-    if (after != NULL && selected != 0 && (walk->non_finite == NULL || walk->non_finite < at))
+    if (depth == 0 && scan_json_space(after, walk->end) != walk->end)
+        return note_json_mistake(walk, scan_json_space(after, walk->end));
+    if (selected != 0 && (walk->non_finite == NULL || walk->non_finite < at))
         walk->is_ended = walk->fn(walk->arg, str_of_bytes(at, (size_t)(after - at)));
     return walk->is_ended ? NULL : after;
 }
@@ -202,6 +218,27 @@ struct str json_checked(struct str document)
 struct str json_first_value(struct str text)
 {
     return first_json_value(text.at, text.at + text.length, 1);
+}
+
+struct json_mistake json_find_mistake(struct str document)
+{
+    struct json_mistake found = {"it is not JSON: it ends too early"};
+    struct json_walk walk = {0};
+    size_t line = 1, column = 1;
+
+    if (document.length == 0)
+        return found;
+    walk.end = document.at + document.length;
+    if (scan_json_value(&walk, scan_json_space(document.at, walk.end), 0, 0) != NULL ||
+        walk.mistake == walk.end)
+        return found;
+    for (const char *at = document.at; at < walk.mistake; at++) {
+        line += *at == '\n';
+        column = *at == '\n' ? 1 : column + 1;
+    }
+    snprintf(found.text, sizeof found.text, "it is %s at line %zu, column %zu",
+             walk.is_too_deep ? "nested too deeply" : "not JSON", line, column);
+    return found;
 }
 
 bool decode_is_text(struct str bytes)

@@ -18,6 +18,13 @@ enum pst_status json_select(struct str document, const struct json_path *path, j
 struct str json_checked(struct str document);
 /* The same for the first value, whatever follows it. */
 struct str json_first_value(struct str text);
+
+struct json_mistake {
+    char text[96];
+};
+
+/* Says where and why json_checked has refused the document. The column counts bytes. */
+struct json_mistake json_find_mistake(struct str document);
 /* Returns whether the bytes are UTF-8 without control characters other than tab, CR and LF. */
 bool decode_is_text(struct str bytes);
 

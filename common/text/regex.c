@@ -12,6 +12,7 @@
 #define REPEAT_MAX           1000 /* the same limit as RE2 */
 #define WORKSPACE_INTS       6000 /* about 1000 simultaneous DFA states */
 #define MATCH_DEPTH_MAX      250  /* DFA recursion; translated patterns need none */
+#define ECMASCRIPT_OPTIONS   (PCRE2_ALT_BSUX | PCRE2_ALLOW_EMPTY_CLASS | PCRE2_MATCH_UNSET_BACKREF)
 #define HEAP_KIB_MAX         1024
 #define PATTERN_MAX          65536 /* bytes after translation */
 #define CHARACTER_COST_BYTES 256u  /* for time_check_add */
@@ -24,6 +25,7 @@ struct regex {
     pcre2_match_context *context;
     struct buf repaired;      /* the subject of a search as valid UTF-8 */
     struct time_check *check; /* of the running search */
+    bool backtracks;
     int workspace[WORKSPACE_INTS];
 };
 
@@ -355,14 +357,15 @@ static void translate_item(struct translation *t)
 
 /* ---- compiling and matching ---- */
 
-static enum pst_status compile(struct regex *regex, const struct buf *pattern, char error[REGEX_ERROR_BYTES])
+static enum pst_status compile(struct regex *regex, struct str pattern, uint32_t options,
+                               char error[REGEX_ERROR_BYTES])
 {
     size_t error_offset;
     int error_code;
 
-    regex->code = pcre2_compile((PCRE2_SPTR)buf_view(pattern).at, pattern->length,
-                                PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_NEVER_BACKSLASH_C, &error_code,
-                                &error_offset, NULL);
+    regex->code = pcre2_compile((PCRE2_SPTR)pattern.at, pattern.length,
+                                options | PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_NEVER_BACKSLASH_C,
+                                &error_code, &error_offset, NULL);
     if (regex->code == NULL) {
         pcre2_get_error_message(error_code, (PCRE2_UCHAR *)error, REGEX_ERROR_BYTES);
         return PST_INVALID;
@@ -371,7 +374,8 @@ static enum pst_status compile(struct regex *regex, const struct buf *pattern, c
     regex->context = pcre2_match_context_create(NULL);
     if (regex->data == NULL || regex->context == NULL)
         return PST_NOMEM;
-    pcre2_set_depth_limit(regex->context, MATCH_DEPTH_MAX);
+    if (!regex->backtracks)
+        pcre2_set_depth_limit(regex->context, MATCH_DEPTH_MAX);
     pcre2_set_heap_limit(regex->context, HEAP_KIB_MAX);
     return PST_OK;
 }
@@ -397,7 +401,7 @@ static enum pst_status new_regex_between(const char *before, struct str pattern,
         snprintf(error, REGEX_ERROR_BYTES, "%s", t.error != NULL ? t.error : "too long");
         status = PST_INVALID;
     } else if (t.out.status == PST_OK) {
-        status = compile(regex, &t.out, error);
+        status = compile(regex, buf_view(&t.out), 0, error);
     }
     buf_free(&t.out);
     if (status != PST_OK) {
@@ -422,6 +426,13 @@ static int check_search_time(pcre2_callout_block *block, void *arg)
     return time_check_add(regex->check, CHARACTER_COST_BYTES) ? 0 : PCRE2_ERROR_CALLOUT;
 }
 
+static void prepare_regex_search(struct regex *regex)
+{
+    buf_init(&regex->repaired, REPAIRED_BYTES_MAX);
+    pcre2_set_callout(regex->context, check_search_time, regex);
+    pcre2_set_match_limit(regex->context, UINT32_MAX);
+}
+
 /* With the leading wildcard the automaton tries all starting points in one pass. */
 enum pst_status regex_new_search(struct str pattern, struct regex **ret, char error[REGEX_ERROR_BYTES])
 {
@@ -431,12 +442,30 @@ enum pst_status regex_new_search(struct str pattern, struct regex **ret, char er
     regex_free(ungrouped);
     if (status == PST_OK)
         status = new_regex_between("(?s:.*)(?C)(?:", pattern, ")", ret, error);
-    if (status == PST_OK) {
-        buf_init(&(*ret)->repaired, REPAIRED_BYTES_MAX);
-        pcre2_set_callout((*ret)->context, check_search_time, *ret);
-        pcre2_set_match_limit((*ret)->context, UINT32_MAX);
-    }
+    if (status == PST_OK)
+        prepare_regex_search(*ret);
     return status;
+}
+
+enum pst_status regex_new_ecmascript(struct str pattern, struct regex **ret, char error[REGEX_ERROR_BYTES])
+{
+    enum pst_status status = regex_new_search(pattern, ret, error);
+    struct regex *regex;
+
+    if (status != PST_INVALID || pattern.length > PATTERN_MAX)
+        return status;
+    regex = calloc(1, sizeof *regex);
+    if (regex == NULL)
+        return PST_NOMEM;
+    regex->backtracks = true;
+    status = compile(regex, pattern, ECMASCRIPT_OPTIONS | PCRE2_AUTO_CALLOUT, error);
+    if (status != PST_OK) {
+        regex_free(regex);
+        return status;
+    }
+    prepare_regex_search(regex);
+    *ret = regex;
+    return PST_OK;
 }
 
 void regex_free(struct regex *regex)
@@ -498,9 +527,13 @@ enum pst_status regex_search(struct regex *regex, struct str bytes, struct time_
     if (regex->repaired.status != PST_OK)
         return regex->repaired.status;
     regex->check = check;
-    result = pcre2_dfa_match(regex->code, (PCRE2_SPTR)bytes.at, bytes.length, 0,
-                             PCRE2_ANCHORED | PCRE2_NO_UTF_CHECK | PCRE2_DFA_SHORTEST, regex->data,
-                             regex->context, regex->workspace, WORKSPACE_INTS);
+    if (regex->backtracks)
+        result = pcre2_match(regex->code, (PCRE2_SPTR)bytes.at, bytes.length, 0, PCRE2_NO_UTF_CHECK,
+                             regex->data, regex->context);
+    else
+        result = pcre2_dfa_match(regex->code, (PCRE2_SPTR)bytes.at, bytes.length, 0,
+                                 PCRE2_ANCHORED | PCRE2_NO_UTF_CHECK | PCRE2_DFA_SHORTEST, regex->data,
+                                 regex->context, regex->workspace, WORKSPACE_INTS);
     if (result >= 0)
         return PST_OK;
     return result == PCRE2_ERROR_NOMATCH ? PST_NOT_FOUND : PST_FULL;

@@ -28,6 +28,10 @@ MUST_CHECK enum pst_status regex_match(struct regex *regex, struct str name);
 /* Like regex_new, but for regex_search only. */
 MUST_CHECK enum pst_status regex_new_search(struct str pattern, struct regex **ret,
                                             char error[REGEX_ERROR_BYTES]);
+/* Like regex_new_search, but also takes what only ECMAScript's syntax has, such as a lookahead. Such a
+ * pattern is matched by backtracking, so give regex_search a `check`. */
+MUST_CHECK enum pst_status regex_new_ecmascript(struct str pattern, struct regex **ret,
+                                                char error[REGEX_ERROR_BYTES]);
 /* Searches for a match anywhere in `bytes`. A byte of invalid UTF-8 is read as Latin-1, so \xff finds the
  * byte 255. Returns PST_OK, PST_NOT_FOUND, PST_NOMEM, or PST_FULL if the search exceeded the limits or
  * `check`, which may be NULL, has ended it. */

@@ -88,6 +88,6 @@ const struct avro_member *avro_find_member(const struct avro_type *type, struct 
 const struct str *avro_find_alias(const struct avro_aliases *aliases, struct str name);
 
 /* Applies the rules for new schemas. Returns false after appending to `reason`. */
-bool avro_validate(const struct avro_schema *schema, bool allows_any_default, struct buf *reason);
+bool avro_validate(const struct avro_schema *schema, const struct schema_source *source, struct buf *reason);
 
 #endif

@@ -2,6 +2,7 @@
  * and aliases are sorted. Every attribute is written with a comma after it, for emit_close. */
 #include "protocol/decode/avro_internal.h"
 
+#include "common/hashmap.h"
 #include "common/json/json_tree.h"
 #include "common/json/json_value.h"
 #include "protocol/decode/base/schema_walk.h"
@@ -19,6 +20,8 @@ struct avro_printer {
     struct arena *arena;
     bool is_normal;
     unsigned next_named;
+    struct hashmap *defined; /* the printed names, in a resolved form; otherwise NULL */
+    unsigned depth;
 };
 
 /* If memory runs out, it fails the output and returns a value without members. */
@@ -193,6 +196,8 @@ static void print_avro_definition(struct avro_printer *it, const struct avro_typ
     struct str space = avro_namespace(type->name);
 
     it->next_named++;
+    if (it->defined != NULL && hashmap_put(it->defined, type->name, it) != PST_OK)
+        it->to->status = PST_NOMEM;
     emit_char(it->to, '{');
     copy_avro_text(it, object, "type");
     print_avro_attribute(it, "name", it->is_normal ? type->name : avro_short_name(type->name));
@@ -234,28 +239,45 @@ static void print_unnamed_avro(struct avro_printer *it, const struct avro_type *
     }
 }
 
-/* Each named type is printed where it was defined, so the recursion is as deep as the parser's. */
+/* A resolved form defines each named type at its first use, and the other forms where it was defined. */
+static bool is_avro_type_defined(const struct avro_printer *it, const struct avro_type *type)
+{
+    return it->defined != NULL ? hashmap_get(it->defined, type->name) != NULL : type->number < it->next_named;
+}
+
 static void print_avro_type(struct avro_printer *it, const struct avro_type *type, struct str space)
 {
+    if (it->depth > WALK_DEPTH_MAX)
+        it->to->status = PST_FULL;
+    if (it->to->status != PST_OK)
+        return;
+    it->depth++;
     if (str_is_null(type->json))
         json_tree_print_text(avro_title(type), it->to);
     else if (type->kind == AVRO_UNION)
         print_avro_members(it, type, space);
     else if (str_is_null(type->name))
         print_unnamed_avro(it, type, space);
-    else if (type->number < it->next_named)
+    else if (is_avro_type_defined(it, type))
         json_tree_print_text(relative_avro_name(it, type->name, space), it->to);
     else
         print_avro_definition(it, type, space);
+    it->depth--;
 }
 
 void avro_print(const struct avro_schema *schema, enum schema_form form, struct buf *to)
 {
-    struct avro_printer it = {to, arena_new(WALK_BYTES_MAX), form == SCHEMA_NORMAL, schema->first_own};
+    bool is_resolved = form == SCHEMA_RESOLVED || form == SCHEMA_RESOLVED_NORMAL;
+    struct avro_printer it = {.to = to,
+                              .arena = arena_new(WALK_BYTES_MAX),
+                              .is_normal = form == SCHEMA_NORMAL || form == SCHEMA_RESOLVED_NORMAL,
+                              .next_named = schema->first_own,
+                              .defined = is_resolved ? hashmap_new() : NULL};
 
-    if (it.arena == NULL)
+    if (it.arena == NULL || (is_resolved && it.defined == NULL))
         to->status = PST_NOMEM;
     else
         print_avro_type(&it, schema->root, STR_LITERAL(""));
+    hashmap_free(it.defined);
     arena_free(it.arena);
 }

@@ -462,7 +462,8 @@ static void blank_json_comments(char *text)
 
             if (end == NULL)
                 return;
-            memset(at, ' ', (size_t)(end + 2 - at));
+            for (char *inside = at; inside < end + 2; inside++)
+                *inside = *inside == '\n' ? '\n' : ' ';
         }
     }
 }
@@ -475,9 +476,10 @@ static const struct avro_type *parse_avro_text(struct avro_parser *parser, struc
     if (copy == NULL)
         return refuse_avro(parser, "it is too large", str_null());
     blank_json_comments(copy);
-    json = json_checked(json_without_mark(str_of_bytes(copy, text.length)));
+    text = json_without_mark(str_of_bytes(copy, text.length));
+    json = json_checked(text);
     if (str_is_null(json))
-        return refuse_avro(parser, "it is not JSON, or is nested too deeply", str_null());
+        return refuse_avro(parser, json_find_mistake(text).text, str_null());
     return parse_avro_type(parser, json, STR_LITERAL(""));
 }
 
@@ -515,7 +517,7 @@ const struct avro_schema *avro_parse(const struct schema_source *source, struct 
     schema = parse_avro_texts(&parser, source->texts, source->count);
     buf_free(&parser.words);
     hashmap_free(parser.named);
-    if (schema != NULL && source->is_strict && !avro_validate(schema, source->allows_any_default, reason))
+    if (schema != NULL && source->is_strict && !avro_validate(schema, source, reason))
         return NULL;
     return schema;
 }

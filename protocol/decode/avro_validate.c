@@ -13,7 +13,7 @@ struct avro_validator {
     struct schema_walk walk;
     unsigned next_named;
     struct hashmap *defined; /* by this schema itself, which may define a type of its references again */
-    bool allows_any_default;
+    const struct schema_source *source;
 };
 
 static bool reject_avro(struct avro_validator *it, const struct field_path *at, const char *problem,
@@ -22,20 +22,23 @@ static bool reject_avro(struct avro_validator *it, const struct field_path *at, 
     return schema_walk_fail(&it->walk, NULL, at, "%s: %.*s", problem, STR_BRIEF(text));
 }
 
-/* Java accepts the letters of every script. */
+/* Java accepts the letters of every script. Before 1.12 it accepted any namespace, and Debezium makes
+ * namespaces from topic names. */
 static bool check_avro_name(struct avro_validator *it, const struct field_path *at, struct str name,
                             bool has_dots)
 {
+    size_t namespace_length = has_dots ? avro_namespace(name).length : 0;
     bool is_first = true, is_valid = true;
 
     for (size_t i = 0; i < name.length; i++) {
         unsigned char c = (unsigned char)name.at[i];
         bool may_follow = isdigit(c) || (has_dots && c == '.');
+        bool is_in_namespace = i < namespace_length && c != '.';
 
-        is_valid &= isalpha(c) || c == '_' || c >= 0x80 || (may_follow && !is_first);
+        is_valid &= is_in_namespace || isalpha(c) || c == '_' || c >= 0x80 || (may_follow && !is_first);
         is_first = c == '.';
     }
-    if (is_valid && !is_first)
+    if ((is_valid && !is_first) || it->source->allows_any_name)
         return true;
     return reject_avro(it, at, "a name must consist of letters, digits and _, and not begin with a digit",
                        name);
@@ -147,7 +150,8 @@ static bool check_avro_field(struct avro_validator *it, const struct field_path 
         return false;
     if (!str_is_null(attributes[1]) && !is_avro_order(attributes[1]))
         return reject_avro(it, at, "the order must be ascending, descending or ignore", attributes[1]);
-    if (it->allows_any_default || str_is_null(field->default_json) || has_fitting_default(&it->walk, field))
+    if (it->source->allows_any_default || str_is_null(field->default_json) ||
+        has_fitting_default(&it->walk, field))
         return true;
     return schema_walk_fail(&it->walk, NULL, at, "the default %.*s does not fit the type %.*s",
                             STR_BRIEF(field->default_json), STR_BRIEF(avro_title(field->type)));
@@ -212,9 +216,9 @@ static bool check_avro_type(struct avro_validator *it, const struct field_path *
     return true;
 }
 
-bool avro_validate(const struct avro_schema *schema, bool allows_any_default, struct buf *reason)
+bool avro_validate(const struct avro_schema *schema, const struct schema_source *source, struct buf *reason)
 {
-    struct avro_validator it = {{.reason = reason}, schema->first_own, hashmap_new(), allows_any_default};
+    struct avro_validator it = {{.reason = reason}, schema->first_own, hashmap_new(), source};
     bool is_valid;
 
     if (it.defined == NULL)

@@ -387,7 +387,7 @@ static struct json_node *read_json_document(struct json_schema_parser *it, struc
     struct json_node *root;
 
     if (str_is_null(json)) {
-        schema_walk_fail(&it->walk, NULL, NULL, "it is not JSON, or is nested too deeply");
+        schema_walk_fail(&it->walk, NULL, NULL, "%s", json_find_mistake(json_without_mark(text)).text);
         return NULL;
     }
     json.at = arena_str_dup(arena, json);

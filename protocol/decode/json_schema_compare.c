@@ -354,6 +354,43 @@ static bool some_branch_reads(const struct json_pair *it, const struct json_node
     return false;
 }
 
+static const struct json_node *referenced_or_own(const struct json_node *schema)
+{
+    const struct json_node *reference = json_schema_reference(schema);
+
+    return reference == NULL ? schema : reference->link;
+}
+
+/* Returns NULL unless the schema allows exactly one value. */
+static const struct json_node *only_allowed_value(const struct json_node *schema)
+{
+    const struct json_node *values = keyword_of(schema, "enum");
+
+    return values != NULL && values->count == 1 ? values->first : keyword_of(schema, "const");
+}
+
+/* Returns the value of a property that is constant in both branches, unless they differ in such a property.
+ */
+static const struct json_node *shared_discriminator(struct schema_walk *walk, const struct json_node *reader,
+                                                    const struct json_node *writer)
+{
+    const struct json_node *written = keyword_of(referenced_or_own(writer), "properties"), *shared = NULL;
+
+    FOR_EACH_JSON (property, keyword_of(referenced_or_own(reader), "properties")) {
+        const struct json_node *ours = only_allowed_value(property);
+        const struct json_node *theirs = only_allowed_value(json_tree_find(written, property->name));
+
+        if (!schema_walk_step(walk, property->text.length))
+            return NULL;
+        if (ours == NULL || theirs == NULL)
+            continue;
+        if (json_tree_compare(ours, theirs) != 0)
+            return NULL;
+        shared = ours;
+    }
+    return shared;
+}
+
 static bool report_missing_branch(const struct json_pair *it, const struct json_node *branches,
                                   const struct json_node *writer, unsigned type)
 {
@@ -363,6 +400,14 @@ static bool report_missing_branch(const struct json_pair *it, const struct json_
     if (it->walk->trials > 0)
         return false;
     FOR_EACH_JSON (branch, branches) {
+        const struct json_node *tag = shared_discriminator(it->walk, branch, writer);
+
+        if (tag != NULL) {
+            DIFFER(it, "SUM_TYPE_NARROWED", "the branch %.*s of \"%.*s\" accepts less in %s than in %s",
+                   STR_BRIEF(tag->text), STR_FORMAT(branches->name), READER(it), WRITER(it));
+            (void)json_pair_reads((struct json_pair){it->walk, it->at, branch, writer, type});
+            return false;
+        }
         if ((json_schema_types(branch) & type) != 0) {
             closest = branch;
             of_that_type++;

@@ -113,8 +113,8 @@ bool json_pattern_finds(struct schema_walk *walk, const struct field_path *at, s
     if (regex == NULL || !schema_walk_step(walk, (*regex == NULL ? PATTERN_COST : 256) + 8 * text.length))
         return false;
     if (*regex == NULL && (arena_on_clear(walk->arena, free_json_pattern, regex) != PST_OK ||
-                           regex_new_search(pattern, regex, error) != PST_OK))
-        return schema_walk_stop(walk, at, "only patterns in RE2's syntax can be checked: ", pattern);
+                           regex_new_ecmascript(pattern, regex, error) != PST_OK))
+        return schema_walk_stop(walk, at, "the schema has a pattern that is invalid or too large: ", pattern);
     status = regex_search(*regex, text, &limit.check);
     return status == PST_OK || (status != PST_NOT_FOUND && schema_walk_exhaust(walk));
 }

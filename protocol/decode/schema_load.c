@@ -161,7 +161,7 @@ static bool load_schema_reference(struct schema_loader *loader, struct str refer
     if (was_asked_for(loader, path))
         return true;
     if (loader->path_count == SCHEMA_REFERENCES_MAX)
-        return give_up_loading(loader, SCHEMA_UNUSABLE, "it has more than 100 references");
+        return give_up_loading(loader, SCHEMA_UNUSABLE, "it has more than 1000 references");
     loader->paths[loader->path_count++] = path;
     return load_schema_texts(loader, path, json_unquote(members[2], loader->arena),
                              context_of_subject(subject, context));

@@ -6,7 +6,7 @@
 #include "common/bug.h"
 #include "common/json/emit.h"
 #include "protocol/decode/decoder.h"
-#include "protocol/decode/protobuf/proto.h"
+#include "protocol/decode/protobuf/proto_internal.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { BASE64, REASON, SCRATCH, JSON, BYTES, NORMAL, PRINTED, BUFFERS };
@@ -47,8 +47,9 @@ static void check_forms(const struct proto_schema *stored, const struct proto_sc
     for (enum schema_form form = SCHEMA_CANONICAL; form <= SCHEMA_SERIALIZED; form++) {
         const struct proto_schema *again =
             parse(print(valid != NULL ? valid : stored, form, PRINTED), valid != NULL);
-        bool is_same =
-            again != NULL && reads(again, stored) && str_equal(print(again, SCHEMA_NORMAL, PRINTED), normal);
+        bool loses_parts = form == SCHEMA_SERIALIZED && stored->has_unknown_parts;
+        bool is_same = again != NULL && reads(again, stored) &&
+                       (loses_parts || str_equal(print(again, SCHEMA_NORMAL, PRINTED), normal));
 
         BUG_ON(valid != NULL && !is_same);
     }

@@ -11,7 +11,7 @@
 #include "common/arena.h"
 #include "common/buf.h"
 
-#define SCHEMA_REFERENCES_MAX 100u       /* direct and indirect ones together */
+#define SCHEMA_REFERENCES_MAX 1000u      /* direct and indirect ones together */
 #define SCHEMA_BYTES_MAX      (8u << 20) /* of a parsed schema, and of the texts that it is parsed from */
 #define SCHEMA_REASONS_MAX    20u
 
@@ -43,6 +43,7 @@ struct schema_source {
      * whenever its meaning is clear. */
     bool is_strict;
     bool allows_any_default; /* with is_strict: the default of an Avro field need not fit its type */
+    bool allows_any_name;    /* with is_strict: Avro's names may have any characters */
 };
 
 struct parsed_schema {
@@ -58,12 +59,14 @@ MUST_CHECK bool schema_parse(const struct schema_source *source, struct arena *a
                              struct parsed_schema *ret, struct buf *reason);
 
 enum schema_form {
-    SCHEMA_CANONICAL,  /* the text that a registry stores */
-    SCHEMA_NORMAL,     /* the same for normalize=true; equal schemas have equal normal forms */
-    SCHEMA_SERIALIZED, /* Protobuf: a FileDescriptorProto in base64; otherwise the canonical form */
+    SCHEMA_CANONICAL,       /* the text that a registry stores */
+    SCHEMA_NORMAL,          /* the same for normalize=true; equal schemas have equal normal forms */
+    SCHEMA_SERIALIZED,      /* Protobuf: a FileDescriptorProto in base64; otherwise the canonical form */
+    SCHEMA_RESOLVED,        /* Avro: with the definitions of referenced types; otherwise the canonical form */
+    SCHEMA_RESOLVED_NORMAL, /* only for Avro: the normal form of the resolved one */
 };
 
-/* Appends the schema without its references. The caller checks to->status. */
+/* Appends the schema. The caller checks to->status. */
 void schema_print(const struct parsed_schema *schema, enum schema_form form, struct buf *to);
 
 /* Returns whether this is the full name of the outermost Avro type or of a Protobuf message, or the title of

@@ -19,6 +19,17 @@ bool proto_reads(const struct proto_schema *reader, const struct proto_schema *w
 MUST_CHECK bool proto_from_json(const struct proto_schema *schema, struct str message, struct str json,
                                 struct buf *to, struct buf *reason);
 
+enum proto_positions {
+    PROTO_POSITIONS_EQUAL,
+    PROTO_POSITIONS_SHIFTED,  /* a message's index means no message in the reader, or the entry of a map */
+    PROTO_POSITIONS_CONFLICT, /* it means another message */
+};
+
+/* Compares the message indexes of two schemas with the same normal form. They can differ because the entry of
+ * a map counts only where it is declared as a message. With `skips_entries`, the writer never counts it. */
+enum proto_positions proto_compare_positions(const struct proto_schema *reader,
+                                             const struct proto_schema *writer, bool skips_entries);
+
 /* Reads a comma-separated list of .proto files, directories with such files, and descriptor sets. Blocks. The
  * schema lives in the arena. Returns NULL, and appends to `reason`, on failure. */
 const struct proto_schema *proto_load_files(struct str paths, struct arena *arena, struct buf *reason);

@@ -1,9 +1,8 @@
-/* Checks a new Protobuf file for what protoc would refuse, apart from its grammar, names and options. */
+/* Checks a new Protobuf file by protoc's rules, apart from its grammar, names and options. The rules that
+ * matter only to code generators do not apply, because connectors build schemas from column names. */
 #include "protocol/decode/protobuf/proto_internal.h"
 
 #include "common/hashmap.h"
-
-#include <ctype.h>
 
 #define FIRST_INTERNAL_NUMBER 19000
 #define LAST_INTERNAL_NUMBER  19999
@@ -60,12 +59,6 @@ static const char *mistake_in_field_options(const struct proto_node *field)
         return "editions use features.repeated_field_encoding instead of packed";
     if (proto_option_value(field, FIELD_OPTION_PACKED) != 0 && !proto_is_packable(field))
         return "only repeated numbers can be packed";
-    if (proto_option_value(field, FIELD_OPTION_LAZY) != 0 &&
-        (field->kind != PROTO_MESSAGE || field->is_delimited))
-        return "only messages can be lazy";
-    if (proto_option_value(field, FIELD_OPTION_JSTYPE) != 0 &&
-        (field->of != NULL || !text_ends_with(proto_type_text(field), "64")))
-        return "only integers of 64 bits can have a jstype";
     return NULL;
 }
 
@@ -151,63 +144,6 @@ static void check_proto_numbers(struct proto_builder *builder, const struct prot
         proto_refuse(builder, type, "no two values have the same number, so remove allow_alias");
 }
 
-static void check_own_json_names(struct proto_builder *builder, const struct proto_node *type)
-{
-    const struct proto_named *names = type->names + type->field_count;
-    bool needs_json = proto_feature(type, PROTO_FEATURE_JSON) == JSON_FORMAT_ALLOW;
-
-    for (size_t i = 1; i < type->field_count; i++) {
-        const struct proto_node *a = names[i - 1].node, *b = names[i].node;
-
-        if (str_equal(a->json_name, b->json_name) &&
-            (needs_json || (a->has_own_json_name && b->has_own_json_name)))
-            proto_refuse(builder, b, "%.*s has the same name in JSON", STR_FORMAT(a->name));
-    }
-}
-
-/* Some languages shorten COLOR_DARK_RED of the enum Color to DarkRed. Returns a view of the scratch buffer.
- */
-static struct str short_enum_name(struct proto_builder *builder, const struct proto_node *value)
-{
-    const char *prefix = value->parent->name.at, *rest = value->name.at;
-
-    for (;; prefix++, rest++) {
-        prefix += strspn(prefix, "_");
-        rest += strspn(rest, "_");
-        if (*prefix == '\0' || tolower((unsigned char)*prefix) != tolower((unsigned char)*rest))
-            break;
-    }
-    if (*prefix != '\0' || *rest == '\0')
-        rest = value->name.at;
-    buf_reset(&builder->scratch);
-    for (const char *at = rest; *at != '\0'; at++) {
-        unsigned char c = (unsigned char)*at;
-
-        if (c != '_')
-            buf_put_u8(&builder->scratch, (uint8_t)(at == rest || at[-1] == '_' ? toupper(c) : tolower(c)));
-    }
-    return buf_view(&builder->scratch);
-}
-
-static void check_generated_names(struct proto_builder *builder, const struct proto_node *type,
-                                  enum proto_role role)
-{
-    struct hashmap *seen = hashmap_new();
-
-    PROTO_FOR_EACH (node, type, role) {
-        struct str name = role == PROTO_IS_VALUE ? short_enum_name(builder, node)
-                                                 : proto_camel_case(builder, node->name, false);
-        const struct proto_node *other = seen == NULL ? NULL : hashmap_get(seen, name);
-
-        if (other != NULL && other->number != node->number)
-            proto_refuse(builder, node, "it and %.*s both become %.*s in generated code",
-                         STR_FORMAT(other->name), STR_FORMAT(name));
-        if (seen == NULL || hashmap_put(seen, name, node) != PST_OK)
-            proto_refuse(builder, NULL, "out of memory");
-    }
-    hashmap_free(seen);
-}
-
 static void check_oneofs_are_whole(struct proto_builder *builder, const struct proto_node *type)
 {
     const struct proto_node *current = NULL;
@@ -228,11 +164,6 @@ static void check_proto_message(struct proto_builder *builder, const struct prot
     if (proto_option_value(type, MESSAGE_OPTION_SET_FORMAT) != 0 &&
         (type->field_count > 0 || type->file->edition == EDITION_PROTO3))
         proto_refuse(builder, type, "a message set can only have extensions");
-    if (proto_option_value(type, MESSAGE_OPTION_JSON_CONFLICTS) != 0)
-        return;
-    check_own_json_names(builder, type);
-    if (proto_feature(type, PROTO_FEATURE_JSON) == JSON_FORMAT_ALLOW)
-        check_generated_names(builder, type, PROTO_IS_FIELD);
 }
 
 static void check_proto_enum(struct proto_builder *builder, const struct proto_node *type)
@@ -244,8 +175,6 @@ static void check_proto_enum(struct proto_builder *builder, const struct proto_n
     else if (first->number != 0 && proto_feature(type, PROTO_FEATURE_ENUM_TYPE) == ENUM_TYPE_OPEN)
         proto_refuse(builder, first, "the first value of an open enum must be 0");
     check_proto_numbers(builder, type);
-    if (type->file->edition != EDITION_PROTO2)
-        check_generated_names(builder, type, PROTO_IS_VALUE);
 }
 
 /* ---- other declarations ---- */
@@ -293,7 +222,7 @@ static void check_reserved_name(struct proto_builder *builder, const struct prot
 
     if (field != NULL)
         proto_refuse(builder, field, "its name is reserved");
-    if (reserved->file->edition >= EDITION_2023 && !proto_is_name(reserved->name, false))
+    if (reserved->file->edition >= EDITION_2023 && !proto_is_name(reserved->name))
         proto_refuse(builder, reserved, "only a valid name can be reserved");
     check_listed_once(builder, reserved);
 }

@@ -1,5 +1,5 @@
 /* Decides whether one Protobuf schema reads the data of another, with the verdicts of Confluent's registry.
- * Messages are matched by name and fields by number. Each message is compared once. */
+ * Messages are matched by name and fields by number. Each pair of messages is compared once. */
 #include "protocol/decode/protobuf/proto_internal.h"
 
 #include "common/hashmap.h"
@@ -13,7 +13,7 @@ struct message_pair {
 
 struct proto_comparison {
     struct schema_reasons *reasons;
-    struct hashmap *seen; /* the full names of the writer's messages */
+    struct hashmap *seen; /* the pairs that were queued */
     struct buf pairs;     /* struct message_pair */
     bool lacks_memory;
     char path[2 * PROTO_NAME_BYTES_MAX + 2];
@@ -34,10 +34,13 @@ static struct str path_of_member(struct proto_comparison *it, const struct proto
 static void queue_message_pair(struct proto_comparison *it, const struct proto_node *reader,
                                const struct proto_node *writer)
 {
-    if (reader == writer || it->lacks_memory || hashmap_get(it->seen, writer->full_name) != NULL)
+    const struct message_pair pair = {reader, writer};
+    struct str key = str_of_bytes(&pair, sizeof pair);
+
+    if (reader == writer || it->lacks_memory || hashmap_get(it->seen, key) != NULL)
         return;
-    buf_append(&it->pairs, &(struct message_pair){reader, writer}, sizeof(struct message_pair));
-    it->lacks_memory = it->pairs.status != PST_OK || hashmap_put(it->seen, writer->full_name, it) != PST_OK;
+    buf_append_str(&it->pairs, key);
+    it->lacks_memory = it->pairs.status != PST_OK || hashmap_put(it->seen, key, it) != PST_OK;
 }
 
 /* Returns one kind for all that can replace each other. */
@@ -54,6 +57,18 @@ static enum proto_kind interchangeable_kind(enum proto_kind kind)
     return proto_wire_of(kind) == WIRE_VARINT ? PROTO_INT64 : kind;
 }
 
+static struct str name_within_package(const struct proto_node *message)
+{
+    size_t skipped = message->file->full_name.length + (message->file->full_name.length > 0);
+
+    return str_of_bytes(message->full_name.at + skipped, message->full_name.length - skipped);
+}
+
+static bool is_same_message_name(const struct proto_node *a, const struct proto_node *b)
+{
+    return str_equal(a->full_name, b->full_name) || str_equal(name_within_package(a), name_within_package(b));
+}
+
 /* Returns the code of an incompatible change, or NULL. A stored schema may lack an import. */
 static const char *change_of_field_type(const struct proto_node *reader, const struct proto_node *writer)
 {
@@ -67,9 +82,8 @@ static const char *change_of_field_type(const struct proto_node *reader, const s
                    : "FIELD_SCALAR_KIND_CHANGED";
     if (proto_is_map(reader) != proto_is_map(writer) || reader->is_delimited != writer->is_delimited)
         return "FIELD_KIND_CHANGED";
-    return proto_is_map(reader) || str_equal(reader->of->full_name, writer->of->full_name)
-               ? NULL
-               : "FIELD_NAMED_TYPE_CHANGED";
+    return proto_is_map(reader) || is_same_message_name(reader->of, writer->of) ? NULL
+                                                                                : "FIELD_NAMED_TYPE_CHANGED";
 }
 
 static const char *type_in_reason(const struct proto_node *field, const struct proto_node *other)
@@ -110,7 +124,7 @@ static void find_moves_into_oneofs(struct proto_comparison *it, struct message_p
 
         if (field->oneof == NULL || written == NULL)
             continue;
-        if (field->oneof == oneof && (written->oneof == NULL || earlier->oneof == NULL))
+        if (field->oneof == oneof && (written->oneof == NULL || written->oneof != earlier->oneof))
             schema_add_reason(it->reasons,
                               written->oneof == earlier->oneof ? "MULTIPLE_FIELDS_MOVED_TO_ONEOF"
                                                                : "FIELD_MOVED_TO_EXISTING_ONEOF",
@@ -123,29 +137,49 @@ static void find_moves_into_oneofs(struct proto_comparison *it, struct message_p
     }
 }
 
-static void find_removals_from_oneofs(struct proto_comparison *it, struct message_pair pair)
+/* Marks each oneof of the writer whose name or one of whose fields the reader has. */
+static bool mark_kept_oneofs(struct message_pair pair, bool *is_kept)
 {
-    size_t count = pair.reader->oneof_count;
+    size_t count = pair.writer->oneof_count;
     struct proto_named *oneofs = calloc(count, sizeof *oneofs);
 
-    if (oneofs == NULL) {
-        it->lacks_memory = true;
-        return;
-    }
-    PROTO_FOR_EACH (oneof, pair.reader, PROTO_IS_ONEOF)
+    if (oneofs == NULL)
+        return false;
+    PROTO_FOR_EACH (oneof, pair.writer, PROTO_IS_ONEOF)
         oneofs[oneof->oneof_index] = (struct proto_named){oneof->name, oneof};
     qsort(oneofs, count, sizeof *oneofs, str_compare_elements);
-    PROTO_FOR_EACH (field, pair.writer, PROTO_IS_FIELD) {
-        const struct proto_node *oneof =
-            field->oneof == NULL ? NULL : proto_find_named(oneofs, count, field->oneof->name);
-        const struct proto_node *read = proto_field_numbered(pair.reader, field->number);
+    PROTO_FOR_EACH (oneof, pair.reader, PROTO_IS_ONEOF) {
+        const struct proto_node *written = proto_find_named(oneofs, count, oneof->name);
 
-        if (oneof != NULL && (read == NULL || read->oneof != oneof))
-            schema_add_reason(it->reasons, "ONEOF_FIELD_REMOVED", path_of_member(it, field),
-                              "field %d is in the oneof %s in %s, but not in %s", field->number,
-                              oneof->name.at, it->reasons->writer, it->reasons->reader);
+        if (written != NULL)
+            is_kept[written->oneof_index] = true;
+    }
+    PROTO_FOR_EACH (field, pair.writer, PROTO_IS_FIELD) {
+        if (field->oneof != NULL && proto_field_numbered(pair.reader, field->number) != NULL)
+            is_kept[field->oneof->oneof_index] = true;
     }
     free(oneofs);
+    return true;
+}
+
+/* A field may leave its oneof, and a whole oneof may be removed. */
+static void find_removals_from_oneofs(struct proto_comparison *it, struct message_pair pair)
+{
+    bool *is_kept = calloc(pair.writer->oneof_count, sizeof *is_kept);
+
+    if (is_kept == NULL || !mark_kept_oneofs(pair, is_kept)) {
+        it->lacks_memory = true;
+        free(is_kept);
+        return;
+    }
+    PROTO_FOR_EACH (field, pair.writer, PROTO_IS_FIELD) {
+        if (field->oneof != NULL && is_kept[field->oneof->oneof_index] &&
+            proto_field_numbered(pair.reader, field->number) == NULL)
+            schema_add_reason(it->reasons, "ONEOF_FIELD_REMOVED", path_of_member(it, field),
+                              "field %d is in the oneof %s in %s, but not in %s", field->number,
+                              field->oneof->name.at, it->reasons->writer, it->reasons->reader);
+    }
+    free(is_kept);
 }
 
 static void compare_message_pair(struct proto_comparison *it, struct message_pair pair)
@@ -168,10 +202,10 @@ static void compare_message_pair(struct proto_comparison *it, struct message_pai
                               "%s requires field %d, which %s lacks", reasons->writer, field->number,
                               reasons->reader);
     }
-    if (pair.reader->oneof_count > 0) {
+    if (pair.reader->oneof_count > 0)
         find_moves_into_oneofs(it, pair);
+    if (pair.writer->oneof_count > 0)
         find_removals_from_oneofs(it, pair);
-    }
 }
 
 static void queue_written_messages(struct proto_comparison *it, const struct proto_schema *reader,
@@ -216,4 +250,43 @@ bool proto_reads(const struct proto_schema *reader, const struct proto_schema *w
     buf_free(&it.pairs);
     hashmap_free(it.seen);
     return reasons->count == count_before;
+}
+
+/* ---- message indexes ---- */
+
+static enum proto_positions compare_nested_positions(struct message_pair pair, bool skips_entries)
+{
+    enum proto_positions result = PROTO_POSITIONS_EQUAL;
+    size_t skipped = 0;
+
+    for (size_t i = 0; i < pair.writer->counted_messages; i++) {
+        const struct proto_node *written = pair.writer->messages[i];
+        const struct proto_node *read =
+            i - skipped < pair.reader->counted_messages ? pair.reader->messages[i - skipped] : NULL;
+
+        if (written->form == PROTO_AS_MAP_ENTRY)
+            skipped += skips_entries;
+        else if (read == NULL || read->form == PROTO_AS_MAP_ENTRY)
+            result = PROTO_POSITIONS_SHIFTED;
+        else if (!str_equal(read->name, written->name))
+            return PROTO_POSITIONS_CONFLICT;
+    }
+    return result;
+}
+
+enum proto_positions proto_compare_positions(const struct proto_schema *reader,
+                                             const struct proto_schema *writer, bool skips_entries)
+{
+    enum proto_positions worst = PROTO_POSITIONS_EQUAL;
+
+    for (const struct proto_node *node = writer->file; node != NULL; node = proto_walk(node)) {
+        const struct proto_node *read =
+            node->role == PROTO_IS_MESSAGE ? proto_find_message(reader, node->full_name) : NULL;
+        enum proto_positions result =
+            read == NULL ? worst : compare_nested_positions((struct message_pair){read, node}, skips_entries);
+
+        if (result > worst)
+            worst = result;
+    }
+    return worst;
 }

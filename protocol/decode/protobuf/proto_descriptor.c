@@ -49,11 +49,23 @@ static struct proto_node *add_described(struct proto_builder *builder, struct pr
         proto_add_node(builder, parent, role, proto_last_item(bytes, OF_ANY_NAME).bytes);
 
     keep_encoded_options(builder, node, bytes, options_number);
-    if (!proto_is_name(node->name, false))
+    if (!proto_is_name(node->name))
         proto_refuse(builder, node, "a name consists of letters, digits and underscores");
     if (role == PROTO_IS_VALUE && str_list_has(STR_LITERAL("option,reserved"), node->name))
         PROTO_REFUSE_NEW(builder, node, "this keyword cannot name a value");
     return node;
+}
+
+static bool is_dotted_proto_name(struct str name)
+{
+    do {
+        size_t length = proto_package_part_length(name);
+
+        if (length == 0)
+            return false;
+        name = str_of_bytes(name.at + length, name.length - length);
+    } while (str_take_prefix(&name, "."));
+    return name.length == 0;
 }
 
 static struct str described_type_name(struct proto_builder *builder, const struct proto_node *node,
@@ -62,7 +74,7 @@ static struct str described_type_name(struct proto_builder *builder, const struc
     struct str name = proto_last_item(bytes, number).bytes, relative = name;
 
     str_take_prefix(&relative, ".");
-    if (relative.length > PROTO_NAME_BYTES_MAX || !proto_is_name(relative, true))
+    if (relative.length > PROTO_NAME_BYTES_MAX || !is_dotted_proto_name(relative))
         proto_refuse(builder, node, "the name of a type is missing or invalid");
     return proto_keep(builder, name);
 }
@@ -284,7 +296,7 @@ void proto_read_descriptor(struct proto_builder *builder, struct str bytes)
     file->edition = described_edition(builder, bytes);
     file->full_name = proto_keep(builder, proto_last_item(bytes, OF_FILE_PACKAGE).bytes);
     if (file->full_name.length > PROTO_NAME_BYTES_MAX ||
-        (file->full_name.length > 0 && !proto_is_name(file->full_name, true)))
+        (file->full_name.length > 0 && !is_dotted_proto_name(file->full_name)))
         proto_refuse(builder, NULL, "the name of its package is invalid");
     read_described_imports(builder, bytes);
     while (!builder->failed && proto_take_item(&bytes, &item)) {

@@ -257,6 +257,8 @@ static void describe_proto_imports(const struct proto_node *file, struct buf *to
     int64_t index = 0;
 
     PROTO_FOR_EACH (import, file, PROTO_IS_IMPORT) {
+        if (import->is_missing) /* a client could not load the descriptor */
+            continue;
         if (import->modifier == PROTO_FOR_OPTIONS) {
             proto_put_bytes(to, OF_FILE_OPTION_IMPORT, import->name);
             continue;

@@ -146,6 +146,7 @@ struct proto_node {
         struct { /* oneofs */
             uint32_t oneof_index, member_count;
         };
+        bool is_missing; /* an import that is neither built in nor a reference */
     };
 };
 
@@ -166,6 +167,7 @@ struct proto_schema {
     struct proto_named *messages;          /* of all files, sorted by full name */
     size_t message_count;
     const struct proto_schema *built_in; /* NULL in that schema itself */
+    bool has_unknown_parts;              /* imports or options, which its descriptor leaves out */
 };
 
 /* Errors are sticky: a step goes on harmlessly after one, and its loops end. */
@@ -173,10 +175,11 @@ struct proto_builder {
     struct arena *arena;
     struct proto_schema *schema;
     const struct proto_builder *built_in;
-    struct proto_node files; /* its children */
-    struct proto_node *file; /* the one that is being worked on */
-    struct hashmap *symbols; /* by full name; also files by path, and extensions by number */
-    struct hashmap *visible; /* the packages and the files that `file` may use */
+    struct proto_node files;                 /* its children */
+    struct proto_node *file;                 /* the one that is being worked on */
+    struct hashmap *symbols;                 /* by full name; also files by path, and extensions by number */
+    struct hashmap *visible;                 /* the packages and the files that `file` may use */
+    const struct proto_node *missing_import; /* one of `file`, or NULL */
     struct buf scratch;
     struct buf *reason;
     int64_t work_left;
@@ -209,7 +212,10 @@ struct proto_node *proto_add_node(struct proto_builder *builder, struct proto_no
 struct proto_option *proto_add_option(struct proto_builder *builder, struct proto_option **list);
 /* Returns my_map as MyMapEntry, or as myMap, in the scratch buffer. */
 struct str proto_camel_case(struct proto_builder *builder, struct str name, bool is_entry);
-bool proto_is_name(struct str name, bool may_have_dots);
+bool proto_is_name(struct str name);
+/* Returns how many bytes at the start can be one part of a package's name. Unlike protoc, it allows hyphens
+ * and leading digits, because Debezium makes packages from topic names. */
+size_t proto_package_part_length(struct str text);
 /* Returns the node after `node` in a walk through its file, parents first, or NULL. */
 struct proto_node *proto_walk(const struct proto_node *node);
 

@@ -118,6 +118,14 @@ static bool is_visible_file(struct proto_builder *builder, const struct proto_no
            hashmap_get(builder->visible, key_of_proto_file(builder, file->name)) != NULL;
 }
 
+/* The file may need it only for options. */
+static void note_missing_import(struct proto_builder *builder, struct proto_node *import)
+{
+    import->is_missing = true;
+    builder->missing_import = import;
+    builder->schema->has_unknown_parts = true;
+}
+
 static void make_file_visible(struct proto_builder *builder, struct proto_node *file, unsigned depth)
 {
     put_proto_symbol(builder, builder->visible, key_of_proto_file(builder, file->name), file);
@@ -134,13 +142,16 @@ static void make_file_visible(struct proto_builder *builder, struct proto_node *
         imported = proto_find_file(builder, import->name);
         if (imported != NULL && !is_visible_file(builder, imported))
             make_file_visible(builder, imported, depth + 1);
-        else if (depth == 0 && (imported == NULL || imported == file))
-            PROTO_REFUSE_NEW(builder, import, "this import is not built in; add a reference with its name");
+        else if (depth == 0 && imported == file)
+            PROTO_REFUSE_NEW(builder, import, "a file cannot import itself");
+        else if (depth == 0 && imported == NULL)
+            note_missing_import(builder, import);
     }
 }
 
 void proto_find_imports(struct proto_builder *builder)
 {
+    builder->missing_import = NULL;
     hashmap_free(builder->visible);
     builder->visible = hashmap_new();
     if (builder->visible == NULL)
@@ -224,9 +235,13 @@ struct proto_node *proto_resolve(struct proto_builder *builder, const struct pro
     if (is_wanted_symbol(found, is_type))
         return found;
     found = resolve_in_any_file(builder, scope, name, is_type);
-    if (found == NULL)
-        PROTO_REFUSE_NEW(builder, user, "the %s %.*s is not defined", is_type ? "type" : "option",
-                         STR_FORMAT(name));
+    if (found == NULL && !is_type)
+        return NULL;
+    if (found == NULL && builder->missing_import != NULL)
+        PROTO_REFUSE_NEW(builder, user, "the type %.*s is not defined; add a reference for the import %.*s",
+                         STR_FORMAT(name), STR_FORMAT(builder->missing_import->name));
+    else if (found == NULL)
+        PROTO_REFUSE_NEW(builder, user, "the type %.*s is not defined", STR_FORMAT(name));
     else if (is_visible_file(builder, found->file))
         PROTO_REFUSE_NEW(builder, user, "an inner scope hides %.*s; write .%.*s", STR_FORMAT(name),
                          STR_FORMAT(found->full_name));

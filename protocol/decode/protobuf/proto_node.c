@@ -142,19 +142,20 @@ struct str proto_camel_case(struct proto_builder *builder, struct str name, bool
     return buf_view(&builder->scratch);
 }
 
-bool proto_is_name(struct str name, bool may_have_dots)
+size_t proto_package_part_length(struct str text)
 {
-    bool starts_part = true;
+    size_t length = 0;
 
-    for (size_t i = 0; i < name.length; i++) {
-        unsigned char c = (unsigned char)name.at[i];
-        bool may_follow = isdigit(c) || (c == '.' && may_have_dots);
+    while (length < text.length &&
+           (isalnum((unsigned char)text.at[length]) || text.at[length] == '_' || text.at[length] == '-'))
+        length++;
+    return length;
+}
 
-        if (!isalpha(c) && c != '_' && (starts_part || !may_follow))
-            return false;
-        starts_part = c == '.';
-    }
-    return !starts_part;
+bool proto_is_name(struct str name)
+{
+    return name.length > 0 && !isdigit((unsigned char)name.at[0]) &&
+           proto_package_part_length(name) == name.length && memchr(name.at, '-', name.length) == NULL;
 }
 
 struct proto_node *proto_walk(const struct proto_node *node)

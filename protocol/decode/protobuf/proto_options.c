@@ -256,7 +256,9 @@ static void read_written_option(const struct option_scope *scope, struct proto_o
     if (option->is_extension && str_equal_text(scope->type->full_name, "google.protobuf.Any"))
         pack_any_option(scope, option);
     field = find_option_field(scope, option);
-    if (field == NULL)
+    if (field == NULL && scope->depth == 1)
+        scope->builder->schema->has_unknown_parts = true;
+    else if (field == NULL)
         PROTO_REFUSE_NEW(scope->builder, scope->node, "%.*s has no option %.*s",
                          STR_FORMAT(scope->type->name), STR_FORMAT(option->name));
     else if (!proto_read_literal(option, field))

@@ -360,7 +360,7 @@ static void print_proto_range(struct proto_printer *printer, const struct proto_
 static void print_reserved_name(struct proto_printer *printer, const struct proto_node *reserved)
 {
     begin_proto_line(printer, "reserved ");
-    if (reserved->file->edition >= EDITION_2023 && proto_is_name(reserved->name, false))
+    if (reserved->file->edition >= EDITION_2023 && proto_is_name(reserved->name))
         buf_append_str(printer->to, reserved->name);
     else
         proto_print_string(reserved->name, printer->to);

@@ -146,8 +146,19 @@ static enum proto_modifier accept_modifier(struct proto_lexer *lexer, enum proto
 /* Returns a view of the text. */
 static struct str expect_proto_name(struct proto_lexer *lexer)
 {
-    if (!proto_is_name(lexer->token, false))
+    if (!proto_is_name(lexer->token))
         refuse_proto_token(lexer, "a name");
+    return next_proto_token(lexer);
+}
+
+static struct str expect_name_part(struct proto_lexer *lexer)
+{
+    size_t length =
+        proto_package_part_length(str_of_bytes(lexer->token.at, (size_t)(lexer->end - lexer->token.at)));
+
+    if (length == 0)
+        refuse_proto_token(lexer, "a name");
+    lexer->token.length = length;
     return next_proto_token(lexer);
 }
 
@@ -156,11 +167,13 @@ static struct str expect_dotted_name(struct proto_lexer *lexer, bool may_be_url)
     struct buf *name = &lexer->builder->scratch;
 
     buf_reset(name);
-    if (!is_at_proto(lexer, "."))
-        buf_append_str(name, expect_proto_name(lexer));
-    while (is_at_proto(lexer, ".") || (may_be_url && is_at_proto(lexer, "/"))) {
+    if (!str_starts_with(lexer->token, "."))
+        buf_append_str(name, expect_name_part(lexer));
+    while (name->length <= PROTO_NAME_BYTES_MAX + 1 &&
+           (str_starts_with(lexer->token, ".") || (may_be_url && is_at_proto(lexer, "/")))) {
+        lexer->token.length = 1; /* the token ".2024db" is no number here */
         buf_append_str(name, next_proto_token(lexer));
-        buf_append_str(name, expect_proto_name(lexer));
+        buf_append_str(name, expect_name_part(lexer));
     }
     if (name->length > PROTO_NAME_BYTES_MAX + 1)
         refuse_proto_token(lexer, "a shorter name");
@@ -537,7 +550,7 @@ static void parse_proto_reserved(struct proto_lexer *lexer, struct proto_node *t
 {
     bool is_quoted = is_at_proto_string(lexer);
 
-    if (!is_quoted && !proto_is_name(lexer->token, false)) {
+    if (!is_quoted && !proto_is_name(lexer->token)) {
         parse_proto_ranges(lexer, type, PROTO_IS_RESERVED_RANGE);
         return;
     }
@@ -676,7 +689,7 @@ static void parse_file_statement(struct proto_lexer *lexer, struct proto_node *f
         (is_at_proto(lexer, "syntax") || is_at_proto(lexer, "edition"))) {
         parse_proto_syntax(lexer, file);
     } else if (accept_proto(lexer, "package")) {
-        if (file->full_name.length > 0 || is_at_proto(lexer, "."))
+        if (file->full_name.length > 0 || str_starts_with(lexer->token, "."))
             refuse_proto_token(lexer, "only one package, without a leading dot");
         file->full_name = expect_dotted_name(lexer, false);
         expect_proto(lexer, ";");

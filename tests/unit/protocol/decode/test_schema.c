@@ -196,7 +196,7 @@ static void small_schemas_cannot_cost_much(void **state)
 
     (void)state;
     assert_starts(encoded(parse(SCHEMA_JSON, "{'not':{'$ref':'#'}}"), "1"), "it is too large, or nested");
-    assert_starts(encoded(parse(SCHEMA_JSON, "{'not':{'pattern':'(?=a)'}}"), "'a'"), "only patterns in RE2");
+    assert_starts(encoded(parse(SCHEMA_JSON, "{'not':{'pattern':'(a'}}"), "'a'"), "the schema has a pattern");
     buf_append_text(&out, "{'$ref':'#/0'");
     for (int i = 0; i < 60; i++)
         buf_printf(&out, ",'%d':{'allOf':[{'$ref':'#/%d'},{'$ref':'#/%d'}]}", i, i + 1, i + 1);
