@@ -1,9 +1,10 @@
 /* The input is the topic _schemas: a line for each record, with a tab before the value. An earlier state must
  * not change, the indexes must agree, and a version that is written again must be read as the same. */
+#include "broker/services/schemas/schema_identity.h"
 #include "broker/services/schemas/schema_records.h"
 #include "broker/services/schemas/schema_replay.h"
-#include "broker/services/schemas/schema_resolve.h"
 #include "common/bug.h"
+#include "common/json/json_scan.h"
 #include "protocol/record_stream.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -63,15 +64,30 @@ static void write_again(const struct schema_version *version)
     schema_state_release(state);
 }
 
+static void check_identity(const struct schema_state *state, struct schema_version *version)
+{
+    const struct schema_version other = {.kind = version->kind};
+    struct arena *arena = arena_new(INT32_MAX);
+    struct parsed_contract once, twice;
+
+    BUG_ON(schema_is_alike(state, &(struct schema_identity){.sent = &other}, version, SAME_IDENTITY));
+    BUG_ON(schema_find_twin(state, version) == NULL);
+    for (enum contract_part part = 0; part < CONTRACT_PARTS; part++) {
+        BUG_ON(!schema_contract_parse(part, version->contract[part], 1, arena, &once));
+        BUG_ON(!schema_contract_parse(part, json_checked(once.normal), 1, arena, &twice));
+        BUG_ON(!str_equal(once.normal, twice.normal));
+    }
+    arena_free(arena);
+}
+
 static bool check_id(void *arg, void *value)
 {
-    const uint8_t digest[SCHEMA_DIGEST_BYTES] = {0};
     const struct schema_state *state = arg;
     const struct version_list *list = value;
 
     for (size_t i = 0; i < list->count; i++) {
         BUG_ON(list->at[i]->id > state->last_id || !str_equal(list->at[i]->text, list->at[0]->text));
-        BUG_ON(schema_has_normal_form(state, list->at[i], digest));
+        check_identity(state, list->at[i]);
         write_again(list->at[i]);
     }
     return true;

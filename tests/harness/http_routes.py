@@ -120,7 +120,7 @@ SEES = "DESCRIBE Topic a or READ Topic _schemas"
 WRITES, CONFIGURES, DELETES = ("%s Topic a or %s Topic _schemas" % (operation, operation) for operation in ("WRITE", "ALTER_CONFIGS", "DELETE"))
 REGISTRY = below(
     "/registry",
-    *(Row("GET " + path, ANY_USER) for path in ("", "/schemas/types", "/contexts", "/config", "/mode", "/next-id")),
+    *(Row("GET " + path, ANY_USER) for path in ("", "/schemas/types", "/contexts", "/v1/metadata/id", "/config", "/mode", "/next-id")),
     *(Row("GET " + path, SEES, hides='"a-value"') for path in ("/schemas", "/subjects")),
     *(Row("GET /schemas" + path, SEES) for path in ("/ids/{1}", "/guids/{$guid}", "/ids/{1}/schema", "/ids/{1}/subjects", "/ids/{1}/versions")),
     *(Row("GET /subjects/{a-value}" + path, SEES) for path in (
@@ -132,6 +132,7 @@ REGISTRY = below(
     *(row for path, body in (("/config", {"compatibility": "NONE"}), ("/mode", {"mode": "READONLY"})) for row in (
         Row("PUT %s/{a-value}" % path, CONFIGURES, body), Row("GET %s/{a-value}" % path, SEES), Row("DELETE %s/{a-value}" % path, CONFIGURES),
         Row("PUT " + path, "ALTER_CONFIGS Topic _schemas", body), Row("DELETE " + path, "ALTER_CONFIGS Topic _schemas"))),
+    Row("PUT /context-ids", "WRITE Topic _schemas", {"subject": ":.other:s", "id": 1}),
     Row("PUT /next-id", "WRITE Topic _schemas", {"nextId": 100}),
     Row("DELETE /subjects/{a-value}/versions/{2}", DELETES),
     Row("DELETE /subjects/{a-value}", DELETES))

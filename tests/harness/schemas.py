@@ -94,19 +94,21 @@ def order_schema(kind: str) -> dict:
     return {"schemaType": kind, "schema": text, "references": [{"name": ADDRESS_SUBJECTS[kind], "subject": ADDRESS_SUBJECTS[kind], "version": 1}]}
 
 
-def comparable(method: str, error: int, found: object) -> object:
+def comparable(method: str, path: str, error: int, found: object) -> object:
     """Leaves out what differs between registries: the text of an error, the order of a list, the layout of a schema, and added fields."""
     if error or isinstance(found, list):
         return error or sorted(found)
+    if path.startswith("/subjects/") and path.endswith("/versions"):
+        return found["id"]
     if "schema" not in found:
         return found
     schema = found["schema"].split() if found.get("schemaType") == "PROTOBUF" else json.loads(found["schema"])
     references = found.get("references") if method == "GET" else None  # Karapace's lookup by text omits them
-    return schema, references, [found.get(name) for name in ("subject", "version", "id", "schemaType")]
+    return schema, references, found.get("schemaType", "AVRO"), [found.get(name) for name in ("subject", "version", "id")]
 
 
 def check_responses(api: Schemas, responses: list[tuple]) -> None:
     """Repeats requests that another registry has answered. Each entry is (request, error code, response)."""
-    pairs = [(request, comparable(request[0], *expected), comparable(request[0], *api.request(*request))) for request, *expected in responses]
+    pairs = [(request, comparable(*request[:2], *expected), comparable(*request[:2], *api.request(*request))) for request, *expected in responses]
     differences = ["%s: expected %s, but found %s" % pair for pair in pairs if pair[1] != pair[2]]
     assert not differences, "\n".join(differences)

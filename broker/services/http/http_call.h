@@ -89,7 +89,7 @@ struct http_call {
     struct http_query query;
     struct str body;
     struct str if_none_match; /* the If-None-Match header; null if absent */
-    bool takes_new_fields;    /* has the header Confluent-Accept-Unknown-Properties: true */
+    bool takes_new_fields;    /* of the registry; see penstock.registry.old.clients */
 
     /* The handler writes the response body here. */
     struct buf response_body;

@@ -22,10 +22,10 @@
 #define RESPONSE_BYTES_MAX   (256u << 20) /* enough for the metrics of a million partitions */
 #define ARENA_BYTES_MAX      (64u << 20)
 
-#define API_THREADS_MAX 48u
-#define API_REQUESTS_MIN 48u /* are taken however many others wait */
-#define API_HASHERS_MAX 8u /* of the threads for API requests */
-#define QUEUE_HASHERS_MAX    2u /* of the threads for queue requests */
+#define API_THREADS_MAX      48u
+#define API_REQUESTS_MIN     48u /* are taken however many others wait */
+#define API_HASHERS_MAX      8u  /* of the threads for API requests */
+#define QUEUE_HASHERS_MAX    2u  /* of the threads for queue requests */
 #define SCRAPES_MAX          16u
 #define SEARCHES_MAX         32u
 #define FOLLOWERS_MAX        64u
@@ -53,13 +53,15 @@ static const struct {
 
 static bool counts_as_waiting(const struct http_pool *pools, enum http_executor executor)
 {
-    return http_runs_in_steps(executor) || (executor == HTTP_ON_WORKER && pools[executor].requests >= API_REQUESTS_MIN);
+    return http_runs_in_steps(executor) ||
+           (executor == HTTP_ON_WORKER && pools[executor].requests >= API_REQUESTS_MIN);
 }
 
 static bool is_pool_full(const struct http_pool *pools, enum http_executor executor)
 {
     if (counts_as_waiting(pools, executor))
-        return pools[HTTP_ON_WORKER].requests + pools[HTTP_ON_QUEUE].requests + pools[HTTP_ON_REGISTRY].requests >=
+        return pools[HTTP_ON_WORKER].requests + pools[HTTP_ON_QUEUE].requests +
+                   pools[HTTP_ON_REGISTRY].requests >=
                pools[executor].requests_max;
     return pools[executor].requests >= pools[executor].requests_max;
 }
@@ -83,7 +85,8 @@ void http_limit_pools(struct http_server *server)
     unsigned shared_max = server->connections_max - OTHER_CONNECTIONS;
 
     for (unsigned i = 0; i < HTTP_POOLS; i++)
-        server->pools[i].requests_max = pool_limits[i].requests_max > 0 ? pool_limits[i].requests_max : shared_max;
+        server->pools[i].requests_max =
+            pool_limits[i].requests_max > 0 ? pool_limits[i].requests_max : shared_max;
 }
 
 /* ---- the lifecycle of a request ---- */
@@ -283,7 +286,8 @@ static void run_handler(struct worker_job *job)
     unsigned hashers = http_runs_in_steps(call->route->executor) ? QUEUE_HASHERS_MAX : API_HASHERS_MAX;
 
     if (call->route->audience == HTTP_FOR_LOGINS || http_login_may_hash(call)) {
-        *job = (struct worker_job){.run = run_slow_login, .ordering_key = 1 + (uint64_t)exchange->begun_us % hashers};
+        *job = (struct worker_job){.run = run_slow_login,
+                                   .ordering_key = 1 + (uint64_t)exchange->begun_us % hashers};
         workers_submit(exchange->pool->workers, job);
     } else if (http_login(call)) {
         run_logged_in(job);
@@ -339,7 +343,8 @@ static void run(struct http_exchange *exchange)
         executor = HTTP_ON_FOLLOWER;
     if (executor == HTTP_ON_THREAD) {
         call->route->handler(call);
-    } else if (executor == HTTP_ON_QUEUE && call->route->traffic != HTTP_WRITES_RECORDS && call->body.length > HTTP_SMALL_BODY_BYTES) {
+    } else if (executor == HTTP_ON_QUEUE && call->route->traffic != HTTP_WRITES_RECORDS &&
+               call->body.length > HTTP_SMALL_BODY_BYTES) {
         http_problem(call, 413, NULL, NULL, "the body has more than %u bytes; send fewer receipts at a time",
                      HTTP_SMALL_BODY_BYTES);
     } else if (counts_as_waiting(pools, executor) &&
@@ -390,6 +395,8 @@ static bool take_registry_root(const struct http_settings *settings, struct str 
         if (!str_take_prefix(&rest, HTTP_REGISTRY_PATH) || (rest.length > 0 && rest.at[0] != '/'))
             return false;
     }
+    if (str_starts_with(rest, "/contexts/./")) /* the default context */
+        str_take_prefix(&rest, "/contexts/.");
     if (str_ends_with(rest, "/"))
         rest.length--;
     *path = rest;
@@ -528,7 +535,8 @@ static void serve(struct http_exchange *exchange)
 
     exchange->is_for_registry = take_registry_root(&exchange->server->settings, &path);
     head.is_for_registry = exchange->is_for_registry;
-    call->takes_new_fields = has_header(headers, "Confluent-Accept-Unknown-Properties", "true");
+    call->takes_new_fields = !OPTION_NOW(exchange->server->settings.options, registry_old_clients) ||
+                             has_header(headers, "Confluent-Accept-Unknown-Properties", "true");
     exchange->takes_gzip = encoding != NULL && strstr(encoding, "gzip") != NULL;
     exchange->authorization =
         arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "Authorization")));
@@ -585,7 +593,8 @@ void http_on_request(struct evhttp_request *request, void *arg)
     struct arena *arena = arena_new(ARENA_BYTES_MAX);
     char peer[PEER_TEXT_BYTES], host[PEER_HOST_BYTES];
 
-    http_connections_keep_body(server->connections, socket_of(request), evbuffer_get_length(evhttp_request_get_input_buffer(request)));
+    http_connections_keep_body(server->connections, socket_of(request),
+                               evbuffer_get_length(evhttp_request_get_input_buffer(request)));
     http_connections_set_phase(server->connections, socket_of(request), HTTP_SENDING);
     evhttp_request_set_on_complete_cb(request, on_response_sent, server);
     find_peer(socket_of(request), peer, host);

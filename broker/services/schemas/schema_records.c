@@ -89,6 +89,10 @@ void schema_records_put_version(struct schema_records *records, const struct sch
     schema_version_put_place(version, value);
     schema_version_put_content(version, version->text, value);
     json_put_bool(value, "deleted", is_deleted);
+    /* otherwise every release computes the same GUID */
+    if (!uuid_equal(&version->guid, &version->text_guid) ||
+        !str_is_null(version->contract[CONTRACT_METADATA]) || !str_is_null(version->contract[CONTRACT_RULES]))
+        schema_guid_put(&version->guid, value);
     buf_append_str(value, version->other_fields);
     end_schema_record(records);
 }
@@ -129,5 +133,11 @@ void schema_records_remove_setting(struct schema_records *records, enum schema_s
 void schema_records_put_last_id(struct schema_records *records, int32_t id)
 {
     json_put_number(begin_schema_record(records, "NOOP", STR_LITERAL(LAST_ID_SUBJECT), 0), "id", id);
+    end_schema_record(records);
+}
+
+void schema_records_put_context_id(struct schema_records *records, struct str key)
+{
+    begin_schema_record(records, "NOOP", key, 0);
     end_schema_record(records);
 }

@@ -1,5 +1,6 @@
 #include "broker/services/schemas/schema_replay.h"
 
+#include "broker/services/schemas/schema_identity.h"
 #include "broker/services/schemas/schema_records.h"
 #include "common/json/json_scan.h"
 
@@ -88,16 +89,25 @@ static enum pst_status keep_replayed_version(struct replay *replay, struct schem
 
     if (version->id < 0 || replay->number <= 0 || replay->subject.length == 0)
         return skip_schema_record(replay, "the subject, the version or the id is invalid");
+    if (str_is_null(version->text))
+        return skip_schema_record(replay, "it has no schema");
     if (same_id->count > 0 && !str_equal(same_id->at[0]->text, version->text))
         return skip_schema_record(replay, "its id belongs to another schema");
     version->subject = replay->subject;
     version->number = replay->number;
     version->other_keys = old == NULL ? str_null() : old->other_keys;
-    if (uuid_is_zero(&version->guid) && !schema_version_set_guid(version))
+    if (!schema_identify(version))
         return PST_NOMEM;
     if (!remember_key_spelling(replay, replay->number, &version->other_keys))
         return PST_NOMEM;
     return schema_state_put(replay->state, version) ? PST_OK : PST_NOMEM;
+}
+
+static enum pst_status skip_version_in_context(struct replay *replay, int32_t id)
+{
+    if (!schema_state_add_context_id(replay->state, schema_context_key(id, replay->subject, replay->arena)))
+        return PST_NOMEM;
+    return skip_schema_record(replay, "contexts are not supported");
 }
 
 static enum pst_status replay_schema_version(struct replay *replay)
@@ -109,8 +119,8 @@ static enum pst_status replay_schema_version(struct replay *replay)
         return schema_state_remove(replay->state, replay->subject, replay->number) ? PST_OK : PST_NOMEM;
     status = schema_version_read(replay->value, replay->arena, &version, &replay->problem);
     note_used_schema_id(replay->state, version.id); /* also if the record is skipped */
-    if (status == PST_OK && str_starts_with(replay->subject, ":."))
-        return skip_schema_record(replay, "contexts are not supported");
+    if (status != PST_NOMEM && str_starts_with(replay->subject, ":."))
+        return skip_version_in_context(replay, version.id);
     return status == PST_OK ? keep_replayed_version(replay, &version) : status;
 }
 
@@ -202,6 +212,8 @@ static enum pst_status replay_by_key_type(struct replay *replay)
         return replay_subject_deletion(replay);
     if (str_equal_text(replay->type, "CLEAR_SUBJECT") && value.length > 0)
         return replay_subject_clearing(replay);
+    if (str_starts_with(replay->subject, CONTEXT_KEY_PREFIX))
+        return schema_state_add_context_id(replay->state, replay->subject) ? PST_OK : PST_NOMEM;
     if (str_equal_text(replay->subject, LAST_ID_SUBJECT) &&
         schema_json_number(schema_json_member(replay->value, "id"), &id))
         note_used_schema_id(replay->state, id);

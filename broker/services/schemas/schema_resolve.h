@@ -5,9 +5,10 @@
 #include "broker/services/schemas/schema_state.h"
 
 enum schema_checks {
-    SCHEMA_AS_STORED,     /* accepts whatever has a clear meaning */
-    SCHEMA_AS_NEW,        /* applies the format's rules, but accepts any Avro default, as Confluent does */
-    SCHEMA_AS_NORMALIZED, /* applies all of them */
+    SCHEMA_AS_STORED,      /* accepts whatever has a clear meaning */
+    SCHEMA_WITH_ANY_NAMES, /* like the next, but accepts any Avro name */
+    SCHEMA_AS_NEW,         /* applies the format's rules, but accepts any Avro default, as Confluent does */
+    SCHEMA_AS_NORMALIZED,  /* applies all of them */
 };
 
 /* The result lives in the arena. Returns false after appending to `reason`, which may be NULL. */
@@ -17,11 +18,5 @@ MUST_CHECK bool schema_resolve(const struct schema_state *state, const struct sc
 /* Returns the text in the arena, or a null string if it does not fit. */
 struct str schema_text_in_form(const struct parsed_schema *schema, enum schema_form form,
                                struct arena *arena);
-
-/* Hashes a text in normal form. Returns false if out of memory. */
-MUST_CHECK bool schema_digest_of(struct str text, uint8_t ret[SCHEMA_DIGEST_BYTES]);
-/* Whether a version of the state has this normal form. Only the first call for a version parses it. */
-bool schema_has_normal_form(const struct schema_state *state, struct schema_version *version,
-                            const uint8_t digest[SCHEMA_DIGEST_BYTES]);
 
 #endif

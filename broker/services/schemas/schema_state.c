@@ -64,6 +64,8 @@ static struct str version_key_in(const struct schema_version *version, enum sche
 {
     if (index == SCHEMAS_BY_ID)
         return str_of_bytes(&version->id, sizeof version->id);
+    if (index == SCHEMAS_BY_TEXT_GUID)
+        return str_of_bytes(&version->text_guid, sizeof version->text_guid);
     return index == SCHEMAS_BY_GUID ? str_of_bytes(&version->guid, sizeof version->guid) : version->subject;
 }
 
@@ -149,7 +151,15 @@ const struct version_list *schemas_with_id(const struct schema_state *state, int
 
 const struct version_list *schemas_with_guid(const struct schema_state *state, const struct uuid *guid)
 {
-    return find_version_list(state, SCHEMAS_BY_GUID, str_of_bytes(guid, sizeof *guid));
+    const struct version_list *list =
+        find_version_list(state, SCHEMAS_BY_GUID, str_of_bytes(guid, sizeof *guid));
+
+    return list->count > 0 ? list : schemas_with_text_guid(state, guid);
+}
+
+const struct version_list *schemas_with_text_guid(const struct schema_state *state, const struct uuid *guid)
+{
+    return find_version_list(state, SCHEMAS_BY_TEXT_GUID, str_of_bytes(guid, sizeof *guid));
 }
 
 struct schema_version *schema_state_find(const struct schema_state *state, struct str subject, int32_t number)
@@ -248,24 +258,46 @@ const struct schema_setting *schema_state_setting(const struct schema_state *sta
     return persistent_map_find(&state->settings[kind], subject);
 }
 
-bool schema_state_set(struct schema_state *state, enum schema_setting_kind kind,
-                      const struct schema_setting *setting)
+static bool set_in_schema_map(struct schema_state *state, struct persistent_map *map,
+                              const struct schema_setting *setting)
 {
-    const struct schema_setting *old = schema_state_setting(state, kind, setting->subject);
+    const struct schema_setting *old = persistent_map_find(map, setting->subject);
     struct schema_setting *copy;
     enum pst_status status;
 
     if (old != NULL)
         state->size_bytes -= size_of_schema_setting(old);
     if (str_is_null(setting->json))
-        return persistent_map_remove(&state->settings[kind], setting->subject) != PST_NOMEM;
+        return persistent_map_remove(map, setting->subject) != PST_NOMEM;
     copy = copy_schema_setting(setting);
     if (copy == NULL)
         return false;
     state->size_bytes += size_of_schema_setting(copy);
-    status = persistent_map_put(&state->settings[kind], copy);
+    status = persistent_map_put(map, copy);
     release_schema_setting(copy);
     return status == PST_OK;
+}
+
+bool schema_state_set(struct schema_state *state, enum schema_setting_kind kind,
+                      const struct schema_setting *setting)
+{
+    return set_in_schema_map(state, &state->settings[kind], setting);
+}
+
+struct str schema_context_key(int32_t id, struct str subject, struct arena *arena)
+{
+    struct str context;
+
+    if (str_take_prefix(&subject, ":."))
+        str_next_part(&subject, ':', &context);
+    return str_of(arena_printf(arena, CONTEXT_KEY_PREFIX "%d.%.*s", id, STR_FORMAT(subject)));
+}
+
+bool schema_state_add_context_id(struct schema_state *state, struct str key)
+{
+    return !str_is_null(key) &&
+           set_in_schema_map(state, &state->context_ids,
+                             &(struct schema_setting){.subject = key, .json = STR_LITERAL("{}")});
 }
 
 /* ---- states ---- */
@@ -276,6 +308,7 @@ static void share_schema_state(struct schema_state *state, const struct schema_s
         persistent_map_copy(&state->lists[i], &from->lists[i]);
     for (unsigned i = 0; i < SCHEMA_SETTING_KINDS; i++)
         persistent_map_copy(&state->settings[i], &from->settings[i]);
+    persistent_map_copy(&state->context_ids, &from->context_ids);
     state->last_id = from->last_id;
     state->size_bytes = from->size_bytes;
     state->leader = from->leader;
@@ -294,6 +327,7 @@ struct schema_state *schema_state_new(const struct schema_state *from)
         persistent_map_init(&state->lists[i], &list_kind);
     for (unsigned i = 0; i < SCHEMA_SETTING_KINDS; i++)
         persistent_map_init(&state->settings[i], &setting_kind);
+    persistent_map_init(&state->context_ids, &setting_kind);
     if (from != NULL)
         share_schema_state(state, from);
     return state;
@@ -313,5 +347,6 @@ void schema_state_release(struct schema_state *state)
         persistent_map_drop(&state->lists[i]);
     for (unsigned i = 0; i < SCHEMA_SETTING_KINDS; i++)
         persistent_map_drop(&state->settings[i]);
+    persistent_map_drop(&state->context_ids);
     free(state);
 }

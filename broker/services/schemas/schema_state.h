@@ -33,7 +33,13 @@ struct version_list {
     uint64_t generation; /* of the state that may change it in place */
 };
 
-enum schema_index { SCHEMAS_BY_SUBJECT, SCHEMAS_BY_ID, SCHEMAS_BY_GUID, SCHEMA_INDEXES };
+enum schema_index {
+    SCHEMAS_BY_SUBJECT,
+    SCHEMAS_BY_ID,
+    SCHEMAS_BY_GUID,
+    SCHEMAS_BY_TEXT_GUID,
+    SCHEMA_INDEXES
+};
 enum schema_setting_kind { SCHEMA_CONFIG, SCHEMA_MODE, SCHEMA_SETTING_KINDS };
 
 struct schema_setting {
@@ -53,7 +59,8 @@ struct schema_leader {
 struct schema_state {
     struct persistent_map lists[SCHEMA_INDEXES];          /* struct version_list; none is empty */
     struct persistent_map settings[SCHEMA_SETTING_KINDS]; /* struct schema_setting */
-    int32_t last_id;                                      /* the highest that was ever seen */
+    struct persistent_map context_ids; /* struct schema_setting, whose subject is a schema_context_key */
+    int32_t last_id;                   /* the highest that was ever seen */
     size_t size_bytes;
     struct schema_leader leader; /* from which it was read */
     int64_t end_offset;
@@ -68,10 +75,11 @@ struct schema_state *schema_state_new(const struct schema_state *from);
 struct schema_state *schema_state_hold(struct schema_state *state);
 void schema_state_release(struct schema_state *state); /* accepts NULL */
 
-/* These three return an empty list, never NULL. */
+/* These four return an empty list, never NULL. A GUID that no version has is tried as a text GUID. */
 const struct version_list *schemas_of_subject(const struct schema_state *state, struct str subject);
 const struct version_list *schemas_with_id(const struct schema_state *state, int32_t id);
 const struct version_list *schemas_with_guid(const struct schema_state *state, const struct uuid *guid);
+const struct version_list *schemas_with_text_guid(const struct schema_state *state, const struct uuid *guid);
 /* These three return NULL if there is none. */
 struct schema_version *schema_state_find(const struct schema_state *state, struct str subject,
                                          int32_t number);
@@ -87,5 +95,12 @@ MUST_CHECK bool schema_state_remove(struct schema_state *state, struct str subje
 /* A setting whose JSON is null is removed. */
 MUST_CHECK bool schema_state_set(struct schema_state *state, enum schema_setting_kind kind,
                                  const struct schema_setting *setting);
+
+/* Each context of Confluent's registry has its own ids, so the same id means another schema here. The state
+ * remembers such ids, to refuse them. The key leaves the context out of the subject, as clients may. It is
+ * null if out of memory. */
+#define CONTEXT_KEY_PREFIX "penstock.context.id."
+struct str schema_context_key(int32_t id, struct str subject, struct arena *arena);
+MUST_CHECK bool schema_state_add_context_id(struct schema_state *state, struct str key);
 
 #endif

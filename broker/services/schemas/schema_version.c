@@ -4,7 +4,6 @@
 #include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
 
-#include <openssl/evp.h>
 #include <stdlib.h>
 
 #define GUID_TEXT_LENGTH 36u
@@ -68,7 +67,7 @@ enum version_field {
     FIELD_RULES,
     FIELD_SCHEMA,
     FIELD_DELETED,
-    FIELD_GUID, /* this and the next stay in other_fields */
+    FIELD_GUID,
     FIELD_OTHER,
 };
 
@@ -94,9 +93,10 @@ static struct str split_version_fields(struct str object, struct arena *arena, s
     buf_init(&others, object.length);
     while (json_next_item(&object, &name, &value)) {
         enum version_field field = version_field_named(name);
+        bool is_contract = (field == FIELD_METADATA || field == FIELD_RULES) && json_kind(value) == '{';
 
-        ret_fields[field] = schema_json_is_empty(value) ? str_null() : value;
-        if (field < FIELD_GUID)
+        ret_fields[field] = schema_json_is_empty(value) && !is_contract ? str_null() : value;
+        if (field != FIELD_OTHER)
             continue;
         buf_put_u8(&others, ',');
         buf_append_str(&others, name);
@@ -135,7 +135,7 @@ static enum pst_status read_version_references(struct str array, struct arena *a
         return PST_INVALID;
     for (struct str rest = array; json_next_item(&rest, NULL, &item);)
         count++;
-    if (count > 10 * SCHEMA_REFERENCES_MAX) /* another registry may have allowed more than we can parse */
+    if (count > SCHEMA_REFERENCES_MAX)
         return PST_INVALID;
     to->references = arena_array(arena, count, sizeof *to->references);
     if (to->references == NULL)
@@ -162,12 +162,12 @@ static const char *read_plain_version_fields(const struct str *fields, struct sc
         type = str_of_bytes(type.at + 1, type.length - 2);
     if (!schema_kind_parse(type, &to->kind))
         return "schemaType must be AVRO, PROTOBUF or JSON";
-    if (json_kind(fields[FIELD_SCHEMA]) != '"')
+    if (!is_absent_or_kind(fields[FIELD_SCHEMA], '"'))
         return "the field schema must be a string with the text of the schema";
     if (!is_absent_or_kind(fields[FIELD_METADATA], '{') || !is_absent_or_kind(fields[FIELD_RULES], '{'))
         return "metadata and ruleSet must be objects";
-    to->metadata = fields[FIELD_METADATA];
-    to->rules = fields[FIELD_RULES];
+    to->contract[CONTRACT_METADATA] = fields[FIELD_METADATA];
+    to->contract[CONTRACT_RULES] = fields[FIELD_RULES];
     to->is_deleted = json_kind(fields[FIELD_DELETED]) == 't';
     return NULL;
 }
@@ -186,11 +186,11 @@ enum pst_status schema_version_read(struct str json, struct arena *arena, struct
     if (*ret_problem != NULL)
         return PST_INVALID;
     ret->text = json_unquote(fields[FIELD_SCHEMA], arena);
-    if (str_is_null(ret->text) || str_is_null(ret->other_fields))
+    if (str_is_null(ret->text) != str_is_null(fields[FIELD_SCHEMA]) || str_is_null(ret->other_fields))
         return PST_NOMEM;
     if (!schema_guid_parse(json_unquote(fields[FIELD_GUID], arena), &ret->guid))
         ret->guid = (struct uuid){0};
-    *ret_problem = "references must be a list of at most 100 objects with name, subject and version";
+    *ret_problem = "references must be a list of at most 1000 objects with name, subject and version";
     return read_version_references(fields[FIELD_REFERENCES], arena, ret);
 }
 
@@ -228,34 +228,12 @@ void schema_version_put_content(const struct schema_version *version, struct str
         json_put_text(to, "schemaType", str_of(schema_kind_name(version->kind)));
     if (version->reference_count > 0)
         put_version_references(version, to);
-    put_client_object(to, "metadata", version->metadata);
-    put_client_object(to, "ruleSet", version->rules);
+    put_client_object(to, "metadata", version->contract[CONTRACT_METADATA]);
+    put_client_object(to, "ruleSet", version->contract[CONTRACT_RULES]);
     json_put_text(to, "schema", text);
 }
 
-/* ---- identity ---- */
-
-bool schema_version_set_guid(struct schema_version *version)
-{
-    struct buf input;
-    bool is_set;
-
-    buf_init(&input, INT32_MAX);
-    buf_append_str(&input, version->text);
-    for (size_t i = 0; i < version->reference_count; i++) {
-        buf_append_str(&input, version->references[i].name);
-        buf_append_str(&input, version->references[i].subject);
-        buf_put_be32(&input, (uint32_t)version->references[i].version);
-    }
-    if (!str_is_null(version->metadata))
-        buf_printf(&input, "\1%.*s", STR_FORMAT(version->metadata));
-    if (!str_is_null(version->rules))
-        buf_printf(&input, "\1%.*s", STR_FORMAT(version->rules));
-    is_set = input.status == PST_OK &&
-             EVP_Digest(input.at, input.length, version->guid.bytes, NULL, EVP_md5(), NULL) == 1;
-    buf_free(&input);
-    return is_set;
-}
+/* ---- GUIDs and references ---- */
 
 static bool follows_guid_dash(size_t byte)
 {
@@ -293,34 +271,6 @@ void schema_guid_put(const struct uuid *guid, struct buf *to)
     json_put_text(to, "guid", str_of_bytes(text, sizeof text));
 }
 
-static bool version_has_reference(const struct schema_version *version, const struct schema_reference *wanted)
-{
-    for (size_t i = 0; i < version->reference_count; i++) {
-        const struct schema_reference *own = &version->references[i];
-
-        if (own->version == wanted->version && str_equal(own->name, wanted->name) &&
-            str_equal(own->subject, wanted->subject))
-            return true;
-    }
-    return false;
-}
-
-bool schema_versions_share_references(const struct schema_version *a, const struct schema_version *b)
-{
-    if (a->kind != b->kind || a->reference_count != b->reference_count)
-        return false;
-    for (size_t i = 0; i < a->reference_count; i++) {
-        if (!version_has_reference(a, &b->references[i]) || !version_has_reference(b, &a->references[i]))
-            return false;
-    }
-    return true;
-}
-
-bool schema_versions_share_text(const struct schema_version *a, const struct schema_version *b)
-{
-    return str_equal(a->text, b->text) && schema_versions_share_references(a, b);
-}
-
 bool schema_version_refers_to(const struct schema_version *version, struct str subject, int32_t number)
 {
     for (size_t i = 0; i < version->reference_count; i++) {
@@ -338,7 +288,7 @@ static size_t size_of_version(const struct schema_version *version)
 {
     size_t size = sizeof *version + version->subject.length + version->text.length;
 
-    size += version->metadata.length + version->rules.length;
+    size += version->contract[CONTRACT_METADATA].length + version->contract[CONTRACT_RULES].length;
     size += version->other_fields.length + version->other_keys.length;
     for (size_t i = 0; i < version->reference_count; i++)
         size += sizeof *version->references + version->references[i].name.length +
@@ -366,6 +316,7 @@ struct schema_version *schema_version_copy(const struct schema_version *version)
     *copy = (struct schema_version){.number = version->number,
                                     .id = version->id,
                                     .guid = version->guid,
+                                    .text_guid = version->text_guid,
                                     .kind = version->kind,
                                     .is_deleted = version->is_deleted,
                                     .references = (void *)(copy + 1),
@@ -375,8 +326,9 @@ struct schema_version *schema_version_copy(const struct schema_version *version)
     room = (char *)(copy->references + copy->reference_count);
     copy->subject = schema_pack_text(&room, version->subject);
     copy->text = schema_pack_text(&room, version->text);
-    copy->metadata = schema_pack_text(&room, version->metadata);
-    copy->rules = schema_pack_text(&room, version->rules);
+    for (enum contract_part part = 0; part < CONTRACT_PARTS; part++)
+        copy->contract[part] = schema_pack_text(&room, version->contract[part]);
+    memcpy(copy->contract_digests, version->contract_digests, sizeof copy->contract_digests);
     copy->other_fields = schema_pack_text(&room, version->other_fields);
     copy->other_keys = schema_pack_text(&room, version->other_keys);
     for (size_t i = 0; i < version->reference_count; i++) {
@@ -392,5 +344,6 @@ void schema_version_release(struct schema_version *version)
     if (--version->holders > 0)
         return;
     free(version->normal_digest);
+    free(version->resolved_digest);
     free(version);
 }

@@ -4,6 +4,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_VERSION_H
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_VERSION_H
 
+#include "broker/services/schemas/schema_contract.h"
 #include "common/uuid.h"
 #include "protocol/decode/base/schema.h"
 
@@ -20,28 +21,30 @@ struct schema_version {
     int32_t number; /* this and the id are 0 if a request has none */
     int32_t id;
     struct uuid guid;
+    struct uuid text_guid; /* also names the version; it hashes the contract as JSON text, as 0.4.0 did */
     enum schema_kind kind;
     bool is_deleted; /* softly */
     struct str text;
     struct schema_reference *references;
     size_t reference_count;
-    struct str metadata; /* this and the next are JSON objects that only clients interpret, or null */
-    struct str rules;
+    struct str contract[CONTRACT_PARTS];                           /* JSON objects, or null */
+    uint8_t contract_digests[CONTRACT_PARTS][SCHEMA_DIGEST_BYTES]; /* zeros for a part that says nothing */
     struct str other_fields; /* of the stored record, each as ,"name":value */
     struct str other_keys;   /* how other registries have spelled its key, each followed by a NUL */
 
     /* only in a copy */
     _Atomic unsigned holders;
     size_t size_bytes;
-    uint8_t *_Atomic normal_digest; /* malloc'ed when it is first needed; SCHEMA_DIGEST_BYTES long */
+    uint8_t *_Atomic normal_digest;   /* malloc'ed when it is first needed; SCHEMA_DIGEST_BYTES long */
+    uint8_t *_Atomic resolved_digest; /* the same, with the referenced Avro types */
     _Atomic size_t
         record_name_length; /* so many bytes at the end of the subject name its record; 0: unknown */
     _Atomic size_t other_name_length; /* so many do not */
 };
 
 /* Reads all but the subject and the keys from a value of json_checked. The result borrows from the value and
- * the arena, and its GUID is zero unless the JSON has one. Returns PST_INVALID with a static text in
- * *ret_problem, or PST_NOMEM. */
+ * the arena, and its GUID is zero and its text null unless the JSON has them. Returns PST_INVALID with a
+ * static text in *ret_problem, or PST_NOMEM. */
 MUST_CHECK enum pst_status schema_version_read(struct str json, struct arena *arena,
                                                struct schema_version *ret, const char **ret_problem);
 /* Writes the fields subject, version and id. */
@@ -49,15 +52,8 @@ void schema_version_put_place(const struct schema_version *version, struct buf *
 /* Writes the fields schemaType, references, metadata, ruleSet and schema, except for empty ones and AVRO. */
 void schema_version_put_content(const struct schema_version *version, struct str text, struct buf *to);
 
-/* Computes the GUID from the content. Returns false if out of memory, or if OpenSSL has no MD5. */
-MUST_CHECK bool schema_version_set_guid(struct schema_version *version);
 bool schema_guid_parse(struct str text, struct uuid *ret);
 void schema_guid_put(const struct uuid *guid, struct buf *to); /* as the field guid */
-
-/* Whether the types and the references are equal, in any order. */
-bool schema_versions_share_references(const struct schema_version *a, const struct schema_version *b);
-/* Whether the texts are equal too. */
-bool schema_versions_share_text(const struct schema_version *a, const struct schema_version *b);
 
 /* With the number 0, any version of the subject counts. */
 bool schema_version_refers_to(const struct schema_version *version, struct str subject, int32_t number);

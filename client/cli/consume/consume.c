@@ -29,7 +29,7 @@ static const char examples[] =
     "  penstock consume orders '^pay.*' -f '%t %s\\n'\n"
     "  penstock consume orders -o s@-1h -e                 # the last hour\n"
     "  penstock consume orders -s auto -K ' '              # decode numbers, UUIDs, MessagePack\n"
-    "  penstock consume orders -s value=avro -r http://127.0.0.1:8081\n"
+    "  penstock consume orders -s value=avro               # with the broker's schema registry\n"
     "  penstock consume orders --proto shop.proto --message Order\n"
     "  penstock consume --share workers orders             # a queue: each record goes to one member\n"
     "  penstock consume -G billing -o beginning orders payments   # shared among the group's members\n";

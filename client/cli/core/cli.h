@@ -7,6 +7,7 @@
 
 #include "client/cli/core/flags.h"
 #include "client/include/penstock/penstock.h"
+#include "common/arena.h"
 #include "common/text/units.h"
 
 #include <stdbool.h>
@@ -130,6 +131,9 @@ void cli_forget_settings(struct cli *cli);
 pst_err_t cli_new_client(struct cli *cli, struct pst_error *error);
 /* Creates cli->client and waits for a broker to respond. Returns false after printing an error. */
 bool cli_connect(struct cli *cli);
+/* Returns false without SASL. The results may be empty, and borrow from the settings and the arena. */
+bool cli_find_login(const struct cli *cli, struct arena *arena, struct str *ret_user,
+                    struct str *ret_password);
 /* Returns whether the client authenticates as this user. */
 bool cli_authenticates_as(const struct cli *cli, const char *user);
 /* Returns whether a missing topic would be auto-created; true if the broker's setting cannot be read. */

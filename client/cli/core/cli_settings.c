@@ -61,23 +61,36 @@ bool cli_override(const struct cli *cli, const char *key, const char *value, con
     return cli_set(cli, key, value);
 }
 
-bool cli_authenticates_as(const struct cli *cli, const char *user)
+bool cli_find_login(const struct cli *cli, struct arena *arena, struct str *ret_user,
+                    struct str *ret_password)
 {
     struct str jaas = str_of(pst_config_get(cli->config, "sasl.jaas.config"));
     struct jaas_module module;
-    struct arena *arena;
     struct buf reason;
-    bool same;
+    bool is_parsed;
 
     if (!text_starts_with(pst_config_get(cli->config, "security.protocol"), "SASL_"))
         return false;
+    *ret_user = str_of(pst_config_get(cli->config, "sasl.username"));
+    *ret_password = str_of(pst_config_get(cli->config, "sasl.password"));
     if (jaas.length == 0)
-        return strcmp(pst_config_get(cli->config, "sasl.username"), user) == 0;
-    arena = arena_new(FILE_BYTES_MAX);
+        return true;
     buf_init(&reason, PST_ERROR_TEXT_BYTES);
-    same = arena != NULL && jaas_parse(jaas, arena, &module, &reason) == PST_OK &&
-           str_equal_text(jaas_option(&module, "username"), user);
+    is_parsed = jaas_parse(jaas, arena, &module, &reason) == PST_OK;
     buf_free(&reason);
+    if (!is_parsed)
+        return false;
+    *ret_user = jaas_option(&module, "username");
+    *ret_password = jaas_option(&module, "password");
+    return true;
+}
+
+bool cli_authenticates_as(const struct cli *cli, const char *user)
+{
+    struct arena *arena = arena_new(FILE_BYTES_MAX);
+    struct str name, password;
+    bool same = arena != NULL && cli_find_login(cli, arena, &name, &password) && str_equal_text(name, user);
+
     arena_free(arena);
     return same;
 }

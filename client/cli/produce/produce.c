@@ -15,6 +15,7 @@
 #include "protocol/error_codes.h"
 #include "protocol/ops/scheduled/headers.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -310,6 +311,16 @@ static bool send_parts(struct produce *produce, const struct lines *from, struct
     return encode_and_send(produce, from, &record);
 }
 
+/* With -Z, an empty line is a null value. */
+static bool is_blank_json_line(const struct produce *produce, struct str line)
+{
+    if (produce->null_empty && line.length == 0)
+        return false;
+    while (line.length > 0 && isspace((unsigned char)line.at[line.length - 1]))
+        line.length--;
+    return line.length == 0 && serializer_encodes(&produce->serializers.parts[RECORD_VALUE]);
+}
+
 static bool send_line(struct produce *produce, const struct lines *lines, struct str line)
 {
     struct str delimiter = produce->key_delimiter;
@@ -318,6 +329,8 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
     if (produce->format != NULL)
         return produce->format->parse(produce->format, lines, line) &&
                send_record(produce, &produce->format->record);
+    if (is_blank_json_line(produce, line))
+        return true;
     if (delimiter.at == NULL)
         return send_parts(produce, lines, str_of(produce->key), line);
     found = lines_find(line, delimiter);

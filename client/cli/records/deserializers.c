@@ -1,5 +1,6 @@
 #include "client/cli/records/deserializers.h"
 
+#include "client/cli/core/registry_choice.h"
 #include "client/cli/core/registry_settings.h"
 #include "common/json/emit.h"
 #include "common/json/json_scan.h"
@@ -35,7 +36,7 @@ int cli_open_schema_cache(const struct cli *cli, const char *url, bool has_defau
 
     *ret = NULL;
     if ((url != NULL && !cli_registry_set("schema.registry.url", str_of(url))) ||
-        (has_default && !cli_registry_set_default(pst_config_get(cli->config, "bootstrap.servers")))) {
+        !cli_choose_registry(cli, has_default)) {
         cli_error(cli, "out of memory");
         return CLI_FAILED;
     }

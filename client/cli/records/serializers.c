@@ -50,7 +50,7 @@ static int open_serializer(struct serializer *it, const struct cli *cli, const c
     return CLI_OK;
 }
 
-static bool serializer_encodes(const struct serializer *it)
+bool serializer_encodes(const struct serializer *it)
 {
     return it->format != NULL && it->choice.format != DECODE_RAW;
 }

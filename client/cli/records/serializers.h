@@ -32,6 +32,8 @@ void serializers_choose(struct serializers *it, const char *flag);
 /* Call once the command line is read. Returns CLI_OK, or CLI_USAGE or CLI_FAILED after printing an error. */
 int serializers_open(struct serializers *it, const struct cli *cli);
 void serializers_close(struct serializers *it);
+/* Whether the flags ask to encode this part. Call after serializers_open. */
+bool serializer_encodes(const struct serializer *it);
 
 /* Replaces the key and the value with their encodings, which are valid until the next call. `line` is NULL
  * without -J, and otherwise holds the record. May wait for the registry. Returns false after setting

@@ -1,6 +1,7 @@
 #include "client/cli/schemas/registry_client.h"
 
 #include "client/cli/core/print.h"
+#include "client/cli/core/registry_choice.h"
 #include "client/cli/core/registry_settings.h"
 #include "common/json/json_writer.h"
 
@@ -35,8 +36,7 @@ int registry_client_open(struct registry_client *client, const char *url)
     int code = CLI_OK;
 
     if ((url != NULL && !cli_registry_set("schema.registry.url", str_of(url))) ||
-        (!client->is_source &&
-         !cli_registry_set_default(pst_config_get(client->cli->config, "bootstrap.servers"))) ||
+        (!client->is_source && !cli_choose_registry(client->cli, true)) ||
         !cli_registry_move(client->arena, settings)) {
         cli_error(client->cli, "out of memory");
         return CLI_FAILED;

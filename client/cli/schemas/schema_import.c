@@ -29,6 +29,7 @@ struct schema_import {
     const struct registry_client *source, *target;
     struct imported_subject global, *subjects;
     size_t subject_count;
+    const struct json_node *names; /* of all subjects of the source */
     int64_t highest_id;
     int64_t copied, present, deleted, settings, conflicts, skipped;
 };
@@ -121,11 +122,12 @@ static bool plan_subject_versions(struct schema_import *import, struct imported_
 static void report_unsupported_settings(struct schema_import *import, const char *path,
                                         const struct json_node *config)
 {
-    const struct str unsupported = STR_LITERAL("alias,compatibilityGroup,compatibilityPolicy,defaultMetadata,"
-                                               "overrideMetadata,defaultRuleSet,overrideRuleSet");
+    const struct str unsupported =
+        STR_LITERAL("alias,compatibilityGroup,compatibilityPolicy,defaultMetadata,"
+                    "overrideMetadata,defaultRuleSet,overrideRuleSet,validateFields,validateRules");
 
     for (const struct json_node *one = json_tree_first(config); one != NULL; one = one->next) {
-        if (one->kind == 'n' || !str_list_has(unsupported, one->name))
+        if (one->kind == 'n' || one->kind == 'f' || !str_list_has(unsupported, one->name))
             continue;
         cli_error(import->target->cli, "skipped %.*s of %s: Penstock does not support this setting",
                   STR_FORMAT(one->name), path);
@@ -209,6 +211,7 @@ static bool plan_schema_import(struct schema_import *import)
 
     if (names == NULL)
         return false;
+    import->names = names;
     import->subjects =
         registry_require_memory(arena_array(import->source->arena, names->count, sizeof *import->subjects));
     for (const struct json_node *name = names->first; name != NULL; name = name->next) {
@@ -307,10 +310,53 @@ static bool write_imported_deletions(struct schema_import *import)
     return true;
 }
 
+static bool write_context_id(const struct schema_import *import, struct str subject, int64_t number)
+{
+    const struct json_node *version = registry_do(
+        import->source, "GET", registry_version_path(import->source, subject, number, "?deleted=true"), NULL);
+    struct registry_reply reply;
+    struct buf json;
+
+    if (version == NULL)
+        return false;
+    buf_init(&json, REGISTRY_BODY_BYTES_MAX);
+    json_open(&json, NULL, '{');
+    json_put_text(&json, "subject", subject);
+    registry_copy_member(&json, version, "id");
+    json_close(&json, '}');
+    reply = registry_try(import->target, "PUT", "/context-ids", registry_keep_text(import->target, &json));
+    if (reply.status == 200 || reply.status == 404) /* an older broker lacks the path */
+        return true;
+    registry_report(import->target, "/context-ids", &reply);
+    return false;
+}
+
+/* The target must refuse the ids of skipped subjects, because they mean other schemas there. */
+static bool write_context_ids(const struct schema_import *import)
+{
+    for (const struct json_node *name = import->names->first; name != NULL; name = name->next) {
+        struct json_node *numbers;
+
+        if (!str_starts_with(name->text, ":."))
+            continue;
+        if (!registry_get_optional(
+                import->source,
+                registry_path(import->source, "/subjects", name->text, "/versions?deleted=true"), &numbers))
+            return false;
+        for (const struct json_node *item = json_tree_first(numbers); item != NULL; item = item->next) {
+            if (!write_context_id(import, name->text, registry_number(item)))
+                return false;
+        }
+    }
+    return true;
+}
+
 static bool write_schema_import(struct schema_import *import, int64_t next_id)
 {
     const struct registry_client *target = import->target;
 
+    if (!write_context_ids(import))
+        return false;
     if (next_id <= import->highest_id && next_id_raise(target, import->highest_id + 1) == 0)
         return false;
     for (size_t i = 0; i < import->subject_count; i++) {

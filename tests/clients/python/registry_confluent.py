@@ -12,7 +12,8 @@ from google.protobuf.message_factory import GetMessageClass
 from tests.clients.python.random_protobuf import compile_files
 
 SETTINGS = [{"schema.id.serializer": header_schema_id_serializer}, {"auto.register.schemas": False}, {"normalize.schemas": True},
-            {"auto.register.schemas": False, "use.latest.version": True}, {}]
+            {"auto.register.schemas": False, "use.latest.version": True},
+            {"auto.register.schemas": False, "use.latest.version": True, "schema.id.serializer": header_schema_id_serializer}, {}]
 
 
 def classes(kind: str, given: dict, value: dict) -> tuple:
@@ -39,6 +40,10 @@ def main() -> None:
             data = serializer(schema_registry_client=uncached(), conf=settings)(value, context)
             assert deserializer(schema_registry_client=uncached())(data, context) == value, (kind, settings)
         print(data.hex())
+    avro = plan["formats"]["AVRO"]
+    whole = avro["order"]["schema"].replace('"shop.Address"', avro["address"]["schema"])
+    data = AvroSerializer(uncached(), whole, conf={"auto.register.schemas": False})(plan["value"], SerializationContext("AVRO", MessageField.VALUE))
+    assert data.hex() == avro["hex"], "a schema in one piece finds the version with references"
 
 
 main()

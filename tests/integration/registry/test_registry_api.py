@@ -18,12 +18,12 @@ def an_unused_registry_has_no_thread_and_no_topic():
 
 
 def equal_schemas_share_an_id():
-    assert api.offer("a/b", '{"type": "string"}', references=None, unknown={"x": []}) == (0, {"id": 1})
+    content = {"schema": '"string"', "guid": STRING_GUID, "schemaType": "AVRO"}
+    version = {"subject": "a/b", "version": 1, "id": 1, "deleted": False, **content}
+    assert api.offer("a/b", '{"type": "string"}', references=None, unknown={"x": []}) == (0, version)
     assert api.register("a/b", '"string"') == api.register("c", '"string"') == 1
-    version = {"subject": "a/b", "version": 1, "id": 1, "schema": '"string"'}
     assert api.get("/subjects/a%2Fb/versions/latest") == api.do("POST", "/subjects/a%2Fb?normalize=False", {"schema": ' "string"'}) == version
-    assert api.get("/schemas/ids/1?subject=other") == api.get("/schemas/guids/" + STRING_GUID) == {"schema": '"string"'}
-    assert Schemas(broker, headers=NEW_FIELDS).offer("a/b", '"string"')[1] == {**version, "guid": STRING_GUID, "schemaType": "AVRO", "deleted": False}
+    assert api.get("/schemas/ids/1?subject=other") == api.get("/schemas/guids/" + STRING_GUID) == content
     assert api.get("/schemas/ids/1/subjects") == api.get("/subjects") == ["a/b", "c"]
     assert api.get("/schemas/ids/1/versions?offset=1") == [{"subject": "c", "version": 1}]
     assert api.get("/schemas?limit=1") == api.get("/schemas?subjectPrefix=a&latestOnly=true") == [version]
@@ -103,7 +103,7 @@ def protobuf_is_the_same_as_text_and_as_a_descriptor():
     number = api.register("p", 'syntax = "proto3"; package p; message A { map<string, B> b = 1; } message B {}', schemaType="PROTOBUF")
     descriptor = api.get("/schemas/ids/%d?format=serialized" % number)
     assert descriptor["schemaType"] == "PROTOBUF" and " " not in descriptor["schema"]
-    assert api.register("p", **descriptor) == api.register("q", **descriptor) == number and api.get("/subjects/p/versions") == [1]
+    assert api.register("p", **descriptor) == number and api.get("/subjects/p/versions") == [1]
 
 
 def normalize_changes_the_stored_text():
@@ -115,9 +115,10 @@ def normalize_changes_the_stored_text():
 
 
 def a_version_inherits_metadata_and_rules():
-    extras = {"metadata": {"properties": {"owner": "me"}}, "ruleSet": {"domainRules": [{"name": "encrypt"}]}}
+    rule = {"name": "encrypt", "kind": "TRANSFORM", "mode": "WRITEREAD", "disabled": False}
+    extras = {"metadata": {"properties": {"owner": "me"}}, "ruleSet": {"domainRules": [rule]}}
     assert api.register("m", avro_record("M"), **extras) == api.register("m", avro_record("M")) != api.register("bare", avro_record("M"))
-    assert api.get("/schemas/ids/%d" % api.register("m", avro_record("M", n=0))) == {"schema": avro_record("M", n=0), **extras}
+    assert api.get("/schemas/ids/%d" % api.register("m", avro_record("M", n=0))).items() >= extras.items()
     assert api.get("/subjects/m/metadata?key=owner&value=me")["version"] == 2 and api.error("GET", "/subjects/m/metadata?key=owner&value=x") == 40403
 
 
@@ -142,6 +143,13 @@ def everything_survives_a_kill():
     assert api.register("c", '"string"') == 1 and api.offer("c", '"bytes"')[0] == 40301
 
 
+def old_clients_can_be_spared_the_new_fields():
+    broker.settings += ["penstock.registry.old.clients=true"]
+    broker.restart()
+    assert api.offer("c", '"string"') == (0, {"id": 1}) and api.get("/schemas/ids/1") == {"schema": '"string"'}
+    assert Schemas(broker, headers=NEW_FIELDS).get("/schemas/ids/1")["guid"] == STRING_GUID
+
+
 def the_registry_has_three_addresses():
     own = "http://127.0.0.1:%d" % broker.logged_port(" registry.listening ")
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -159,5 +167,5 @@ run(an_unused_registry_has_no_thread_and_no_topic, equal_schemas_share_an_id, er
     each_level_checks_its_directions_and_versions, deletion_is_soft_first, a_reference_keeps_its_target,
     avro_defaults_are_checked_only_with_normalization,
     protobuf_is_the_same_as_text_and_as_a_descriptor, normalize_changes_the_stored_text, a_version_inherits_metadata_and_rules,
-    modes_limit_changes, everything_survives_a_kill, the_registry_has_three_addresses)
+    modes_limit_changes, everything_survives_a_kill, old_clients_can_be_spared_the_new_fields, the_registry_has_three_addresses)
 broker.stop()

@@ -11,6 +11,8 @@ def check(*rows: tuple) -> None:
     for request, *body, expected in rows:
         method, path = request.split()
         error, found = api.request(method, path, *body)
+        if not error and method == "POST" and path.startswith("/subjects/"):
+            found = {"id": found["id"]}
         assert (error if isinstance(expected, int) else found) == expected, (request, body, error, found)
 
 
@@ -34,15 +36,15 @@ def fields_and_names_have_types_and_bounds() -> None:
 def lists_are_filtered_and_paged() -> None:
     ids = [api.register("list", avro_record("L", n=n), metadata={"properties": {"a": "x", "n": str(n)}}) for n in range(1, 5)]
     api.do("DELETE", "/subjects/list/versions/4")
-    pages = {"limit=0": [], "limit=-1": [1, 2, 3], "limit=x": [1, 2, 3], "offset=1&limit=1": [2], "offset=3": [], "offset=2&deleted=true": [3, 4],
+    pages = {"limit=0": [1, 2, 3], "limit=-1": [1, 2, 3], "limit=x": [1, 2, 3], "offset=1&limit=1": [2], "offset=3": [], "offset=2&deleted=true": [3, 4],
              "deletedOnly=true": [4]}
     for query, numbers in pages.items():
         assert api.get("/subjects/list/versions?" + query) == numbers, query
     for query, numbers in (pages | {"latestOnly=true": [3], "latestOnly=true&deleted=true": [4]}).items():
         check(("GET /schemas?subjectPrefix=list&" + query, [api.get("/subjects/list/versions/%d?deleted=true" % number) for number in numbers]))
     check(("GET /subjects?subjectPrefix=:*:li", ["list"]),
-          ("GET /subjects?limit=0", []),
-          *(("GET /schemas/ids/%d/%s" % (ids[3], rest), []) for rest in ("subjects", "versions", "subjects?deleted=true&limit=0")),
+          ("GET /subjects?limit=1", ["f"]),
+          *(("GET /schemas/ids/%d/%s" % (ids[3], rest), []) for rest in ("subjects", "versions", "subjects?deleted=true&offset=1")),
           ("GET /schemas/ids/%d/subjects?deleted=true" % ids[3], ["list"]),
           ("GET /subjects/list/versions/4/schema", 40402),
           ("GET /subjects/list/versions/5/referencedby", 40402),

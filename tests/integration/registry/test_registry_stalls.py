@@ -30,7 +30,7 @@ def the_log_hangs(name, operation, path):
     assert register_patiently(api, "known", '"int"') == 1
     broker.fail(operation, path, "HOLD")
     assert api.offer("stalled", '"long"')[0] in (STORE_FAILED, TIMED_OUT)
-    assert api.get("/schemas/ids/1") == {"schema": '"int"'}
+    assert api.get("/schemas/ids/1")["schema"] == '"int"'
     if operation == "*":
         broker.wait_for_event(" log.dir.stalled ")
         assert api.offer("refused", '"float"')[0] == STORE_FAILED

@@ -82,7 +82,7 @@ def a_full_or_failed_disk_gives_no_id():
     assert api.offer("b", '"long"')[0] == api.error("DELETE", "/subjects/a") == 50001
     assert api.get("/subjects") == ["a"] and api.register("a", '"int"') == 1
     broker.work()
-    assert wait_for(lambda: api.offer("c", '"float"') == (0, {"id": 2}), "room")
+    assert wait_for(lambda: api.offer("c", '"float"')[0] == 0, "room") and api.register("c", '"float"') == 2
     broker.fail("fdatasync", "/_schemas-0/*.log", "EIO")
     with ThreadPoolExecutor(1) as pool:
         attempt = pool.submit(api.offer, "d", '"bytes"')
@@ -175,13 +175,14 @@ def a_topic_that_karapace_wrote_gives_its_responses():
 
 
 def a_stored_schema_is_found_although_a_new_one_would_be_refused():
-    """Karapace accepts both schemas, and stores them in another layout than its clients send."""
+    """Another registry may check less, and store schemas in another layout than its clients send."""
     broker, api = start_registry("lenient", {})
-    texts = {"AVRO": avro_record("R", "total-price"), "PROTOBUF": 'syntax = "proto3"; message R { int32 total = 1 [undefined = 2]; }'}
+    texts = {"AVRO": avro_record("R", "total-price"), "PROTOBUF": 'syntax = "proto3"; message R { int32 total = 19000; }'}
     for number, (kind, text) in enumerate(texts.items(), 1):
         store_version(broker, kind, number, text.replace("{", "{\n"), schemaType=kind)
         assert api.register(kind, text, schemaType=kind) == api.do("POST", "/subjects/" + kind, {"schema": text, "schemaType": kind})["id"] == number
-        assert api.offer("new", text, schemaType=kind)[0] == api.offer(kind, text.replace("total", "net"), schemaType=kind)[0] == 42201
+        assert api.offer("new", text, schemaType=kind)[0] == 42201
+    assert api.register("AVRO", avro_record("R", "total-price", **{"net-price": 0})) == 3, "such names may continue"
     broker.stop()
 
 

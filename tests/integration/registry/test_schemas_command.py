@@ -11,7 +11,8 @@ from urllib.parse import parse_qs, urlsplit
 from tests import ROOT
 from tests.harness.mock_registry import framed
 from tests.harness.penstock import BUILD, TMP, Broker, run
-from tests.harness.schemas import NEW_FIELDS, Schemas, avro_record
+from tests.harness.schemas import Schemas, avro_record
+from tests.harness.teams import TeamBroker
 
 PENSTOCK = os.path.join(BUILD, "penstock")
 EVERYTHING = "/schemas?deleted=true"
@@ -112,8 +113,31 @@ def long_lists_throttling_and_contexts_of_a_hosted_registry():
             offset = int(parse_qs(urlsplit(path).query)["offset"][0])
             return refusals.pop() if refusals else (0, names[offset:offset + 1000])
         return None
-    assert schemas(new, "import " + Proxy(source, page).url, status=1).count("does not support contexts") == 2000
+    assert schemas(new, "import --dry-run " + Proxy(source, page).url, status=1).count("does not support contexts") == 2000
     assert schemas(new, "list -r " + Proxy(source, lambda *_: (0, names[:1000])).url).split() == names[:1000]
+
+
+def the_ids_of_a_skipped_context_are_refused():
+    responses = {"subjects": [":.billing:pay-value"], "versions": [1], "1": {"id": 1}}
+    hosted = Proxy(source, lambda _, path: path.startswith("/subjects") and (0, responses[urlsplit(path).path.split("/")[-1]]))
+    schemas(new, "import " + hosted.url, status=1)
+    new.restart()
+    assert [target.error("GET", "/schemas/ids/%d?subject=pay-value" % number) for number in (1, 2)] == [42208, 0]
+
+
+def a_secured_broker_needs_only_its_own_login():
+    broker = TeamBroker("secured").start()
+    broker.settings += ["penstock.http.listener=http://127.0.0.1:%d" % broker.http_port]
+    broker.restart()
+    login = ["-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=admin", "-X", "sasl.password=secret"]
+    Schemas(broker, "admin:secret").register("s", '"int"')
+    assert subprocess.check_output([PENSTOCK, "schemas", "list", "-b", "127.0.0.1:%d" % broker.port_of("USERS"), *login]) == b"s\n"
+    other = Proxy(source, lambda *_: (0, []))
+    for url, sent in (other.url + "/registry", "admin:secret"), (other.url, ""), (other.url.replace("127.0.0.1", "localhost") + "/registry", ""):
+        other.logins.clear()
+        schemas(broker, " ".join(["list", "-r", url, *login]))
+        assert other.logins == {sent}, url
+    broker.stop()
 
 
 def a_conflict_stops_the_import_before_any_change():
@@ -143,9 +167,10 @@ def completion_offers_subjects_and_runs_none():
 
 
 old, new = Broker("old", http=True).start(), Broker("new", http=True).start()
-source, target = Schemas(old, headers=NEW_FIELDS), Schemas(new, headers=NEW_FIELDS)
+source, target = Schemas(old), Schemas(new)
 run(a_schema_is_checked_registered_shown_and_compared, an_interrupted_import_is_completed_by_the_next, each_login_goes_only_to_its_registry,
     long_lists_throttling_and_contexts_of_a_hosted_registry, a_conflict_stops_the_import_before_any_change,
-    the_next_id_rises_above_those_in_records, completion_offers_subjects_and_runs_none)
+    the_next_id_rises_above_those_in_records, completion_offers_subjects_and_runs_none, the_ids_of_a_skipped_context_are_refused,
+    a_secured_broker_needs_only_its_own_login)
 old.stop()
 new.stop()

@@ -78,7 +78,7 @@ bool schema_path_number(struct schema_call *call, int32_t *ret)
     int64_t number;
 
     *ret = -1;
-    if (str_equal_text(text, "latest") || str_equal_text(text, "-1"))
+    if ((text.length == 6 && strncasecmp(text.at, "latest", 6) == 0) || str_equal_text(text, "-1"))
         return true;
     if (!str_parse_i64(text, &number) || number < 1 || number > INT32_MAX)
         return schema_fail(call, SR_BAD_VERSION,
@@ -110,22 +110,31 @@ const struct schema_version *schema_path_version(struct schema_call *call, bool 
 
 /* ---- responses ---- */
 
+static enum schema_form requested_schema_form(const struct schema_call *call, enum schema_kind kind)
+{
+    struct str format = http_query_find(call->query, "format");
+
+    if (kind == SCHEMA_PROTOBUF && str_equal_text(format, "serialized"))
+        return SCHEMA_SERIALIZED;
+    return kind == SCHEMA_AVRO && str_equal_text(format, "resolved") ? SCHEMA_RESOLVED : SCHEMA_CANONICAL;
+}
+
 struct str schema_formatted_text(struct schema_call *call, const struct schema_version *version)
 {
+    enum schema_form form = requested_schema_form(call, version->kind);
     struct str text = str_null();
     struct parsed_schema parsed;
     struct arena *arena;
     struct buf reason;
 
-    if (version->kind != SCHEMA_PROTOBUF ||
-        !str_equal_text(http_query_find(call->query, "format"), "serialized"))
+    if (form == SCHEMA_CANONICAL)
         return version->text;
     arena = arena_new(SCHEMA_BYTES_MAX);
     buf_init(&reason, SCHEMA_MESSAGE_BYTES);
     if (arena != NULL && schema_resolve(call->state, version, SCHEMA_AS_STORED, arena, &parsed, &reason))
-        text = schema_text_in_form(&parsed, SCHEMA_SERIALIZED, call->arena);
+        text = schema_text_in_form(&parsed, form, call->arena);
     if (reason.length > 0)
-        schema_fail(call, SR_BAD_SCHEMA, "Schema %d has no descriptor: %.*s", version->id,
+        schema_fail(call, SR_BAD_SCHEMA, "Schema %d cannot be parsed: %.*s", version->id,
                     STR_FORMAT(buf_view(&reason)));
     else if (str_is_null(text))
         schema_fail_for_memory(call);
@@ -134,7 +143,6 @@ struct str schema_formatted_text(struct schema_call *call, const struct schema_v
     return text;
 }
 
-/* Old Java clients fail on fields that they do not know. */
 bool schema_put_fields(struct schema_call *call, const struct schema_version *version)
 {
     struct str text = schema_formatted_text(call, version);

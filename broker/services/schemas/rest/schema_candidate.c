@@ -17,6 +17,34 @@ static void free_passed_versions(void *candidate)
     hashmap_free(((struct candidate *)candidate)->passed);
 }
 
+static bool borrow_latest_schema(const struct schema_call *call, struct candidate *candidate)
+{
+    const struct schema_version *latest =
+        version_list_latest(schemas_of_subject(call->state, call->subject), false);
+    struct schema_version *sent = &candidate->sent;
+
+    if (latest == NULL ||
+        (str_is_null(sent->contract[CONTRACT_METADATA]) && str_is_null(sent->contract[CONTRACT_RULES])))
+        return false;
+    candidate->amends_latest = true;
+    sent->kind = latest->kind;
+    sent->text = latest->text;
+    sent->references = latest->references;
+    sent->reference_count = latest->reference_count;
+    return true;
+}
+
+/* Only Java's serializer sends the entries of maps as text. With normalize.schemas, it does not count them.
+ */
+static bool skips_map_entries(const struct schema_call *call, const struct candidate *candidate)
+{
+    struct str text = candidate->sent.text;
+
+    return candidate->sent.kind == SCHEMA_PROTOBUF && !candidate->amends_latest &&
+           schema_flag(call, "normalize") &&
+           memmem(text.at, text.length, "map_entry", strlen("map_entry")) != NULL;
+}
+
 static enum pst_status fill_candidate(struct schema_call *call, struct candidate *candidate,
                                       const char **ret_problem)
 {
@@ -24,11 +52,16 @@ static enum pst_status fill_candidate(struct schema_call *call, struct candidate
 
     if (status != PST_OK)
         return status;
+    *ret_problem = "the field schema must be a string with the text of the schema";
+    if (str_is_null(candidate->sent.text) && !borrow_latest_schema(call, candidate))
+        return PST_INVALID;
+    candidate->identity.sent = &candidate->sent;
+    candidate->identity.skips_map_entries = skips_map_entries(call, candidate);
     candidate->sent.subject = call->subject;
     candidate->sent.is_deleted = false;
     candidate->sent.other_fields = str_null();
     candidate->referenced_ids = arena_array(call->arena, candidate->sent.reference_count, sizeof(int32_t));
-    if (candidate->referenced_ids == NULL ||
+    if (candidate->referenced_ids == NULL || !schema_identify(&candidate->sent) ||
         arena_on_clear(call->arena, free_passed_versions, candidate) != PST_OK)
         return PST_NOMEM;
     candidate->passed = hashmap_new();
@@ -41,8 +74,9 @@ struct candidate *candidate_read(struct schema_call *call)
     struct candidate *candidate;
     enum pst_status status;
 
-    if (call->candidate != NULL)
+    if (call->candidate != NULL && !call->candidate->amends_latest)
         return call->candidate;
+    call->candidate = NULL;
     candidate = arena_alloc_zero(call->arena, sizeof *candidate);
     status = candidate == NULL ? PST_NOMEM : fill_candidate(call, candidate, &problem);
     if (status == PST_OK)
@@ -87,6 +121,21 @@ static bool refuse_invalid_candidate(struct schema_call *call)
     return schema_fail(call, SR_BAD_SCHEMA, "Invalid schema: %s", call->candidate->problem);
 }
 
+/* A subject that came from a more lenient registry must be able to evolve. */
+static bool continues_invalid_names(const struct schema_call *call, struct arena *arena)
+{
+    const struct schema_version *latest =
+        version_list_latest(schemas_of_subject(call->state, call->subject), false);
+    struct parsed_schema parsed;
+
+    arena_clear(arena);
+    if (latest == NULL || latest->kind != SCHEMA_AVRO ||
+        schema_resolve(call->state, latest, SCHEMA_AS_NEW, arena, &parsed, NULL))
+        return false;
+    arena_clear(arena);
+    return schema_resolve(call->state, &call->candidate->sent, SCHEMA_WITH_ANY_NAMES, arena, &parsed, NULL);
+}
+
 /* The budget is that of every later reader of the schema. */
 static bool parse_candidate_text(struct schema_call *call, struct candidate *candidate)
 {
@@ -100,131 +149,77 @@ static bool parse_candidate_text(struct schema_call *call, struct candidate *can
         return schema_fail_for_memory(call);
     }
     buf_init(&reason, SCHEMA_MESSAGE_BYTES);
-    is_parsed = schema_resolve(call->state, &candidate->sent, checks, arena, &candidate->parsed, &reason);
+    is_parsed =
+        schema_resolve(call->state, &candidate->sent, checks, arena, &candidate->identity.parsed, &reason);
     candidate->problem = is_parsed ? NULL : arena_str_dup(call->arena, buf_view(&reason));
     buf_free(&reason);
     if (is_parsed)
         return true;
     if (candidate->problem == NULL)
         return schema_fail_for_memory(call);
+    if (continues_invalid_names(call, arena))
+        candidate->problem = NULL;
     arena_clear(arena);
-    return schema_resolve(call->state, &candidate->sent, SCHEMA_AS_STORED, arena, &candidate->parsed, NULL) ||
-           refuse_invalid_candidate(call);
+    if (schema_resolve(call->state, &candidate->sent, SCHEMA_AS_STORED, arena, &candidate->identity.parsed,
+                       NULL))
+        return true;
+    return candidate->problem == NULL ? schema_fail_for_memory(call) : refuse_invalid_candidate(call);
 }
 
 static bool print_candidate_forms(struct schema_call *call, struct candidate *candidate)
 {
-    candidate->canonical = schema_text_in_form(&candidate->parsed, SCHEMA_CANONICAL, call->arena);
-    candidate->normal = schema_text_in_form(&candidate->parsed, SCHEMA_NORMAL, call->arena);
-    if (str_is_null(candidate->canonical) || str_is_null(candidate->normal))
+    candidate->identity.canonical =
+        schema_text_in_form(&candidate->identity.parsed, SCHEMA_CANONICAL, call->arena);
+    candidate->normal = schema_text_in_form(&candidate->identity.parsed, SCHEMA_NORMAL, call->arena);
+    if (str_is_null(candidate->identity.canonical) || str_is_null(candidate->normal))
         return schema_fail(call, SR_TOO_LARGE, "The schema is too large. Move parts of it into references.");
-    if (candidate->canonical.length == 0 || candidate->normal.length == 0)
+    if (candidate->identity.canonical.length == 0 || candidate->normal.length == 0)
         return schema_fail(call, SR_BAD_SCHEMA, "Invalid schema: it is empty.");
-    return schema_digest_of(candidate->normal, candidate->digest) || schema_fail_for_memory(call);
+    return schema_digest_of(candidate->normal, candidate->identity.digest) || schema_fail_for_memory(call);
 }
 
 bool candidate_parse(struct schema_call *call)
 {
     struct candidate *candidate = call->candidate;
 
-    for (size_t i = 0; i < candidate->sent.reference_count; i++) {
+    for (size_t i = 0; !candidate->amends_latest && i < candidate->sent.reference_count; i++) {
         if (!bind_candidate_reference(call, &candidate->sent.references[i], &candidate->referenced_ids[i]))
             return false;
     }
     if (str_is_null(candidate->normal) &&
         !(parse_candidate_text(call, candidate) && print_candidate_forms(call, candidate)))
         return false;
-    if (candidate->problem != NULL && candidate_find_in_subject(call, true) == NULL)
+    if (candidate->problem != NULL && !candidate->amends_latest &&
+        candidate_find_in_subject(call, true) == NULL)
         return refuse_invalid_candidate(call);
     return true;
 }
 
 /* ---- equal schemas ---- */
 
-/* A request without metadata or rules means those of the stored version. */
-static bool could_be_candidate(const struct schema_version *sent, const struct schema_version *stored)
+/* A subject can have several versions with one identity, and each of their clients keeps its id. */
+const struct schema_version *candidate_find_among(const struct schema_call *call,
+                                                  const struct version_list *list, bool with_deleted,
+                                                  enum schema_likeness degree)
 {
-    if (!str_is_null(sent->metadata) && !schema_json_equal(sent->metadata, stored->metadata))
-        return false;
-    if (!str_is_null(sent->rules) && !schema_json_equal(sent->rules, stored->rules))
-        return false;
-    return schema_versions_share_references(sent, stored);
-}
+    if (str_is_null(call->candidate->normal))
+        degree = SAME_TEXT;
+    for (enum schema_likeness tried = SAME_TEXT; tried <= degree; tried++) {
+        for (size_t i = list->count; i > 0; i--) {
+            struct schema_version *stored = list->at[i - 1];
 
-static bool has_candidate_text(const struct schema_call *call, struct schema_version *stored)
-{
-    return str_equal(stored->text, call->candidate->sent.text) ||
-           str_equal(stored->text, call->candidate->canonical);
-}
-
-static bool has_candidate_form(const struct schema_call *call, struct schema_version *stored)
-{
-    return schema_has_normal_form(call->state, stored, call->candidate->digest);
-}
-
-static const struct schema_version *find_candidate_by(const struct schema_call *call, bool with_deleted,
-                                                      bool (*matches)(const struct schema_call *,
-                                                                      struct schema_version *))
-{
-    const struct version_list *list = schemas_of_subject(call->state, call->subject);
-
-    for (size_t i = list->count; i > 0; i--) {
-        struct schema_version *stored = list->at[i - 1];
-
-        if ((with_deleted || !stored->is_deleted) && could_be_candidate(&call->candidate->sent, stored) &&
-            matches(call, stored))
-            return stored;
+            if ((with_deleted || !stored->is_deleted) &&
+                schema_is_alike(call->state, &call->candidate->identity, stored, tried))
+                return stored;
+        }
     }
     return NULL;
 }
 
 const struct schema_version *candidate_find_in_subject(const struct schema_call *call, bool with_deleted)
 {
-    const struct schema_version *found = find_candidate_by(call, with_deleted, has_candidate_text);
-
-    if (found != NULL || str_is_null(call->candidate->normal))
-        return found;
-    return find_candidate_by(call, with_deleted, has_candidate_form);
-}
-
-struct twin_search {
-    const struct schema_call *call;
-    const struct schema_version *version;
-    const struct schema_version *found;
-};
-
-static bool differs_only_in_text(const struct schema_version *a, const struct schema_version *b)
-{
-    return schema_versions_share_references(a, b) && schema_json_equal(a->metadata, b->metadata) &&
-           schema_json_equal(a->rules, b->rules);
-}
-
-static bool keep_lowest_twin(void *arg, void *same_id)
-{
-    struct twin_search *search = arg;
-    struct schema_version *stored = ((struct version_list *)same_id)->at[0];
-
-    if (search->found != NULL && search->found->id < stored->id)
-        return true;
-    if (differs_only_in_text(search->version, stored) && has_candidate_form(search->call, stored))
-        search->found = stored;
-    return true;
-}
-
-/* One Protobuf file has different canonical texts when it comes as text and as a descriptor. */
-const struct schema_version *candidate_find_twin(const struct schema_call *call,
-                                                 const struct schema_version *version)
-{
-    const struct version_list *list = schemas_with_guid(call->state, &version->guid);
-    struct twin_search search = {.call = call, .version = version};
-
-    for (size_t i = 0; i < list->count; i++) { /* MD5 has collisions */
-        if (str_equal(version->text, list->at[i]->text) && differs_only_in_text(version, list->at[i]))
-            return list->at[i];
-    }
-    if (version->kind == SCHEMA_PROTOBUF)
-        persistent_map_each(&call->state->lists[SCHEMAS_BY_ID], keep_lowest_twin, &search);
-    return search.found;
+    return candidate_find_among(call, schemas_of_subject(call->state, call->subject), with_deleted,
+                                SAME_IDENTITY);
 }
 
 /* ---- compatibility ---- */
@@ -240,9 +235,9 @@ static bool compare_with_parsed(const struct schema_call *call, const struct par
 
     snprintf(name, sizeof name, "version %d", number);
     if (level->is_backward)
-        fits = schema_reads(&call->candidate->parsed, old, &backward);
+        fits = schema_reads(&call->candidate->identity.parsed, old, &backward);
     if (level->is_forward)
-        fits &= schema_reads(old, &call->candidate->parsed, &forward);
+        fits &= schema_reads(old, &call->candidate->identity.parsed, &forward);
     return fits;
 }
 

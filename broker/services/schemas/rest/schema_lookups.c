@@ -1,7 +1,11 @@
 #include "broker/services/schemas/rest/schema_lookups.h"
 
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/request/env.h"
 #include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
 #include "broker/services/schemas/rest/schema_access.h"
+#include "broker/services/schemas/rest/schema_unsupported.h"
 #include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
 
@@ -27,6 +31,15 @@ bool schema_get_contexts(struct schema_call *call)
     return true;
 }
 
+bool schema_get_cluster_id(struct schema_call *call)
+{
+    buf_append_text(call->response, "{\"scope\":{\"path\":[],\"clusters\":{");
+    json_put_text(call->response, "kafka-cluster",
+                  str_of(metadata_cluster_id(call->http->admin->api->metadata)));
+    buf_append_text(call->response, ",\"schema-registry-cluster\":\"schema-registry\"}}}");
+    return true;
+}
+
 /* ---- lists ---- */
 
 struct listing {
@@ -41,7 +54,7 @@ static int64_t listing_parameter(const struct schema_call *call, const char *nam
     struct str text = http_query_find(call->query, name);
     int64_t number;
 
-    return text.length > 0 && str_parse_i64(text, &number) && number >= 0 ? number : initial;
+    return text.length > 0 && str_parse_i64(text, &number) && number > 0 ? number : initial;
 }
 
 static struct listing begin_schema_listing(struct schema_call *call)
@@ -188,7 +201,7 @@ bool schema_get_version_text(struct schema_call *call)
 /* The nth parameter `key` goes with the nth parameter `value`. */
 static bool has_wanted_properties(const struct schema_call *call, const struct schema_version *version)
 {
-    struct str properties = schema_json_member(version->metadata, "properties");
+    struct str properties = schema_json_member(version->contract[CONTRACT_METADATA], "properties");
     const struct http_parameter *end = call->query->at + call->query->count;
     const struct http_parameter *value = call->query->at;
 
@@ -291,6 +304,8 @@ static const struct schema_version *visible_version_with_id(struct schema_call *
 {
     const struct version_list *list = versions_with_path_id(call);
 
+    if (!schema_require_default_context(call, list))
+        return NULL;
     if (list->count == 0) {
         schema_fail(call, SR_NO_SCHEMA, "Schema %.*s not found", STR_FORMAT(call->values[0]));
         return NULL;

@@ -6,6 +6,7 @@
 
 bool schema_get_root(struct schema_call *call);
 bool schema_get_types(struct schema_call *call);
+bool schema_get_cluster_id(struct schema_call *call);
 bool schema_get_contexts(struct schema_call *call);
 bool schema_get_subjects(struct schema_call *call);
 bool schema_get_all(struct schema_call *call);

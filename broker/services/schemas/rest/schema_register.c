@@ -4,6 +4,8 @@
 #include "broker/services/schemas/rest/schema_candidate.h"
 #include "broker/services/schemas/rest/schema_deletion.h"
 #include "broker/services/schemas/rest/schema_settings.h"
+#include "broker/services/schemas/rest/schema_unsupported.h"
+#include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
 
 #define VERSIONS_MAX 10000u /* of one subject */
@@ -51,17 +53,20 @@ static void take_twin_content(struct schema_version *version, const struct schem
     version->guid = twin->guid;
     version->text = twin->text;
     version->references = twin->references;
-    version->metadata = twin->metadata;
-    version->rules = twin->rules;
+    version->text_guid = twin->text_guid;
+    memcpy(version->contract, twin->contract, sizeof version->contract);
 }
 
 static bool choose_schema_id(struct schema_call *call, struct schema_version *version)
 {
     const struct schema_version *twin;
 
-    if (!schema_version_set_guid(version))
+    version->guid = (struct uuid){0};
+    if (!schema_identify(version))
         return schema_fail_for_memory(call);
-    twin = candidate_find_twin(call, version);
+    twin = schema_find_twin(call->state, version);
+    if (schemas_with_guid(call->state, &version->guid)->count > 0) /* perhaps with another contract */
+        version->guid = version->text_guid;
     if (twin != NULL)
         take_twin_content(version, twin);
     else if (call->state->last_id == INT32_MAX)
@@ -101,6 +106,34 @@ static void remove_deleted_twins(struct schema_call *call, const struct version_
 
 /* A new version keeps the metadata and rules of the last, so that a client that knows neither does not switch
  * off the encryption of a field. */
+static bool choose_version_contract(struct schema_call *call, struct schema_version *version,
+                                    const struct schema_version *latest)
+{
+    for (enum contract_part part = 0; part < CONTRACT_PARTS; part++) {
+        bool inherits = latest != NULL && str_is_null(version->contract[part]);
+        struct parsed_contract parsed;
+
+        if (!schema_contract_parse(part, (inherits ? latest : version)->contract[part],
+                                   inherits ? version->number : KEEP_VERSION_PROPERTY, call->arena, &parsed))
+            return schema_fail_for_memory(call);
+        if (parsed.problem != NULL && !inherits)
+            return schema_fail(call, SR_BAD_SCHEMA, "Invalid schema: %s.", parsed.problem);
+        version->contract[part] = parsed.normal;
+    }
+    return true;
+}
+
+static struct str candidate_text_to_store(const struct schema_call *call)
+{
+    const struct candidate *candidate = call->candidate;
+
+    if (candidate->amends_latest)
+        return candidate->sent.text;
+    return schema_normalizes(call) && schema_can_be_normalized(&candidate->identity)
+               ? candidate->normal
+               : candidate->identity.canonical;
+}
+
 static bool add_candidate_version(struct schema_call *call)
 {
     const struct version_list *list = schemas_of_subject(call->state, call->subject);
@@ -115,24 +148,22 @@ static bool add_candidate_version(struct schema_call *call)
     if (version.id > 0)
         return schema_fail(call, SR_NOT_PERMITTED,
                            "The subject is not in IMPORT mode, so the request cannot choose the id.");
-    version.text = schema_normalizes(call) ? call->candidate->normal : call->candidate->canonical;
-    if (latest != NULL && str_is_null(version.metadata))
-        version.metadata = latest->metadata;
-    if (latest != NULL && str_is_null(version.rules))
-        version.rules = latest->rules;
-    if (!choose_version_number(call, &version) || !require_compatible_candidate(call) ||
-        !choose_schema_id(call, &version) || !store_new_version(call, &version))
+    version.text = candidate_text_to_store(call);
+    if (!choose_version_number(call, &version) || !choose_version_contract(call, &version, latest) ||
+        !require_compatible_candidate(call) || !choose_schema_id(call, &version) ||
+        !store_new_version(call, &version))
         return false;
     remove_deleted_twins(call, list, version.id);
     return true;
 }
 
-/* The text is stored as it is, because records may carry its GUID. Ids are shared, so the permission for one
- * subject is not enough. */
+/* The text and the GUID are stored as they are, because records may carry the GUID. Ids are shared, so the
+ * permission for one subject is not enough. */
 static bool import_candidate(struct schema_call *call)
 {
     struct schema_version version = call->candidate->sent;
     const struct version_list *same_id = schemas_with_id(call->state, version.id);
+    const struct version_list *same_guid = schemas_with_guid(call->state, &version.guid);
     const struct schema_version *old = version.number > 0
                                            ? schema_state_find(call->state, call->subject, version.number)
                                            : candidate_find_in_subject(call, false);
@@ -148,24 +179,49 @@ static bool import_candidate(struct schema_call *call)
         return put_registered_version(call, old);
     if (version.number <= 0 && !choose_version_number(call, &version))
         return false;
-    if (!schema_version_set_guid(&version))
-        return schema_fail_for_memory(call);
+    if (same_guid->count > 0 && !str_equal(version.text, same_guid->at[0]->text))
+        return schema_fail(call, SR_NOT_PERMITTED, "The GUID belongs to the schema with the id %d.",
+                           same_guid->at[0]->id);
     if (same_id->count > 0)
         take_twin_content(&version, same_id->at[0]);
     return store_new_version(call, &version);
 }
 
-/* Most clients send the stored text, which needs no parsing. *ret is NULL if the subject lacks the schema. */
-static bool find_or_parse_candidate(struct schema_call *call, bool with_deleted,
+/* Most clients send the stored text, which needs no parsing. *ret is NULL if the list lacks the schema. */
+static bool find_or_parse_candidate(struct schema_call *call, const struct version_list *list,
+                                    bool with_deleted, enum schema_likeness degree,
                                     const struct schema_version **ret)
 {
-    *ret = candidate_find_in_subject(call, with_deleted);
+    *ret = candidate_find_among(call, list, with_deleted, SAME_TEXT);
     if (*ret != NULL)
         return true;
     if (!candidate_parse(call))
         return false;
-    *ret = candidate_find_in_subject(call, with_deleted);
+    *ret = candidate_find_among(call, list, with_deleted, degree);
     return true;
+}
+
+static bool must_become_latest(const struct candidate *candidate, const struct schema_version *latest)
+{
+    const struct schema_version *sent = &candidate->sent;
+
+    for (enum contract_part part = 0; part < CONTRACT_PARTS; part++) {
+        if (!str_is_null(sent->contract[part]) && !schema_has_contract(sent, part) &&
+            schema_has_contract(latest, part))
+            return true; /* the request removes this part */
+    }
+    return candidate->amends_latest || sent->number == -1 || sent->number > latest->number;
+}
+
+static bool find_registered_candidate(struct schema_call *call, const struct schema_version **ret)
+{
+    const struct version_list *list = schemas_of_subject(call->state, call->subject);
+    struct schema_version *latest = version_list_latest(list, false);
+    const struct version_list only_latest = {.at = &latest, .count = 1};
+
+    if (latest != NULL && must_become_latest(call->candidate, latest))
+        list = &only_latest;
+    return find_or_parse_candidate(call, list, false, SAME_IDENTITY, ret);
 }
 
 /* Serializers register every schema that they use, so only a new one needs the permission Write. */
@@ -178,7 +234,7 @@ bool schema_register(struct schema_call *call)
         return false;
     if (candidate->sent.id > 0 && schema_mode_in_effect(call) == MODE_IMPORT)
         return import_candidate(call);
-    if (!find_or_parse_candidate(call, false, &found))
+    if (!find_registered_candidate(call, &found))
         return false;
     if (found == NULL)
         return schema_require(call, ACL_WRITE, call->subject) && add_candidate_version(call);
@@ -188,16 +244,27 @@ bool schema_register(struct schema_call *call)
     return put_registered_version(call, found);
 }
 
+/* A client that only looks up cannot add its own form of a Protobuf file. It gets the stored one, unless its
+ * records could then be read as another message. */
 bool schema_look_up(struct schema_call *call)
 {
     bool with_deleted = schema_flag(call, "deleted");
+    const struct version_list *list = schema_path_subject(call, with_deleted);
     const struct schema_version *found;
 
-    if (schema_path_subject(call, with_deleted) == NULL || candidate_read(call) == NULL ||
-        !find_or_parse_candidate(call, with_deleted, &found))
+    if (list == NULL || candidate_read(call) == NULL ||
+        !find_or_parse_candidate(call, list, with_deleted, SAME_BUT_SHIFTED, &found))
         return false;
-    return found == NULL ? schema_fail(call, SR_NO_SCHEMA, "Schema not found")
-                         : schema_put_version(call, found);
+    if (found != NULL)
+        return schema_put_version(call, found);
+    found = candidate_find_among(call, list, with_deleted, SAME_BUT_CONFLICTING);
+    if (found == NULL)
+        return schema_fail(call, SR_NO_SCHEMA, "Schema not found");
+    return schema_fail(
+        call, SR_NO_SCHEMA,
+        "Schema not found: version %d has this file, but numbers the messages that follow a map differently. "
+        "Register the schema once with this client, or declare nested messages before maps.",
+        found->number);
 }
 
 /* ---- checking ---- */
@@ -217,6 +284,19 @@ static void put_compatibility_verdict(struct schema_call *call, bool fits, struc
     json_close(call->response, '}');
 }
 
+static bool report_invalid_as_verdict(struct schema_call *call)
+{
+    struct str error;
+
+    if (call->error != SR_BAD_SCHEMA || !schema_flag(call, "verbose"))
+        return false;
+    error = json_checked(str_of(arena_str_dup(call->arena, buf_view(call->response))));
+    call->error = SR_OK;
+    buf_reset(call->response);
+    put_compatibility_verdict(call, false, json_unquote(schema_json_member(error, "message"), call->arena));
+    return true;
+}
+
 /* With NULL, it checks as a registration would. */
 static bool check_candidate_against(struct schema_call *call, const struct schema_version *old)
 {
@@ -224,7 +304,7 @@ static bool check_candidate_against(struct schema_call *call, const struct schem
     bool fits;
 
     if (candidate_read(call) == NULL || !candidate_parse(call))
-        return false;
+        return report_invalid_as_verdict(call);
     buf_init(&lines, SCHEMA_MESSAGE_BYTES);
     fits = old == NULL ? candidate_fits_subject(call, &lines) : candidate_fits_version(call, old, &lines);
     if (call->error == SR_OK)

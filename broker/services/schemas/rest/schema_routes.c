@@ -9,6 +9,7 @@
 #include "broker/services/schemas/rest/schema_register.h"
 #include "broker/services/schemas/rest/schema_run.h"
 #include "broker/services/schemas/rest/schema_settings.h"
+#include "broker/services/schemas/rest/schema_unsupported.h"
 #include "common/json/json_escape.h"
 #include "common/json/json_scan.h"
 

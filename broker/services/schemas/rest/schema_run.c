@@ -7,6 +7,7 @@
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_quota.h"
 #include "broker/services/schemas/rest/schema_access.h"
+#include "broker/services/schemas/rest/schema_unsupported.h"
 #include "broker/services/schemas/schema_store.h"
 #include "broker/services/schemas/schema_topic.h"
 #include "common/json/json_escape.h"
@@ -74,7 +75,7 @@ static bool run_on_schema_state(struct schema_call *call, const struct schema_op
     buf_reset(call->response);
     schema_records_free(&call->records);
     schema_records_init(&call->records, clock_wall_ms(env_of_schema_call(call)->clock));
-    return state != NULL && run_if_readable(call, operation);
+    return state != NULL && schema_require_supported(call) && run_if_readable(call, operation);
 }
 
 static void fail_for_schema_store(struct schema_call *call, enum kafka_error error)

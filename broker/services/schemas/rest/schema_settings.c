@@ -19,11 +19,6 @@ static const struct compatibility levels[] = {
 
 static const char *const mode_names[] = {"READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"};
 
-/* Confluent's settings that change what a registration does. */
-static const char *const unsupported[] = {"alias",           "compatibilityGroup",
-                                          "defaultMetadata", "overrideMetadata",
-                                          "defaultRuleSet",  "overrideRuleSet"};
-
 static bool is_json_word(struct str value, const char *word)
 {
     return json_kind(value) == '"' && value.length == strlen(word) + 2 &&
@@ -149,16 +144,9 @@ bool schema_normalizes(const struct schema_call *call)
            json_kind(setting_field_in_effect(call, SCHEMA_CONFIG, "normalize")) == 't';
 }
 
-bool schema_require_known_config(struct schema_call *call)
+bool schema_has_config_field(const struct schema_call *call, const char *name)
 {
-    for (size_t i = 0; i < sizeof unsupported / sizeof unsupported[0]; i++) {
-        if (!str_is_null(setting_field_in_effect(call, SCHEMA_CONFIG, unsupported[i])))
-            return schema_fail(call, SR_NOT_PERMITTED,
-                               "Another registry has stored the setting %s, which Penstock does not support. "
-                               "Remove it with DELETE /config/SUBJECT or DELETE /config.",
-                               unsupported[i]);
-    }
-    return true;
+    return !str_is_null(setting_field_in_effect(call, SCHEMA_CONFIG, name));
 }
 
 /* Copies the stored fields of the subject, except for those that the callers write. */
@@ -200,11 +188,6 @@ bool schema_get_config(struct schema_call *call)
 
 static bool check_config_request(struct schema_call *call, struct str level, struct str normalize)
 {
-    for (size_t i = 0; i < sizeof unsupported / sizeof unsupported[0]; i++) {
-        if (!schema_json_is_empty(schema_json_member(call->body, unsupported[i])))
-            return schema_fail(call, SR_BAD_CONFIG, "Penstock does not support the setting %s.",
-                               unsupported[i]);
-    }
     if (!schema_json_is_empty(normalize) && json_kind(normalize) != 't' && json_kind(normalize) != 'f')
         return schema_fail(call, SR_BAD_CONFIG, "The field normalize must be true or false.");
     if (compatibility_named(level) != NULL ||

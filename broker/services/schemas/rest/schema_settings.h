@@ -13,14 +13,13 @@ struct compatibility {
     bool is_transitive;
 };
 
-/* These three return what applies to the call's subject, and set no error. */
+/* These four return what applies to the call's subject, and set no error. */
 enum schema_mode schema_mode_in_effect(const struct schema_call *call);
 const struct compatibility *schema_level_in_effect(const struct schema_call *call);
+bool schema_has_config_field(const struct schema_call *call, const char *name);
 bool schema_normalizes(const struct schema_call *call);
 
 bool schema_require_writable(struct schema_call *call);
-/* Fails if another registry has stored a setting for the subject that this one would not obey. */
-bool schema_require_known_config(struct schema_call *call);
 /* Fails if the registry, or the user's share of it, has no room for more. */
 bool schema_require_room(struct schema_call *call);
 

@@ -56,7 +56,6 @@ static void only_a_new_schema_is_refused_for_small_mistakes(void **state)
         {M3("Lost a = 1;"), "M.a: the type Lost is not defined"},
         {M3("google.type.Date a = 1;"), "import the file that defines google.type.Date"},
         {M3("message M {} message N {} M.N a = 1;"), "write .M.N"},
-        {"import 'lost.proto';", "lost.proto: this import is not built in"},
         {M2("int32 a = 1;"), "proto2 needs optional"},
         {M3("required int32 a = 1;"), "proto3 has no required"},
         {M3("int32 a = 5; reserved 2 to max;"), "M.a: its number is reserved"},

@@ -1,0 +1,164 @@
+#include "client/cli/core/registry_choice.h"
+
+#include "client/cli/core/registry_settings.h"
+
+#include <stdio.h>
+
+#define CHOICE_BYTES_MAX              (4u << 20)
+#define CLUSTER_ID_RESPONSE_BYTES_MAX 4096u
+
+struct registry_choice {
+    const struct cli *cli;
+    struct arena *arena;
+    struct str host; /* of the first broker */
+    const char *login;
+};
+
+/* Removes the last colon and what follows it, and returns that port. */
+static struct str take_address_port(struct str *address)
+{
+    const char *colon = address->length == 0 ? NULL : memrchr(address->at, ':', address->length);
+    struct str whole = *address;
+
+    if (colon == NULL)
+        return STR_LITERAL("");
+    address->length = (size_t)(colon - whole.at);
+    return str_of_bytes(colon + 1, whole.length - address->length - 1);
+}
+
+static bool may_get_brokers_login(const struct registry_choice *choice, struct str url)
+{
+    bool is_local = str_list_has(STR_LITERAL("localhost,127.0.0.1,[::1]"), choice->host);
+    int64_t port;
+
+    if (!str_take_prefix(&url, "https://") && !(is_local && str_take_prefix(&url, "http://")))
+        return false;
+    url.length -= str_ends_with(url, "/");
+    if (!str_ends_with(url, "/registry"))
+        return false;
+    url.length -= strlen("/registry");
+    return str_parse_i64(take_address_port(&url), &port) && str_equal(url, choice->host);
+}
+
+static struct registry_settings settings_with_brokers_login(const struct registry_choice *choice)
+{
+    const struct pst_config *config = choice->cli->config;
+    struct registry_settings settings = *cli_registry_settings();
+
+    settings.user_info = choice->login;
+    if (settings.trust.location != NULL)
+        return settings;
+    settings.trust.location = pst_config_get(config, "ssl.truststore.location");
+    settings.trust.password = pst_config_get(config, "ssl.truststore.password");
+    if (settings.trust.location[0] == '\0' && strcmp(pst_config_get(config, "ssl.ca.location"), "probe") != 0)
+        settings.trust.location = pst_config_get(config, "ssl.ca.location");
+    return settings;
+}
+
+static bool lend_brokers_login(const struct registry_choice *choice)
+{
+    struct registry_settings settings = settings_with_brokers_login(choice);
+
+    if (!cli_registry_set("basic.auth.user.info", str_of(choice->login)))
+        return false;
+    return cli_registry_settings()->trust.location != NULL ||
+           (cli_registry_set("schema.registry.ssl.truststore.location", str_of(settings.trust.location)) &&
+            cli_registry_set("schema.registry.ssl.truststore.password", str_of(settings.trust.password)));
+}
+
+/* Returns NULL if the broker does not tell. */
+static const char *ask_for_registry_url(const struct registry_choice *choice, struct pst_client *client,
+                                        int32_t broker_id)
+{
+    char name[16];
+    const struct pst_resource resource = {.type = PST_RESOURCE_BROKER, .name = name};
+    const struct pst_configs *configs;
+    const char *url = NULL;
+
+    snprintf(name, sizeof name, "%d", broker_id);
+    if (pst_describe_configs(client, &resource, 1, false, false, CLI_CONNECT_MS, &configs, NULL) != 0)
+        return NULL;
+    for (size_t i = 0; configs->count > 0 && i < configs->resources[0].value_count; i++) {
+        struct str listener = str_of(configs->resources[0].values[i].value), port;
+
+        if (strcmp(configs->resources[0].values[i].name, "penstock.http.listener") != 0)
+            continue;
+        port = take_address_port(&listener);
+        url = arena_printf(choice->arena, "%s://%.*s:%.*s/registry",
+                           str_starts_with(listener, "https:") ? "https" : "http", STR_FORMAT(choice->host),
+                           STR_FORMAT(port));
+    }
+    pst_result_free(configs);
+    return url;
+}
+
+/* Behind a mapping of ports, the address may lead to another cluster. */
+static bool is_registry_of_cluster(const struct registry_choice *choice, const char *url,
+                                   const char *cluster_id)
+{
+    struct registry_settings settings = settings_with_brokers_login(choice);
+    struct buf body, reason;
+    bool is_same;
+
+    if (url == NULL || cluster_id == NULL || !may_get_brokers_login(choice, str_of(url)))
+        return false;
+    settings.urls = url;
+    buf_init(&body, CLUSTER_ID_RESPONSE_BYTES_MAX);
+    buf_init(&reason, SCHEMA_PROBLEM_BYTES);
+    is_same = schema_registry_send(&settings, "GET", "/v1/metadata/id", str_null(), &body, &reason) == 200 &&
+              body.length > 0 && memmem(body.at, body.length, cluster_id, strlen(cluster_id)) != NULL;
+    buf_free(&body);
+    buf_free(&reason);
+    return is_same;
+}
+
+/* Returns NULL if it finds none. */
+static const char *discover_registry_url(const struct registry_choice *choice)
+{
+    const struct pst_cluster *cluster;
+    struct pst_client *client;
+    const char *url = NULL;
+
+    if (pst_client_new(choice->cli->config, &client, NULL) != 0)
+        return NULL;
+    if (pst_describe_cluster(client, CLI_CONNECT_MS, &cluster, NULL) == 0) {
+        url = ask_for_registry_url(choice, client, cluster->controller);
+        if (!is_registry_of_cluster(choice, url, cluster->cluster_id))
+            url = NULL;
+        pst_result_free(cluster);
+    }
+    pst_client_free(client);
+    return url;
+}
+
+static bool choose_secured_registry(struct registry_choice *choice, bool has_default)
+{
+    const struct registry_settings *given = cli_registry_settings();
+    struct str user, password;
+    const char *found;
+
+    if (given->user_info != NULL || given->token != NULL || given->keys.location != NULL ||
+        !cli_find_login(choice->cli, choice->arena, &user, &password) || password.length == 0)
+        return true;
+    choice->login = arena_printf(choice->arena, "%.*s:%.*s", STR_FORMAT(user), STR_FORMAT(password));
+    if (choice->login == NULL)
+        return false;
+    found = has_default && str_of(given->urls).length == 0 ? discover_registry_url(choice) : NULL;
+    if (found != NULL && !cli_registry_set("schema.registry.url", str_of(found)))
+        return false;
+    return !may_get_brokers_login(choice, str_of(given->urls)) || lend_brokers_login(choice);
+}
+
+bool cli_choose_registry(const struct cli *cli, bool has_default)
+{
+    const char *brokers = pst_config_get(cli->config, "bootstrap.servers");
+    struct registry_choice choice = {.cli = cli, .arena = arena_new(CHOICE_BYTES_MAX)};
+    struct str rest = str_of(brokers);
+    bool is_done;
+
+    if (str_next_item(&rest, &choice.host))
+        take_address_port(&choice.host);
+    is_done = choice.arena != NULL && choose_secured_registry(&choice, has_default);
+    arena_free(choice.arena);
+    return is_done && (!has_default || cli_registry_set_default(brokers));
+}
