@@ -1,4 +1,4 @@
-"""Writes tests/vectors/schemas-0.4.0.json.gz. Run it as a module, with the programs of commit c1aefc54 in $PENSTOCK_BUILD."""
+"""Writes tests/vectors/schemas-0.4.0.json.gz. Run it as a module, with the programs of that release in $PENSTOCK_BUILD."""
 import gzip
 import json
 from pathlib import Path
@@ -9,7 +9,7 @@ from tests.harness.relaying import read
 from tests.harness.schemas import ADDRESS_SUBJECTS, FORMATS, NEW_FIELDS, Schemas, address_schema, order_schema
 
 VECTOR = Path(ROOT, "tests/vectors/schemas-0.4.0.json.gz")
-CONTRACTS: list[dict] = [{"metadata": {}}, {"metadata": {"properties": {"b": "1", "a": "é"}}}, {"metadata": {"properties": {"a": "é", "b": "1"}}},
+CONTRACTS: list[dict] = [{"metadata": {"properties": {"b": "1", "a": "é"}}}, {"metadata": {"properties": {"a": "é", "b": "1"}}},
                          {"metadata": {"tags": ["pii"]}}, {"metadata": {"properties": {"confluent:version": "9"}}},
                          {"ruleSet": {"domainRules": [{"type": "CEL", "name": "n"}]}}]
 
@@ -27,8 +27,9 @@ def record() -> None:
     register("descriptor", api.get("/schemas/ids/%d?format=serialized" % number))
     register("AVRO", {"schema": order_schema("AVRO")["schema"].replace('"shop.Address"', address_schema("AVRO")["schema"])})
     for contract in CONTRACTS:
-        register("contracts", {"schema": '{"type": "int"}', **contract})
+        register("rules" if "ruleSet" in contract else "contracts", {"schema": '{"type": "int"}', **contract})
     register("contracts", {"schema": '"long"'})
+    register("empty", {"schema": '"int"', "metadata": {}})
     records = [(one.key.decode(), one.value.decode()) for one in read(broker.client(), "_schemas")]
     VECTOR.write_bytes(gzip.compress(json.dumps({"records": records, "registrations": registrations}).encode(), mtime=0))
     broker.stop()

@@ -49,7 +49,7 @@ def cli(*arguments: str, stdin: str = "") -> str:
 def the_ids_and_guids_of_the_last_release_stay_valid() -> None:
     for subject, request, response in OLD["registrations"]:
         assert api.do("POST", "/subjects/" + subject, request)["id"] == response["id"], request
-        assert request.get("metadata") == {} or api.register(subject, **request) == response["id"], request
+        assert api.register(subject, **request) == response["id"], request
     api.do("DELETE", "/subjects/contracts/versions/2")
     broker.restart()
     for _, _, response in OLD["registrations"]:
