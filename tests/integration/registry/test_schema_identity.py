@@ -158,7 +158,7 @@ def patterns_are_ecmascripts() -> None:
     for index, (pattern, good, bad) in enumerate([(r"^[\u00e0-\u00ff]+$", "é", "e"), ("^a{1,2000}$", "a" * 2000, "a" * 2001), ("^(?=a)(a+)+$", "a", "a" * 60 + "b")]):
         create(broker.client(), "p%d" % index)
         api.register("p%d-value" % index, compact({"pattern": pattern}), schemaType="JSON")
-        assert [broker.ask("POST", "/topics/p%d/records" % index, {"value": {"json": text}})[0] // 100 for text in (good, bad)] == [2, 4], pattern
+        assert [broker.ask("POST", "/topics/p%d/records" % index, {"value": {"json": json.dumps(text)}})[0] // 100 for text in (good, bad)] == [2, 4], pattern
 
 
 def requests_are_served_or_refused_but_not_misread() -> None:
