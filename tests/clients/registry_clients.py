@@ -6,7 +6,7 @@ from typing import Any
 from tests import ROOT
 from tests.clients.decoders import python_with_judges
 from tests.clients.install import CACHE, HERE, copied, installed, need, need_go
-from tests.harness import penstock
+from tests.harness import manual, penstock
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.schemas import ADDRESS_SUBJECTS, FORMATS, Schemas, address_schema, order_schema
@@ -75,9 +75,15 @@ def confluent_tests(suite: Any, part: str) -> None:
     assert int(re.findall(r" pass (\d+)$", Path(suite.log).read_text(), re.M)[-1]) == CONFLUENT_TESTS[part], "some tests did not run"
 
 
+def guide() -> None:
+    wrapper = {"BASH_FUNC_python3%%": '() { "%s" "$@"; }' % python_with_judges()}
+    manual.Session("broker/docs/schema-registry.md", "tests/clients/registry_clients.py").run(**wrapper)
+
+
 def registry_clients(suite: Any) -> None:
     for client in SERIALIZERS:
         suite.test(client + " and the broker read each other's values", serializers, suite, client)
+    suite.test("the guide's producer works", guide)
     suite.test("franz-go manages subjects, levels and modes", franz_go, suite)
     for part in CONFLUENT_TESTS:
         suite.test("the %s tests of @confluentinc/schemaregistry" % part, confluent_tests, suite, part)

@@ -5,6 +5,8 @@
 struct gathering {
     const struct schema_state *state;
     struct buf *reason;
+    schema_reference_fn allows; /* may be NULL */
+    void *arg;
     struct hashmap *names; /* of the references that were begun, which also ends a cycle */
     size_t name_count;
     struct schema_text texts[SCHEMA_REFERENCES_MAX + 1];
@@ -21,6 +23,8 @@ static bool gather_schema_texts(struct gathering *gathering, const struct schema
 
         if (hashmap_get(gathering->names, reference->name) != NULL)
             continue;
+        if (gathering->allows != NULL && !gathering->allows(gathering->arg, reference))
+            return false;
         if (target == NULL || target->kind != version->kind) {
             buf_printf(gathering->reason, "subject '%.*s' has no version %d of type %s",
                        STR_FORMAT(reference->subject), reference->version, schema_kind_name(version->kind));
@@ -61,6 +65,21 @@ bool schema_resolve(const struct schema_state *state, const struct schema_versio
     is_parsed = is_parsed && schema_parse(&source, arena, ret, gathering.reason);
     buf_free(&unused);
     return is_parsed;
+}
+
+bool schema_check_references(const struct schema_state *state, const struct schema_version *version,
+                             schema_reference_fn allows, void *arg)
+{
+    struct buf unused = {0};
+    struct gathering gathering = {
+        .state = state, .reason = &unused, .allows = allows, .arg = arg, .names = hashmap_new()};
+    bool are_allowed;
+
+    buf_init(&unused, SCHEMA_BYTES_MAX);
+    are_allowed = gathering.names != NULL && gather_schema_texts(&gathering, version, str_null());
+    hashmap_free(gathering.names);
+    buf_free(&unused);
+    return are_allowed;
 }
 
 struct str schema_text_in_form(const struct parsed_schema *schema, enum schema_form form, struct arena *arena)

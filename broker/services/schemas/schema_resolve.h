@@ -15,6 +15,13 @@ enum schema_checks {
 MUST_CHECK bool schema_resolve(const struct schema_state *state, const struct schema_version *version,
                                enum schema_checks checks, struct arena *arena, struct parsed_schema *ret,
                                struct buf *reason);
+
+typedef bool (*schema_reference_fn)(void *arg, const struct schema_reference *reference);
+
+/* Calls `allows` with each reference that schema_resolve follows. Returns false if it refuses one, or if they
+ * cannot be followed. */
+bool schema_check_references(const struct schema_state *state, const struct schema_version *version,
+                             schema_reference_fn allows, void *arg);
 /* Returns the text in the arena, or a null string if it does not fit. */
 struct str schema_text_in_form(const struct parsed_schema *schema, enum schema_form form,
                                struct arena *arena);

@@ -1,6 +1,7 @@
 #include "broker/services/schemas/rest/schema_call.h"
 
 #include "broker/services/http/api_read.h"
+#include "broker/services/schemas/rest/schema_access.h"
 #include "broker/services/schemas/schema_resolve.h"
 #include "common/json/json_writer.h"
 
@@ -119,6 +120,20 @@ static enum schema_form requested_schema_form(const struct schema_call *call, en
     return kind == SCHEMA_AVRO && str_equal_text(format, "resolved") ? SCHEMA_RESOLVED : SCHEMA_CANONICAL;
 }
 
+static bool require_readable_reference(void *call, const struct schema_reference *reference)
+{
+    return schema_require_readable(call, reference->subject, reference->version);
+}
+
+/* The resolved form shows the referenced versions. */
+static bool require_readable_references(struct schema_call *call, const struct schema_version *version)
+{
+    if (schema_check_references(call->state, version, require_readable_reference, call))
+        return true;
+    return call->error == SR_OK &&
+           schema_fail(call, SR_BAD_SCHEMA, "The references of schema %d cannot be resolved.", version->id);
+}
+
 struct str schema_formatted_text(struct schema_call *call, const struct schema_version *version)
 {
     enum schema_form form = requested_schema_form(call, version->kind);
@@ -129,6 +144,8 @@ struct str schema_formatted_text(struct schema_call *call, const struct schema_v
 
     if (form == SCHEMA_CANONICAL)
         return version->text;
+    if (form == SCHEMA_RESOLVED && !require_readable_references(call, version))
+        return str_null();
     arena = arena_new(SCHEMA_BYTES_MAX);
     buf_init(&reason, SCHEMA_MESSAGE_BYTES);
     if (arena != NULL && schema_resolve(call->state, version, SCHEMA_AS_STORED, arena, &parsed, &reason))
