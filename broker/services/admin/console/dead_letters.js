@@ -19,7 +19,7 @@ const columns = (name) => [
   { title: 'Group', notInQueue: true, wide: true, less: 2, cell: (row) => row.share_group },
   { title: 'Original', notInQueue: true, less: 1, cell: (row) => `${row.original_partition}/${row.original_offset}` },
   { title: 'Deliveries', number: true, less: 1, cell: (row) => count(row.deliveries) },
-  { title: 'Reason', wide: true, cell: (row) => row.reason },
+  { title: 'Reason', wide: true, cell: (row) => (row.worker_reason ? html`${row.worker_reason}<br /><small>${row.reason}</small>` : row.reason) },
   { title: 'Key', wide: true, less: 2, cell: (row) => (row.record ? html`<${PartPreview} part=${row.record.key} />` : NONE) },
   { title: 'Value', wide: true, cell: (row) => (row.state === 'ready' ? html`<${PartPreview} part=${row.record?.value} />` : html`<${Badge} kind="warn">${SKIPPED[row.state]}<//>`) },
 ];
