@@ -34,12 +34,16 @@ def all_nodes_agree() -> None:
 
 
 def a_missing_permission_hides_only_its_queue() -> None:
+    def alice_sees_only_mail() -> bool:
+        for node in running:
+            found = [figures(queue)[:4] for queue in node.get("/queues", login="alice:secret")["queues"]]
+            assert found == [COUNTS, UNKNOWN, UNKNOWN], found
+        return True
+
     assert nodes[1].ask("POST", "/users", {"name": "alice", "password": "secret"})[0] == 201
     create_queue(nodes[1], "secret", partitions=1)
     grant(log_in(nodes[1].port, "admin"), "alice", "ALL Topic *", "ALL Group mail", "DESCRIBE_CONFIGS Group *")
-    for node in running:
-        eventually(lambda node=node: [figures(queue)[:4] for queue in node.ask("GET", "/queues", login="alice:secret")[1].get("queues", [])] ==
-                   [COUNTS, UNKNOWN, UNKNOWN])
+    eventually(alice_sees_only_mail)
 
 
 def new_leaders_need_no_worker_and_a_lost_partition_is_unknown() -> None:
