@@ -1,12 +1,13 @@
 """The requests that would harm the built-in registry's topic, for a single node and a cluster."""
 from tests.harness.admin import TOPIC, alter, create, replace
+from tests.harness.client import Client
 from tests.harness.messages import ask
 
 POLICY_VIOLATION, INVALID_PARTITIONS = 44, 37
 APPEND, SUBTRACT = 2, 3
 
 
-def check_refusals(client) -> None:
+def check_refusals(client: Client) -> None:
     create(client, "other")
     for change in ({"cleanup.policy": "delete"}, {"cleanup.policy": "compact,delete"}, {"cleanup.policy": None}, {"flush.messages": "100"},
                    {"flush.messages": None, "cleanup.policy": "delete"}, {"penstock.ttl.ms": "5"}, {"penstock.copy.of": "other"},

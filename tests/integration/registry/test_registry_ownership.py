@@ -108,8 +108,10 @@ def a_reader_gets_the_versions_that_its_records_need() -> None:
     assert alter(client, GROUP, "orders", {"errors.deadletterqueue.topic.name": "dlq.orders", "errors.deadletterqueue.copy.record.enable": "true"})[0] == 0
     for topic, error in ("unrelated", DENIED), ("filtered", 0), ("dlq.orders", 0), ("orders", 0):
         grant(client, "alice", "READ Topic " + topic)
-        assert {alice.error("GET", path) for path in ("/schemas/ids/4", "/subjects/Price/versions/1", "/subjects/Money/versions/1/schema")} == {error}, topic
-    assert {alice.error("GET", "/subjects/Money/versions" + end) for end in ("", "/2", "/3", "/latest")} == {alice.error("GET", "/schemas/ids/2")} == {DENIED}
+        for path in "/schemas/ids/4", "/subjects/Price/versions/1", "/subjects/Money/versions/1/schema":
+            assert alice.error("GET", path) == error, (topic, path)
+    assert {alice.error("GET", "/subjects/Money/versions" + end) for end in ("", "/2", "/3", "/latest")} == {DENIED}
+    assert alice.error("GET", "/schemas/ids/2") == DENIED
     assert alice.register("Money", money) == 1 and alice.offer("Money", newer)[0] == alice.offer("Money", avro_record("Money", n=1))[0] == DENIED
     grant(client, "alice", "WRITE Topic orders")
     assert alice.register("orders-shop.Created", **referring("Created", "Price")) == 5
@@ -129,6 +131,9 @@ def quotas_do_not_fail_serializers() -> None:
     api.register("a", '"int"')
     wait_for(lambda: api.error("POST", "/compatibility/subjects/a/versions", {"schema": '"int"'}) == 429, "the quota")
     assert api.register("a", '"int"') == api.get("/subjects/a/versions/latest")["id"] == 1 and api.get("/schemas/ids/1") and api.register("b", '"long"')
+    wide = {"schema": compact({"type": "record", "name": "R", "fields": [
+        {"name": "f%d" % n, "type": {"type": "enum", "name": "E%d" % n, "symbols": list("ABCDEFGHIJKLMNOP")}} for n in range(3000)]})}
+    wait_for(lambda: api.error("POST", "/subjects/a", wide) == 429, "the end of the allowance", 120)
     broker.stop()
 
 
