@@ -360,17 +360,21 @@ static bool add_members(struct group_rows *rows, const struct pst_group_info *gr
     return true;
 }
 
+bool group_rows_describe(struct group_rows *rows, const struct groups *groups,
+                         const struct pst_group_info *group, const struct pst_group_offsets **ret)
+{
+    return group_rows_add_committed(rows, groups, group->group_id, ret) &&
+           (add_members(rows, group) || report_out_of_memory(groups)) && group_rows_measure(rows, groups);
+}
+
 /* Returns false after printing an error. */
 static bool print_group(struct groups *groups, const struct pst_group_info *group)
 {
     const struct pst_group_offsets *offsets = NULL;
     struct lag_total total = LAG_TOTAL_INIT;
     struct group_rows rows = {0};
-    bool known = group_rows_add_committed(&rows, groups, group->group_id, &offsets);
+    bool known = group_rows_describe(&rows, groups, group, &offsets);
 
-    if (known && !add_members(&rows, group))
-        known = report_out_of_memory(groups);
-    known = known && group_rows_measure(&rows, groups);
     for (size_t i = 0; known && i < rows.count; i++)
         lag_total_add(&total, rows.rows[i].offsets);
     if (known && !groups->cli.json) {
@@ -549,13 +553,13 @@ static const struct cli_verb verbs[] = {{"list", "", groups_list},
                                         {"delete", "GROUP...", delete_groups},
                                         {NULL, NULL, NULL}};
 
-static const struct cli_syntax syntax = {
+const struct cli_syntax groups_syntax = {
     .command = "groups", .usage = usage, .examples = examples, CLI_FLAGS(flags), .verbs = verbs};
 
 int cli_groups(int argc, char **argv)
 {
     struct groups groups = {0};
-    int code = cli_read(&groups.cli, &syntax, argc, argv, &groups);
+    int code = cli_read(&groups.cli, &groups_syntax, argc, argv, &groups);
 
     if (code == CLI_OK)
         code = cli_run_verb(&groups.cli, &groups);

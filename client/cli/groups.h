@@ -27,6 +27,8 @@ struct waiting_topics {
     size_t unread; /* topics whose settings the broker refused */
 };
 
+struct group_rows;
+
 struct groups {
     struct cli cli;
     const char *topics[GROUP_TOPICS_MAX]; /* TOPIC or TOPIC:0,1,2 */
@@ -39,6 +41,8 @@ struct groups {
     const char *reset_file; /* with RESET_OFFSET, the file that holds the offsets */
     bool execute;
     bool export_csv;
+    /* Receives the partitions after a reset or a deletion of offsets; may be NULL. */
+    void (*on_done)(const char *group, const struct group_rows *rows);
     bool shows_waiting;
     struct waiting_topics waiting; /* empty without shows_waiting */
 };
@@ -68,6 +72,9 @@ bool group_rows_add_committed(struct group_rows *rows, const struct groups *grou
                               const struct pst_group_offsets **ret);
 /* Fetches each row's start and end offsets. Returns false after printing an error. */
 bool group_rows_measure(struct group_rows *rows, const struct groups *groups);
+/* Does both, and adds the members' assignments. */
+bool group_rows_describe(struct group_rows *rows, const struct groups *groups,
+                         const struct pst_group_info *group, const struct pst_group_offsets **ret);
 
 /* Prints a column of `describe`, with a dash for a negative number. */
 void groups_print_number(int64_t number);
@@ -97,6 +104,8 @@ void waiting_topics_free(struct waiting_topics *waiting);
  * leaders of a waiting topic for its figures when they first show it. */
 void waiting_topics_put(const struct groups *groups, const char *target, struct buf *json);
 void waiting_topics_print(const struct groups *groups, const struct group_rows *rows);
+
+extern const struct cli_syntax groups_syntax;
 
 /* Verbs; `arg` is the struct groups. */
 int groups_reset(void *arg);

@@ -335,11 +335,13 @@ int groups_reset(void *arg)
         return cli_usage(&groups->cli,
                          "give the new position: --to-earliest, --to-latest, --to-datetime, ...");
     if (groups->reset_file == NULL && groups->topic_count == 0 && !groups->all_topics)
-        return cli_usage(&groups->cli, "select partitions with -t TOPIC or --all-topics");
+        return cli_usage(&groups->cli, "select partitions with --topic TOPIC or --all-topics");
     done = cli_connect(&groups->cli) && inspect_group(groups, group, true) &&
            (groups->reset_file != NULL ? read_rows(&plan, groups) : choose_rows(&plan, groups, group)) &&
            group_rows_measure(&plan.rows, groups);
     done = done && move_rows(&plan, groups) && (!groups->execute || commit_plan(&plan, groups, group));
+    if (done && groups->on_done != NULL)
+        groups->on_done(group, &plan.rows);
     if (done && !groups->cli.quiet)
         print_plan(&plan, groups, group);
     if (done && !groups->execute && !groups->cli.quiet && !groups->export_csv && !groups->cli.json)
@@ -360,7 +362,7 @@ int groups_delete_offsets(void *arg)
     bool done;
 
     if (groups->topic_count == 0)
-        return cli_usage(&groups->cli, "select partitions with -t TOPIC");
+        return cli_usage(&groups->cli, "select partitions with --topic TOPIC");
     if (!cli_connect(&groups->cli) || !inspect_group(groups, group, false))
         return CLI_FAILED;
     if (groups->is_share)
@@ -389,6 +391,8 @@ int groups_delete_offsets(void *arg)
     }
     if (done && !groups->cli.json && !groups->cli.quiet)
         printf("deleted the offsets of %zu partitions\n", plan.rows.count);
+    if (done && groups->on_done != NULL)
+        groups->on_done(group, &plan.rows);
     free(removals);
     free_plan(&plan);
     return done ? CLI_OK : CLI_FAILED;

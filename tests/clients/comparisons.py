@@ -3,7 +3,7 @@ import concurrent.futures, gzip, json, os, re, subprocess, sys, tempfile
 
 from tests.clients.install import INSTALL, Failure, java
 from tests.clients.kafka import Kafka
-from tests.harness import permissions, recorded_requests
+from tests.harness import penstock, permissions, recorded_requests
 
 VECTORS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../vectors")
 RECORD = os.path.join(VECTORS, "answers.json.gz")
@@ -61,7 +61,8 @@ TOOLS = {"topics": "org.apache.kafka.tools.TopicCommand", "configs": "kafka.admi
          "members": "Members", "console": "Console"}
 CALLS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "tool_calls.txt")
 
-def calls(address, dirs):
+
+def calls(address, dirs, path=CALLS):
     """Returns each call as [line of tool_calls.txt, class, arguments...]."""
     partitions = lambda *items: {"version": 1, "partitions": [dict(zip(("topic", "partition", "replicas", "log_dirs"), item))
                                                               for item in items]}
@@ -79,7 +80,7 @@ def calls(address, dirs):
     for name, content in files.items():
         with open(os.path.join(folder, name), "w") as f:
             f.write(content if isinstance(content, str) else json.dumps(content))
-    with open(CALLS) as f:
+    with open(path) as f:
         lines = f.read().splitlines()
     found = []
     for line in lines:
@@ -92,16 +93,20 @@ def calls(address, dirs):
 
 def run_tools(address, dirs, log):
     """Returns [line, exit status, normalized output] for each call."""
-    wanted = calls(address, dirs)
+    return [[line, status, normalize_output(line, text, dirs)] for line, status, text in run_calls(address, calls(address, dirs), log)]
+
+
+def run_calls(address, wanted, log, **variables):
+    """Returns [line, exit status, output] for each call."""
     with open(log, "ab") as errors:
-        process = subprocess.run(java("Tools", address), stdout=subprocess.PIPE, stderr=errors, timeout=900,
+        process = subprocess.run(java("Tools", address), stdout=subprocess.PIPE, stderr=errors, timeout=900, env=os.environ | variables,
                                  input="".join("\t".join(call[1:]) + "\n" for call in wanted).encode())
     at, found = 0, []
     for call in wanted:
         end = process.stdout.index(b"\n", at)
         status, length = map(int, process.stdout[at:end].split())
         at = end + 1 + length
-        found.append([call[0], status, normalize_output(call[0], process.stdout[end + 1:at].decode(), dirs)])
+        found.append([call[0], status, process.stdout[end + 1:at].decode()])
     return found
 
 
@@ -158,6 +163,50 @@ def tools(suite):
             suite.test("the daemon stops cleanly", broker.stop)
     finally:
         kafka.stop()
+
+
+# ---- Penstock's versions of Kafka's tools ----
+
+OWN_TOOLS = {"groups": "kafka-consumer-groups", "acls": "kafka-acls", "offsets": "kafka-get-offsets", "cluster": "kafka-cluster",
+             "quorum": "kafka-metadata-quorum"}
+SETUP_TOOLS = {"topics": "kafka-topics", "producer-console": "kafka-console-producer"}
+REFUSED_CHANGE = r"groups --(delete|reset)\S* --group static"  # Kafka's tool prints an error, but exits with 0
+
+
+def comparable(line, text):
+    """Returns sorted lines. An ACL's line gets the heading of its resource."""
+    text = re.sub(r"org\.apache\.\S+Exception: |(?<=could not be deleted due to:).*", "", text)
+    if "--reset-offsets --all-groups" in line:
+        text = re.sub(" +", " ", text)
+    if line.startswith("acls"):
+        blocks = [block.split("\n") for block in text.split("\n\n")]
+        return sorted("".join(row for row in block if "for resource" in row) * ("\t" in entry) + entry.lstrip(" ") for block in blocks for entry in block)
+    return normalize_output(line, text.rstrip("\n"), [])
+
+
+def own_tools(suite):
+    """Each set of tools gets its own Penstock. The exit status must be the same, and so must the standard output of a success."""
+    INSTALL["java"]()
+    program = os.path.abspath(os.path.join(penstock.BUILD, "penstock"))
+
+    def run(name, replaced):
+        broker = suite.broker(name, ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                                     "super.users=User:ANONYMOUS", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"])
+        address = "127.0.0.1:%d" % broker.start().port
+        wanted = calls(address, [broker.dir], os.path.join(os.path.dirname(CALLS), "own_tool_calls.txt"))
+        for call in wanted:
+            if tool := replaced.get(call[0].split()[0]):
+                call[1:2] = [program, tool]
+        return run_calls(address, wanted, suite.log, ONLY_STDOUT="1")
+
+    def same(line, expected, got):
+        if re.match(REFUSED_CHANGE, line):
+            assert "Error: " in expected[1] and got[0] == 1, (expected, got)
+        else:
+            assert expected[0] == got[0] and (got[0] != 0 or comparable(line, expected[1]) == comparable(line, got[1])), (expected, got)
+
+    for expected, got in zip(run("originals", SETUP_TOOLS), run("own", SETUP_TOOLS | OWN_TOOLS)):
+        suite.test(expected[0], same, expected[0], expected[1:], got[1:])
 
 
 def write_record(name, found):

@@ -530,6 +530,7 @@ SUITES = {
     "aiokafka": round_trip(lambda *arguments: python("client_aiokafka.py", *arguments), "python", False),
     "java": round_trip(lambda *arguments: java_client("RoundTrip", *arguments), "java"),
     "kafka-tools": kafka_tools,
+    "own-tools": comparisons.own_tools,
     "franz-go": round_trip(lambda *arguments: go("franz-go", *arguments), "go"),
     "sarama": round_trip(lambda *arguments: go("sarama", *arguments), "go"),
     "kafka-go": round_trip(lambda *arguments: go("kafka-go", *arguments), "go", has_idempotence=False),

@@ -218,7 +218,7 @@ int cli_doctor(int argc, char **argv);
 int cli_certs(int argc, char **argv);
 
 /* Runs the tool of Kafka that argv[0] names, such as /usr/bin/kafka-topics.sh, and sets the exit status.
- * Returns false if the name does not begin with "kafka-". */
+ * Returns false if the name is not "cub" and does not begin with "kafka-". */
 bool cli_run_kafka_tool(int argc, char **argv, int *ret_code);
 
 #endif

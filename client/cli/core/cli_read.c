@@ -22,12 +22,23 @@ static bool set_broker(struct cli *cli, const char *from, const char *address)
     return false;
 }
 
-static bool take_broker(void *arg, const char *address)
+/* As in Kafka's tools, ":9092" is a port of this machine. */
+static bool take_broker(void *arg, const char *addresses)
 {
+    char *complete = malloc(strlen(addresses) * sizeof "localhost" + 1), *to = complete;
     struct cli *cli = arg;
 
-    cli->broker_named = true;
-    return set_broker(cli, "-b", address);
+    if (complete == NULL) {
+        cli_error(cli, "out of memory");
+        return false;
+    }
+    for (const char *at = addresses; *at != '\0'; *to++ = *at++)
+        if (at[0] == ':' && at[1] != ':' && (at == addresses || at[-1] == ','))
+            to = stpcpy(to, "localhost");
+    *to = '\0';
+    cli->broker_named = set_broker(cli, "-b", complete);
+    free(complete);
+    return cli->broker_named;
 }
 
 static bool take_settings_file(void *cli, const char *path)
@@ -89,6 +100,10 @@ static const struct cli_flag kafka_flags[] = {
     {'b', "bootstrap-server", "HOST:PORT", CLI_CALL(take_broker)},
     {'b', "broker-list", "HOST:PORT", CLI_CALL(take_broker)},
     {'F', "command-config", "FILE", CLI_CALL(take_settings_file)},
+    {'b', "b", "HOST:PORT", CLI_CALL(take_broker)},
+    {'b', "bootstrap_broker_list", "HOST:PORT", CLI_CALL(take_broker)},
+    {'F', "c", "FILE", CLI_CALL(take_settings_file)},
+    {'F', "config", "FILE", CLI_CALL(take_settings_file)},
     {'F', "producer.config", "FILE", CLI_CALL(take_settings_file)},
     {'F', "consumer.config", "FILE", CLI_CALL(take_settings_file)},
     {'X', "command-property", "KEY=VALUE", CLI_CALL(take_setting)},
@@ -212,6 +227,9 @@ static int read_option(struct flag_parser *parser, char letter, struct str name,
     if (option == NULL || (letter == '\0' && option->value == NULL && rest != NULL))
         return cli_usage(parser->cli, "unknown option '%s'", parser->argv[parser->at]);
     *ret_used = option->value != NULL;
+    if (*ret_used && value == NULL && syntax->is_kafka_tool && option->value[0] == '[' &&
+        (parser->at + 1 == parser->argc || parser->argv[parser->at + 1][0] == '-'))
+        value = ""; /* an optional value, as in --state [STATES] */
     if (*ret_used && (value == NULL || (letter != '\0' && value[0] == '\0'))) {
         if (parser->at + 1 == parser->argc)
             return cli_usage(parser->cli, "option '%s' needs a value", parser->argv[parser->at]);

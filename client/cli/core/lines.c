@@ -99,9 +99,20 @@ void lines_take(struct lines *lines, size_t bytes)
     lines->unread_bytes -= bytes;
 }
 
+/* The whole input is unread and has no LF.  Returns whether it is text with several lines that end with CR.
+ */
+static bool has_cr_line_ends(const struct lines *lines)
+{
+    for (size_t i = 0; i < lines->unread_bytes; i++)
+        if ((unsigned char)lines->unread[i] < ' ' && lines->unread[i] != '\r' && lines->unread[i] != '\t')
+            return false;
+    return memchr(lines->unread, '\r', lines->unread_bytes - 1) != NULL;
+}
+
 enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_length)
 {
-    struct str end = lines->delimiter.at == NULL ? STR_LITERAL("\n") : lines->delimiter;
+    struct str end =
+        lines->delimiter.at == NULL ? str_of_bytes(lines->ends_with_cr ? "\r" : "\n", 1) : lines->delimiter;
     const char *found = NULL;
 
     for (size_t searched = 0;;) {
@@ -118,6 +129,10 @@ enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_l
             break;
         if (result != LINES_MORE)
             return result;
+    }
+    if (found == NULL && lines->number == 0 && lines->delimiter.at == NULL && has_cr_line_ends(lines)) {
+        lines->ends_with_cr = true;
+        found = memchr(lines->unread, '\r', lines->unread_bytes);
     }
     *ret_line = lines->unread;
     *ret_length = found == NULL ? lines->unread_bytes : (size_t)(found - lines->unread);

@@ -12,7 +12,8 @@ struct lines {
     FILE *file;            /* read through its descriptor, so stdio must not have read from it */
     const char *name;      /* the file's name in error messages */
     /* If null, the input is text that may come from Windows: CR LF ends a line as LF does, a byte
-     * order mark is skipped, and UTF-16 is rejected. Otherwise the bytes are not changed. */
+     * order mark is skipped, and UTF-16 is rejected. In text without any LF, CR ends a line. Otherwise the
+     * bytes are not changed. */
     struct str delimiter;
     /* Called before each wait for input; may be NULL.  Returns true to be called again in a few milliseconds.
      */
@@ -25,6 +26,7 @@ struct lines {
     char *buffer;
     size_t capacity;
     bool at_end;
+    bool ends_with_cr;
 };
 
 enum lines_result {

@@ -82,25 +82,6 @@ static int report_topic_change(const struct topic_tool *tool, const struct pst_e
     return CLI_FAILED;
 }
 
-/* Sets *ret to NULL if all topics match.  Returns false after printing an error. */
-static bool compile_topic_pattern(const struct topic_tool *tool, struct regex **ret)
-{
-    char reason[REGEX_ERROR_BYTES] = "out of memory", *pattern;
-    size_t length = 0;
-
-    *ret = NULL;
-    if (tool->topic == NULL)
-        return true;
-    pattern = layout_array(&tool->layout, strlen(tool->topic) + 1, 1);
-    for (const char *at = tool->topic; *at != '\0'; at++)
-        if (strchr(" '\"", *at) == NULL)
-            pattern[length++] = *at == ',' ? '|' : *at;
-    if (regex_new(str_of(pattern), ret, reason) == PST_OK)
-        return true;
-    cli_error(&tool->cli, "--topic %s is an invalid regular expression: %s", tool->topic, reason);
-    return false;
-}
-
 /* Connects, and fills tool->selected.  Returns false after printing an error. */
 static bool select_matching_topics(struct topic_tool *tool)
 {
@@ -108,7 +89,7 @@ static bool select_matching_topics(struct topic_tool *tool)
     struct regex *pattern;
 
     if (!cli_connect(&tool->cli) || !layout_load(&tool->layout, &tool->cli, NULL, 0, 0) ||
-        !compile_topic_pattern(tool, &pattern))
+        !tool_compile_topics(&tool->cli, tool->topic, &pattern))
         return false;
     matches = layout_array(&tool->layout, tool->layout.topics->count, sizeof *matches);
     tool->selected.topics = matches;
@@ -293,18 +274,10 @@ static const struct cli_verb verbs[] = {
 
 static int run_topic_action(struct topic_tool *tool)
 {
-    const bool chosen[] = {tool->list, tool->describe, tool->create, tool->alter,
-                           tool->remove}; /* as in verbs */
-    struct cli *cli = &tool->cli;
-
-    for (size_t i = 0; i < sizeof chosen / sizeof chosen[0]; i++)
-        if (chosen[i]) /* argv has room, because the flag came from it */
-            cli->argv[cli->argc++] = (char *)(uintptr_t)verbs[i].name;
-    if (cli->argc != 1)
-        return cli_usage(cli, "give exactly one of --list, --describe, --create, --alter and --delete");
-    if (tool->topic == NULL && !tool->list && !tool->describe)
-        return cli_usage(cli, "--%s needs --topic TOPIC", cli->argv[0]);
-    return cli_run_verb(cli, tool);
+    if (tool->topic == NULL && !tool->list && !tool->describe &&
+        (tool->create || tool->alter || tool->remove))
+        return cli_usage(&tool->cli, "this action needs --topic TOPIC");
+    return tool_run_action(&tool->cli, tool);
 }
 
 int kafka_topics(int argc, char **argv)

@@ -732,6 +732,24 @@ static int prepare_produce(struct produce *produce)
     return CLI_OK;
 }
 
+/* delivery.timeout.ms limits the wait.  Scripts run kafka-console-producer under timeout(1), which signals
+ * only once, so that tool then gives up on a broker that it cannot reach. */
+static void await_deliveries(struct produce *produce)
+{
+    struct pst_error error;
+    unsigned seconds = 0; /* since the signal */
+
+    while (pst_producer_flush(produce->producer, 1000, &error) != 0) {
+        if (interrupt_signal() == 0 || ++seconds < 2)
+            continue;
+        if (produce->format != NULL && pst_client_trouble(produce->cli.client, &error) != 0)
+            return;
+        if (seconds == 2)
+            cli_error(&produce->cli,
+                      "still delivering the records that were read; a second signal drops them");
+    }
+}
+
 static int run_produce(struct produce *produce)
 {
     bool in_transaction = pst_config_get(produce->cli.config, "transactional.id")[0] != '\0';
@@ -758,8 +776,7 @@ static int run_produce(struct produce *produce)
         sent = send_file(produce, "-");
     for (int i = 0; i < produce->cli.argc && sent && interrupt_signal() == 0; i++)
         sent = send_file(produce, produce->cli.argv[i]);
-    while (pst_producer_flush(produce->producer, CLI_TIMEOUT_MS, &error) != 0)
-        continue; /* delivery.timeout.ms limits the wait */
+    await_deliveries(produce);
     print_delivered_offsets(produce);
     cli_progress_end(&produce->progress);
     if (in_transaction)

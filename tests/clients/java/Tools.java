@@ -20,7 +20,8 @@ import org.apache.kafka.common.utils.Exit;
  * Runs Kafka's own tools one after the other in one JVM, to avoid starting a JVM for each. The arguments are the broker's
  * address and, for a secured broker, an administrator's properties file. Standard input has one line per call: the class
  * and its arguments, separated by tabs. For each call, the output is a line with the exit status and the number of bytes
- * that the tool printed, followed by those bytes.
+ * that the tool printed, followed by those bytes. The absolute path of a program may replace the class. If the variable
+ * ONLY_STDOUT is set, standard error is not part of the output.
  */
 public class Tools {
     /** The standard input of every tool. */
@@ -42,7 +43,7 @@ public class Tools {
         PrintStream out = System.out, log = System.err;
         Exit.Procedure exit = (status, message) -> {
             if (message != null)
-                System.out.println(message);
+                System.err.println(message);
             throw new Exited(status);
         };
         Exit.setExitProcedure(exit);
@@ -59,7 +60,7 @@ public class Tools {
             String[] words = call.split("\t", -1);
             ByteArrayOutputStream printed = new ByteArrayOutputStream();
             System.setOut(new PrintStream(printed, true, "UTF-8"));
-            System.setErr(System.out);
+            System.setErr(System.getenv("ONLY_STDOUT") != null ? log : System.out);
             System.setIn(new ByteArrayInputStream(TYPED.getBytes(StandardCharsets.UTF_8)));
             long start = System.nanoTime();
             int status = run(words);
@@ -82,14 +83,24 @@ public class Tools {
         return status.get();
     }
 
+    private static int runProgram(String[] words) throws Exception {
+        Path input = Files.writeString(Files.createTempFile("typed", null), TYPED);
+        Process process = new ProcessBuilder(words).redirectInput(input.toFile()).redirectError(ProcessBuilder.Redirect.INHERIT).start();
+        Files.delete(input);
+        process.getInputStream().transferTo(System.out);
+        return process.waitFor();
+    }
+
     private static int call(String[] words) {
         try {
+            if (words[0].startsWith("/"))
+                return runProgram(words);
             Class.forName(words[0]).getMethod("main", String[].class)
                 .invoke(null, (Object) Arrays.copyOfRange(words, 1, words.length));
             return 0;
         } catch (InvocationTargetException e) {
             return statusOf(e.getCause());
-        } catch (ReflectiveOperationException e) {
+        } catch (Exception e) {
             return statusOf(e);
         }
     }
@@ -108,7 +119,7 @@ public class Tools {
     private static int statusOf(Throwable thrown) {
         if (thrown instanceof Exited)
             return ((Exited) thrown).status;
-        System.out.println(thrown);
+        System.err.println(thrown);
         return 1;
     }
 }

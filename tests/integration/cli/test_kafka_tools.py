@@ -2,10 +2,11 @@
 """`penstock` under the names of Kafka's tools."""
 import os, re, shlex, subprocess
 
-from tests.harness.penstock import BUILD, Broker, reserve_port, run
+from tests.harness.penstock import BUILD, Broker, reserve_port, run, wait_for
 
 PROGRAM = os.path.join(BUILD, "penstock")
-broker = Broker(settings=["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"]).start()
+broker = Broker(settings=["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "super.users=User:ANONYMOUS",
+                          "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]).start()
 
 
 def tool(line, stdin="", status=0, error=""):
@@ -76,10 +77,64 @@ def records():
     assert tool("console-consumer --topic r --timeout-ms 1", error="Processed a total of 0 messages") == ""
 
 
+def cr_ends_lines_of_text_without_lf():
+    for name, text, count in ("cr", "a\rb\rc\r", 3), ("mixed", "a\rb\nc\rd", 2), ("binary", "\0a\rb", 1):
+        tool("console-producer --topic " + name, text)
+        assert tool("get-offsets --topic " + name) == "%s:0:%d\n" % (name, count)
+    assert tool("console-consumer --topic cr --partition 0 --offset 0 --max-messages 3") == "a\nb\nc\n"
+
+
+def groups_and_offsets():
+    tool("console-producer --topic jobs", "1\n2\n3\n")
+    assert tool("get-offsets --topic-partitions jo.*:0-1 --time -2") == "jobs:0:0\n"
+    tool("consumer-groups --group w --topic jobs --reset-offsets --to-offset 1 --execute")
+    assert tool("consumer-groups --group w --all-topics --reset-offsets --to-latest", error="--execute").split()[4:] == ["w", "jobs", "0", "3"]
+    assert tool("consumer-groups --describe --group w").split()[9:15] == ["w", "jobs", "0", "1", "3", "2"]
+    assert re.search(r"^w +Empty", tool("consumer-groups --list --state"), re.M)
+    tool("consumer-groups --delete", status=1, error="--all-groups")
+    assert "('w') was successful" in tool("consumer-groups --delete --group w")
+    assert "w" not in tool("consumer-groups --list").split()
+
+
+def acls():
+    tool("acls --add --allow-principal User:a --consumer --topic t --group g")
+    tool("acls --add --deny-principal User:b --operation Write --topic t")
+    before = tool("acls --list")
+    assert before.count("User:a") == 3 and "\t(principal=User:b, host=*, operation=WRITE, permissionType=DENY)\n" in before, before
+    for line in ("--add --deny-principal User:b --topic ok --topic a,b", "--add --deny-principal User:b --deny-host example --topic t",
+                 "--add --allow-principal User:b --deny-host 10.0.0.1 --topic t", "--remove --topic t", "--remove --force",
+                 "--remove --force --operation Read --topic t"):
+        tool("acls " + line, status=1)
+    assert tool("acls --list") == before
+    tool("acls --remove --force --allow-principal User:a --consumer --topic t --group g")
+    assert re.findall("User:.", tool("acls --list")) == ["User:b"]
+
+
+def the_cluster_is_ready():
+    assert tool("cluster cluster-id").split()[2] == tool("metadata-quorum describe --status").split()[1]
+    for words, status in ("1 60", 0), ("2 0", 1), ("1 60 -z zookeeper", 1):
+        assert subprocess.run(["cub", "kafka-ready", "-b", ":%d" % broker.port, *words.split()], executable=PROGRAM).returncode == status
+
+
+def an_advertised_address_refuses_connections():
+    with reserve_port() as closed:
+        lost = Broker("lost", ["advertised.listeners=PLAINTEXT://127.0.0.1:%d" % closed.getsockname()[1]]).start()
+        server = ["--bootstrap-server", "127.0.0.1:%d" % lost.port]
+        check = ["timeout", "4.9", PROGRAM, "kafka-broker-api-versions", *server]  # a retry would take 5 seconds
+        assert any(subprocess.run(check).returncode == 0 for _ in range(5))
+        with subprocess.Popen([PROGRAM, "kafka-console-producer", "--topic", "t", *server], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as producer:
+            producer.stdin.write(b"one\n")
+            producer.stdin.close()
+            wait_for(lambda: os.path.exists(lost.dir + "/t-0"), "the producer's topic")
+            producer.terminate()
+            assert producer.wait(50) == 143 and b"1 of 1 records were not delivered" in producer.stderr.read()
+        lost.stop()
+
+
 def refusals():
     for line, error in (("topics --list --zookeeper z:2181", "use --bootstrap-server"), ("topics --delete", "needs --topic"),
                         ("topics --list --delete", "exactly one"), ("topics --alter --topic c --config a=b", "only to create"),
-                        ("configs --alter --user '' --add-config producer_byte_rate=1", "not empty"), ("acls --list", "no kafka-acls"),
+                        ("configs --alter --user '' --add-config producer_byte_rate=1", "not empty"), ("log-dirs", "penstock du"),
                         ("console-consumer --topic r --formatter x", "not support --formatter"),
                         ("console-producer --topic r --property x=y", "the property x")):
         assert tool(line, status=1, error=error) == ""
@@ -97,6 +152,7 @@ def a_tool_waits_for_the_broker():
 
 
 try:
-    run(topics, configs, api_versions, records, refusals, a_tool_waits_for_the_broker)
+    run(topics, configs, api_versions, records, cr_ends_lines_of_text_without_lf, groups_and_offsets, acls, the_cluster_is_ready, refusals,
+        a_tool_waits_for_the_broker, an_advertised_address_refuses_connections)
 finally:
     broker.stop()

@@ -1,0 +1,152 @@
+#include "client/cli/core/print.h"
+#include "client/cli/kafka/kafka_groups.h"
+#include "client/cli/kafka/tools.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct member_widths {
+    int group, id, host, client;
+    int instance; /* 0 without static members */
+};
+
+static struct member_widths measure_members(const struct pst_group_info *group)
+{
+    struct member_widths widths = {tool_widen(GROUP_COLUMN_WIDTH, group->group_id), GROUP_COLUMN_WIDTH,
+                                   GROUP_COLUMN_WIDTH, GROUP_COLUMN_WIDTH, 0};
+
+    for (size_t i = 0; i < group->member_count; i++) {
+        const struct pst_group_member *member = &group->members[i];
+
+        widths.id = tool_widen(widths.id, member->member_id);
+        widths.host = tool_widen(widths.host, member->host);
+        widths.client = tool_widen(widths.client, member->client_id);
+        if (member->instance_id != NULL)
+            widths.instance =
+                tool_widen(tool_widen(widths.instance, "GROUP-INSTANCE-ID"), member->instance_id);
+    }
+    return widths;
+}
+
+static int topic_column_width(const struct group_rows *rows)
+{
+    int width = GROUP_COLUMN_WIDTH;
+
+    for (size_t i = 0; i < rows->count; i++)
+        width = tool_widen(width, rows->rows[i].topic);
+    return width;
+}
+
+static void print_offset_cell(bool is_known, int64_t number)
+{
+    if (is_known)
+        printf("%-15" PRId64 " ", number);
+    else
+        printf("%-15s ", "-");
+}
+
+static void print_offset_rows(const struct pst_group_info *group, const struct group_rows *rows)
+{
+    static const struct pst_group_member none = {.member_id = "-", .client_id = "-", .host = "-"};
+    struct member_widths widths = measure_members(group);
+    int topic_width = topic_column_width(rows);
+
+    printf("%-*s %-*s PARTITION  CURRENT-OFFSET  LOG-END-OFFSET  LAG             %-*s %-*s CLIENT-ID\n",
+           widths.group, "GROUP", topic_width, "TOPIC", widths.id, "CONSUMER-ID", widths.host, "HOST");
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct group_row *row = &rows->rows[i];
+        const struct pst_group_member *member = row->member != NULL ? row->member : &none;
+        int64_t committed = row->offsets.committed, end = row->offsets.end;
+
+        cli_printf(stdout, "%-*s %-*s %-10d ", widths.group, group->group_id, topic_width, row->topic,
+                   row->partition);
+        print_offset_cell(committed >= 0, committed);
+        print_offset_cell(end >= 0, end);
+        print_offset_cell(committed >= 0 && end >= 0, end - committed);
+        cli_printf(stdout, "%-*s %-*s %s\n", widths.id, member->member_id, widths.host, member->host,
+                   member->client_id);
+    }
+}
+
+bool group_table_offsets(const struct groups *groups, const struct pst_group_info *group)
+{
+    const struct pst_group_offsets *offsets = NULL;
+    struct group_rows rows = {0};
+    bool known = group_rows_describe(&rows, groups, group, &offsets);
+
+    if (known && rows.count > 0)
+        print_offset_rows(group, &rows);
+    free(rows.rows);
+    pst_result_free(offsets);
+    return known;
+}
+
+bool group_table_state(const struct groups *groups, const struct pst_group_info *group)
+{
+    int group_width = tool_widen(GROUP_COLUMN_WIDTH, group->group_id), width;
+    const struct pst_cluster *cluster;
+    char coordinator[300] = "-";
+    struct pst_error error;
+
+    if (pst_describe_cluster(groups->cli.client, CLI_TIMEOUT_MS, &cluster, &error) != 0) {
+        cli_report_error(&groups->cli, "describe", &error);
+        return false;
+    }
+    for (size_t i = 0; i < cluster->broker_count; i++)
+        if (cluster->brokers[i].id == group->coordinator)
+            snprintf(coordinator, sizeof coordinator, "%s:%d  (%d)", cluster->brokers[i].host,
+                     cluster->brokers[i].port, group->coordinator);
+    pst_result_free(cluster);
+    width = tool_widen(25, coordinator);
+    printf("%-*s %-*s ASSIGNMENT-STRATEGY  STATE                #MEMBERS\n", group_width, "GROUP", width,
+           "COORDINATOR (ID)");
+    cli_printf(stdout, "%-*s %-*s %-20s %-20s %zu\n", group_width, group->group_id, width, coordinator,
+               group->assignor[0] != '\0' ? group->assignor : "-", group->state, group->member_count);
+    return true;
+}
+
+static void print_member_cells(struct member_widths widths, const char *group,
+                               const struct pst_group_member *member)
+{
+    cli_printf(stdout, "%-*s %-*s ", widths.group, group, widths.id, member->member_id);
+    if (widths.instance > 0)
+        cli_printf(stdout, "%-*s ", widths.instance, member->instance_id != NULL ? member->instance_id : "");
+    cli_printf(stdout, "%-*s %-*s ", widths.host, member->host, widths.client, member->client_id);
+}
+
+void group_table_members(const struct pst_group_info *group)
+{
+    static const struct pst_group_member heading = {"CONSUMER-ID", "GROUP-INSTANCE-ID", "CLIENT-ID", "HOST"};
+    struct member_widths widths = measure_members(group);
+
+    print_member_cells(widths, "GROUP", &heading);
+    printf("%-15s \n", "#PARTITIONS");
+    for (size_t i = 0; i < group->member_count; i++) {
+        print_member_cells(widths, group->group_id, &group->members[i]);
+        printf("%-15zu \n", group->members[i].partition_count);
+    }
+}
+
+void group_table_reset(const char *group, const struct group_rows *rows)
+{
+    static bool has_heading; /* several groups share one table */
+    int group_width = tool_widen(GROUP_COLUMN_WIDTH, group), topic_width = topic_column_width(rows);
+
+    if (!has_heading)
+        printf("\n%-*s %-*s PARTITION  NEW-OFFSET\n", group_width, "GROUP", topic_width, "TOPIC");
+    has_heading = true;
+    for (size_t i = 0; i < rows->count; i++)
+        cli_printf(stdout, "%-*s %-*s %-10d %" PRId64 "\n", group_width, group, topic_width,
+                   rows->rows[i].topic, rows->rows[i].partition, rows->rows[i].target);
+}
+
+void group_table_deleted(const char *group, const struct group_rows *rows)
+{
+    int width = topic_column_width(rows);
+
+    cli_printf(stdout, "Request succeeded for deleting offsets from group %s.\n", group);
+    printf("\n%-*s PARTITION  %-15s\n", width, "TOPIC", "STATUS");
+    for (size_t i = 0; i < rows->count; i++)
+        cli_printf(stdout, "%-*s %-10d %-15s\n", width, rows->rows[i].topic, rows->rows[i].partition,
+                   "Successful");
+}
