@@ -23,9 +23,15 @@ USER = 65532
 DATA_FOLDERS = ["var/lib/penstock", "var/lib/kafka", "var/lib/kafka/data", "bitnami", "bitnami/kafka", "bitnami/kafka/data",
                 "tmp/kraft-combined-logs", "tmp/kafka-logs"]  # this image's, then Confluent's, Bitnami's and Apache's
 DATE = int(os.environ.get("SOURCE_DATE_EPOCH", "0"))  # keeps the image reproducible
-# BusyBox's nc has no -z, its shell has no /dev/tcp, and its timeout would run those two in place of the real ones.
-SHELL_PROGRAMS = {"busybox": "bin/busybox", "bash": "bin/bash", "nc": "bin/nc.openbsd", "timeout": "usr/bin/timeout"}
-KAFKA_TOOLS = ["kafka-topics", "kafka-configs", "kafka-broker-api-versions", "kafka-console-producer", "kafka-console-consumer"]
+# BusyBox's nc has no -z, its shell has no /dev/tcp, and its env, timeout and xargs would run those two in place of the real ones.
+SHELL_PROGRAMS = {"busybox": "bin/busybox", "bash": "bin/bash", "nc": "bin/nc.openbsd", "env": "usr/bin/env", "timeout": "usr/bin/timeout",
+                  "xargs": "usr/bin/xargs"}
+SHELL_HOME = "home/appuser"  # the working directory of Confluent's image
+KAFKA_TOOLS = ["kafka-topics", "kafka-configs", "kafka-broker-api-versions", "kafka-console-producer", "kafka-console-consumer",
+               "kafka-consumer-groups", "kafka-acls", "kafka-get-offsets", "kafka-cluster", "kafka-metadata-quorum"]
+# Under these names, `penstock` only says which of its commands to use.
+OTHER_KAFKA_TOOLS = ["kafka-delete-records", "kafka-dump-log", "kafka-leader-election", "kafka-log-dirs", "kafka-reassign-partitions",
+                     "kafka-share-groups", "kafka-transactions", "kafka-producer-perf-test", "kafka-consumer-perf-test"]
 LIBRARY_LICENCES = ["curl", "MIT", "BSD-3-Clause", "LGPL-2.1-or-later", "LGPL-3.0-or-later", "MPL-2.0", "OLDAP-2.8"]
 CA_BUNDLES = ["etc/ssl/certs/ca-certificates.crt", "etc/pki/tls/certs/ca-bundle.crt"]  # where the libcurl of Debian and of Fedora looks
 SHELL_LICENCES = ["GPL-2.0-only", "GPL-3.0-or-later", "LGPL-2.1-or-later", "BSD-3-Clause", "ISC", "MIT"]
@@ -189,11 +195,17 @@ def add_kafka_commands(layer: Layer) -> None:
         layer.file("etc/confluent/docker/" + name, b"#!/bin/sh\nset -e\n", 0o777)
     for path in ("etc/kafka/docker/run", "etc/confluent/docker/launch", "usr/bin/kafka-storage", "usr/bin/zookeeper-server-start"):
         layer.file(path, read("%s/shell/%s.sh" % (HERE, os.path.basename(path))), 0o755)
-    for path in ("etc/confluent/docker/run", "opt/bitnami/scripts/kafka/run.sh"):
+    for path in ("etc/confluent/docker/run", "opt/bitnami/scripts/kafka/run.sh", "run.sh"):
         layer.link(path, "/etc/kafka/docker/run")
-    for tool in KAFKA_TOOLS:
+    for path in ("entrypoint.sh", "opt/bitnami/scripts/kafka/entrypoint.sh", "__cacert_entrypoint.sh"):
+        layer.file(path, read(HERE + "/shell/entrypoint.sh"), 0o755)
+    for path in ("opt/bitnami/kafka/config", "opt/kafka/config", "etc/kafka/secrets", SHELL_HOME):  # start scripts write files there
+        layer.folder(path, 0o777)
+    for name in ("bin", "etc", "opt", "tmp", "usr"):  # the other two images start in /, so scripts call ./opt/kafka/bin/...
+        layer.link(SHELL_HOME + "/" + name, "/" + name)
+    for tool in (*KAFKA_TOOLS, *OTHER_KAFKA_TOOLS, "cub"):
         layer.link("usr/bin/" + tool, "penstock")
-    for tool in (*KAFKA_TOOLS, "kafka-storage"):
+    for tool in (*KAFKA_TOOLS, *OTHER_KAFKA_TOOLS, "kafka-storage"):
         for path in ("bin/%s", "usr/bin/%s.sh", "opt/kafka/bin/%s.sh", "opt/bitnami/kafka/bin/%s.sh"):
             layer.link(path % tool, "/usr/bin/" + tool)
 
@@ -257,6 +269,7 @@ def image_config(version: str, parts: list[str]) -> dict[str, Any]:
         config["ExposedPorts"]["9093/tcp"] = {}
     if "shell" in parts:
         config["Cmd"] = ["/etc/kafka/docker/run"]  # as in Kafka's images, a command replaces it
+        config["WorkingDir"] = "/" + SHELL_HOME
     else:
         config["Entrypoint"] = ["penstockd", "--environment"]
     return config

@@ -29,7 +29,7 @@ class Image:
         for name in ("dev", "proc"):
             os.makedirs(os.path.join(self.folder, name), exist_ok=True)
         with open(self.folder + "/etc/hosts", "w") as f:
-            f.write("127.0.0.1 localhost %s\n" % socket.gethostname())
+            f.write("127.0.0.1 localhost\n127.0.0.1 %s\n" % socket.gethostname())
 
     def run(self, script, writable=(), user=None, **environment):
         """$run before a command runs it in the container, as its user and with its environment.  Each volume is new, and has

@@ -1,5 +1,5 @@
 """The image's defaults, in a chroot that is read-only and unprivileged. tests/deploy runs the images in Docker."""
-import os, socket, subprocess, sys
+import os, shutil, socket, subprocess, sys
 
 from tests.harness import chroot
 from tests.harness.certificates import make_self_signed
@@ -88,6 +88,37 @@ def listeners_follow_the_advertised_ones():
     assert out.count("daemon.ready") == 1 and ":29092 protocol=SASL_PLAINTEXT" in out, out
 
 
+def only_other_containers_are_told_the_host_name():
+    """A connection to a local address also comes from that address."""
+    out = Image("latest").run(START + """
+ip link add inner up type veth peer name outer
+ip address add 10.9.0.2/24 dev inner
+ip route add default via 10.9.0.1
+start
+for client in 10.9.0.3 10.9.0.1 10.8.0.1; do
+    ip address add $client/32 dev lo
+    $run penstock kafka-cluster list-endpoints -b $client:9092 | awk 'NR == 2 { print $2 }'
+done
+""", KAFKA_CFG_LISTENERS="PLAINTEXT://:9092")
+    assert out.split() == [socket.gethostname(), "localhost", "localhost"], out
+
+
+def start_scripts_find_their_commands():
+    if not (shutil.which("busybox") and shutil.which("nc.openbsd")):
+        print("no image with a shell")
+        return
+    image = Image("shell")
+    out = image.run("""$run env -C %s sh -ec '
+/entrypoint.sh /run.sh &
+cub kafka-ready -b :9092 1 60
+echo 9092 | xargs nc -z localhost
+env nc -z localhost 9092
+./opt/kafka/bin/kafka-cluster.sh cluster-id --bootstrap-server :9092
+ls /var/lib/penstock/relative'
+""" % image.config["WorkingDir"], KAFKA_LOG_DIRS="relative")
+    assert "Cluster ID: " in out and "meta.properties" in out, out
+
+
 def only_a_container_names_localhost_as_the_consoles_address():
     image = Image("latest")
     out = image.run(START + "start\nstop")
@@ -158,4 +189,5 @@ if missing or not all(os.path.exists(os.path.join(BUILD, folder, "penstock")) fo
 run(make, the_daemon_serves_in_an_image_of_limited_size, a_mounted_file_overrides_the_values_of_the_image,
     any_user_keeps_data_on_the_volumes_of_other_images, listeners_follow_the_advertised_ones, the_image_has_the_licences_of_what_it_bundles,
     a_topic_in_an_overlays_lower_layer_can_be_recreated, only_a_container_names_localhost_as_the_consoles_address,
+    only_other_containers_are_told_the_host_name, start_scripts_find_their_commands,
     the_image_reaches_s3_with_its_ca_certificates, a_static_program_says_that_it_cannot_reach_s3)
