@@ -237,8 +237,9 @@ def fill_the_state(queues: Queues) -> None:
 def apache_kafka(suite: Any) -> None:
     """Penstock and Apache Kafka take turns on one data directory."""
     INSTALL["java"]()
-    broker = suite.broker("broker", SETTINGS)
-    kafka = Kafka(os.path.join(suite.scratch, "kafka"), [*SETTINGS, "share.coordinator.snapshot.update.records.per.snapshot=0"], data=broker.dir)
+    settings = [*SETTINGS, "share.coordinator.snapshot.update.records.per.snapshot=0"]  # with its retry times, our largest snapshot exceeds 1 MiB
+    broker = suite.broker("broker", settings)
+    kafka = Kafka(os.path.join(suite.scratch, "kafka"), settings, data=broker.dir)
     ours, theirs = Queues(suite, broker), Queues(suite, kafka)
 
     def penstock_begins() -> None:

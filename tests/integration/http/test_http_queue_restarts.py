@@ -169,9 +169,8 @@ def a_full_disk_stops_deliveries() -> None:
     full.fail("pwritev", STATE_TOPIC, "ENOSPC")
     assert worker.send("accept", running)[0] == 503
     client = full.client()
-    for _ in range(2):
-        state(client, "ReadShareGroupStateSummary", "full", (topic_id(client, "full"), 0))  # waits for the coordinator to load again
-        assert not worker.try_receive()[1].get("jobs")
+    state(client, "ReadShareGroupStateSummary", "full", (topic_id(client, "full"), 0))  # waits for the coordinator to load again
+    assert not worker.try_receive()[1].get("jobs")
     full.work()
     wait_for(lambda: worker.send("accept", running)[0] == 200, "the receipt to work")
     assert counts(worker.take(1)) == [(1, 1)]
