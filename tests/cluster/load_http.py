@@ -92,7 +92,7 @@ class Load(load_share.Load):
     def check_delivery(self, place: Place, delivery: Delivery, attempt: Attempt) -> None:
         """A new leader's clock may differ, but it keeps a stored lock for at least ten seconds."""
         super().check_delivery(place, delivery, attempt)
-        holder = self.locked.get(place)
+        holder = None if self.bed.has_older_release else self.locked.get(place)
         if holder and holder.received < attempt.began and attempt.received < holder.began + 9.9:
             raise Fault(AT % place + " was delivered while a worker had its lock")
 

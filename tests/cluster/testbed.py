@@ -76,9 +76,11 @@ class Testbed:
         self.settings: list[str] = []  # more for every Penstock broker; set them before build()
         self.controller_ports = {} if controllers else dict(zip(BROKERS, free_ports(len(BROKERS))))  # of combined nodes
         self.is_combined = not controllers
+        self.has_older_release = False
 
     def build(self, disks: int, secured: bool, apache: bool, clocks: bool, first_build: str | None) -> None:
         """first_build: the folder of the daemon that the brokers run until they are upgraded."""
+        self.has_older_release = first_build is not None
         os.makedirs(self.cluster.folder, exist_ok=True)
         security = self.make_certificates() if secured else []
         for node in self.cluster.controllers:

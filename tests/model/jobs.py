@@ -102,7 +102,7 @@ class History:
 
     def redrive(self) -> None:
         wanted = sorted((job.body, job.id, job.key, job.reason, job.attempts) for job in self.having("dead"))
-        wait_for(lambda: wanted == sorted(tuple(one[name] for name in ("body", "id", "key", "reason", "attempts"))
+        wait_for(lambda: wanted == sorted(tuple(one[name] for name in ("body", "id", "key", "worker_reason", "attempts"))
                                           for one in self.ask("GET", "/dead-letters?limit=100")["dead_letters"]), "the dead letters %s" % wanted, 60)
         require(self.ask("POST", "/redrive", {})["sent"] == len(wanted), "a redrive reports the wrong count", self.path)
         for job in self.having("dead"):
