@@ -4,6 +4,7 @@
 #include "common/os/assertions.h"
 #include "protocol/api.h"
 #include "protocol/ops/queue/parts.h"
+#include "protocol/ops/queue/queue.h"
 
 #include "msg/alter_share_group_offsets.h"
 #include "msg/create_partitions.h"
@@ -336,7 +337,7 @@ static bool check_group_is_free(struct queue_attempt *attempt)
 
     if (!queue_group_read(attempt->client, parts))
         return false;
-    if (parts->is_consumer_group || (!str_is_null(parts->other_topic) && !queue_state_is(parts, "ready")) ||
+    if (parts->is_consumer_group || (!str_is_null(parts->other_topic) && !queue_owns_topic(parts, QUEUE_JOBS)) ||
         (!queue_has_parts(parts) && !str_is_null(queue_part_own_value(&parts->at[QUEUE_GROUP], NULL))))
         return refuse_taken_name(attempt->client, "group", attempt->name);
     return true;

@@ -2,7 +2,9 @@
 #ifndef PENSTOCK_PROTOCOL_OPS_QUEUE_PARTS_H
 #define PENSTOCK_PROTOCOL_OPS_QUEUE_PARTS_H
 
-#include "protocol/ops/queue/queue.h"
+#include "protocol/ops/queue/queue_types.h"
+#include "protocol/ops/queue/names.h"
+#include "protocol/ops/queue/rules.h"
 
 #include "msg/describe_configs.h"
 #include "msg/describe_share_group_offsets.h"

@@ -7,21 +7,7 @@
 
 #include "protocol/ops/queue/names.h"
 #include "protocol/ops/queue/rules.h"
-#include "protocol/ops/sender.h"
-
-#define QUEUE_TOPIC_SETTING "penstock.queue"       /* of its three topics: the queue's name */
-#define QUEUE_GROUP_SETTING "penstock.queue.state" /* of its group: incomplete or ready */
-
-struct queue_client {
-    struct request_sender *sender; /* with `wait` */
-    struct arena *arena;           /* for responses and results; only the caller clears it */
-    int32_t timeout_ms; /* that a request gives the controller, and for the pauses between retries */
-
-    /* UNKNOWN_TOPIC_OR_PARTITION: there is no such queue. TOPIC_ALREADY_EXISTS: something else has its name.
-     */
-    enum kafka_error error;
-    char problem[768];
-};
+#include "protocol/ops/queue/queue_types.h"
 
 struct queue_description {
     struct queue_rules rules; /* those in effect; an incomplete queue may lack some */

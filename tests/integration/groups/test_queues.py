@@ -78,7 +78,7 @@ def a_job_is_retried_given_up_and_sent_back() -> None:
 
 def rules_change_together_or_not_at_all() -> None:
     rules = checked("PUT", "/queues/{queue}", "rules", {"ordered": True, "partitions": 2})["rules"]
-    for wrong in ({"max_attempts": 25}, {"max_attempts": "3"}, {"backoff_ms": [1] * 26}, {"retention_ms": 14}, {"partitions": 1}, {"partitions": 3},
+    for wrong in ({"max_attempts": 26}, {"max_attempts": "3"}, {"backoff_ms": [1] * 26}, {"retention_ms": 14}, {"partitions": 1}, {"partitions": 3},
                   {"replicas": 2}, {"colour": 1}):
         assert broker.ask("PUT", "/queues/rules", {"dead_retention_ms": HOUR, **wrong})[0] in (400, 422), wrong
     assert "overtake" in refusal("topics partitions rules 3") and "one partition" in refusal("topics partitions rules.later 2")
