@@ -269,7 +269,9 @@ static bool check_scheduled_records(const struct log *log, const struct log_conf
     record_stream_open_keys(&records, append->bytes, append->size_bytes);
     records.own_claim.granted_bytes = USUAL_APPEND_BYTES;
     for (; fault == NULL && (status = record_stream_next(&records, &record)) == PST_OK; index++)
-        fault = scheduled_record_fault(&check, &record, record_stream_content_bytes(&records, &record));
+        fault = config->schedules
+                    ? scheduled_record_fault(&check, &record, record_stream_content_bytes(&records, &record))
+                    : due_job_fault(&check, &record);
     batch->needs_topic_id = check.needs_topic_id;
     record_stream_close(&records);
     if (fault == NULL && status != PST_EOF)
@@ -293,7 +295,7 @@ static bool check_client_records(const struct log *log, const struct log_config 
     struct check_budget *budget = batch->append->budget;
     bool is_valid = check_batch_records(log, config, batch);
 
-    if (is_valid && config->schedules)
+    if (is_valid && (config->schedules || config->refuses_schedules))
         is_valid = check_scheduled_records(log, config, batch);
     if (budget != NULL && is_valid) {
         size_t bytes = max_size(batch->inflated_bytes, batch->info.size_bytes);

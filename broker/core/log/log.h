@@ -84,6 +84,7 @@ struct log_config {
     /* penstock.deliver.to is set: appends check the headers of protocol/ops/scheduled/headers.h, and
      * retention stops at the offset of log_keep_from */
     bool schedules;
+    bool refuses_schedules;         /* the topic has a queue's due jobs, so those headers are a mistake */
     bool scheduled_keys;            /* the target needs keys */
     int64_t scheduled_bytes_max;    /* the largest batch that the target accepts */
     int64_t scheduled_delay_max_ms; /* penstock.deliver.max.delay.ms; -1: unlimited */

@@ -3,6 +3,7 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
@@ -41,6 +42,7 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
         config->scheduled_topic_id = own->id;
     config->scheduled_delay_max_ms = extra_config_number(image, EXTRA_TOPIC_DELIVER_MAX_DELAY_MS, topic);
     config->scheduled_bytes_max = INT32_MAX;
+    config->refuses_schedules = topic_is_of_queue(image, topic, QUEUE_JOBS);
     if (extra_config_is_unusable(image, EXTRA_TOPIC_DELIVER_TO,
                                  topic)) { /* the records wait for a valid one */
         config->schedules = true;

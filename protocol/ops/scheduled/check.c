@@ -98,6 +98,19 @@ const char *scheduled_record_fault(struct scheduled_check *check, const struct r
     return schedule.action == SCHEDULE_DELIVER ? find_target_refusal(check, record, bytes) : NULL;
 }
 
+const char *due_job_fault(const struct scheduled_check *check, const struct record *record)
+{
+    struct str headers = record->raw_headers;
+    bool has_instruction = false;
+
+    for (struct record_header header; !has_instruction && record_header_next(&headers, &header);)
+        has_instruction = schedule_header_is_instruction(header.key);
+    if (!has_instruction || is_passed_on_by_broker(check, record))
+        return NULL;
+    return "a worker would get this record at once; to delay or cancel a job, send it to the queue's topic "
+           "that ends in .later";
+}
+
 enum pst_status scheduled_record_keep(struct record_batch_builder *builder, const struct uuid *topic_id,
                                       const struct record *record)
 {

@@ -22,6 +22,8 @@ struct scheduled_check {
 /* Returns NULL, or a static text that says why the record is refused. `bytes` counts its key, its value and
  * its headers. */
 const char *scheduled_record_fault(struct scheduled_check *check, const struct record *record, size_t bytes);
+/* The same for the topic with a queue's due jobs. */
+const char *due_job_fault(const struct scheduled_check *check, const struct record *record);
 /* Like record_batch_builder_keep. A record that names another by its offset gets the id of the topic, so that
  * it changes nothing in a copy of the topic, where the offsets differ. */
 MUST_CHECK enum pst_status scheduled_record_keep(struct record_batch_builder *builder,

@@ -119,6 +119,7 @@ def an_id_names_one_job_whatever_its_key() -> None:
     outcomes = checked("POST", "/queues/{queue}/cancel", "named", {"ids": ["cancelled", "cancelled"]})["jobs"]
     assert [job["outcome"] for job in outcomes] == ["cancelled", "not_delayed"]
     assert queues("cancel named by-command") == "cancelled by-command\n" and "no delayed job" in refusal("queues cancel named by-command")
+    assert ".later" in refusal("produce -t named -H penstock-cancel-id=kept /dev/null")
     queues("send named now --id hurried")
     assert [job["id"] for job in scheduled(broker, "named.later")] == ["kept"]
     broker.cli("scheduled", "reschedule", "named.later", "kept", "--delay", "0")
@@ -166,7 +167,7 @@ def a_creation_is_finished_after_any_failed_write_and_a_kill() -> None:
     queues("create sample")
     for count in itertools.count():
         name = "disk%d" % count
-        broker.fail("write", "__cluster_metadata", "EIO", after=count)
+        broker.fail("pwritev", "__cluster_metadata-0/*.log", "EIO", after=count)
         with contextlib.suppress(OSError):
             if broker.ask("PUT", "/queues/" + name, {})[0] == 201:
                 break
@@ -185,7 +186,7 @@ def weeks_without_a_worker_lose_no_rule_and_no_job_silently() -> None:
     broker.cli("groups", "delete", "idle")
     assert alter(client, GROUP, "unused", {"penstock.share.order": "key"})[0] == 0
     days = itertools.count(15)
-    broker.shift_clock(next(days) * 24 * HOUR)
+    broker.shift_clock(15 * 24 * HOUR)
     wait_for(lambda: broker.get("/topics/late")["records_at_most"] == 0, "retention", 60)
     broker.shift_clock(23 * 24 * HOUR)
     assert worker.finish(1) == ["delayed"]
