@@ -95,45 +95,6 @@ static uint32_t all_denied(uint32_t operations)
     return (operations & ACL_BIT(ACL_ALL)) != 0 ? EVERY_OPERATION : operations;
 }
 
-/* What the ACLs that apply say, with the implied operations. */
-struct acl_sum {
-    uint32_t allowed, denied;
-};
-
-static struct acl_sum sum_covering_acls(const struct acl_rules *rules, const struct principal *principal,
-                                        enum acl_resource resource, struct str name)
-{
-    const struct acl_grant *grant;
-    uint32_t allowed = 0, denied = 0;
-    unsigned count;
-    const struct acl_grantee **grantees = acl_index_find(&rules->index, principal, resource, &count);
-
-    for (unsigned i = 0; i < count; i++) {
-        for (unsigned cursor = 0; (grant = acl_next_covering(grantees[i], name, &cursor)) != NULL;) {
-            allowed |= grant->allowed;
-            denied |= grant->denied;
-        }
-    }
-    free(grantees);
-    return (struct acl_sum){all_allowed(allowed) & ~all_denied(denied), all_denied(denied)};
-}
-
-/* Returns the operations on a redrive's group that the ACLs of its topics allow. */
-static uint32_t allowed_by_redriven_topics(const struct acl_rules *rules, const struct principal *principal,
-                                           struct str group, struct str *ret_dead_letter_topic)
-{
-    uint32_t on_letters, on_topic;
-    struct str topic;
-
-    if (!redrive_group_parse(group, ret_dead_letter_topic, &topic))
-        return 0;
-    on_letters = sum_covering_acls(rules, principal, ACL_TOPIC, *ret_dead_letter_topic).allowed;
-    on_topic = sum_covering_acls(rules, principal, ACL_TOPIC, topic).allowed;
-    if ((on_topic & ACL_BIT(ACL_WRITE)) != 0)
-        return on_letters & (ACL_BIT(ACL_READ) | ACL_BIT(ACL_DELETE) | ACL_BIT(ACL_DESCRIBE));
-    return on_letters & on_topic & ACL_BIT(ACL_DESCRIBE);
-}
-
 /* The operations of the ACLs that apply to a principal and cover a resource. */
 struct covering_operations {
     uint32_t allowed;
@@ -164,14 +125,38 @@ static struct covering_operations find_covering(const struct acl_rules *rules,
     return found;
 }
 
+static uint32_t allowed_and_not_denied(struct covering_operations found)
+{
+    return all_allowed(found.allowed) & ~all_denied(found.denied);
+}
+
+/* Returns the operations on a redrive's group that the ACLs of its topics allow. */
+static uint32_t allowed_by_redriven_topics(const struct acl_rules *rules, const struct principal *principal,
+                                           struct str group, struct str *ret_dead_letter_topic)
+{
+    uint32_t on_letters, on_topic;
+    struct str topic;
+
+    if (!redrive_group_parse(group, ret_dead_letter_topic, &topic))
+        return 0;
+    on_letters = allowed_and_not_denied(find_covering(rules, principal, ACL_TOPIC, *ret_dead_letter_topic));
+    on_topic = allowed_and_not_denied(find_covering(rules, principal, ACL_TOPIC, topic));
+    if ((on_topic & ACL_BIT(ACL_WRITE)) != 0)
+        return on_letters & (ACL_BIT(ACL_READ) | ACL_BIT(ACL_DELETE) | ACL_BIT(ACL_DESCRIBE));
+    return on_letters & on_topic & ACL_BIT(ACL_DESCRIBE);
+}
+
 uint32_t acl_rules_allowed(const struct acl_rules *rules, const struct principal *principal,
                            enum acl_resource resource, struct str name)
 {
     struct covering_operations found = find_covering(rules, principal, resource, name);
+    struct str topic;
 
     if ((found.allowed | found.denied) == 0 && is_open(rules, resource, name))
         return EVERY_OPERATION;
-    return all_allowed(found.allowed) & ~all_denied(found.denied);
+    if (resource == ACL_GROUP)
+        found.allowed |= allowed_by_redriven_topics(rules, principal, name, &topic);
+    return allowed_and_not_denied(found);
 }
 
 uint32_t acl_rules_granted(const struct acl_rules *rules, const struct principal *principal,

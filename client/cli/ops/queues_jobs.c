@@ -158,7 +158,7 @@ int queues_receive(void *arg)
     consume.cli = command->cli;
     consume.cli.argv++;
     consume.cli.argc--;
-    consume.cli.given = 0; /* those flags are not the ones of `penstock consume` */
+    cli_set(&consume.cli, "isolation.level", "read_committed");
     command->cli = (struct cli){0};
     return consume_run_and_free(&consume, CLI_OK);
 }

@@ -337,7 +337,8 @@ static bool check_group_is_free(struct queue_attempt *attempt)
 
     if (!queue_group_read(attempt->client, parts))
         return false;
-    if (parts->is_consumer_group || (!str_is_null(parts->other_topic) && !queue_owns_topic(parts, QUEUE_JOBS)) ||
+    if (parts->is_consumer_group ||
+        (!str_is_null(parts->other_topic) && !queue_owns_topic(parts, QUEUE_JOBS)) ||
         (!queue_has_parts(parts) && !str_is_null(queue_part_own_value(&parts->at[QUEUE_GROUP], NULL))))
         return refuse_taken_name(attempt->client, "group", attempt->name);
     return true;
@@ -437,15 +438,15 @@ static bool attempt_queue_put(struct queue_attempt *attempt)
            mark_queue_ready(attempt) && await_queue_parts(attempt, shows_whole_queue);
 }
 
-/* A request without a response has used up its own timeout already. */
+/* A request without a response has used up its own timeout already, and a disk does not recover so soon. */
 static bool repeat_queue_attempt(struct queue_attempt *attempt, bool (*run)(struct queue_attempt *attempt))
 {
     for (int64_t waited_us = 0; !run(attempt);) {
         enum kafka_error error = attempt->client->error;
 
         if (!kafka_error_is_retriable(error) || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
-            error == KAFKA_NETWORK_EXCEPTION || error == KAFKA_REQUEST_TIMED_OUT ||
-            !pause_queue_change(attempt->client, &waited_us))
+            error == KAFKA_KAFKA_STORAGE_ERROR || error == KAFKA_NETWORK_EXCEPTION ||
+            error == KAFKA_REQUEST_TIMED_OUT || !pause_queue_change(attempt->client, &waited_us))
             return false;
     }
     return true;

@@ -270,7 +270,8 @@ static bool check_undelayed_record(struct http_call *call, const struct metadata
     struct extra_entry entry;
 
     for (int32_t i = 0; i < record->header_count; i++)
-        has_instruction |= schedule_header_is_instruction(record->headers[i].key);
+        has_instruction |= schedule_header_is_instruction(record->headers[i].key) &&
+                           !schedule_header_is_local(record->headers[i].key);
     for (unsigned cursor = 0; has_instruction && extra_config_next(image, &cursor, &entry);) {
         struct str owner =
             entry.which == EXTRA_TOPIC_DELIVER_TO ? extra_entry_owner(image, &entry) : str_null();
