@@ -162,10 +162,11 @@ class RouteBroker(TeamBroker):
                           "$guid": Schemas(self, headers=NEW_FIELDS).do("POST", "/subjects/a-value/versions", SCHEMA)["guid"]}
         return self
 
-    def sender_of(self, row):
+    def sender_of(self, row, **headers):
         """Returns a function that sends the row's request with a login, and returns the status and the text."""
         def response_to(login):
-            response = self.send(path, method, {"Content-Type": "application/json", "X-Requested-With": "test"}, login, body=None if body is None else json.dumps(body))
+            response = self.send(path, method, {"Content-Type": "application/json", "X-Requested-With": "test", **headers}, login,
+                                 body=None if body is None else json.dumps(body))
             with contextlib.closing(response.connection):
                 return response.status, response.read().decode(errors="replace")
 

@@ -137,12 +137,30 @@ static void on_http_mail(evutil_socket_t fd, short what, void *arg)
     mailbox_deliver(server->box);
 }
 
+static void on_own_http_mail(evutil_socket_t fd, short what, void *arg)
+{
+    struct http_server *server = arg;
+
+    (void)fd;
+    (void)what;
+    while (server->own_mail != NULL) {
+        struct mail *mail = server->own_mail;
+
+        server->own_mail = mail->next;
+        mail->deliver(mail);
+    }
+}
+
+static _Thread_local const struct http_server *server_of_thread;
+
 static void *serve_http(void *arg)
 {
     const struct http_server *server = arg;
 
     THREAD_OWNS(server);
+    server_of_thread = server;
     event_base_dispatch(server->base);
+    on_own_http_mail(-1, 0, arg);
     THREAD_OWNS(NULL);
     return NULL;
 }
@@ -245,12 +263,13 @@ static enum pst_status prepare_http(struct http_server *server)
         return PST_NOMEM;
     server->box_event =
         event_new(server->base, mailbox_fd(server->box), EV_READ | EV_PERSIST, on_http_mail, server);
+    server->own_mail_event = event_new(server->base, -1, 0, on_own_http_mail, server);
     server->connections = http_connections_new(server->base, &real_clock, server->connections_max);
     server->users = http_users_new();
     server->accept_again = evtimer_new(server->base, on_accept_again, server);
     server->delays = http_delays_new();
     if (server->box_event == NULL || event_add(server->box_event, NULL) != 0 || server->connections == NULL ||
-        server->accept_again == NULL || server->delays == NULL || server->users == NULL)
+        server->accept_again == NULL || server->delays == NULL || server->users == NULL || server->own_mail_event == NULL)
         return PST_NOMEM;
     evhttp_set_gencb(server->http, http_on_request, server);
     evhttp_set_bevcb(server->http, open_http_connection, server);
@@ -321,7 +340,17 @@ void http_server_serve(struct http_server *server, const struct admin *admin)
 
 void http_server_post(struct http_server *server, struct mail *mail)
 {
-    mailbox_post(server->box, mail);
+    if (server != server_of_thread) {
+        mailbox_post(server->box, mail);
+        return;
+    }
+    mail->next = NULL;
+    if (server->own_mail == NULL)
+        server->own_mail = mail;
+    else
+        server->last_own_mail->next = mail;
+    server->last_own_mail = mail;
+    event_active(server->own_mail_event, EV_READ, 0);
 }
 
 struct event_base *http_server_base(const struct http_server *server)
@@ -381,6 +410,8 @@ void http_server_stop(struct http_server *server)
         mailbox_post(server->box, &end.mail); /* queued behind the workers' responses */
         pthread_join(server->thread, NULL);
     }
+    if (server->own_mail_event != NULL)
+        event_free(server->own_mail_event);
     if (server->box_event != NULL)
         event_free(server->box_event);
     if (server->http != NULL)

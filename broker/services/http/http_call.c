@@ -255,7 +255,7 @@ static void end_call(struct http_exchange *exchange)
 {
     http_quota_end(&exchange->call);
     exchange->end_mail.deliver = respond_now;
-    mailbox_post(exchange->server->box, &exchange->end_mail);
+    http_server_post(exchange->server, &exchange->end_mail);
 }
 
 /* For a few jobs, gzip would cost more than the rest of the request. */
@@ -416,7 +416,7 @@ void http_stream_begin(struct http_call *call, const char *content_type)
     http_header(call, "Content-Type", content_type);
     http_header(call, "X-Accel-Buffering", "no"); /* tells a proxy not to buffer the stream */
     exchange->begin_mail.deliver = begin_now;
-    mailbox_post(exchange->server->box, &exchange->begin_mail);
+    http_server_post(exchange->server, &exchange->begin_mail);
 }
 
 enum pst_status http_stream_send_within(struct http_call *call, int64_t wait_us)
@@ -441,7 +441,7 @@ enum pst_status http_stream_send_within(struct http_call *call, int64_t wait_us)
     pthread_mutex_lock(&server->lock);
     exchange->unsent_bytes += length;
     if (part != NULL)
-        mailbox_post(server->box, &part->mail);
+        http_server_post(server, &part->mail);
     while (status == PST_OK && exchange->unsent_bytes > UNSENT_BYTES_MAX && !exchange->gone &&
            !server->shut) {
         if (clock_monotonic_us(&real_clock) < until_us)

@@ -104,6 +104,8 @@ struct http_server {
     struct event_base *base;
     struct evhttp *http;
     struct event *box_event;
+    struct mail *own_mail, *last_own_mail; /* what this thread has posted, which needs no wake-up */
+    struct event *own_mail_event;
     struct http_connections *connections;
     struct list delayed;     /* exchanges whose response is delayed */
     struct event *tls_watch; /* a timer; NULL without HTTPS */

@@ -495,6 +495,16 @@ bool http_login_may_hash(struct http_call *call)
                             form.password);
 }
 
+bool http_login_is_quick(struct http_call *call)
+{
+    const struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
+    struct str encoded;
+
+    if (exchange->certificate != NULL || exchange->cookies != NULL)
+        return false;
+    return exchange->authorization == NULL || (has_scheme(exchange->authorization, "Basic", &encoded) && !http_login_may_hash(call));
+}
+
 static bool repeat_login(struct http_call *call, bool *ret_lacks_memory)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);

@@ -32,6 +32,8 @@ MUST_CHECK enum pst_status http_login_rules_read(const struct broker_options *op
 bool http_login(struct http_call *call);
 /* Whether the request has a password that http_login cannot check without hashing it. Thread: a worker. */
 bool http_login_may_hash(struct http_call *call);
+/* Returns whether the request has no credentials, or only a password that needs no hashing. */
+bool http_login_is_quick(struct http_call *call);
 /* Like http_login_is_still_valid, but ends the call if it returns false. */
 bool http_login_again(struct http_call *call);
 

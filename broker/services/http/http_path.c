@@ -35,40 +35,31 @@ struct str http_decode(struct str text, bool in_query, struct arena *arena)
     return str_of_bytes(to, length);
 }
 
-/* Removes "/segment" from the front of the path. Returns false if no segment is left. */
-static bool next_segment(struct str *path, struct str *ret)
-{
-    const char *end;
-
-    if (path->length == 0 || path->at[0] != '/')
-        return false;
-    end = memchr(path->at + 1, '/', path->length - 1);
-    *ret = str_of_bytes(path->at + 1, end == NULL ? path->length - 1 : (size_t)(end - path->at) - 1);
-    *path = str_of_bytes(path->at + 1 + ret->length, path->length - 1 - ret->length);
-    return true;
-}
-
+/* Each request tries most routes, so a mismatch has to be cheap. */
 bool http_path_matches(struct str path, const char *pattern, struct arena *arena, struct str *ret_values)
 {
-    struct str wanted = str_of(pattern);
-    struct str segment;
-    struct str expected;
     unsigned count = 0;
+    size_t at = 0;
 
-    while (next_segment(&wanted, &expected)) {
-        if (!next_segment(&path, &segment))
-            return false;
-        if (!str_equal_text(expected, "{}")) {
-            if (!str_equal(segment, expected))
+    while (*pattern != '\0') {
+        size_t from = at;
+
+        if (*pattern != '{') {
+            if (at == path.length || path.at[at++] != *pattern++)
                 return false;
             continue;
         }
-        ret_values[count] = http_decode(segment, false, arena);
-        if (ret_values[count].length == 0) /* empty or malformed */
-            return false;
-        count++;
+        while (at < path.length && path.at[at] != '/')
+            at++;
+        ret_values[count++] = str_of_bytes(path.at + from, at - from);
+        pattern += strlen("{}");
     }
-    return path.length == 0;
+    for (unsigned i = 0; i < count && at == path.length; i++) {
+        ret_values[i] = http_decode(ret_values[i], false, arena);
+        if (ret_values[i].length == 0) /* empty or malformed */
+            return false;
+    }
+    return at == path.length;
 }
 
 static struct str take_parameter(struct str *text, char end)

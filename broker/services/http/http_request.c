@@ -299,6 +299,19 @@ bool http_admit_again(struct http_call *call)
     return http_login_again(call) && trusts_acls(call) && may_run(call) && http_quota_begin(call);
 }
 
+/* The first step of a queue's handler never blocks. For a small request, it costs less than waking a thread.
+ */
+static void start_handler(struct http_exchange *exchange)
+{
+    struct http_call *call = &exchange->call;
+
+    if (call->route->executor != HTTP_ON_QUEUE || call->body.length > HTTP_SMALL_BODY_BYTES ||
+        !http_login_is_quick(call))
+        workers_submit(exchange->pool->workers, &exchange->job);
+    else if (http_login(call))
+        run_logged_in(&exchange->job);
+}
+
 /* Submits under the lock, so that http_server_shut either waits for the job or prevents it. Returns false
  * during startup and shutdown. */
 static bool submit(struct http_exchange *exchange, enum http_executor executor)
@@ -318,7 +331,7 @@ static bool submit(struct http_exchange *exchange, enum http_executor executor)
             workers_resize(pool->workers, pool->threads + 1) == PST_OK)
             pool->threads++;
         http_connections_set_phase(server->connections, socket_of(exchange->request), HTTP_HANDLING);
-        workers_submit(pool->workers, &exchange->job);
+        start_handler(exchange);
     }
     pthread_mutex_unlock(&server->lock);
     return serves;

@@ -43,7 +43,7 @@ void http_resume_briefly(struct http_call *call, http_step step)
 
     exchange->next_step = step;
     exchange->begin_mail.deliver = run_short_http_step;
-    mailbox_post(exchange->server->box, &exchange->begin_mail);
+    http_server_post(exchange->server, &exchange->begin_mail);
 }
 
 /* ---- the client; libevent does not read from it while its request is being handled ---- */

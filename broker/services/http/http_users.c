@@ -157,7 +157,7 @@ static bool evict_poll(struct http_server *server, unsigned receives)
     if (!users->is_mail_posted) {
         users->is_mail_posted = true;
         users->mail.deliver = end_evicted_polls;
-        mailbox_post(server->box, &users->mail);
+        http_server_post(server, &users->mail);
     }
     return true;
 }

@@ -12,7 +12,7 @@ HANDLER_THREADS = "@(http-work|http-metr|http-regi|http-queu|search)*"
 
 def responses_to(row):
     """The last response met no fault. Status 0 stands for a closed connection."""
-    response_to, responses = broker.sender_of(row), []
+    response_to, responses = broker.sender_of(row, Cookie="a=b"), []  # a cookie keeps the request off the server's thread
     for _ in broker.failing_allocations(HANDLER_THREADS):
         try:
             responses.append(response_to(broker.login))
