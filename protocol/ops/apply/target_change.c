@@ -12,6 +12,7 @@
 #include "msg/create_topics.h"
 #include "msg/delete_acls.h"
 #include "msg/delete_topics.h"
+#include "msg/describe_acls.h"
 #include "msg/incremental_alter_configs.h"
 #include "msg/metadata.h"
 
@@ -165,6 +166,23 @@ static enum kafka_error send_quota_change(struct apply_target *target, const str
     return ERROR_OF_RESULT(target, response.entries);
 }
 
+/* Delete for the cluster also deletes any topic, but brokers do not list it among a user's operations.  It
+ * comes with all the others, or from an ACL of its own, which the user may then describe. */
+static bool might_delete_any_topic(struct apply_target *target, uint32_t on_cluster)
+{
+    struct describe_acls_request request = {.resource_type_filter = ACL_CLUSTER,
+                                            .pattern_type_filter = ACL_ANY,
+                                            .operation = ACL_DELETE,
+                                            .permission_type = ACL_ALLOW};
+    struct describe_acls_response response;
+
+    if ((on_cluster & ACL_BIT(ACL_CLUSTER_ACTION)) != 0)
+        return true;
+    return (on_cluster & ACL_BIT(ACL_DESCRIBE)) != 0 &&
+           apply_target_send(target, API_DESCRIBE_ACLS, 2, &request, &response) &&
+           response.resources_count > 0;
+}
+
 /* The requests that change ACLs and delete topics cannot be validated, so this asks for the permission. */
 static enum kafka_error ask_for_permission(struct apply_target *target, const struct apply_item *item)
 {
@@ -182,7 +200,8 @@ static enum kafka_error ask_for_permission(struct apply_target *target, const st
     allowed = (uint32_t)response.cluster_authorized_operations;
     if (!is_acl && response.topics_count == 1)
         allowed |= (uint32_t)response.topics->topic_authorized_operations;
-    if ((allowed & ACL_BIT(is_acl ? ACL_ALTER : ACL_DELETE)) != 0)
+    if ((allowed & ACL_BIT(is_acl ? ACL_ALTER : ACL_DELETE)) != 0 ||
+        (!is_acl && might_delete_any_topic(target, (uint32_t)response.cluster_authorized_operations)))
         return KAFKA_NONE;
     return apply_target_note_error(
         target, is_acl ? KAFKA_CLUSTER_AUTHORIZATION_FAILED : KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null());
