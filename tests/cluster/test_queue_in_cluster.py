@@ -10,7 +10,8 @@ from tests.harness.queue_client import QueueClient
 
 HOUR = 3600000
 SETTINGS = ["penstock.http.listener=http://127.0.0.1:0", "group.share.assignment.interval.ms=0",
-            *(topic + setting for topic in ("offsets.topic", "share.coordinator.state.topic") for setting in (".num.partitions=1", ".replication.factor=3"))]
+            *(topic + setting for topic in ("offsets.topic", "share.coordinator.state.topic")
+              for setting in (".num.partitions=1", ".replication.factor=3"))]
 
 
 def all_nodes_create_it_at_once() -> None:

@@ -4,7 +4,6 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/message_array.h"
-#include "protocol/ops/apply/target_queues.h"
 
 #include "msg/alter_client_quotas.h"
 #include "msg/create_acls.h"

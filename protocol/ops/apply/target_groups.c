@@ -1,6 +1,6 @@
 /* Reads the settings of groups. */
 #include "protocol/api.h"
-#include "protocol/ops/apply/target_queues.h"
+#include "protocol/ops/apply/target.h"
 #include "protocol/ops/queue/queue.h"
 
 #include "msg/describe_configs.h"

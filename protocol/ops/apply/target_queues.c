@@ -1,8 +1,7 @@
-#include "protocol/ops/apply/target_queues.h"
+/* Reads and changes queues, with protocol/ops/queue. */
+#include "protocol/ops/apply/target.h"
 
 #include "protocol/ops/queue/queue.h"
-
-#include <stdlib.h>
 
 static struct queue_client queue_client_of(const struct apply_target *target)
 {

@@ -2,7 +2,6 @@
 
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/ops/apply/target_queues.h"
 
 #include "msg/describe_acls.h"
 #include "msg/describe_client_quotas.h"
