@@ -55,7 +55,8 @@ class History:
         sent = []
         for _ in range(self.random.randint(1, 4)):
             delay = self.random.choice((0, 0, 1, 2))
-            job = Job(str(len(self.jobs)), self.random.choice([None, *IDS]), self.random.choice([None, "x", "y"]), "scheduled" if delay else "ready", delay)
+            id, key = self.random.choice([None, *IDS]), self.random.choice([None, "x", "y"])
+            job = Job(str(len(self.jobs)), id, key, "scheduled" if delay else "ready", delay)
             self.forget_scheduled(job.id)
             self.jobs.append(job)
             sent.append({"body": job.body, "id": job.id, "key": job.key, "delay_ms": max(delay * HOUR - HOUR // 2, 0)})

@@ -170,7 +170,8 @@ def a_last_delivery_is_alone_in_its_response() -> None:
 
 
 clock_shifts = iter((700000, 1400000))
-broker = Broker("data", [*SETTINGS, "share.coordinator.snapshot.update.records.per.snapshot=0", "log.cleaner.backoff.ms=100"], http=True, faults=True).start()
+broker = Broker("data", [*SETTINGS, "share.coordinator.snapshot.update.records.per.snapshot=0", "log.cleaner.backoff.ms=100"],
+                http=True, faults=True).start()
 run(jobs_in_their_back_off_hold_up_nobody, a_distant_retry_comes_with_new_records, the_stored_state_is_bounded,
     a_busy_key_keeps_no_other_key_from_an_idle_member, keys_stay_in_order_whatever_the_members_do, a_large_batch_is_not_sent_again_for_each_step,
     a_batch_that_is_too_large_to_keep_is_sent_whole, finished_batches_make_room_for_other_partitions,
