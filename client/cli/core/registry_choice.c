@@ -2,7 +2,10 @@
 
 #include "client/cli/core/registry_settings.h"
 
+#include <netdb.h>
 #include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #define CHOICE_BYTES_MAX              (4u << 20)
 #define CLUSTER_ID_RESPONSE_BYTES_MAX 4096u
@@ -26,18 +29,45 @@ static struct str take_address_port(struct str *address)
     return str_of_bytes(colon + 1, whole.length - address->length - 1);
 }
 
+static bool is_loopback_name(struct str host)
+{
+    return str_list_has(STR_LITERAL("localhost,127.0.0.1,[::1]"), host);
+}
+
+static bool is_broker_on_this_machine(const struct registry_choice *choice)
+{
+    const char *host = arena_str_dup(choice->arena, choice->host);
+    struct addrinfo *address;
+    bool is_bound;
+    int fd;
+
+    if (is_loopback_name(choice->host))
+        return true;
+    if (host == NULL || getaddrinfo(host, NULL, NULL, &address) != 0)
+        return false;
+    fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    is_bound = fd >= 0 && bind(fd, address->ai_addr, address->ai_addrlen) == 0;
+    if (fd >= 0)
+        close(fd);
+    freeaddrinfo(address);
+    return is_bound;
+}
+
 static bool may_get_brokers_login(const struct registry_choice *choice, struct str url)
 {
-    bool is_local = str_list_has(STR_LITERAL("localhost,127.0.0.1,[::1]"), choice->host);
+    bool has_tls = str_take_prefix(&url, "https://");
     int64_t port;
 
-    if (!str_take_prefix(&url, "https://") && !(is_local && str_take_prefix(&url, "http://")))
+    if (!has_tls && !str_take_prefix(&url, "http://"))
         return false;
     url.length -= str_ends_with(url, "/");
     if (!str_ends_with(url, "/registry"))
         return false;
     url.length -= strlen("/registry");
-    return str_parse_i64(take_address_port(&url), &port) && str_equal(url, choice->host);
+    if (!str_parse_i64(take_address_port(&url), &port))
+        return false;
+    return has_tls ? str_equal(url, choice->host)
+                   : is_loopback_name(url) && is_broker_on_this_machine(choice);
 }
 
 static struct registry_settings settings_with_brokers_login(const struct registry_choice *choice)
@@ -84,9 +114,11 @@ static const char *ask_for_registry_url(const struct registry_choice *choice, st
         if (strcmp(configs->resources[0].values[i].name, "penstock.http.listener") != 0)
             continue;
         port = take_address_port(&listener);
-        url = arena_printf(choice->arena, "%s://%.*s:%.*s/registry",
-                           str_starts_with(listener, "https:") ? "https" : "http", STR_FORMAT(choice->host),
-                           STR_FORMAT(port));
+        if (str_starts_with(listener, "https:"))
+            url = arena_printf(choice->arena, "https://%.*s:%.*s/registry", STR_FORMAT(choice->host),
+                               STR_FORMAT(port));
+        else
+            url = arena_printf(choice->arena, "http://127.0.0.1:%.*s/registry", STR_FORMAT(port));
     }
     pst_result_free(configs);
     return url;

@@ -15,7 +15,7 @@ PACKAGES = pathlib.Path(grpc_tools.__file__).parent.parent
 INCLUDES = [PACKAGES / "grpc_tools" / "_proto", PACKAGES]
 # protoc refuses these, although their meaning is clear. The manual lists them.
 TOLERATED = re.compile("enforce_naming_style|map_entry should not be set explicitly|was already set|specified multiple times|"
-                       "JSON name|if you ignore case|lazy = true|jstype is only|Option .* unknown|File not found")
+                       "JSON name|if you ignore case|lazy = true|jstype is only|Option .* unknown|not a field or extension of|File not found")
 
 
 class Refused(Exception):

@@ -116,8 +116,9 @@ def a_reader_gets_the_versions_that_its_records_need() -> None:
     grant(client, "alice", "WRITE Topic orders")
     assert alice.register("orders-shop.Created", **referring("Created", "Price")) == 5
     assert {alice.offer(subject, '"int"')[0] for subject in ("orders-eu", "orders-eu-value", "orders-common.proto")} == {DENIED}
+    assert money in alice.get("/schemas/ids/4?format=resolved")["schema"]
     deny(broker, "READ", "Money")
-    assert alice.error("GET", "/subjects/Money/versions/1") == DENIED
+    assert alice.error("GET", "/schemas/ids/4?format=resolved") == alice.error("GET", "/subjects/Money/versions/1") == DENIED
     grant(client, "alice", "DELETE Topic Money")
     assert alice.get("/subjects/Money/versions/1/referencedby") == [3] and "Schema 3, which" in alice.request("DELETE", "/subjects/Money")[1]
     broker.stop()

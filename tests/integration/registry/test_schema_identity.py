@@ -147,7 +147,8 @@ def an_imported_message_may_change_its_package() -> None:
 
 def errors_name_their_place() -> None:
     def union(kind: str) -> dict:
-        branches = [{"type": "object", "properties": {"kind": {"const": tag}, "cents": {"type": cents}}} for tag, cents in (("paid", "number"), ("refunded", kind))]
+        branches = [{"type": "object", "properties": {"kind": {"const": tag}, "cents": {"type": cents}}}
+                    for tag, cents in (("paid", "number"), ("refunded", kind))]
         return {"schemaType": "JSON", "schema": compact({"oneOf": branches})}
     api.register("tagged", **union("number"))
     assert all(part in reasons("tagged", **union("string")) for part in ("branch refunded", "at cents"))
@@ -155,10 +156,12 @@ def errors_name_their_place() -> None:
 
 
 def patterns_are_ecmascripts() -> None:
-    for index, (pattern, good, bad) in enumerate([(r"^[\u00e0-\u00ff]+$", "é", "e"), ("^a{1,2000}$", "a" * 2000, "a" * 2001), ("^(?=a)(a+)+$", "a", "a" * 60 + "b")]):
+    cases = [(r"^[\u00e0-\u00ff]+$", "é", "e"), ("^a{1,2000}$", "a" * 2000, "a" * 2001), ("^(?=a)(a+)+$", "a", "a" * 60 + "b")]
+    for index, (pattern, good, bad) in enumerate(cases):
         create(broker.client(), "p%d" % index)
         api.register("p%d-value" % index, compact({"pattern": pattern}), schemaType="JSON")
-        assert [broker.ask("POST", "/topics/p%d/records" % index, {"value": {"json": json.dumps(text)}})[0] // 100 for text in (good, bad)] == [2, 4], pattern
+        classes = [broker.ask("POST", "/topics/p%d/records" % index, {"value": {"json": json.dumps(text)}})[0] // 100 for text in (good, bad)]
+        assert classes == [2, 4], pattern
 
 
 def requests_are_served_or_refused_but_not_misread() -> None:

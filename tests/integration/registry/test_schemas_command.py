@@ -126,14 +126,15 @@ def the_ids_of_a_skipped_context_are_refused():
 
 
 def a_secured_broker_needs_only_its_own_login():
+    """127.1 stands for a host name that leads to this machine."""
     broker = TeamBroker("secured").start()
     broker.settings += ["penstock.http.listener=http://127.0.0.1:%d" % broker.http_port]
     broker.restart()
     login = ["-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=admin", "-X", "sasl.password=secret"]
     Schemas(broker, "admin:secret").register("s", '"int"')
-    assert subprocess.check_output([PENSTOCK, "schemas", "list", "-b", "127.0.0.1:%d" % broker.port_of("USERS"), *login]) == b"s\n"
+    assert subprocess.check_output([PENSTOCK, "schemas", "list", "-b", "127.1:%d" % broker.port_of("USERS"), *login]) == b"s\n"
     other = Proxy(source, lambda *_: (0, []))
-    for url, sent in (other.url + "/registry", "admin:secret"), (other.url, ""), (other.url.replace("127.0.0.1", "localhost") + "/registry", ""):
+    for url, sent in (other.url + "/registry", "admin:secret"), (other.url, ""), (other.url.replace("127.0.0.1", "127.1") + "/registry", ""):
         other.logins.clear()
         schemas(broker, " ".join(["list", "-r", url, *login]))
         assert other.logins == {sent}, url

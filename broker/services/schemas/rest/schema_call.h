@@ -82,11 +82,4 @@ const struct version_list *schema_path_subject(struct schema_call *call, bool wi
 bool schema_path_number(struct schema_call *call, int32_t *ret);
 const struct schema_version *schema_path_version(struct schema_call *call, bool with_deleted);
 
-/* Returns the text as the parameter `format` asks, or a null string. */
-struct str schema_formatted_text(struct schema_call *call, const struct schema_version *version);
-/* Writes the fields of a version, except for its place. */
-bool schema_put_fields(struct schema_call *call, const struct schema_version *version);
-/* Writes a whole version as an object. */
-bool schema_put_version(struct schema_call *call, const struct schema_version *version);
-
 #endif

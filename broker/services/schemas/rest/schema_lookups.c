@@ -5,6 +5,7 @@
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/schemas/rest/schema_access.h"
+#include "broker/services/schemas/rest/schema_response.h"
 #include "broker/services/schemas/rest/schema_unsupported.h"
 #include "common/json/json_scan.h"
 #include "common/json/json_writer.h"

@@ -3,6 +3,7 @@
 #include "broker/services/schemas/rest/schema_access.h"
 #include "broker/services/schemas/rest/schema_candidate.h"
 #include "broker/services/schemas/rest/schema_deletion.h"
+#include "broker/services/schemas/rest/schema_response.h"
 #include "broker/services/schemas/rest/schema_settings.h"
 #include "broker/services/schemas/rest/schema_unsupported.h"
 #include "common/json/json_scan.h"
