@@ -68,7 +68,8 @@ static bool is_marked_as_entry(const struct proto_node *type)
     const struct proto_option *mark = type->options;
 
     if (mark != NULL && mark->literal == PROTO_ENCODED)
-        return str_equal_text(mark->text, "\x38\x01"); /* map_entry = true */
+        return mark->text.length == 2 && mark->text.at[0] == 0x38 &&
+               mark->text.at[1] != 0; /* map_entry = true */
     if (mark != NULL && mark->field == NULL)
         return str_equal_text(mark->name, "map_entry") && str_equal_text(mark->text, "true");
     return proto_option_value(type, MESSAGE_OPTION_MAP_ENTRY) != 0;
