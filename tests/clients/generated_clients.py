@@ -27,7 +27,8 @@ def generated_typescript(suite: Any) -> None:
     folder = os.path.join(CACHE, "generated")
     os.makedirs(folder, exist_ok=True)
     copied("generated", "package.json", "package-lock.json")
-    installed("generated", ["generated/package-lock.json"], [(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--fetch-retries", "1"], folder)])
+    installed("generated", ["generated/package-lock.json"], [
+        (["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--fetch-retries", "1"], folder)])
     os.symlink(os.path.join(folder, "node_modules"), os.path.join(suite.scratch, "node_modules"))
     shutil.copy(os.path.join(SOURCES, "jobs.mts"), suite.scratch)
     if suite.test("the program has the generated types", generate):

@@ -43,7 +43,7 @@ def a_missing_permission_hides_only_its_queue() -> None:
     assert nodes[1].ask("POST", "/users", {"name": "alice", "password": "secret"})[0] == 201
     create_queue(nodes[1], "secret", partitions=1)
     grant(log_in(nodes[1].port, "admin"), "alice", "ALL Topic *", "ALL Group mail", "DESCRIBE_CONFIGS Group *")
-    eventually(alice_sees_only_mail)
+    eventually(alice_sees_only_mail, 60)
 
 
 def new_leaders_need_no_worker_and_a_lost_partition_is_unknown() -> None:

@@ -89,7 +89,8 @@ def what_cannot_be_known_is_not_zero():
     assert in_api(broker, "partial", "alice:secret") == [None] * 5
 
 
-broker = TeamBroker("status", [topic + ".num.partitions=1" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")]).start()
+SMALL = [topic + ".num.partitions=1" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")]
+broker = TeamBroker("status", SMALL).start()
 grant(broker.client(), "bob", "DESCRIBE Cluster")
 run(before_the_first_worker, through_a_restart_and_a_redrive, only_committed_jobs_count, a_backlog_beyond_the_headers_that_are_read,
     what_cannot_be_known_is_not_zero)

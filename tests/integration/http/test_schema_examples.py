@@ -31,7 +31,8 @@ def avro():
     fields = {name.replace("-", "_"): {"type": kind, "logicalType": name, "precision": 4, "scale": 2} for name, kind in logical.items()}
     fields |= {"a_" + kind: kind for kind in ("null", "boolean", "int", "long", "float", "double", "bytes", "string")}
     fields |= {"f%d" % size: {"type": "fixed", "name": "F%d" % size, "size": size, "logicalType": "duration"} for size in (3, 4, 5, 12)}
-    fields |= {"note": ["null", "string"], "next": ["null", "Order"], "parts": {"type": "array", "items": "Order"}, "tags": {"type": "map", "values": "int"},
+    fields |= {"note": ["null", "string"], "next": ["null", "Order"], "parts": {"type": "array", "items": "Order"},
+               "tags": {"type": "map", "values": "int"},
                "state": {"type": "enum", "name": "State", "symbols": ["NEW", "PAID"]}, "event": [record_of("A", x="int"), record_of("B", x="int")]}
     found = produced_example("avro", "AVRO", record_of("Order", **fields))
     assert list(found) == list(fields)
@@ -52,7 +53,8 @@ def protobuf():
 def json_schema():
     properties = {"id": {"type": "integer", "minimum": 100}, "price": {"type": "number", "exclusiveMinimum": 0}, "state": {"enum": ["new"]},
                   "code": {"type": "string", "minLength": 6}, "sku": {"type": "string", "pattern": "^A-", "examples": ["A-1"]},
-                  "items": {"type": "array", "minItems": 2, "items": {"$ref": "#/definitions/item"}}, "parent": {"oneOf": [{"$ref": "#"}, {"type": "null"}]},
+                  "items": {"type": "array", "minItems": 2, "items": {"$ref": "#/definitions/item"}},
+                  "parent": {"oneOf": [{"$ref": "#"}, {"type": "null"}]},
                   "both": {"allOf": [{"$ref": "#/definitions/item"}, {"properties": {"n": {"const": 3}}}]}}
     found = produced_example("json", "JSON", {"type": "object", "properties": properties | {"next": {"$ref": "#"}}, "required": list(properties),
                                               "definitions": {"item": {"type": "object", "properties": {"gift": {"type": "boolean"}}}}})
