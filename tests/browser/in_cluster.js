@@ -379,7 +379,7 @@ test('a user with few permissions sees only those, and logs out', () =>
   browser.inPage('', async (page) => {
     await logIn(page, 'alice');
     await figures(page, /Topics\s*1\s*6 partitions\s*Groups\s*1/);
-    assert.deepEqual(await page.getByRole('navigation', { name: 'Main' }).getByRole('link').allInnerTexts(), ['Overview', 'Topics', 'Groups', 'Schemas', 'Transactions']);
+    assert.deepEqual(await page.getByRole('navigation', { name: 'Main' }).getByRole('link').allInnerTexts(), ['Overview', 'Topics', 'Queues', 'Groups', 'Schemas', 'Transactions']);
     await look(page, 'alice-overview');
     await visit(page, 'topics/orders');
     await status(page, '50 records');

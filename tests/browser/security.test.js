@@ -41,7 +41,7 @@ test('log in, see only what ACLs allow, and log out', () =>
     await logIn(page, 'alice');
     await page.getByText('1 topic').waitFor(); // the view that was asked for
     assert.equal(await page.evaluate(() => document.cookie), '');
-    assert.deepEqual(await page.getByRole('navigation', { name: 'Main' }).getByRole('link').allInnerTexts(), ['Overview', 'Topics', 'Groups', 'Schemas', 'Transactions']);
+    assert.deepEqual(await page.getByRole('navigation', { name: 'Main' }).getByRole('link').allInnerTexts(), ['Overview', 'Topics', 'Queues', 'Groups', 'Schemas', 'Transactions']);
     assert.equal(await button(page, 'Create topic').count(), 0);
     await page.getByRole('link', { name: 'open' }).click();
     await page.getByText('This topic has no records yet').waitFor();
