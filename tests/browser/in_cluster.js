@@ -172,7 +172,7 @@ test('records: Avro is listed, opened, filtered, shown in columns and exported',
     await submit(page, 'Show');
     await page.getByRole('columnheader', { name: 'header.order-id' }).waitFor();
     await status(page, /^7 records$/);
-    assert.deepEqual(await page.locator('tr.record > td:nth-last-child(2)').allInnerTexts(), ['14', '12', '9', '6', '4', '3', '0']);
+    assert.deepEqual(await page.locator('tr.record > td:nth-last-child(3)').allInnerTexts(), ['14', '12', '9', '6', '4', '3', '0']);
     await look(page, 'records-columns');
     await button(page, 'Export…').click();
     await look(page, 'records-export');

@@ -59,6 +59,8 @@ def through_a_restart_and_a_redrive():
     for topic, offset in (("mail.dead", 3), ("mail", 7)):
         assert broker.ask("DELETE", "/topics/%s/records" % topic, {"before": {"0": offset}})[0] == 200
     expect("mail", [3, 2, 0, 1], 3)
+    grant(broker.client(), "alice", "ALL Topic mail", "ALL Topic mail.", "ALL Group mail")
+    assert in_api(broker, "mail", "alice:secret")[:4] == [3, 2, 0, 1]
 
 
 def only_committed_jobs_count():
