@@ -41,7 +41,9 @@ def jobs_outlast_the_leader_of_the_delay_topic() -> None:
     assert first.cli("queues", "create", "mail", "-r", "2") == "created mail\n"
 
 
-with Cluster() as cluster:
+cluster = Cluster()
+cluster.features[0] = "share.version=1"
+with cluster:
     nodes = [cluster.add(node_id, SETTINGS) for node_id in (1, 2, 3)]
     for added in nodes:
         added.start()

@@ -58,6 +58,8 @@ bool queue_succeeded(struct queue_client *client, const struct queue_part *part,
 {
     if (error == KAFKA_NONE)
         return true;
+    if (error == KAFKA_UNSUPPORTED_VERSION)
+        message = STR_LITERAL("a queue needs the feature share.version=1; see penstock cluster upgrade");
     if (message.length == 0)
         message = str_of(kafka_error_text(error));
     /* This broker has not heard of a new topic yet; the original code would mean that there is no queue. */
