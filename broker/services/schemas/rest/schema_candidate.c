@@ -155,7 +155,7 @@ static bool parse_candidate_text(struct schema_call *call, struct candidate *can
     buf_free(&reason);
     if (is_parsed)
         return true;
-    if (candidate->problem == NULL)
+    if (candidate->problem == NULL || candidate->problem[0] == '\0')
         return schema_fail_for_memory(call);
     if (continues_invalid_names(call, arena))
         candidate->problem = NULL;
