@@ -5,7 +5,7 @@ from pathlib import Path
 
 from tests import ROOT
 from tests.clients.install import Skip, conda_programs
-from tests.harness.charts import CHART, ApiMock, first_chart, parent_of, parse_objects
+from tests.harness.charts import CHART, ApiMock, first_chart, has_first_chart, parent_of, parse_objects
 from tests.harness.penstock import BUILD, TMP, run
 
 CONF = Path(ROOT, "conf")
@@ -101,7 +101,7 @@ def the_usual_values_reach_the_objects():
 
 def a_list_or_a_map_may_be_left_empty():
     blank = re.sub(r"(?m) (\[\]|\{\})$", "", (CHART / "values.yaml").read_text())
-    values = "tls.source=certManager users.generate=null users.secrets={a} external.type=NodePort external.host=a".split()
+    values = "useReleaseName=false tls.source=certManager users.generate=null users.secrets={a} external.type=NodePort external.host=a".split()
     for chart, prefix, text in (CHART, "", blank), (PARENT, "penstock.", "penstock:\n" + re.sub("(?m)^", "  ", blank)):
         Path(TMP, "blank.yaml").write_text(text)
         given = ",".join(prefix + value for value in values)
@@ -123,7 +123,8 @@ def the_schema_and_the_broker_know_the_same_fields():
 
 
 def install(chart, values=""):
-    objects = parse_objects(render(values, chart=chart))
+    api.objects = []
+    objects = parse_objects(render(values, *ONLINE, chart=chart))
     api.objects = list(objects.values())
     for each in api.objects:
         each["metadata"].setdefault("annotations", {})["meta.helm.sh/release-name"] = "kafka"
@@ -141,7 +142,8 @@ def lasting_parts(objects):
 
 
 def an_upgrade_keeps_the_names_the_claims_and_the_secrets():
-    old = first_chart(Path(TMP, "old"))
+    old = first_chart(Path(TMP, "old")) if has_first_chart() else CHART
+    print("upgrading from", old)
     for before, after in (old, CHART), (parent_of(old, Path(TMP, "old-parent")), PARENT), (PARENT, PARENT):
         installed = lasting_parts(install(before))
         assert lasting_parts(parse_objects(render("", *UPGRADE, chart=after))) == installed
@@ -161,7 +163,8 @@ def a_dependency_has_its_own_names_unless_it_has_data():
         return name, objects["Service", name]["spec"]["selector"]
 
     own, plain = ("kafka-penstock", {"app.kubernetes.io/name": "penstock", "app.kubernetes.io/instance": "kafka"}), ("kafka", {"app": "kafka"})
-    assert service("") == own and service("penstock.useReleaseName=true") == service("", "--is-upgrade") == plain
+    assert "set penstock.useReleaseName=true" in template("penstock.secured=false", chart=PARENT).stderr
+    assert service("penstock.useReleaseName=false", "--is-upgrade") == own and service("penstock.useReleaseName=true") == service("", "--is-upgrade") == plain
     api.objects = []
     assert service("", *UPGRADE) == own, "an upgrade adds the dependency"
     api.objects = [{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-kafka-0", "labels": {"app": "kafka"}}}]
@@ -174,7 +177,7 @@ try:
     os.environ["PATH"] = "%s:%s" % (conda_programs("helm"), os.environ["PATH"])
 except Skip as reason:
     print(reason)
-    sys.exit(77)
+    sys.exit(1 if "could not be installed" in str(reason) else 77)
 api = ApiMock()
 os.environ.update(KUBECONFIG=os.devnull, KUBECACHEDIR=TMP, HELM_KUBEAPISERVER=api.url)
 PARENT = parent_of(CHART, Path(TMP, "parent"))

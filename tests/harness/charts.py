@@ -6,14 +6,20 @@ from pathlib import Path
 from tests import ROOT
 
 CHART = Path(ROOT, "conf/helm/penstock")
+FIRST_COMMIT = "c1aefc54"
 KINDS = {"v1": ["ConfigMap", "PersistentVolumeClaim", "Secret", "Service"], "apps/v1": ["StatefulSet"],
          "networking.k8s.io/v1": ["NetworkPolicy"], "policy/v1": ["PodDisruptionBudget"]}
+
+
+def has_first_chart() -> bool:
+    """A shallow clone and a source archive lack it."""
+    return subprocess.run(["git", "cat-file", "-e", FIRST_COMMIT], cwd=ROOT, capture_output=True).returncode == 0
 
 
 def first_chart(folder: Path) -> Path:
     """Unpacks the chart of release 0.4.0, which gave the release's name to the objects of a dependency too."""
     folder.mkdir()
-    archive = subprocess.check_output(["git", "archive", "c1aefc54", "conf/helm", "conf/prometheus"], cwd=ROOT)
+    archive = subprocess.check_output(["git", "archive", FIRST_COMMIT, "conf/helm", "conf/prometheus"], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
     return folder / "conf/helm/penstock"
 

@@ -4,8 +4,8 @@
 fullnameOverride: ""
 # Names the objects RELEASE-NAME.
 nameOverride: ""
-# Names a dependency's objects RELEASE, as the chart once did. `helm upgrade` finds that out by itself, but `helm template` and Argo CD cannot.
-useReleaseName: false
+# Names a dependency's objects RELEASE, as the chart once did. With auto, the chart looks into the cluster; `helm template` and Argo CD need true or false.
+useReleaseName: auto
 # Labels for all objects and pods.
 commonLabels: {}
 

@@ -53,14 +53,18 @@ unless it was installed with the former: the claims have that name, and a Statef
 {{- end }}
 
 {{- $isPlain := false }}
-{{- if .Values.useReleaseName }}
+{{- $choice := toString .Values.useReleaseName }}
+{{- if eq $choice "true" }}
 {{- $isPlain = true }}
 {{- else if .Installed }}
 {{- $isPlain = and (hasKey .Installed.spec.selector.matchLabels "app") (or $override (not .Values.nameOverride)) }}
 {{- else if not (or $override .Values.nameOverride) }}
 {{- $isDependency := contains "/charts/" .Template.BasePath }}
-{{- $isOfflineUpgrade := and .Release.IsUpgrade (not $visible) }}
-{{- $isPlain = or (not $isDependency) $isOfflineUpgrade (include "penstock.hasPlainClaim" (list .Release $usual)) }}
+{{- $isUnknown := and $isDependency (not $visible) (ne $choice "false") }}
+{{- if and $isUnknown (not .Release.IsUpgrade) }}
+{{- fail (printf "without access to the cluster, the chart cannot tell which volumes hold your data; set %s.useReleaseName=true if its StatefulSet is named %s and has the selector app, or %s.useReleaseName=false otherwise, as in a new installation" .Chart.Name $release .Chart.Name) }}
+{{- end }}
+{{- $isPlain = or (not $isDependency) $isUnknown (include "penstock.hasPlainClaim" (list .Release $usual)) }}
 {{- end }}
 {{- if $isPlain }}
 {{- $_ = set . "FullName" ($override | default $release) }}
