@@ -183,7 +183,8 @@ struct group_row *group_rows_get(struct group_rows *rows, const char *topic, int
         return NULL;
     memmove(&rows->rows[low + 1], &rows->rows[low], (rows->count - low) * sizeof *rows->rows);
     rows->count++;
-    rows->rows[low] = (struct group_row){.topic = topic, .partition = partition, .offsets = {-1, -1, -1}};
+    rows->rows[low] = (struct group_row){
+        .topic = topic, .partition = partition, .offsets = {-1, -1, -1}, .leader_epoch = -1};
     return &rows->rows[low];
 }
 
@@ -207,10 +208,12 @@ bool group_rows_add_committed(struct group_rows *rows, const struct groups *grou
         struct group_row *row =
             offset->offset < 0 ? NULL : group_rows_get(rows, offset->topic, offset->partition);
 
-        if (row != NULL)
+        if (row != NULL) {
             row->offsets.committed = offset->offset;
-        else if (offset->offset >= 0)
+            row->leader_epoch = offset->leader_epoch;
+        } else if (offset->offset >= 0) {
             return report_out_of_memory(groups);
+        }
     }
     return true;
 }

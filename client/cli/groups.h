@@ -34,7 +34,9 @@ struct groups {
     const char *topics[GROUP_TOPICS_MAX]; /* TOPIC or TOPIC:0,1,2 */
     size_t topic_count;
     bool all_topics;
-    bool is_share; /* --share, or the group is a share group */
+    bool is_share;      /* --share, or the group is a share group */
+    bool refuses_share; /* a share group is an error */
+    bool is_verbose;    /* Kafka's tables have their further columns */
     bool has_reset;
     enum offset_reset reset;
     int64_t reset_value;    /* offset, shift, or milliseconds since 1970 */
@@ -53,6 +55,7 @@ struct group_row {
     int32_t partition;
     struct consumer_offsets offsets;
     pst_err_t range_error;                 /* why the start or end offset is unknown */
+    int32_t leader_epoch;                  /* of the committed offset; -1 if unknown */
     int64_t target;                        /* the new offset of a reset */
     const struct pst_group_member *member; /* NULL if no member is assigned the partition */
 };

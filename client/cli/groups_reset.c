@@ -39,7 +39,7 @@ static void free_plan(struct plan_of_rows *plan)
 static bool add_listed(struct group_rows *rows, const struct groups *groups, const char *topic,
                        const char *list)
 {
-    while (*list != '\0') {
+    do {
         size_t length = strcspn(list, ",");
         int64_t partition;
 
@@ -49,7 +49,7 @@ static bool add_listed(struct group_rows *rows, const struct groups *groups, con
             return false;
         }
         list += length + (list[length] == ',');
-    }
+    } while (*list != '\0');
     return true;
 }
 
@@ -314,6 +314,8 @@ static bool inspect_group(struct groups *groups, const char *group, bool must_be
     is_share = strcmp(info->type, "share") == 0;
     if (groups->is_share && !is_share && info->code == 0 && strcmp(info->state, "Dead") != 0)
         cli_error(&groups->cli, "%s is a consumer group: leave out --share, or choose another name", group);
+    else if (is_share && groups->refuses_share)
+        cli_error(&groups->cli, "%s is a share group: change it with penstock groups", group);
     else if (must_be_idle && info->member_count > 0)
         cli_error(&groups->cli, "%s has %zu members (%s): stop them first", group, info->member_count,
                   info->state);

@@ -22,6 +22,7 @@ struct acl_tool {
     bool list, add, remove, producer, consumer, idempotent, force;
     const char *cluster; /* not NULL with --cluster */
     int pattern;
+    bool has_pattern;
     unsigned operations; /* one bit per operation */
     struct tool_words words[WORD_LISTS];
     struct pst_acl *acls; /* the entries or filters that the flags stand for, grouped by resource */
@@ -81,6 +82,12 @@ static bool take_acl_pattern(void *arg, const char *word)
     static const char *const names[] = {[PST_ACL_PATTERN_ANY] = "ANY", "MATCH", "LITERAL", "PREFIXED"};
     struct acl_tool *tool = arg;
 
+    if (tool->has_pattern) {
+        cli_usage(&tool->cli,
+                  "--resource-pattern-type applies to all resources; give it once, or use two commands");
+        return false;
+    }
+    tool->has_pattern = true;
     for (tool->pattern = PST_ACL_PATTERN_ANY; tool->pattern <= PST_ACL_PREFIXED; tool->pattern++)
         if (is_spelling_of(word, names[tool->pattern]))
             return true;

@@ -54,6 +54,7 @@ static const struct cli_flag own_flags[] = {
     {0, "all-groups", SWITCH(all_groups), WITH_GROUPS ",list", "every consumer group"},
     {0, "offsets", SWITCH(offsets), "describe", "print the offsets (default)"},
     {0, "members", SWITCH(members), "describe", "print the members"},
+    {0, "verbose", SWITCH(groups.is_verbose), NULL, "also describe epochs and assignments"},
     {0, "state", "[STATES]", CLI_TEXT(struct group_tool, states), "list,describe",
      "print the state; list only these"},
     {0, "type", "[TYPES]", CLI_TEXT(struct group_tool, types), "list", "print the type; list only these"},
@@ -191,7 +192,7 @@ static bool describe_consumer_group(const struct group_tool *tool, const struct 
         cli_printf(stderr, "Consumer group '%s' has no active members.\n", group->group_id);
     if (!tool->members)
         return (tool->states != NULL ? group_table_state : group_table_offsets)(&tool->groups, group);
-    group_table_members(group);
+    group_table_members(group, tool->groups.is_verbose);
     return true;
 }
 
@@ -306,7 +307,7 @@ int kafka_consumer_groups(int argc, char **argv)
     struct cli_flag flags[FLAGS_MAX];
     const struct cli_syntax syntax = {KAFKA_TOOL("kafka-consumer-groups"), .flags = flags,
                                       .flag_count = collect_group_flags(flags), .verbs = verbs};
-    struct group_tool tool = {0};
+    struct group_tool tool = {.groups.refuses_share = true};
     int code = tool_read(&tool.groups.cli, &syntax, argc, argv, &tool);
 
     if (code == CLI_OK)

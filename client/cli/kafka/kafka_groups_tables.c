@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define ASSIGNMENT_WIDTH 20
+
 struct member_widths {
     int group, id, host, client;
     int instance; /* 0 without static members */
@@ -45,14 +47,16 @@ static void print_offset_cell(bool is_known, int64_t number)
         printf("%-15s ", "-");
 }
 
-static void print_offset_rows(const struct pst_group_info *group, const struct group_rows *rows)
+static void print_offset_rows(const struct pst_group_info *group, const struct group_rows *rows,
+                              bool is_verbose)
 {
     static const struct pst_group_member none = {.member_id = "-", .client_id = "-", .host = "-"};
     struct member_widths widths = measure_members(group);
     int topic_width = topic_column_width(rows);
 
-    printf("%-*s %-*s PARTITION  CURRENT-OFFSET  LOG-END-OFFSET  LAG             %-*s %-*s CLIENT-ID\n",
-           widths.group, "GROUP", topic_width, "TOPIC", widths.id, "CONSUMER-ID", widths.host, "HOST");
+    printf("%-*s %-*s PARTITION  %sCURRENT-OFFSET  LOG-END-OFFSET  LAG             %-*s %-*s CLIENT-ID\n",
+           widths.group, "GROUP", topic_width, "TOPIC", is_verbose ? "LEADER-EPOCH    " : "", widths.id,
+           "CONSUMER-ID", widths.host, "HOST");
     for (size_t i = 0; i < rows->count; i++) {
         const struct group_row *row = &rows->rows[i];
         const struct pst_group_member *member = row->member != NULL ? row->member : &none;
@@ -60,6 +64,8 @@ static void print_offset_rows(const struct pst_group_info *group, const struct g
 
         cli_printf(stdout, "%-*s %-*s %-10d ", widths.group, group->group_id, topic_width, row->topic,
                    row->partition);
+        if (is_verbose)
+            print_offset_cell(row->leader_epoch >= 0, row->leader_epoch);
         print_offset_cell(committed >= 0, committed);
         print_offset_cell(end >= 0, end);
         print_offset_cell(committed >= 0 && end >= 0, end - committed);
@@ -75,7 +81,7 @@ bool group_table_offsets(const struct groups *groups, const struct pst_group_inf
     bool known = group_rows_describe(&rows, groups, group, &offsets);
 
     if (known && rows.count > 0)
-        print_offset_rows(group, &rows);
+        print_offset_rows(group, &rows, groups->is_verbose);
     free(rows.rows);
     pst_result_free(offsets);
     return known;
@@ -98,10 +104,15 @@ bool group_table_state(const struct groups *groups, const struct pst_group_info 
                      cluster->brokers[i].port, group->coordinator);
     pst_result_free(cluster);
     width = tool_widen(25, coordinator);
-    printf("%-*s %-*s ASSIGNMENT-STRATEGY  STATE                #MEMBERS\n", group_width, "GROUP", width,
-           "COORDINATOR (ID)");
-    cli_printf(stdout, "%-*s %-*s %-20s %-20s %zu\n", group_width, group->group_id, width, coordinator,
-               group->assignor[0] != '\0' ? group->assignor : "-", group->state, group->member_count);
+    printf("%-*s %-*s ASSIGNMENT-STRATEGY  STATE                %s#MEMBERS\n", group_width, "GROUP", width,
+           "COORDINATOR (ID)", groups->is_verbose ? "GROUP-EPOCH     TARGET-ASSIGNMENT-EPOCH   " : "");
+    cli_printf(stdout, "%-*s %-*s %-20s %-20s ", group_width, group->group_id, width, coordinator,
+               group->assignor[0] != '\0' ? group->assignor : "-", group->state);
+    if (groups->is_verbose) {
+        print_offset_cell(group->epoch >= 0, group->epoch);
+        printf("%-25s ", "-");
+    }
+    printf("%zu\n", group->member_count);
     return true;
 }
 
@@ -114,16 +125,64 @@ static void print_member_cells(struct member_widths widths, const char *group,
     cli_printf(stdout, "%-*s %-*s ", widths.host, member->host, widths.client, member->client_id);
 }
 
-void group_table_members(const struct pst_group_info *group)
+/* Returns the length of a text such as "a:0,1;b:0", and prints it unless `out` is NULL. */
+static int put_member_assignment(const struct pst_group_member *member, FILE *out)
+{
+    char cell[GROUP_TOPIC_BYTES + 16] = "-";
+    int length = 0;
+
+    for (size_t i = 0; i < member->partition_count || i == 0; i++) {
+        const struct pst_partition_name *names = member->partitions;
+
+        if (i > 0 && strcmp(names[i].topic, names[i - 1].topic) == 0)
+            snprintf(cell, sizeof cell, ",%d", names[i].partition);
+        else if (member->partition_count > 0)
+            snprintf(cell, sizeof cell, "%s%s:%d", i > 0 ? ";" : "", names[i].topic, names[i].partition);
+        if (out != NULL)
+            cli_printf(out, "%s", cell);
+        length += (int)strlen(cell);
+    }
+    return length;
+}
+
+static int assignment_column_width(const struct pst_group_info *group)
+{
+    int width = ASSIGNMENT_WIDTH;
+
+    for (size_t i = 0; i < group->member_count; i++) {
+        int length = put_member_assignment(&group->members[i], NULL);
+
+        width = length > width ? length : width;
+    }
+    return width;
+}
+
+/* The library reports neither a member's epoch nor its target. */
+static void print_assignment_cells(const struct pst_group_member *member, int width)
+{
+    printf("%-15s ", "-");
+    width -= put_member_assignment(member, stdout);
+    printf("%*s %-15s %-*s", width, "", "-", ASSIGNMENT_WIDTH, "-");
+}
+
+void group_table_members(const struct pst_group_info *group, bool is_verbose)
 {
     static const struct pst_group_member heading = {"CONSUMER-ID", "GROUP-INSTANCE-ID", "CLIENT-ID", "HOST"};
     struct member_widths widths = measure_members(group);
+    int assignment_width = assignment_column_width(group);
 
     print_member_cells(widths, "GROUP", &heading);
-    printf("%-15s \n", "#PARTITIONS");
+    printf("%-15s ", "#PARTITIONS");
+    if (is_verbose)
+        printf("CURRENT-EPOCH   %-*s TARGET-EPOCH    %-*s", assignment_width, "CURRENT-ASSIGNMENT",
+               ASSIGNMENT_WIDTH, "TARGET-ASSIGNMENT");
+    putchar('\n');
     for (size_t i = 0; i < group->member_count; i++) {
         print_member_cells(widths, group->group_id, &group->members[i]);
-        printf("%-15zu \n", group->members[i].partition_count);
+        printf("%-15zu ", group->members[i].partition_count);
+        if (is_verbose)
+            print_assignment_cells(&group->members[i], assignment_width);
+        putchar('\n');
     }
 }
 

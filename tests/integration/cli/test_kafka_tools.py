@@ -6,6 +6,7 @@ from tests.harness.penstock import BUILD, Broker, reserve_port, run, wait_for
 
 PROGRAM = os.path.join(BUILD, "penstock")
 broker = Broker(settings=["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "super.users=User:ANONYMOUS",
+                          "share.coordinator.state.topic.num.partitions=1",
                           "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]).start()
 
 
@@ -90,10 +91,19 @@ def groups_and_offsets():
     tool("consumer-groups --group w --topic jobs --reset-offsets --to-offset 1 --execute")
     assert tool("consumer-groups --group w --all-topics --reset-offsets --to-latest", error="--execute").split()[4:] == ["w", "jobs", "0", "3"]
     assert tool("consumer-groups --describe --group w").split()[9:15] == ["w", "jobs", "0", "1", "3", "2"]
+    assert tool("consumer-groups --describe --group w --verbose").split()[10:17] == ["w", "jobs", "0", "-", "1", "3", "2"]
+    tool("consumer-groups --group w --topic jobs: --reset-offsets --to-latest --execute", status=1, error="partition numbers")
     assert re.search(r"^w +Empty", tool("consumer-groups --list --state"), re.M)
     tool("consumer-groups --delete", status=1, error="--all-groups")
     assert "('w') was successful" in tool("consumer-groups --delete --group w")
     assert "w" not in tool("consumer-groups --list").split()
+
+
+def a_share_group_keeps_its_jobs():
+    tool("console-producer --topic mail", "1\n")
+    broker.cli("groups", "reset-offsets", "senders", "--share", "-t", "mail", "--to-earliest", "--execute")
+    for change in "--reset-offsets --to-latest --execute", "--delete-offsets":
+        tool("consumer-groups --group senders --topic mail " + change, status=1, error="is a share group")
 
 
 def acls():
@@ -103,6 +113,7 @@ def acls():
     assert before.count("User:a") == 3 and "\t(principal=User:b, host=*, operation=WRITE, permissionType=DENY)\n" in before, before
     for line in ("--add --deny-principal User:b --topic ok --topic a,b", "--add --deny-principal User:b --deny-host example --topic t",
                  "--add --allow-principal User:b --deny-host 10.0.0.1 --topic t", "--remove --topic t", "--remove --force",
+                 "--add --allow-principal User:b --topic t --resource-pattern-type literal --group g --resource-pattern-type prefixed",
                  "--remove --force --operation Read --topic t"):
         tool("acls " + line, status=1)
     assert tool("acls --list") == before
@@ -153,6 +164,6 @@ def a_tool_waits_for_the_broker():
 
 try:
     run(topics, configs, api_versions, records, cr_ends_lines_of_text_without_lf, groups_and_offsets, acls, the_cluster_is_ready, refusals,
-        a_tool_waits_for_the_broker, an_advertised_address_refuses_connections)
+        a_share_group_keeps_its_jobs, a_tool_waits_for_the_broker, an_advertised_address_refuses_connections)
 finally:
     broker.stop()
