@@ -234,6 +234,22 @@ static enum pst_status watch_disks(struct broker *broker)
     return disk_watch_start(&settings, &broker->disk_watch);
 }
 
+/* A single node lets its clients wait for the users. A cluster's broker may already lead partitions, so it
+ * delays only its readiness. */
+static enum pst_status accept_clients(struct broker *broker)
+{
+    const struct user_files_env env = {broker->api.clock, broker->options, broker->api.metadata,
+                                       broker->api.control};
+    enum pst_status status;
+
+    if (!in_cluster(broker->cluster.peers))
+        user_files_await(&broker->user_files, &env);
+    status = socket_server_start(&broker->network);
+    if (status == PST_OK && in_cluster(broker->cluster.peers))
+        user_files_await(&broker->user_files, &env);
+    return status;
+}
+
 static enum pst_status start_parts(struct broker *broker, struct buf *messages)
 {
     enum pst_status status = broker_start_services(broker, SERVICE_CREATE, messages);
@@ -282,7 +298,7 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
     if (status == PST_OK)
         status = broker_start_services(broker, SERVICE_PREPARE, messages);
     if (status == PST_OK)
-        status = socket_server_start(&broker->network);
+        status = accept_clients(broker);
     if (status == PST_OK)
         status = watch_disks(broker);
     if (status != PST_OK)

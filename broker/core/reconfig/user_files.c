@@ -12,6 +12,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define KEY                "penstock.scram.users.dir"
 #define SALT_PREFIX        "users.dir:"
@@ -19,6 +20,8 @@
 #define PASSWORD_BYTES_MAX 4096u
 #define CHECK_EVERY_US     2000000
 #define WARN_EVERY_US      60000000
+#define START_WAIT_US      10000000
+#define START_PAUSE_US     10000
 #define MECHANISMS         2
 
 struct user_file {
@@ -240,6 +243,16 @@ static bool plan_user_changes(struct user_check *check, const struct metadata_im
     return true;
 }
 
+static bool lacks_user_of_file(const struct user_check *check, const struct metadata_image *image)
+{
+    for (const struct user_file *user = check->users; user < check->users + check->user_count; user++) {
+        if (user->password != NULL && /* this mechanism is written last */
+            metadata_credential_find(image, user->name, SCRAM_SHA_512, check->arena) == NULL)
+            return true;
+    }
+    return false;
+}
+
 /* ---- writing ---- */
 
 static void end_user_check(struct user_check *check)
@@ -290,9 +303,12 @@ static void run_user_check(struct worker_job *job)
 {
     struct user_check *check = CONTAINER_OF(job, struct user_check, job);
     const struct metadata_image *image = metadata_acquire(check->env.metadata);
-    bool is_planned = metadata_is_first_active(check->env.metadata, image) && read_user_files(check) &&
-                      plan_user_changes(check, image);
+    bool is_writer = metadata_is_first_active(check->env.metadata, image);
+    bool is_read = (is_writer || check->files->is_starting) && read_user_files(check);
+    bool is_planned = is_writer && is_read && plan_user_changes(check, image);
 
+    if (is_writer || !is_read || !lacks_user_of_file(check, image))
+        check->files->is_starting = false;
     metadata_release(image);
     for (size_t i = 0; i < check->user_count; i++)
         forget_user_password(&check->users[i]);
@@ -327,6 +343,19 @@ void user_files_tick(struct user_files *files, const struct user_files_env *env)
                                  .op.done = user_changes_written};
     atomic_store(&files->is_busy, true);
     workers_submit(files->thread, &check->job);
+}
+
+void user_files_await(struct user_files *files, const struct user_files_env *env)
+{
+    int64_t deadline_us = clock_monotonic_us(&real_clock) + START_WAIT_US;
+
+    files->is_starting = env->options->scram_users_dir[0] != '\0';
+    while ((files->is_starting || files->is_busy) && clock_monotonic_us(&real_clock) < deadline_us) {
+        files->next_check_us = 0;
+        user_files_tick(files, env);
+        usleep(START_PAUSE_US);
+    }
+    files->is_starting = false;
 }
 
 void user_files_stop(struct user_files *files)

@@ -24,12 +24,16 @@ struct user_files {         /* begins zeroed; all fields are private */
     _Atomic bool is_busy; /* while it is set, the check owns the fields below */
     uint64_t settled;     /* a hash of the files and the credentials when they last agreed */
     int64_t quiet_until_us;
+    _Atomic bool is_starting; /* user_files_await waits */
 };
 
 /* Returns PST_INVALID with a reason if the option is set and names no readable directory. Any thread. */
 MUST_CHECK enum pst_status user_files_check(const struct broker_options *options, struct buf *reason);
 /* Starts a check if one is due. Thread: main. */
 void user_files_tick(struct user_files *files, const struct user_files_env *env);
+/* Waits until the users exist, or this broker has tried to store them. Gives up after ten seconds, because
+ * the broker that writes may get the files only later in a rolling restart. Thread: main. */
+void user_files_await(struct user_files *files, const struct user_files_env *env);
 /* Ends the thread. Call it while the control thread runs. Thread: main. */
 void user_files_stop(struct user_files *files);
 
