@@ -83,5 +83,8 @@ jobs:
           fetch-depth: 0
       - run: useradd --create-home tester && echo 'tester ALL=NOPASSWD:ALL' >/etc/sudoers.d/tester && chown -R tester .
       - run: sudo -u tester sh -c 'conf/deps.sh && make demo CC=gcc WERROR=1 && make -j4 check CC=gcc WERROR=1'
+      # `make check` leaves out the tests that tests/slow.txt marks as medium, and the step gcc has them.
+      - if: ${{ !matrix.steps }}
+        run: sudo -u tester sh -c 'make -j4 unit-bins CC=gcc WERROR=1 && tests/run --build build/release --speed medium'
       - if: matrix.steps
         run: sudo -u tester .ci/run ${{ matrix.steps }}
