@@ -42,7 +42,7 @@ STOPSIGNAL SIGTERM
 FROM settings AS shell
 COPY --from=build /images/shell /
 VOLUME /var/lib/penstock
-WORKDIR /home/appuser
+WORKDIR /var/lib/penstock
 CMD ["/etc/kafka/docker/run"]
 
 FROM settings AS plain

@@ -26,7 +26,6 @@ DATE = int(os.environ.get("SOURCE_DATE_EPOCH", "0"))  # keeps the image reproduc
 # BusyBox's nc has no -z, its shell has no /dev/tcp, and its env, timeout and xargs would run those two in place of the real ones.
 SHELL_PROGRAMS = {"busybox": "bin/busybox", "bash": "bin/bash", "nc": "bin/nc.openbsd", "env": "usr/bin/env", "timeout": "usr/bin/timeout",
                   "xargs": "usr/bin/xargs"}
-SHELL_HOME = "home/appuser"  # the working directory of Confluent's image
 KAFKA_TOOLS = ["kafka-topics", "kafka-configs", "kafka-broker-api-versions", "kafka-console-producer", "kafka-console-consumer",
                "kafka-consumer-groups", "kafka-acls", "kafka-get-offsets", "kafka-cluster", "kafka-metadata-quorum"]
 # Under these names, `penstock` only says which of its commands to use.
@@ -199,10 +198,8 @@ def add_kafka_commands(layer: Layer) -> None:
         layer.link(path, "/etc/kafka/docker/run")
     for path in ("entrypoint.sh", "opt/bitnami/scripts/kafka/entrypoint.sh", "__cacert_entrypoint.sh"):
         layer.file(path, read(HERE + "/shell/entrypoint.sh"), 0o755)
-    for path in ("opt/bitnami/kafka/config", "opt/kafka/config", "etc/kafka/secrets", SHELL_HOME):  # start scripts write files there
+    for path in ("opt/bitnami/kafka/config", "opt/kafka/config", "etc/kafka/secrets", "home/appuser"):  # start scripts write files there
         layer.folder(path, 0o777)
-    for name in ("bin", "etc", "opt", "tmp", "usr"):  # the other two images start in /, so scripts call ./opt/kafka/bin/...
-        layer.link(SHELL_HOME + "/" + name, "/" + name)
     for tool in (*KAFKA_TOOLS, *OTHER_KAFKA_TOOLS, "cub"):
         layer.link("usr/bin/" + tool, "penstock")
     for tool in (*KAFKA_TOOLS, *OTHER_KAFKA_TOOLS, "kafka-storage"):
@@ -215,7 +212,7 @@ def shell_layer(machine: str) -> bytes:
     programs = {"bin/" + name: system_path(source) for name, source in SHELL_PROGRAMS.items()}
     libraries = system_libraries(list(programs.values()), machine)
     layer.copy(programs | {name: system_path(name) for name in libraries + licence_files([*SHELL_PROGRAMS.values(), *libraries])})
-    layer.link("bin/sh", "bash")
+    layer.file("bin/sh", read(HERE + "/shell/sh.sh"), 0o755)
     for name in output_of("busybox", "--list").split():
         if "bin/" + name not in layer.paths:
             layer.link("bin/" + name, "busybox")
@@ -269,7 +266,6 @@ def image_config(version: str, parts: list[str]) -> dict[str, Any]:
         config["ExposedPorts"]["9093/tcp"] = {}
     if "shell" in parts:
         config["Cmd"] = ["/etc/kafka/docker/run"]  # as in Kafka's images, a command replaces it
-        config["WorkingDir"] = "/" + SHELL_HOME
     else:
         config["Entrypoint"] = ["penstockd", "--environment"]
     return config

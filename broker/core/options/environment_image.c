@@ -257,18 +257,31 @@ static void derive_listeners(struct environment *environment, const char *own_te
     environment_set(environment, "listeners", text, WHERE);
 }
 
-/* A file for Kafka expects the host name in place of localhost.  A cluster can advertise only one host, so it
- * takes the host name only if its brokers need it to reach each other. */
+static bool has_voters_on_other_hosts(const struct broker_options *options)
+{
+    struct controller_addresses voters;
+    struct buf reason;
+    bool found;
+
+    buf_init(&reason, CONTROLLER_HOST_MAX);
+    found = options_run_controller(options) && options_controllers(options, &voters, &reason) == PST_OK &&
+            voters.count > 1 && strcmp(voters.at[0].host, voters.at[1].host) != 0;
+    buf_free(&reason);
+    return found;
+}
+
+/* A file for Bitnami's image expects the host name.  Other files keep localhost, on which the clients of a
+ * proxy container rely.  A cluster can advertise only one host, so it takes the host name only if its brokers
+ * need it to reach each other. */
 static bool advertises_host_name(const struct environment *environment, const struct listener_address *own)
 {
     const struct broker_options *options = environment->options;
 
     if (strcmp(own->host, "localhost") != 0)
         return false;
-    if (options_join_cluster(options))
-        return strcasecmp(listeners_inter_broker_name(options), own->name) == 0;
-    return environment->is_bitnami || options->names_zookeeper ||
-           options_is_set(options, options_find("process.roles"));
+    if (options_join_cluster(options) && strcasecmp(listeners_inter_broker_name(options), own->name) != 0)
+        return false;
+    return environment->is_bitnami || has_voters_on_other_hosts(options);
 }
 
 /* Advertises the image's default host for the listener of the same name, if that listener is bound to all

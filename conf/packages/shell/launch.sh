@@ -2,5 +2,4 @@
 # Starts the broker, which prints the phrases of Kafka's log that Testcontainers waits for.
 id=${KAFKA_NODE_ID:-${KAFKA_BROKER_ID:-1}}
 export PENSTOCK_READY_TEXT="[KafkaServer id=$id] started. Transitioning from RECOVERY to RUNNING: Kafka Server started"
-[ "$PWD" != /home/appuser ] || cd /var/lib/penstock || exit # a relative log.dirs belongs on the volume
 exec penstockd --environment

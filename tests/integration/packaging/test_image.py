@@ -90,7 +90,7 @@ def listeners_follow_the_advertised_ones():
 
 def only_other_containers_are_told_the_host_name():
     """A connection to a local address also comes from that address."""
-    out = Image("latest").run(START + """
+    image, script = Image("latest"), START + """
 ip link add inner up type veth peer name outer
 ip address add 10.9.0.2/24 dev inner
 ip route add default via 10.9.0.1
@@ -99,8 +99,11 @@ for client in 10.9.0.3 10.9.0.1 10.8.0.1; do
     ip address add $client/32 dev lo
     $run penstock kafka-cluster list-endpoints -b $client:9092 | awk 'NR == 2 { print $2 }'
 done
-""", KAFKA_CFG_LISTENERS="PLAINTEXT://:9092")
+"""
+    out = image.run(script, KAFKA_CFG_LISTENERS="PLAINTEXT://:9092")
     assert out.split() == [socket.gethostname(), "localhost", "localhost"], out
+    out = image.run(script, KAFKA_LISTENERS="PLAINTEXT://:9092", KAFKA_PROCESS_ROLES="broker,controller")
+    assert out.split() == ["localhost"] * 3, "the clients of a proxy container need localhost: " + out
 
 
 def start_scripts_find_their_commands():
@@ -108,14 +111,14 @@ def start_scripts_find_their_commands():
         print("no image with a shell")
         return
     image = Image("shell")
-    out = image.run("""$run env -C %s sh -ec '
+    out = image.run("""$run env -C {0} sh -ec '
 /entrypoint.sh /run.sh &
 cub kafka-ready -b :9092 1 60
 echo 9092 | xargs nc -z localhost
 env nc -z localhost 9092
-./opt/kafka/bin/kafka-cluster.sh cluster-id --bootstrap-server :9092
-ls /var/lib/penstock/relative'
-""" % image.config["WorkingDir"], KAFKA_LOG_DIRS="relative")
+ls relative /var/lib/penstock/relative'
+$run env -C {0} sh -c './opt/kafka/bin/kafka-cluster.sh cluster-id --bootstrap-server :9092'
+""".format(image.config["WorkingDir"]), KAFKA_LOG_DIRS="relative")
     assert "Cluster ID: " in out and "meta.properties" in out, out
 
 
