@@ -31,6 +31,7 @@ SLEEPS = {
     "protocol/ops/apply/target_change.c": "a pause before a request is repeated",
     "broker/core/log/read.c": "nothing announces free memory or descriptors",
     "broker/core/partition/dir_moves.c": "a rate limit",
+    "broker/core/reconfig/user_files.c": "a pause before the files are read again, only during the start",
     "broker/core/peers/find_cluster.c": "a pause between attempts during the start, which a signal ends",
     "broker/services/admin/search/search_turns.c": "a rate limit",
     "broker/services/admin/stats/store_wait.c": "a pause before a read from the object store is repeated",
