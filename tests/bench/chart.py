@@ -13,7 +13,8 @@ def svg():
     figures = pathlib.Path(ROOT, "tests/bench/README.md").read_text(encoding="utf-8").split("headline figures")[1]
     (_, *names), *rows = re.findall(r"^\| (.*) \| (.+) \| (.+) \|$", figures, re.M)
     height = 50 + ROW_HEIGHT * len(rows)
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13" fill="#1f2328">',
+    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" viewBox="0 0 {WIDTH} {height}" '
+             'font-family="sans-serif" font-size="13" fill="#1f2328">',
              f'<rect width="{WIDTH}" height="{height}" rx="6" fill="#fff"/>',
              f'<text x="{WIDTH - 16}" y="26" text-anchor="end">Shorter is better. Each row has its own scale.</text>']
 

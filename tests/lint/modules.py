@@ -15,6 +15,7 @@ FOLDERS = ("common", "protocol", "broker", "client")
 
 # Index headers declare the functions of many modules. Each function belongs to the module that defines it.
 INDEXES = {"protocol/decode/base/schema.h", "broker/core/request/handlers.h", "client/cli/core/cli.h", "client/cli/core/offline.h",
+           "client/cli/kafka/tools.h",
            *(f"client/include/penstock/{name}.h" for name in ("penstock", "admin", "client", "consumer", "errors", "producer", "share"))}
 
 # Modules that span several headers, as part: whole. The part works on the whole's struct, and the whole calls the part.

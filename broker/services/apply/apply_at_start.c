@@ -241,7 +241,7 @@ static bool enforce_restrictions(struct start_apply *apply)
 
         if (make_missing_changes(&apply->target, &apply->restrictions, &count) && count == 0)
             return true;
-        usleep(FIRST_PAUSE_US);
+        pause_start_apply(&apply->sender, FIRST_PAUSE_US);
     }
     return false;
 }

@@ -64,9 +64,7 @@ static bool is_node_fetching(const struct pst_quorum *quorum, const struct pst_q
     return silence_ms >= 0 && silence_ms <= HEALTH_SILENCE_MS;
 }
 
-/* Returns NULL if the node has reported no directory id. */
-static const char *format_directory_id(const struct pst_quorum_identity *identity,
-                                       char text[UUID_TEXT_LENGTH + 1])
+const char *format_directory_id(const struct pst_quorum_identity *identity, char text[UUID_TEXT_LENGTH + 1])
 {
     struct uuid id;
 

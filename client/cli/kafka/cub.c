@@ -23,7 +23,7 @@ static const struct cli_flag flags[] = {
     {0, "z", "HOST:PORT", CLI_CALL(refuse_zookeeper)},
 };
 
-static int await_brokers(struct cli *cli, size_t wanted, int64_t seconds)
+static int await_broker_count(struct cli *cli, size_t wanted, int64_t seconds)
 {
     int64_t end_us = cli_now_us() + seconds * 1000000;
     struct pst_error error;
@@ -58,7 +58,7 @@ static int run_kafka_ready(void *arg)
         !cli_number(cli, "SECONDS", cli->argv[2], 0, INT32_MAX, &seconds))
         return CLI_USAGE;
     if (cli_new_client(cli, &error) == 0)
-        return await_brokers(cli, (size_t)brokers, seconds);
+        return await_broker_count(cli, (size_t)brokers, seconds);
     cli_error(cli, "%s", error.text);
     return CLI_FAILED;
 }

@@ -153,7 +153,7 @@ static const char *find_acl_conflict(const struct acl_tool *tool)
 
 /* ---- from flags to ACLs ---- */
 
-static unsigned operations_on(const struct acl_tool *tool, int resource)
+static unsigned operations_of_flags(const struct acl_tool *tool, int resource)
 {
     unsigned writes = tool->producer ? ACL_BIT(PST_ACL_WRITE) | ACL_BIT(PST_ACL_DESCRIBE) : 0;
     unsigned reads = tool->consumer ? ACL_BIT(PST_ACL_READ) : 0;
@@ -210,7 +210,7 @@ static bool append_for_resource(struct acl_tool *tool, int resource, const char 
     if (!names_principals(tool))
         return append_acl(tool, acl);
     for (acl.operation = PST_ACL_ALL; acl.operation <= ACL_OPERATION_MAX; acl.operation++)
-        if ((operations_on(tool, resource) & ACL_BIT(acl.operation)) != 0 &&
+        if ((operations_of_flags(tool, resource) & ACL_BIT(acl.operation)) != 0 &&
             (!append_for_principals(tool, acl, PST_ACL_DENY) ||
              !append_for_principals(tool, acl, PST_ACL_ALLOW)))
             return false;

@@ -1,6 +1,6 @@
 /* kafka-consumer-groups.  `penstock groups` resets and deletes the offsets. */
-#include "client/cli/kafka/kafka_groups.h"
 #include "client/cli/core/print.h"
+#include "client/cli/kafka/kafka_groups_tables.h"
 #include "client/cli/kafka/tools.h"
 #include "protocol/error_codes.h"
 

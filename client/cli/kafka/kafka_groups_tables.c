@@ -1,5 +1,5 @@
+#include "client/cli/kafka/kafka_groups_tables.h"
 #include "client/cli/core/print.h"
-#include "client/cli/kafka/kafka_groups.h"
 #include "client/cli/kafka/tools.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* kafka-metadata-quorum. */
+#include "client/cli/cluster/cluster_members.h"
 #include "client/cli/core/print.h"
 #include "client/cli/kafka/tools.h"
-#include "common/uuid.h"
 
 #include <inttypes.h>
 
@@ -20,16 +20,6 @@ static const struct cli_flag flags[] = {
     {0, "replication", NULL, CLI_SWITCH(struct quorum_tool, replication), NULL, "print each node's progress"},
 };
 
-/* Returns false if the id is all zeros. */
-static bool format_directory_id(const struct pst_quorum_identity *identity, char text[UUID_TEXT_LENGTH + 1])
-{
-    struct uuid id;
-
-    memcpy(id.bytes, identity->directory_id, sizeof id.bytes);
-    uuid_format(&id, text);
-    return strspn(text, "A") < UUID_TEXT_LENGTH;
-}
-
 static void print_quorum_members(const char *label, const struct pst_quorum_node *nodes,
                                  const struct pst_quorum_identity *identities, size_t count)
 {
@@ -38,7 +28,7 @@ static void print_quorum_members(const char *label, const struct pst_quorum_node
     printf("%-24s[", label);
     for (size_t i = 0; i < count; i++) {
         printf("%s{\"id\": %d", i == 0 ? "" : ", ", nodes[i].id);
-        if (format_directory_id(&identities[i], id))
+        if (format_directory_id(&identities[i], id) != NULL)
             printf(", \"directoryId\": \"%s\"", id);
         if (identities[i].host != NULL)
             cli_printf(stdout, ", \"endpoints\": [\"%s://%s:%d\"]", identities[i].listener,

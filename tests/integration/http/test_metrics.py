@@ -1,10 +1,10 @@
 """The contents of /metrics and /metrics/partitions."""
-import os, re, subprocess, time
+import os, subprocess, time
 
 from tests.harness.batches import batch
 from tests.harness.groups import by_partition, commit_request
 from tests.harness.messages import ask
-from tests.harness.metrics import read_metrics, scrape
+from tests.harness.metrics import scrape
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.transactions import Producer
 

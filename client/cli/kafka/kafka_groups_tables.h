@@ -1,6 +1,6 @@
 /* Prints the tables of kafka-consumer-groups on standard output.  Main thread. */
-#ifndef PENSTOCK_CLIENT_CLI_KAFKA_KAFKA_GROUPS_H
-#define PENSTOCK_CLIENT_CLI_KAFKA_KAFKA_GROUPS_H
+#ifndef PENSTOCK_CLIENT_CLI_KAFKA_KAFKA_GROUPS_TABLES_H
+#define PENSTOCK_CLIENT_CLI_KAFKA_KAFKA_GROUPS_TABLES_H
 
 #include "client/cli/groups.h"
 
