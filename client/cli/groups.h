@@ -103,8 +103,8 @@ void group_letters_print(const struct group_letters *letters);
 /* Fills groups->waiting from the settings of all topics. Returns false after printing an error. */
 bool waiting_topics_read(struct groups *groups);
 void waiting_topics_free(struct waiting_topics *waiting);
-/* These two show the waiting topics that deliver to `target`, or to the topics of `rows`. They ask the
- * leaders of a waiting topic for its figures when they first show it. */
+/* These two show the delay topics that deliver to `target`, or to the topics of `rows`. They ask the
+ * leaders of a delay topic for its figures when they first show it. */
 void waiting_topics_put(const struct groups *groups, const char *target, struct buf *json);
 void waiting_topics_print(const struct groups *groups, const struct group_rows *rows);
 

@@ -1,4 +1,4 @@
-/* What `penstock groups describe` shows of dead letters and waiting topics. */
+/* What `penstock groups describe` shows of dead letters and delay topics. */
 #include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/print.h"
 #include "client/cli/groups.h"
@@ -89,7 +89,7 @@ void group_letters_print(const struct group_letters *letters)
         printf("unknown (%s)\n", pst_err_name(letters->code));
 }
 
-/* ---- waiting topics ---- */
+/* ---- delay topics ---- */
 
 static void note_waiting_topic(void *arg, size_t topic_index, const struct pst_resource_configs *settings)
 {
@@ -122,7 +122,7 @@ bool waiting_topics_read(struct groups *groups)
         return false;
     if (waiting->unread > 0)
         cli_error(&groups->cli,
-                  "waiting topics may be missing: the settings of %zu of the topics cannot be read, which "
+                  "delay topics may be missing: the settings of %zu of the topics cannot be read, which "
                   "needs the permission DescribeConfigs",
                   waiting->unread);
     return true;
@@ -271,7 +271,7 @@ void waiting_topics_put(const struct groups *groups, const char *target, struct 
 
 static void print_waiting_link(const struct waiting_link *link)
 {
-    cli_printf(stdout, "waiting topic %s delivers to %s: ", link->topic->name, link->target);
+    cli_printf(stdout, "delay topic %s delivers to %s: ", link->topic->name, link->target);
     if (link->waiting < 0)
         printf("waiting unknown");
     else

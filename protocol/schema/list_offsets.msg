@@ -12,7 +12,7 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
         }
     }
     TimeoutMs int32 10+ ignorable
-    # Tags from 1000 on are a Penstock extension, for lookups and waiting topics. Other brokers ignore them.
+    # Tags from 1000 on are a Penstock extension, for lookups and delay topics. Other brokers ignore them.
     FindField string 6+ tag 1000 ignorable # "key" or "header:NAME"
     FindValue bytes 6+ tag 1001 ignorable
     FindLimit int32 6+ tag 1002 ignorable

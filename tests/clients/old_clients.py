@@ -29,7 +29,7 @@ def suite_of(name, program):
                 raise Failure("the daemon has refused a request version")
 
         suite.test("manages a topic, produces, and resumes from its commits", suite.run, program("127.0.0.1:%d" % broker.port))
-        suite.test("reads a waiting topic from behind its TTL", read_queue)
+        suite.test("reads a delay topic from behind its TTL", read_queue)
         suite.test("no version is refused", no_version_is_refused)
         suite.test("the daemon stops cleanly", broker.stop)
     return run

@@ -11,7 +11,7 @@ VALUES = [b"delivered", b"waiting"]  # what a consumer of the topic gets
 
 
 class Queue:
-    """The waiting topic PREFIX-queue, which also has a TTL and an index. Its target has a derived topic."""
+    """The delay topic PREFIX-queue, which also has a TTL and an index. Its target has a filtered topic."""
 
     def __init__(self, broker: Any, prefix: str) -> None:
         self.topic, self.client = "%s-%s" % (prefix, RUN), broker.client(120)

@@ -206,7 +206,7 @@ def java_and_guide(suite: Any) -> None:
     suite.test("kafka-console-share-consumer and kafka-share-groups", kafkas_tools, queues)
     suite.test("the guide's Java, Python and C workers share one queue", three_clients)
     suite.test("librdkafka sends, replaces and cancels jobs without keys", librdkafka_names_jobs, queues)
-    suite.test("Java's consumer and libpenstock read a waiting topic from behind its TTL", consumers_pass_expired_batches, queues, queue)
+    suite.test("Java's consumer and libpenstock read a delay topic from behind its TTL", consumers_pass_expired_batches, queues, queue)
     suite.test("the daemon stops cleanly, and DumpLogSegments decodes its share state", kafka_decodes_the_state, queues)
 
 

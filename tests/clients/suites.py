@@ -218,7 +218,7 @@ class RoundTrip:
             assert got == ["%d\t%s" % (one.offset, message(one.timestamp, one.key, one.value, one.headers)) for one in records], got
 
 
-READS_QUEUE = "reads a waiting topic from behind its TTL"
+READS_QUEUE = "reads a delay topic from behind its TTL"
 
 
 def round_trip(program, install, has_all_nulls=True, has_idempotence=True, runs=RUNS):

@@ -150,7 +150,7 @@ class Scheduler(HeaderWriter):
 
 
 def check_deliveries(routes: Routes, scheduler: Scheduler) -> list[str]:
-    """Every acknowledged record was delivered once and not early, and the derived topic has those with the tag, in order."""
+    """Every acknowledged record was delivered once and not early, and the filtered topic has those with the tag, in order."""
     found = records_of(routes, TARGET, scheduler.partition)
     counts = Counter(values(found))
     faults = ["%r was delivered %d times" % pair for pair in counts.items() if pair[1] > 1]
@@ -161,7 +161,7 @@ def check_deliveries(routes: Routes, scheduler: Scheduler) -> list[str]:
     assert not missing, "%s: %d records are not delivered, for example %r" % (scheduler.name, len(missing), min(missing))
     tagged, copies = values(one for one in found if ("tag", b"1") in one.headers), values(records_of(routes, DERIVED, scheduler.partition))
     assert copies == tagged or copies != tagged[:len(copies)], "%s: %d of %d records are copied" % (scheduler.name, len(copies), len(tagged))
-    return [] if copies == tagged else ["%s: the derived topic differs %s" % (scheduler.name, first_difference(copies, tagged))]
+    return [] if copies == tagged else ["%s: the filtered topic differs %s" % (scheduler.name, first_difference(copies, tagged))]
 
 
 def check_lookup(routes: Routes, partition: int) -> list[str]:

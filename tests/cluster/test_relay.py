@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Delayed delivery, derived topics and TTL through changes of leader at the dangerous points, and extra settings with controllers.
+"""Delayed delivery, filtered topics and TTL through changes of leader at the dangerous points, and extra settings with controllers.
 
 Arguments select the scenarios whose names contain them."""
 import glob

@@ -1,4 +1,4 @@
-"""Helpers for the tests of delayed delivery and derived topics."""
+"""Helpers for the tests of delayed delivery and filtered topics."""
 import time
 from collections.abc import Iterable
 from urllib.parse import urlencode

@@ -39,7 +39,7 @@ class Generator:
         self.settings: dict[str, dict] = {}  # of the topics that exist
         self.counts: dict[str, int] = {}
         self.groups: dict[str, str] = {}
-        self.scheduled: list[dict] = []  # the records that were sent to waiting topics
+        self.scheduled: list[dict] = []  # the records that were sent to delay topics
         self.last_id = 0
         self.uses_ttl = self.chance(0.35)
 

@@ -143,7 +143,7 @@ class Partition:
         return True
 
     def as_sent(self, record: Record) -> Sent:
-        """A waiting topic adds its id to a record that names an offset."""
+        """A delay topic adds its id to a record that names an offset."""
         gets_id = "penstock.deliver.to" in self.topic.settings and bool(header(record, CANCEL) or header(record, RESCHEDULE))
         require(gets_id == bool(header(record, TOPIC_ID)), "the topic id is added to the wrong records", self, record)
         return Sent(record.value, [one for one in record.headers if one[0] != TOPIC_ID], record.key)

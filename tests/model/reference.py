@@ -138,6 +138,6 @@ class Model:
             require(self.linked(topic, DELIVER_TO) or found["problem"], "a missing target is not reported", topic.name, found)
         if COPY_OF in topic.settings:
             source, found = self.linked(topic, COPY_OF), status["copy"] or {}
-            require(bool(found.get("problem")) == (source is None), "a derived topic reports the wrong problem", topic.name, found)
+            require(bool(found.get("problem")) == (source is None), "a filtered topic reports the wrong problem", topic.name, found)
             if source is not None:
-                require((found.get("lag"), found.get("partitions")) == (0, len(source.partitions)), "a derived topic keeps a lag", topic.name, found)
+                require((found.get("lag"), found.get("partitions")) == (0, len(source.partitions)), "a filtered topic keeps a lag", topic.name, found)

@@ -1,4 +1,4 @@
-"""The model of delayed delivery and of derived topics (broker/docs/delayed-delivery.md).
+"""The model of delayed delivery and of filtered topics (broker/docs/delayed-delivery.md).
 
 Each class knows which records must arrive, which may arrive, and in what order. Every other record is a difference."""
 from tests.harness.batches import Batch, Record, Sent
@@ -120,7 +120,7 @@ class Delivery:
 
 
 class Copy:
-    """The copies from one partition of a source to one partition of a derived topic.
+    """The copies from one partition of a source to one partition of a filtered topic.
 
     "A new filter applies from the current position", which lies anywhere after the last copy. So a record that the broker
     could have skipped is optional, until a restart makes the broker continue "after the last record that it copied"."""

@@ -243,7 +243,7 @@ NODE_BUGS = {
     "a fetch under another leader epoch counts": Bug(
         "tests/unit/sim/node/test_leader.c", "broker/core/partition/isr.c",
         "if (error != KAFKA_NONE) return error; if (follower == NULL)", "if (follower == NULL)"),
-    "an abort never ends for a derived topic": Bug("tests/integration/relay/test_derived_topics.py", *ENDLESS_ABORT),
+    "an abort never ends for a filtered topic": Bug("tests/integration/relay/test_derived_topics.py", *ENDLESS_ABORT),
     "an abort never ends for a search": Bug("tests/integration/http/test_record_search.py", *ENDLESS_ABORT),
     "a record is delivered before its cancellation is read": Bug(
         "tests/unit/sim/node/test_scheduling.c", "broker/services/relay/delivery.c", "min_i64(now_ms, delivery->cleared_ms)", "now_ms"),

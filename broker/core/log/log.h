@@ -88,7 +88,7 @@ struct log_config {
     bool scheduled_keys;            /* the target needs keys */
     int64_t scheduled_bytes_max;    /* the largest batch that the target accepts */
     int64_t scheduled_delay_max_ms; /* penstock.deliver.max.delay.ms; -1: unlimited */
-    struct uuid scheduled_topic_id; /* of the waiting topic itself */
+    struct uuid scheduled_topic_id; /* of the delay topic itself */
     int64_t ttl_ms;                 /* penstock.ttl.ms; 0 or below: none */
     /* Tiered storage. The first two are false on a broker without a store. */
     bool uploads;                  /* sealed segments go to the store, for tiering or as a backup */

@@ -96,7 +96,7 @@ bool append_recompress(const struct log_config *config, struct append_batch *bat
     return false;
 }
 
-/* ---- adding the topic's id to the changes in a waiting topic ---- */
+/* ---- adding the topic's id to the changes in a delay topic ---- */
 
 #define TOPIC_ID_HEADER_BYTES 44
 #define REBUILT_COPIES        3 /* the records, their compressed form, and the result */

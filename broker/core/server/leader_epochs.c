@@ -42,7 +42,7 @@ static void find_newer_log_epoch(struct partition *partition, void *arg)
                                                                  latest < INT32_MAX ? latest + 1 : latest};
 }
 
-/* Returns the latest epoch of the source from which the derived topic may have records, or -1. */
+/* Returns the latest epoch of the source from which the filtered topic may have records, or -1. */
 static int32_t find_copied_epoch(struct partition_table *partition_table,
                                  const struct metadata_topic *derived, struct partition *source)
 {
@@ -121,7 +121,7 @@ static void report_epoch_failure(const char *reason)
 {
     LOG_ERROR("partition.epoch",
               "reason=\"%s\" effect=\"until a restart can record new leader epochs, any partitions named "
-              "above reject writes, and a derived topic may not notice that its source has lost records\"",
+              "above reject writes, and a filtered topic may not notice that its source has lost records\"",
               reason);
 }
 

@@ -9,7 +9,7 @@ struct metadata;
 /* Begins a new leader epoch in two kinds of partitions:
  * - The records have a later epoch than the metadata, which was restored from a backup. The log would reject
  *   every write. This logs a warning.
- * - A derived topic has copied records of the current epoch. The log may have lost them, and only the epoch
+ * - A filtered topic has copied records of the current epoch. The log may have lost them, and only the epoch
  *   tells new records at the same offsets from those.
  * With a clock, every partition also begins an epoch that depends on the time. A broker with an object store
  * needs that, because only the epoch tells its objects from those that a later state of its data has left.

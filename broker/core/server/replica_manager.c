@@ -784,7 +784,7 @@ static bool changes_delivery_chain(const struct metadata_image *image, const str
     return false;
 }
 
-/* A waiting topic refuses the records that its target would refuse. */
+/* A delay topic refuses the records that its target would refuse. */
 static void reconfigure_waiting_topics(struct replica_manager *replicas, const struct metadata_image *image,
                                        const struct metadata_delta *delta)
 {

@@ -1,4 +1,4 @@
-/* /api/v1/topics/{}/scheduled: lists, finds, cancels and reschedules the records of a waiting topic. */
+/* /api/v1/topics/{}/scheduled: lists, finds, cancels and reschedules the records of a delay topic. */
 #ifndef PENSTOCK_BROKER_SERVICES_QUEUE_API_SCHEDULED_H
 #define PENSTOCK_BROKER_SERVICES_QUEUE_API_SCHEDULED_H
 

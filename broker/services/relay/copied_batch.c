@@ -7,7 +7,7 @@
 #define GZIP_BATCH_BYTES  (256u << 10) /* gzip is slow, so it gets less in a step */
 #define CODEC_FRAME_BYTES 64u          /* with an eighth, the most by which a codec lengthens its input */
 
-/* A waiting topic has such a record for the second time. */
+/* A delay topic has such a record for the second time. */
 static bool is_moved_in_source(const struct copied_batch *batch, const struct record *record)
 {
     struct record_schedule schedule;

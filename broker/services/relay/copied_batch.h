@@ -1,4 +1,4 @@
-/* Builds one batch of a derived topic from the records in a task's reader. Thread: relay. */
+/* Builds one batch of a filtered topic from the records in a task's reader. Thread: relay. */
 #ifndef PENSTOCK_BROKER_SERVICES_RELAY_COPIED_BATCH_H
 #define PENSTOCK_BROKER_SERVICES_RELAY_COPIED_BATCH_H
 

@@ -1,4 +1,4 @@
-/* The task that copies one partition of a source topic into a partition of a derived topic. */
+/* The task that copies one partition of a source topic into a partition of a filtered topic. */
 #ifndef PENSTOCK_BROKER_SERVICES_RELAY_COPY_H
 #define PENSTOCK_BROKER_SERVICES_RELAY_COPY_H
 

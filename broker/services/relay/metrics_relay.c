@@ -21,8 +21,8 @@ static const struct relay_family {
     {false, FIGURE_BLOCKED, "penstock_delivery_blocked",
      "1 if records cannot be delivered. The log says why."},
     {true, FIGURE_WAITING, "penstock_copy_lag_records",
-     "Offsets of the source that the derived topic has not examined yet."},
-    {true, FIGURE_MOVED, "penstock_copy_records_total", "Records that were copied to the derived topic."},
+     "Offsets of the source that the filtered topic has not examined yet."},
+    {true, FIGURE_MOVED, "penstock_copy_records_total", "Records that were copied to the filtered topic."},
     {true, FIGURE_BLOCKED, "penstock_copy_blocked", "1 if records cannot be copied. The log says why."},
 };
 

@@ -1,4 +1,4 @@
-/* Metrics about delayed delivery and derived topics, for the partitions that this broker leads. */
+/* Metrics about delayed delivery and filtered topics, for the partitions that this broker leads. */
 #ifndef PENSTOCK_BROKER_SERVICES_RELAY_METRICS_RELAY_H
 #define PENSTOCK_BROKER_SERVICES_RELAY_METRICS_RELAY_H
 

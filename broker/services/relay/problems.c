@@ -7,16 +7,16 @@ const char relay_cycle_problem[] =
 const char relay_setting_problem[] =
     "a setting of the topic is invalid; set it again (the log event configs.ignored names it)";
 const char relay_room_problem[] =
-    "the derived topics read too many source partitions for this broker's memory; remove some of their "
+    "the filtered topics read too many source partitions for this broker's memory; remove some of their "
     "links, "
     "create this topic again with as many partitions as its source, or give the broker more memory";
 const char relay_store_problem[] = "some records are only in the object store, and cannot be delivered from "
-                                   "there; delete them, or use a new waiting topic";
+                                   "there; delete them, or use a new delay topic";
 const char relay_offline_problem[] = "the partition's log is offline";
 const char relay_epoch_problem[] = "the copies are from a later leader epoch of the source than this broker "
-                                   "knows; if that lasts, create the derived topic again";
+                                   "knows; if that lasts, create the filtered topic again";
 const char relay_partitions_warning[] =
-    "the waiting topic and its target have different numbers of partitions, so a key may change its "
+    "the delay topic and its target have different numbers of partitions, so a key may change its "
     "partition; add partitions to the smaller one";
 
 const char *relay_target_problem(enum kafka_error error)
@@ -62,9 +62,9 @@ const char *relay_source_problem(enum kafka_error error)
 
 const char *relay_progress_problem(enum kafka_error error)
 {
-    return error == KAFKA_KAFKA_STORAGE_ERROR   ? "the waiting topic's disk is full or has failed"
-           : error == KAFKA_NOT_ENOUGH_REPLICAS ? "the waiting topic has too few in-sync replicas"
-                                                : "the waiting topic accepts no writes";
+    return error == KAFKA_KAFKA_STORAGE_ERROR   ? "the delay topic's disk is full or has failed"
+           : error == KAFKA_NOT_ENOUGH_REPLICAS ? "the delay topic has too few in-sync replicas"
+                                                : "the delay topic accepts no writes";
 }
 
 const char *relay_read_problem(enum pst_status status)

@@ -1,4 +1,4 @@
-/* The relay delivers scheduled records and fills derived topics (README.md). It has one thread, which starts
+/* The relay delivers scheduled records and fills filtered topics (README.md). It has one thread, which starts
  * when the metadata first has such a topic. */
 #ifndef PENSTOCK_BROKER_SERVICES_RELAY_RELAY_H
 #define PENSTOCK_BROKER_SERVICES_RELAY_RELAY_H

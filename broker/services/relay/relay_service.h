@@ -1,4 +1,4 @@
-/* The service that delivers scheduled records and fills derived topics. */
+/* The service that delivers scheduled records and fills filtered topics. */
 #ifndef PENSTOCK_BROKER_SERVICES_RELAY_RELAY_SERVICE_H
 #define PENSTOCK_BROKER_SERVICES_RELAY_RELAY_SERVICE_H
 

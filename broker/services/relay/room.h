@@ -1,6 +1,6 @@
-/* Decides which derived topics get their tasks.
+/* Decides which filtered topics get their tasks.
  *
- * A copy has a task for each partition of its source. As many as the derived topic has partitions are always
+ * A copy has a task for each partition of its source. As many as the filtered topic has partitions are always
  * allowed, because a partition costs more than its task. The others are the product of two numbers that a
  * user chooses, so they are limited by the memory. They are counted for the whole cluster, so that an
  * election stops no link. Thread: relay. */
@@ -16,7 +16,7 @@
 
 struct relay_room { /* private */
     size_t user_tasks_max;
-    struct hashmap *granted; /* by the id of a derived topic: the tasks that the last decision has allowed */
+    struct hashmap *granted; /* by the id of a filtered topic: the tasks that the last decision has allowed */
     struct hashmap *users;   /* of the requests, by name: the user's index, plus 1 */
     struct room_request *requests;
     size_t count;

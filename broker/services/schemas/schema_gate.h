@@ -9,7 +9,7 @@
 struct metadata_image;
 struct principal;
 
-/* Returns the value for has_append_check. A waiting topic also has the checks of its targets. Any thread. */
+/* Returns the value for has_append_check. A delay topic also has the checks of its targets. Any thread. */
 bool schema_gate_applies(const struct metadata_image *image, struct str topic);
 /* Takes the place of partition_append_blocking. An append with a budget exceeds it and gets APPEND_BLOCKS, so
  * that it comes again on a user worker, which may wait for the leader of _schemas. */

@@ -264,7 +264,7 @@ static bool delivery_may_be_lost(void *arg, const struct relay_progress *progres
     next_sequence = (uintptr_t)hashmap_get(writer->next_sequences, str_of_bytes(&key, sizeof key));
     if (next_sequence > 0)
         return (int64_t)next_sequence <= progress->base_sequence;
-    /* The target may have forgotten the producer, or be a waiting topic that is restored later. */
+    /* The target may have forgotten the producer, or be a delay topic that is restored later. */
     return time_ms >= target->complete_ms - (target->is_final ? 0 : DELIVERY_MS_MAX);
 }
 

@@ -1,4 +1,4 @@
-/* Schedules the records again that a waiting topic calls delivered, but that the backup of its target lacks.
+/* Schedules the records again that a delay topic calls delivered, but that the backup of its target lacks.
  * Main thread only; blocks. */
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_RESTORED_DELIVERIES_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_RESTORED_DELIVERIES_H

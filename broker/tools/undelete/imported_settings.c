@@ -186,7 +186,7 @@ static bool check_derived_topic(void *arg, const struct metadata_topic *topic)
                        !str_equal_text(str_of(setting->value), import->name);
         if (!search->fits)
             cli_error(import->cli,
-                      "the derived topic %s would get all records a second time; delete that topic or its "
+                      "the filtered topic %s would get all records a second time; delete that topic or its "
                       "penstock.copy.of, or choose another name with --as",
                       name);
     }

@@ -23,7 +23,7 @@ static const char usage[] =
     "a terminal.  Scripts pass it on standard input, in PENSTOCK_PASSWORD or in a file.\n"
     "With -q, list prints only the names.\n"
     "\n"
-    "delete removes only the password.  The user's ACLs stay, so the derived topics, waiting topics and "
+    "delete removes only the password.  The user's ACLs stay, so the filtered topics, delay topics and "
     "dead\n"
     "letters that the user has set up go on.  To stop them, also run: penstock acls delete USER\n";
 

@@ -43,7 +43,7 @@ static const char usage[] =
     "promote prepares the data directory of a stopped standalone broker to found a cluster, with all its\n"
     "topics, users and settings, and prints the next steps.\n"
     "\n"
-    "recover-quorum founds a new quorum after most controllers have lost their logs, or after all nodes "
+    "recover-quorum rebuilds the quorum after most controllers have lost their logs, or after all nodes "
     "were\n"
     "restored from backups.  Stop all nodes, run it on each that still has data, and start them all.  Give "
     "it\n"

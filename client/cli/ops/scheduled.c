@@ -1,4 +1,4 @@
-/* penstock scheduled: lists, finds, cancels and reschedules the records of a waiting topic. */
+/* penstock scheduled: lists, finds, cancels and reschedules the records of a delay topic. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -41,7 +41,7 @@ static const char usage[] =
     "       penstock scheduled cancel TOPIC ID\n"
     "       penstock scheduled reschedule TOPIC ID --delay DURATION | --deliver-at TIME\n"
     "\n"
-    "Shows and changes the records of a waiting topic, which has the setting penstock.deliver.to.  ID is a\n"
+    "Shows and changes the records of a delay topic, which has the setting penstock.deliver.to.  ID is a\n"
     "record's header penstock-id; -p and -o name a record without one.  describe says whether the record\n"
     "waits, was delivered or was cancelled.  cancel and reschedule fail if it no longer waits.\n";
 

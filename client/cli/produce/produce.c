@@ -687,11 +687,10 @@ static bool topic_can_schedule(const struct produce *produce)
     bool can = produce->schedule[0] == '\0' || may_be_delay_topic(&produce->cli, produce->topic);
 
     if (!can)
-        cli_error(
-            &produce->cli,
-            "%s does not delay records; send them to a waiting topic, made with: penstock topics create "
-            "%s.later -c penstock.deliver.to=%s",
-            produce->topic, produce->topic, produce->topic);
+        cli_error(&produce->cli,
+                  "%s does not delay records; send them to a delay topic, made with: penstock topics create "
+                  "%s.later -c penstock.deliver.to=%s",
+                  produce->topic, produce->topic, produce->topic);
     return can;
 }
 

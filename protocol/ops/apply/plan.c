@@ -151,7 +151,7 @@ static int compare_planned_changes(const void *left, const void *right)
     if (stage_of_change(a) != stage_of_change(b))
         return stage_of_change(a) - stage_of_change(b);
     if (a->link_depth != b->link_depth && stage_of_change(a) == GROWTH)
-        return a->link_depth > b->link_depth ? -1 : 1; /* a derived topic cannot grow after its source */
+        return a->link_depth > b->link_depth ? -1 : 1; /* a filtered topic cannot grow after its source */
     if (a->link_depth != b->link_depth)
         return a->link_depth < b->link_depth ? -1 : 1;
     return apply_item_compare(a->item, b->item);

@@ -52,7 +52,7 @@ static const char *find_likely_mistake(const struct scheduled_check *check, cons
 
     if (schedule->has_unknown_header)
         fault =
-            "a header begins with \"penstock\" but is unknown; a waiting topic takes " HEADER_DELAY_MS
+            "a header begins with \"penstock\" but is unknown; a delay topic takes " HEADER_DELAY_MS
             ", " HEADER_DELIVER_AT ", " HEADER_ID ", " HEADER_CANCEL "[-id] and " HEADER_RESCHEDULE "[-id]";
     else if (schedule->time != SCHEDULE_DEFAULT)
         fault = due_time_fault(check, schedule, record->timestamp_ms);

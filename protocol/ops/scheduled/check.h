@@ -1,4 +1,4 @@
-/* What a waiting topic asks of a produced record, and what it adds to one. Thread: any. */
+/* What a delay topic asks of a produced record, and what it adds to one. Thread: any. */
 #ifndef PENSTOCK_PROTOCOL_OPS_SCHEDULED_CHECK_H
 #define PENSTOCK_PROTOCOL_OPS_SCHEDULED_CHECK_H
 

@@ -27,7 +27,7 @@ const char *scheduled_error_text(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_INVALID_CONFIG:
-        return "the topic has no penstock.deliver.to; name the waiting topic, not its target";
+        return "the topic has no penstock.deliver.to; name the delay topic, not its target";
     case KAFKA_OFFSET_NOT_AVAILABLE:
         return "the leader has not loaded the waiting records; try again, or look for relay.blocked in its "
                "log";

@@ -1,4 +1,4 @@
-/* Lists, finds, cancels and reschedules the records of a waiting topic, one partition after the other. The
+/* Lists, finds, cancels and reschedules the records of a delay topic, one partition after the other. The
  * command line and the JSON API share this.
  * Thread: the owner; the functions block. */
 #ifndef PENSTOCK_PROTOCOL_OPS_SCHEDULED_WALK_H

@@ -93,7 +93,7 @@ def describe_shows_total_lag_dead_letters_and_waiting_topics() -> None:
         assert rows(group + " --waiting", "topic", "total_lag", "total_lag_exact", "waiting_topics") == [
             ("mail", total, True, ["mail.later"]), ("post", total, True, [])]
         assert penstock("groups describe --waiting " + group).splitlines()[4:] == [
-            "waiting topic mail.later delivers to mail: 2 waiting", *letters, "total lag %d" % total]
+            "delay topic mail.later delivers to mail: 2 waiting", *letters, "total lag %d" % total]
     penstock("topics delete dlq.mail")
     assert "dead letters in dlq.mail: unknown (UNKNOWN_TOPIC_OR_PARTITION)" in penstock("groups describe mail")
     assert rows("mail", "dead_letters") == [(None,), (None,)]

@@ -92,7 +92,7 @@ def kills_under_load_lose_and_repeat_nothing() -> None:
 def records_wait_while_a_disk_is_full() -> None:
     broker, client = started("full")
     expected = []
-    cases = (("later", "later", "delivery", "waiting topic's disk"), ("target", "later", "delivery", "target's disk"),
+    cases = (("later", "later", "delivery", "delay topic's disk"), ("target", "later", "delivery", "target's disk"),
              ("copy", "copy", "copy", "target's disk"))
     for hour, (folder, topic, field, text) in enumerate(cases):
         expected.append(folder.encode())

@@ -16,7 +16,7 @@ from tests.harness.transactions import TRANSACTIONAL, Producer, patient
 
 
 def pair(name: str, target: dict | None = None, waiting: dict | None = None) -> str:
-    """Creates the topic and its waiting topic, and returns the name of the latter."""
+    """Creates the topic and its delay topic, and returns the name of the latter."""
     broker.shift_clock(0)
     create(client, name, target)
     create(client, name + ".later", {"penstock.deliver.to": name, **(waiting or {})})
@@ -48,7 +48,7 @@ def a_record_arrives_whole_and_not_early() -> None:
     assert (null.key, null.value, empty.key, empty.value, full.key) == (None, None, b"", b"", b"key")
     assert full.headers == [("a", b"1"), ("a", None), ("penstock-origin", b"whole.later/0/%d" % offset)]
     assert full.timestamp >= sent_ms + 150
-    assert values(read(client, later)) == [b"v", None, b""], "consumers of the waiting topic see ordinary records"
+    assert values(read(client, later)) == [b"v", None, b""], "consumers of the delay topic see ordinary records"
 
 
 def records_arrive_by_due_time_and_then_by_offset() -> None:
@@ -257,7 +257,7 @@ def retention_keeps_undelivered_records() -> None:
     assert start() <= waiting
     broker.shift_clock(2 * HOUR)
     assert values(read_until(client, "kept", b"late")) == [b"early", b"behind", b"late"]
-    wait_for(lambda: start() == client.list_offset(later, -1)[2], "the waiting topic to become empty", 60)
+    wait_for(lambda: start() == client.list_offset(later, -1)[2], "the delay topic to become empty", 60)
 
 
 def deleted_records_stop_waiting() -> None:

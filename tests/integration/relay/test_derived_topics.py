@@ -1,4 +1,4 @@
-"""Derived topics (penstock.copy.of) and the TTL of a topic."""
+"""Filtered topics (penstock.copy.of) and the TTL of a topic."""
 from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import GZIP, Sent, parse_records
 from tests.harness.client import Client, fetch_request, fetch_result

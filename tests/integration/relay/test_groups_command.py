@@ -1,4 +1,4 @@
-"""What `penstock groups describe --waiting` shows of waiting topics. tests/cluster/test_relay.py runs check_figures in a cluster."""
+"""What `penstock groups describe --waiting` shows of delay topics. tests/cluster/test_relay.py runs check_figures in a cluster."""
 import json
 import os
 import re
@@ -27,7 +27,7 @@ def await_delivery(port: int, fits: Callable[[dict], bool]) -> dict:
     def matches() -> dict | None:
         found = json.loads(groups(port, "describe", "watchers", "--waiting", "-J").splitlines()[0])["deliveries"]
         return found[0] if len(found) == 1 and fits(found[0]) else None
-    return wait_for(matches, "the figures of the waiting topic", 120)
+    return wait_for(matches, "the figures of the delay topic", 120)
 
 
 def check_figures(ports: Iterable[int], send_to: Callable[[int, list[Sent]], object]) -> None:
@@ -42,7 +42,7 @@ def check_figures(ports: Iterable[int], send_to: Callable[[int, list[Sent]], obj
         send_to(partition, [at(b"late", now_ms() - hours * HOUR)])
     for port in ports:
         await_delivery(port, lambda one: one["waiting"] == 7 and (one["lateness_ms"] or 0) // HOUR == 5)
-        wait_for(lambda port=port: re.search(r"^waiting topic shown.later delivers to shown: 7 waiting, lateness 18\d{6} ms$",
+        wait_for(lambda port=port: re.search(r"^delay topic shown.later delivers to shown: 7 waiting, lateness 18\d{6} ms$",
                                              groups(port, "describe", "watchers", "--waiting"), re.M), "the text", 120)
 
 

@@ -4,7 +4,7 @@ import subprocess
 
 from tests import ROOT
 
-# Together they find a fault in each of: abort markers, unread cancellations, the TTL of a waiting topic, and the position of a copy.
+# Together they find a fault in each of: abort markers, unread cancellations, the TTL of a delay topic, and the position of a copy.
 # The last one has many steps of share groups.
 SEEDS = [2, 5, 7, 10, 36]
 

@@ -1,4 +1,4 @@
-"""Scheduled records by id and offset: cancelling, rescheduling and listing them, and the mistakes that a waiting topic catches."""
+"""Scheduled records by id and offset: cancelling, rescheduling and listing them, and the mistakes that a delay topic catches."""
 import json
 import os
 import subprocess

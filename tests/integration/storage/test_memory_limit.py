@@ -260,7 +260,7 @@ def requests_of_many_connections_do_not_add_up() -> None:
 
 
 def derived_topics_have_a_share_of_the_memory() -> None:
-    """A user may have 8,192 tasks beyond the partitions of the derived topics, and each copy here needs 499."""
+    """A user may have 8,192 tasks beyond the partitions of the filtered topics, and each copy here needs 499."""
     def running(count: int) -> set[str]:
         def settled() -> set[str] | None:
             states = {name: broker.get("/topics/" + name)["copy"] or {"lag": None, "problem": None} for name in names}

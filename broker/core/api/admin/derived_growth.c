@@ -33,7 +33,7 @@ const char *derived_growth_fault(const struct call *call, const struct metadata_
     if (source == NULL || source->partition_count <= topic->partition_count)
         return queue_growth_fault(image, name);
     return "The topic has fewer partitions than its source (penstock.copy.of), so records would be copied "
-           "into the new partitions a second time. Create a new derived topic with more partitions instead.";
+           "into the new partitions a second time. Create a new filtered topic with more partitions instead.";
 }
 
 bool derived_growth_is_refused(struct call *call)

@@ -1,4 +1,4 @@
-/* CreatePartitions for derived topics (penstock.copy.of). The position of a copy is kept in the derived
+/* CreatePartitions for filtered topics (penstock.copy.of). The position of a copy is kept in the derived
  * partition, so a source partition that moved to another one would be copied again from its start. The
  * controllers do not know that, so the broker refuses such topics before it forwards, and also
  * the built-in registry's _schemas. Thread: the call's. */

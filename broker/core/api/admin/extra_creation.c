@@ -57,7 +57,7 @@ bool extra_creation_is_needed(const struct call *call)
     return false;
 }
 
-/* A key keeps its partition only if a waiting topic has as many partitions as its target. */
+/* A key keeps its partition only if a delay topic has as many partitions as its target. */
 static void default_to_target_partitions(const struct extra_changes *changes,
                                          const struct extra_change *change,
                                          struct create_topics_request_creatable_topic *want)

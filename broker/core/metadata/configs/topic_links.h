@@ -81,6 +81,6 @@ void link_end_describe(const struct link_end *end, const struct metadata_image *
                        const struct authorizer *authorizer, const struct principal *viewer,
                        struct link_description *ret);
 
-#define DELIVERY_HOPS_MAX 32 /* of a chain of waiting topics; also ends a cycle */
+#define DELIVERY_HOPS_MAX 32 /* of a chain of delay topics; also ends a cycle */
 
 #endif

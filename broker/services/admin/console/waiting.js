@@ -1,4 +1,4 @@
-// The records of a waiting topic: their state, cancellation and rescheduling.
+// The records of a delay topic: their state, cancellation and rescheduling.
 import { html, useState } from './preact.js';
 import { api, query, send, usePolled, useTopicRights } from './api.js';
 import { Badge, Confirm, Empty, Field, FormDialog, Loaded, Pages, Table, TopicHead, go, link, useDialog, useForm } from './parts.js';

@@ -1,4 +1,4 @@
-/* The state of a waiting topic in the whole cluster, as the leaders of its partitions report it.
+/* The state of a delay topic in the whole cluster, as the leaders of its partitions report it.
  *
  * The requests are sent for `user`; see peer_calls.h. Each other leader
  * gets one request, and all get it at once. Thread: any that may block. */

@@ -1,4 +1,4 @@
-/* The derived topic d and its source s, on this broker or on another (broker/services/relay/README.md). */
+/* The filtered topic d and its source s, on this broker or on another (broker/services/relay/README.md). */
 #include "broker/core/log/files/log_dir.h"
 #include "broker/services/relay/room.h"
 #include "common/os/memory_budget.h"
@@ -387,7 +387,7 @@ static void each_record_is_copied_once_whichever_allocation_fails(void **state)
     faults_sweep(ENOMEM, copy_through_the_packer, set_up, tear_down);
 }
 
-/* Returns the first letters of the derived topics that get no tasks, in the order of the alphabet. */
+/* Returns the first letters of the filtered topics that get no tasks, in the order of the alphabet. */
 static const char *decide_room(struct relay_room *room)
 {
     const struct metadata_image *image = metadata_acquire(node.env.metadata);

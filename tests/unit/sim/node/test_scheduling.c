@@ -283,10 +283,10 @@ static void nothing_is_sent_while_the_progress_cannot_be_stored(void **state)
     node_set_topic("w", "min.insync.replicas", "2");
     node_assign("w", 0, "12", "1");
     node_pass_ms(10);
-    assert_problem("w", "waiting topic has too few");
+    assert_problem("w", "delay topic has too few");
     failing.pwritev_errno = ENOSPC;
     node_assign("w", 0, "1", "1");
-    assert_problem("w", "waiting topic's disk is full");
+    assert_problem("w", "delay topic's disk is full");
     assert_log("t", 0, "");
     failing.pwritev_errno = 0;
     node_pass_ms(2 * RETRY_MS);
