@@ -33,8 +33,10 @@ def here(line):
     line = line.replace("127.0.0.1:9092", ADDRESS).replace("/var/lib/penstock", broker.dir)
     line = line.replace("127.0.0.1:8081", "127.0.0.1:%d" % REGISTRY.getsockname()[1])
     line = line.replace("127.0.0.1:9644", "127.0.0.1:%d" % broker.http_port)
+    own = "http://127.0.0.1:%d/registry" % broker.http_port
+    if " -r " not in line:  # only a broker on the default port has a default registry
+        line = line.replace("value=avro", "value=avro -r " + own)
     if "penstock schemas " in line:
-        own = "http://127.0.0.1:%d/registry" % broker.http_port
         line = line.replace("https://registry.example.com", own) + " -r " + own
     return re.sub(r" -n \d+", " -n 50", line)
 
@@ -52,6 +54,7 @@ def try_reader(line):
         os.set_blocking(process.stdout.fileno(), False)
 
         def prints():
+            assert process.poll() is None, (line, process.stderr.read())
             output("echo more | penstock produce -t orders")
             return process.stdout.read()
         assert wait_for(prints, line, SECONDS)
