@@ -6,6 +6,7 @@
 #include "client/cli/core/print.h"
 #include "common/arena.h"
 #include "common/minmax.h"
+#include "protocol/ops/queue/queue_types.h"
 
 static const struct pst_setting during_import[] = {
     {"retention.ms", "-1"},
@@ -18,10 +19,10 @@ static const struct pst_setting during_import[] = {
     {"message.timestamp.after.max.ms", "9223372036854775807"},
 };
 
-#define REPEATING_SETTINGS "penstock.copy.of,penstock.copy.filter,penstock.deliver.to"
+#define REPEATING_SETTINGS "penstock.copy.of,penstock.copy.filter,penstock.deliver.to," QUEUE_TOPIC_SETTING
 
 /* The first two would delete old records at once, as the import may compress worse than the producers did.
- * The others would copy or deliver records a second time. */
+ * The others would copy, deliver or run records a second time. */
 static const char withheld[] = "retention.ms,retention.bytes," REPEATING_SETTINGS;
 
 /* Returns NULL if the setting is not needed for the import. */
@@ -125,13 +126,13 @@ static bool create_imported_topic(const struct topic_import *import)
 }
 
 /* A missing topic has no settings. The caller frees *ret after a failure too. */
-static bool describe_live_settings(const struct topic_import *import, const char *name,
+static bool describe_live_settings(const struct topic_import *import, struct pst_resource resource,
                                    const struct pst_configs **ret)
 {
-    struct pst_resource topic = {PST_RESOURCE_TOPIC, name};
+    const char *name = resource.name;
     struct pst_error error;
     pst_err_t code =
-        pst_describe_configs(import->cli->client, &topic, 1, true, false, CLI_TIMEOUT_MS, ret, &error);
+        pst_describe_configs(import->cli->client, &resource, 1, true, false, CLI_TIMEOUT_MS, ret, &error);
 
     if (code != 0)
         cli_report_error(import->cli, name, &error);
@@ -145,7 +146,8 @@ static bool describe_live_settings(const struct topic_import *import, const char
 static bool refuse_repeating_settings(const struct topic_import *import)
 {
     const struct pst_configs *found = NULL;
-    bool fits = describe_live_settings(import, import->name, &found);
+    bool fits =
+        describe_live_settings(import, (struct pst_resource){PST_RESOURCE_TOPIC, import->name}, &found);
 
     for (size_t i = 0; fits && i < found->resources[0].value_count; i++) {
         const struct pst_config_value *setting = &found->resources[0].values[i];
@@ -157,6 +159,29 @@ static bool refuse_repeating_settings(const struct topic_import *import)
                       "the topic %s exists with %s, which would repeat records; delete that setting, or "
                       "choose another name with --as",
                       import->name, setting->name);
+    }
+    pst_result_free(found);
+    return fits;
+}
+
+/* A queue's group outlives its topic, and would read the new one from its first record. */
+static bool refuse_topic_of_live_queue(const struct topic_import *import)
+{
+    const struct pst_configs *found = NULL;
+    bool fits;
+
+    if (!str_equal_text(value_in_backup(import, extra_config_rows[EXTRA_TOPIC_QUEUE]), import->name))
+        return true;
+    fits = describe_live_settings(import, (struct pst_resource){PST_RESOURCE_GROUP, import->name}, &found);
+    for (size_t i = 0; fits && i < found->resources[0].value_count; i++) {
+        const struct pst_config_value *setting = &found->resources[0].values[i];
+
+        fits =
+            strcmp(setting->name, QUEUE_GROUP_SETTING) != 0 || str_equal_text(str_of(setting->value), "none");
+        if (!fits)
+            cli_error(import->cli,
+                      "the queue %s would run its finished jobs again; choose another name with --as",
+                      import->name);
     }
     pst_result_free(found);
     return fits;
@@ -178,7 +203,7 @@ static bool check_derived_topic(void *arg, const struct metadata_topic *topic)
     if (!str_equal_text(extra_config_text(bucket->metadata.image, EXTRA_TOPIC_COPY_OF, str_of(name)),
                         import->name))
         return true;
-    search->fits = describe_live_settings(import, name, &found);
+    search->fits = describe_live_settings(import, (struct pst_resource){PST_RESOURCE_TOPIC, name}, &found);
     for (size_t i = 0; search->fits && i < found->resources[0].value_count; i++) {
         const struct pst_config_value *setting = &found->resources[0].values[i];
 
@@ -217,7 +242,7 @@ bool imported_settings_check(const struct topic_import *import, bool topic_exist
     struct derived_search search = {import, true};
 
     metadata_topic_each(import->partitions[0].history->bucket->metadata.image, check_derived_topic, &search);
-    return search.fits && refuse_unfinished_import(import) &&
+    return search.fits && refuse_unfinished_import(import) && refuse_topic_of_live_queue(import) &&
            (!topic_exists || refuse_repeating_settings(import));
 }
 
@@ -225,7 +250,8 @@ bool imported_settings_check(const struct topic_import *import, bool topic_exist
 static bool find_inherited_size_limit(struct topic_import *import)
 {
     const struct pst_configs *found = NULL;
-    bool is_read = describe_live_settings(import, import->name, &found);
+    bool is_read =
+        describe_live_settings(import, (struct pst_resource){PST_RESOURCE_TOPIC, import->name}, &found);
 
     for (size_t i = 0; is_read && i < found->resources[0].value_count; i++) {
         const struct pst_config_value *setting = &found->resources[0].values[i];

@@ -181,10 +181,20 @@ def test_an_erased_topic_that_returns_is_backed_up():
     other.kill()
 
 
+def test_a_queue_runs_no_job_again():
+    broker.cli("queues", "create", "mail")
+    broker.cli("queues", "send", "mail", "finished")
+    broker.cli("queues", "receive", "mail", "-c", "1")
+    delete("mail")
+    assert "--as" in broker.undelete("mail", code=1).errors
+    broker.undelete("mail", "--as", "old-mail")
+    assert "penstock.queue" not in own_settings(broker.client(), TOPIC, "old-mail")
+
+
 try:
     run(test_records_settings_and_groups_come_back, test_a_second_run_continues_the_first, test_a_new_topic_of_that_name_is_left_alone,
         test_an_erased_topic_is_gone_from_every_round, test_a_size_limit_is_withheld, test_a_new_waiting_topic_delivers_nothing_again,
         test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up,
-        test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic)
+        test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic, test_a_queue_runs_no_job_again)
 finally:
     broker.stop()
