@@ -261,32 +261,41 @@ static bool check_changed_offset(struct http_call *call, const struct metadata_t
 
 /* ---- the headers of delayed delivery ---- */
 
-/* For a topic that is no delay topic. These headers are only data there, which is a mistake if the topic has
- * a delay topic. This and the next two return false if they have ended the call. */
+static bool has_filtered_topic(const struct metadata_image *image, struct str topic)
+{
+    struct extra_entry entry;
+
+    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);)
+        if (entry.which == EXTRA_TOPIC_COPY_OF && str_equal(entry.value, topic) &&
+            !str_is_null(extra_entry_owner(image, &entry)))
+            return true;
+    return false;
+}
+
+/* For a topic that is no delay topic, where these headers are only data. They are a mistake if the sender has
+ * just left out the suffix of TOPIC.later. A delay topic of any other name may be another team's, and a
+ * filtered topic may obey the headers. This and the next two return false if they have ended the call. */
 static bool check_undelayed_record(struct http_call *call, const struct metadata_image *image,
                                    const struct new_record *record)
 {
+    struct str topic = call->values[0], meant;
     bool has_instruction = false;
-    struct extra_entry entry;
+    char room[QUEUE_TOPIC_BYTES];
 
     for (int32_t i = 0; i < record->header_count; i++)
         has_instruction |= schedule_header_is_instruction(record->headers[i].key) &&
                            !schedule_header_is_local(record->headers[i].key);
-    for (unsigned cursor = 0; has_instruction && extra_config_next(image, &cursor, &entry);) {
-        struct str owner =
-            entry.which == EXTRA_TOPIC_DELIVER_TO ? extra_entry_owner(image, &entry) : str_null();
-
-        if (str_is_null(owner) || !str_equal(entry.value, call->values[0]))
-            continue;
-        if (!api_may(call, ACL_DESCRIBE, ACL_TOPIC, owner))
-            owner = STR_LITERAL("its delay topic");
-        http_problem(call, 400, NULL, "headers",
-                     "this topic neither delays nor cancels, so consumers would get the record at once; send "
-                     "it to %.*s",
-                     STR_FORMAT(owner));
-        return false;
-    }
-    return true;
+    if (!has_instruction)
+        return true;
+    meant = queue_topic_name(topic, QUEUE_DELAYED, room);
+    if (!str_equal(extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, meant), topic) ||
+        has_filtered_topic(image, topic))
+        return true;
+    http_problem(call, 400, NULL, "headers",
+                 "this topic neither delays nor cancels, so consumers would get the record at once; send "
+                 "it to %.*s",
+                 STR_FORMAT(meant));
+    return false;
 }
 
 /* The record to change may have a key, or be older than some partitions. */
