@@ -6,6 +6,8 @@
 #ifndef PENSTOCK_PROTOCOL_LINK_ENTRY_H
 #define PENSTOCK_PROTOCOL_LINK_ENTRY_H
 
+#include "common/str.h"
+
 #define LINK_ENTRY_NAME "penstock.links"
 
 enum link_entry_field {
@@ -17,5 +19,17 @@ enum link_entry_field {
                          feed */
     LINK_ENTRY_FIELDS
 };
+
+/* An empty field becomes null. Returns false for another kind of entry. */
+static inline bool link_entry_split(struct str name, struct str value, struct str ret[LINK_ENTRY_FIELDS])
+{
+    for (int i = 0; i < LINK_ENTRY_OTHER; i++) {
+        if (!str_next_part(&value, '\n', &ret[i]))
+            return false;
+        ret[i] = str_items(ret[i]);
+    }
+    ret[LINK_ENTRY_OTHER] = str_items(value);
+    return str_equal_text(name, LINK_ENTRY_NAME);
+}
 
 #endif

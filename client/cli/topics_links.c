@@ -62,21 +62,6 @@ find_topic_links(struct topics_links *links, const struct layout *layout, size_t
     return NULL;
 }
 
-/* An empty field becomes null. Returns false for another kind of entry. */
-static bool split_link_entry(const struct describe_configs_response_resource_result *entry,
-                             struct str ret[LINK_ENTRY_FIELDS])
-{
-    struct str rest = entry->value;
-
-    for (int i = 0; i < LINK_ENTRY_OTHER; i++) {
-        if (!str_next_part(&rest, '\n', &ret[i]))
-            return false;
-        ret[i] = str_items(ret[i]);
-    }
-    ret[LINK_ENTRY_OTHER] = str_items(rest);
-    return str_equal_text(entry->name, LINK_ENTRY_NAME);
-}
-
 static bool is_link_of_group(const struct str fields[LINK_ENTRY_FIELDS])
 {
     return str_equal_text(fields[LINK_ENTRY_SETTING], "errors.deadletterqueue.topic.name");
@@ -106,7 +91,7 @@ void topics_links_print(struct topics_links *links, const struct layout *layout,
     struct str fields[LINK_ENTRY_FIELDS];
 
     for (int32_t i = 0; result != NULL && i < result->configs_count; i++) {
-        if (split_link_entry(&result->configs[i], fields))
+        if (link_entry_split(result->configs[i].name, result->configs[i].value, fields))
             print_topic_link(fields);
     }
 }
@@ -123,7 +108,7 @@ void topics_links_put(struct topics_links *links, const struct layout *layout, s
     }
     json_open(json, "links", '[');
     for (int32_t i = 0; i < result->configs_count; i++) {
-        if (!split_link_entry(&result->configs[i], fields))
+        if (!link_entry_split(result->configs[i].name, result->configs[i].value, fields))
             continue;
         json_open(json, NULL, '{');
         json_put_text(json, "direction", fields[LINK_ENTRY_DIRECTION]);

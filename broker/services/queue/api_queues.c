@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/configs/queue_configs.h"
+#include "broker/core/metadata/configs/topic_links.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
@@ -75,9 +76,20 @@ static void put_queue_object(struct str name, const struct queue_description *fo
     json_open(to, NULL, '{');
     json_put_text(to, "name", name);
     json_put_bool(to, "complete", found->is_complete);
+    json_put_bool(to, "blocked", found->is_blocked);
     queue_rules_put(&found->rules, to);
     queue_status_put(status, to);
     json_close(to, '}');
+}
+
+static bool is_queue_blocked(const struct metadata_image *image, const struct authorizer *authorizer,
+                             struct str name)
+{
+    char room[QUEUE_TOPIC_BYTES];
+    struct str delay_topic = queue_topic_name(name, QUEUE_DELAYED, room);
+
+    return topic_link_state(image, authorizer, EXTRA_TOPIC_DELIVER_TO, delay_topic) != LINK_ALLOWED ||
+           dead_letter_link_state(image, authorizer, name, name) != LINK_ALLOWED;
 }
 
 /* A user who may see only the status gets no rules. */
@@ -94,6 +106,7 @@ static bool describe_for_user(struct queue_admin_call *admin, const struct metad
                      api_may(admin->call, ACL_DESCRIBE, ACL_TOPIC, topic);
     }
     *ret = (struct queue_description){.is_complete = queue_is_ready(image, name)};
+    ret->is_blocked = ret->is_complete && is_queue_blocked(image, admin->call->admin->api->authorizer, name);
     arena_clear(admin->client.arena);
     return (!sees_rules && topic_is_of_queue(image, name, QUEUE_JOBS)) ||
            queue_describe(&admin->client, name, ret);
@@ -137,10 +150,11 @@ static struct str *select_queue_page(struct http_call *call, const struct metada
     struct str *names;
 
     for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
-        if (entry.which == EXTRA_TOPIC_QUEUE && queue_name_fault(entry.value) == NULL &&
-            str_equal(extra_entry_owner(image, &entry), entry.value) && api_list_wants(list, entry.value) &&
-            api_may(call, ACL_DESCRIBE, ACL_TOPIC, entry.value) &&
-            !api_list_add(call, list, 0, entry.value, NULL))
+        struct str topic = entry.which == EXTRA_TOPIC_QUEUE ? extra_entry_owner(image, &entry) : str_null();
+        struct str name = str_is_null(topic) ? topic : queue_listed_by_topic(image, topic);
+
+        if (!str_is_null(name) && api_list_wants(list, name) &&
+            api_may(call, ACL_DESCRIBE, ACL_TOPIC, name) && !api_list_add(call, list, 0, name, NULL))
             return NULL;
     }
     api_list_select_page(list);

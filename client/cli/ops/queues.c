@@ -109,6 +109,15 @@ static int report_incomplete_queue(const struct cli *cli)
     return CLI_FAILED;
 }
 
+static int report_blocked_queue(const struct cli *cli)
+{
+    cli_error(cli,
+              "delayed jobs or dead letters wait, because the queue's creator has lost a permission; "
+              "grant it again, or take the queue over with: penstock queues create %s",
+              cli->argv[1]);
+    return CLI_FAILED;
+}
+
 int queues_open(struct queues_command *command)
 {
     struct str name = str_of(command->cli.argv[1]);
@@ -149,19 +158,21 @@ static int read_rule_flags(struct queues_command *command, struct queue_rules *r
 static int put_named_queue(struct queues_command *command, bool must_exist)
 {
     const struct cli *cli = &command->cli;
-    const char *outcome = cli->given == 0 ? "unchanged" : "updated";
+    const char *outcome;
     struct queue_description found;
     struct queue_rules rules = {0};
     int code = read_rule_flags(command, &rules);
-    bool is_new;
+    bool is_new, was_blocked;
 
     if (code != CLI_OK)
         return code;
     if (!connect_queue_client(command))
         return CLI_FAILED;
     if ((must_exist && !queue_describe(&command->client, str_of(cli->argv[1]), &found)) ||
+        !queue_find_blocked(&command->client, str_of(cli->argv[1]), &was_blocked) ||
         !queue_put(&command->client, str_of(cli->argv[1]), &rules, &is_new))
         return report_queue_failure(command);
+    outcome = cli->given == 0 && !was_blocked ? "unchanged" : "updated";
     cli_print_done(cli, is_new ? "created" : outcome, "queue", cli->argv[1]);
     return CLI_OK;
 }
@@ -227,6 +238,7 @@ static void print_queue_json(struct str name, const struct queue_description *fo
     json_put_text(json, "name", name);
     if (found != NULL) {
         json_put_bool(json, "complete", found->is_complete);
+        json_put_bool(json, "blocked", found->is_blocked);
         queue_rules_put(&found->rules, json);
     }
     queue_status_put(status, json);
@@ -260,7 +272,8 @@ static int queues_describe(void *arg)
 
     if (!connect_queue_client(command))
         return CLI_FAILED;
-    if (!queue_describe(&command->client, name, &found))
+    if (!queue_describe(&command->client, name, &found) ||
+        !queue_find_blocked(&command->client, name, &found.is_blocked))
         return report_queue_failure(command);
     command->sender.timeout_ms = CLI_CONNECT_MS;
     queue_status_read(&command->sender.base, &name, 1, &status);
@@ -273,7 +286,9 @@ static int queues_describe(void *arg)
         for (enum queue_rule rule = QUEUE_MAX_ATTEMPTS; rule < QUEUE_RULE_COUNT; rule++)
             print_queue_rule(&found.rules, rule);
     }
-    return found.is_complete ? CLI_OK : report_incomplete_queue(&command->cli);
+    if (!found.is_complete)
+        return report_incomplete_queue(&command->cli);
+    return found.is_blocked ? report_blocked_queue(&command->cli) : CLI_OK;
 }
 
 static int queues_list(void *arg)

@@ -49,11 +49,12 @@ static bool add_found_queue(struct apply_target *target, struct queue_client *cl
                             const struct apply_items *wanted, struct apply_items *items)
 {
     const struct apply_item queue = {APPLY_QUEUE, .topic = name};
-    struct queue_description found;
+    struct queue_description found = {0};
 
     if (wanted != NULL && apply_items_find(wanted, &queue) == NULL)
         return apply_items_add(items, queue, &target->problem);
-    if (!queue_describe(client, name, &found))
+    if (!queue_describe(client, name, &found) ||
+        (wanted != NULL && !queue_find_blocked(client, name, &found.is_blocked)))
         return apply_target_omits(target, APPLY_QUEUE, client->error) ||
                note_queue_error(target, client) == KAFKA_NONE;
     if (wanted == NULL && queue_rule_number(&found.rules, QUEUE_REPLICAS) == 1)
@@ -66,8 +67,9 @@ static bool add_found_queue(struct apply_target *target, struct queue_client *cl
         if (!str_is_null(item.value) && !apply_items_add(items, item, &target->problem))
             return false;
     }
-    /* A plan creates an incomplete queue again. */
-    return (wanted != NULL && !found.is_complete) || apply_items_add(items, queue, &target->problem);
+    /* A plan creates an incomplete or blocked queue again. */
+    return (wanted != NULL && (!found.is_complete || found.is_blocked)) ||
+           apply_items_add(items, queue, &target->problem);
 }
 
 static bool add_found_queues(struct apply_target *target, const struct str *names, size_t count,
@@ -94,6 +96,30 @@ static bool may_have_queue_topics(const struct apply_items *items)
     return false;
 }
 
+static bool has_all_queue_topics(const struct apply_items *items, struct str name)
+{
+    char room[QUEUE_TOPIC_BYTES];
+
+    for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
+        if (apply_items_find_topic(items, queue_topic_name(name, which, room)) == NULL)
+            return false;
+    return true;
+}
+
+/* A user may be allowed to delete topics, but not to see the setting that makes them a queue. */
+static void hide_likely_queues(struct queue_client *client, struct apply_items *items)
+{
+    struct queue_description found;
+
+    for (size_t i = 0; i < items->count; i++) {
+        const struct apply_item *item = &items->at[i];
+
+        if (item->kind == APPLY_TOPIC && !item->is_hidden && has_all_queue_topics(items, item->topic) &&
+            !queue_describe(client, item->topic, &found) && client->error == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+            hide_queue_topics(items, item->topic, false);
+    }
+}
+
 bool apply_queues_read(struct apply_target *target, const struct apply_items *wanted,
                        struct apply_items *items)
 {
@@ -108,6 +134,8 @@ bool apply_queues_read(struct apply_target *target, const struct apply_items *wa
         return note_queue_error(target, &client) == KAFKA_NONE;
     for (size_t i = 0; i < count; i++)
         hide_queue_topics(items, names[i], wanted == NULL);
+    if (wanted != NULL)
+        hide_likely_queues(&client, items);
     return !covers_queues || add_found_queues(target, names, count, wanted, items);
 }
 

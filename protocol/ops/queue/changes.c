@@ -37,6 +37,7 @@ struct queue_attempt {
     struct queue_parts parts;
     int32_t first_new_partition; /* of all attempts */
     bool has_begun;              /* an attempt has begun to create or to delete the queue */
+    bool takes_over;             /* the queue is blocked, and will move its jobs for this user instead */
 };
 
 /* ---- settings ---- */
@@ -62,6 +63,15 @@ static void require_part_setting(struct part_change *change, const char *key, st
 {
     if (!str_equal(queue_part_own_value(change->part, key), value))
         add_part_setting(change, str_of(key), value);
+}
+
+static void require_moving_setting(const struct queue_attempt *attempt, struct part_change *change,
+                                   const char *key, struct str value)
+{
+    if (attempt->takes_over)
+        add_part_setting(change, str_of(key), value);
+    else
+        require_part_setting(change, key, value);
 }
 
 /* Without a `given` value, a part that has none of its own gets `otherwise`, which may be NULL. */
@@ -136,8 +146,10 @@ static bool mark_queue_ready(struct queue_attempt *attempt)
 {
     struct part_change change = {&attempt->parts.at[QUEUE_GROUP]};
 
-    require_part_setting(&change, "errors.deadletterqueue.topic.name", attempt->parts.at[QUEUE_DEAD].name);
-    require_part_setting(&change, "errors.deadletterqueue.copy.record.enable", STR_LITERAL("true"));
+    require_moving_setting(attempt, &change, "errors.deadletterqueue.topic.name",
+                           attempt->parts.at[QUEUE_DEAD].name);
+    require_moving_setting(attempt, &change, "errors.deadletterqueue.copy.record.enable",
+                           STR_LITERAL("true"));
     if (attempt->has_begun)
         add_part_setting(&change, STR_LITERAL(QUEUE_GROUP_SETTING), STR_LITERAL("ready"));
     if (send_part_change(attempt->client, &change))
@@ -216,6 +228,16 @@ static void make_room_for_copies(const struct queue_part *jobs, struct part_chan
     add_part_setting(change, STR_LITERAL("max.message.bytes"), str_of(change->number));
 }
 
+/* A topic that exists keeps a longer retention that it has from the broker. */
+static void offer_retention(struct part_change *change, struct str given, const char *usual)
+{
+    int64_t now_ms, usual_ms;
+    bool is_longer = str_parse_i64(queue_part_value(change->part, "retention.ms"), &now_ms) &&
+                     str_parse_i64(str_of(usual), &usual_ms) && (now_ms < 0 || now_ms > usual_ms);
+
+    offer_part_setting(change, "retention.ms", given, is_longer ? NULL : usual);
+}
+
 static void list_topic_settings(const struct queue_attempt *attempt, enum queue_topic which,
                                 struct part_change *change)
 {
@@ -223,15 +245,14 @@ static void list_topic_settings(const struct queue_attempt *attempt, enum queue_
         offer_part_setting(change, setting->key, str_null(), setting->value);
     require_part_setting(change, QUEUE_TOPIC_SETTING, attempt->name);
     if (which == QUEUE_JOBS) {
-        offer_part_setting(change, "retention.ms", queue_rule_text(attempt->rules, QUEUE_RETENTION_MS),
-                           DEFAULT_RETENTION_MS);
+        offer_retention(change, queue_rule_text(attempt->rules, QUEUE_RETENTION_MS), DEFAULT_RETENTION_MS);
     } else if (which == QUEUE_DELAYED) {
         offer_part_setting(change, "retention.ms", str_null(), DELAYED_RETENTION_MS);
         if (!change->is_check) /* the target may not exist yet */
-            require_part_setting(change, "penstock.deliver.to", attempt->name);
+            require_moving_setting(attempt, change, "penstock.deliver.to", attempt->name);
     } else {
-        offer_part_setting(change, "retention.ms", queue_rule_text(attempt->rules, QUEUE_DEAD_RETENTION_MS),
-                           DEFAULT_DEAD_RETENTION_MS);
+        offer_retention(change, queue_rule_text(attempt->rules, QUEUE_DEAD_RETENTION_MS),
+                        DEFAULT_DEAD_RETENTION_MS);
         require_part_setting(change, "errors.deadletterqueue.group.enable", STR_LITERAL("true"));
         make_room_for_copies(&attempt->parts.at[QUEUE_JOBS], change);
     }
@@ -314,20 +335,37 @@ static bool put_queue_topic(struct queue_attempt *attempt, enum queue_topic whic
 
 /* ---- creating and changing ---- */
 
-static bool refuse_taken_name(struct queue_client *client, const char *kind, struct str name)
+/* Returns NULL, or why an existing topic cannot be this part of a queue. */
+static const char *unfit_topic_fault(const struct queue_part *part, enum queue_topic which)
 {
-    return queue_fail(client, KAFKA_TOPIC_ALREADY_EXISTS,
-                      "%s %.*s is in use and is not part of this queue; choose another name for the queue",
-                      kind, STR_FORMAT(name));
+    if (which == QUEUE_DELAYED && part->partitions > 1)
+        return "has more than one partition, so an id would not name one job";
+    if (str_list_has(queue_part_own_value(part, "cleanup.policy"), STR_LITERAL("compact")))
+        return "is compacted, which would remove jobs";
+    return NULL;
 }
 
+/* A client that starts before the queue exists, or outlives it, creates its topic. Only the user can tell
+ * that from an unrelated topic. */
 static bool check_topics_are_free(struct queue_attempt *attempt)
 {
-    const struct queue_parts *parts = &attempt->parts;
+    for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++) {
+        const struct queue_part *part = &attempt->parts.at[which];
+        const char *fault = unfit_topic_fault(part, which);
 
-    for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
-        if (parts->at[which].settings != NULL && !queue_owns_topic(parts, which))
-            return refuse_taken_name(attempt->client, "topic", parts->at[which].name);
+        if (fault != NULL)
+            return queue_fail(attempt->client, KAFKA_TOPIC_ALREADY_EXISTS,
+                              "topic %.*s %s; change or delete it, or choose another name for the queue",
+                              STR_FORMAT(part->name), fault);
+        if (part->settings != NULL && !queue_owns_topic(&attempt->parts, which))
+            return queue_fail(
+                attempt->client, KAFKA_TOPIC_ALREADY_EXISTS,
+                "topic %.*s is in use and is not part of this queue; a client may have created it. "
+                "Choose another name, or, if all its records %s, first give it to the queue with: "
+                "penstock configs set -t %.*s " QUEUE_TOPIC_SETTING "=%.*s",
+                STR_FORMAT(part->name), which == QUEUE_DEAD ? "are dead letters" : "should run as jobs",
+                STR_FORMAT(part->name), STR_FORMAT(attempt->name));
+    }
     return true;
 }
 
@@ -340,7 +378,10 @@ static bool check_group_is_free(struct queue_attempt *attempt)
     if (parts->is_consumer_group ||
         (!str_is_null(parts->other_topic) && !queue_owns_topic(parts, QUEUE_JOBS)) ||
         (!queue_has_parts(parts) && !str_is_null(queue_part_own_value(&parts->at[QUEUE_GROUP], NULL))))
-        return refuse_taken_name(attempt->client, "group", attempt->name);
+        return queue_fail(
+            attempt->client, KAFKA_TOPIC_ALREADY_EXISTS,
+            "group %.*s is in use and is not part of this queue; choose another name for the queue",
+            STR_FORMAT(attempt->name));
     return true;
 }
 
@@ -422,9 +463,10 @@ static bool attempt_queue_put(struct queue_attempt *attempt)
 {
     const struct queue_part *jobs = &attempt->parts.at[QUEUE_JOBS];
 
-    if (!attempt_queue_check(attempt))
+    if (!attempt_queue_check(attempt) ||
+        !queue_find_blocked(attempt->client, attempt->name, &attempt->takes_over))
         return false;
-    if (queue_state_is(&attempt->parts, "incomplete"))
+    if (!queue_is_complete(&attempt->parts))
         attempt->first_new_partition = 0;
     else if (jobs->partitions < attempt->first_new_partition)
         attempt->first_new_partition = jobs->partitions;

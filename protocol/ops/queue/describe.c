@@ -1,5 +1,6 @@
 /* Describes and lists queues. */
 #include "protocol/api.h"
+#include "protocol/link_entry.h"
 #include "protocol/ops/queue/parts.h"
 #include "protocol/ops/queue/queue.h"
 
@@ -20,7 +21,45 @@ bool queue_describe(struct queue_client *client, struct str name, struct queue_d
     return queue_has_parts(&parts) || queue_is_missing(client, name);
 }
 
-/* Appends at names[*count] those of at most NAMES_PER_REQUEST topics that hold a queue's jobs. */
+static struct describe_configs_request_resource topic_key_resource(struct str topic, struct str *key)
+{
+    return (struct describe_configs_request_resource){.resource_type = QUEUE_RESOURCE_TOPIC,
+                                                      .resource_name = topic,
+                                                      .configuration_keys = key,
+                                                      .configuration_keys_count = 1};
+}
+
+static bool has_stopped_link(const struct describe_configs_response_result *topic, struct str queue)
+{
+    struct str fields[LINK_ENTRY_FIELDS];
+
+    for (int32_t i = 0; i < topic->configs_count; i++)
+        if (link_entry_split(topic->configs[i].name, topic->configs[i].value, fields) &&
+            !str_is_null(fields[LINK_ENTRY_PROBLEM]) && str_equal(fields[LINK_ENTRY_OTHER], queue))
+            return true;
+    return false;
+}
+
+bool queue_find_blocked(struct queue_client *client, struct str name, bool *ret_is_blocked)
+{
+    struct str key = STR_LITERAL(LINK_ENTRY_NAME);
+    struct describe_configs_request_resource resources[QUEUE_TOPIC_COUNT];
+    struct describe_configs_request request = {.resources = resources};
+    struct describe_configs_response response;
+    char rooms[QUEUE_TOPIC_COUNT][QUEUE_TOPIC_BYTES];
+
+    for (enum queue_topic which = QUEUE_DELAYED; which < QUEUE_TOPIC_COUNT; which++)
+        resources[request.resources_count++] =
+            topic_key_resource(queue_topic_name(name, which, rooms[which]), &key);
+    *ret_is_blocked = false;
+    if (!queue_send(client, TO_CONTROLLER, API_DESCRIBE_CONFIGS, 3, &request, &response))
+        return false;
+    for (int32_t i = 0; i < response.results_count; i++)
+        *ret_is_blocked |= has_stopped_link(&response.results[i], name);
+    return true;
+}
+
+/* Appends at names[*count] the queue of each of at most NAMES_PER_REQUEST topics that has one. */
 static bool add_queue_names(struct queue_client *client, const struct metadata_response_topic *topics,
                             int32_t topic_count, struct str *names, size_t *count)
 {
@@ -30,20 +69,16 @@ static bool add_queue_names(struct queue_client *client, const struct metadata_r
     struct describe_configs_response response;
 
     for (int32_t i = 0; i < topic_count && i < NAMES_PER_REQUEST; i++)
-        if (queue_name_fault(topics[i].name) == NULL)
-            resources[request.resources_count++] =
-                (struct describe_configs_request_resource){.resource_type = QUEUE_RESOURCE_TOPIC,
-                                                           .resource_name = topics[i].name,
-                                                           .configuration_keys = &key,
-                                                           .configuration_keys_count = 1};
+        if (queue_name_fault(queue_name_of_topic(topics[i].name)) == NULL)
+            resources[request.resources_count++] = topic_key_resource(topics[i].name, &key);
     if (!queue_send(client, TO_CONTROLLER, API_DESCRIBE_CONFIGS, 3, &request, &response) ||
         !queue_has_results(client, response.results_count, request.resources_count))
         return false;
     for (int32_t i = 0; i < response.results_count; i++) {
         const struct queue_part part = {response.results[i].resource_name, .settings = &response.results[i]};
 
-        if (str_equal(queue_part_value(&part, QUEUE_TOPIC_SETTING), part.name))
-            names[(*count)++] = part.name;
+        if (str_equal(queue_part_value(&part, QUEUE_TOPIC_SETTING), queue_name_of_topic(part.name)))
+            names[(*count)++] = queue_name_of_topic(part.name);
     }
     return true;
 }
@@ -52,6 +87,7 @@ bool queue_list(struct queue_client *client, struct str **ret_names, size_t *ret
 {
     struct metadata_request request = {.topics_count = -1};
     struct metadata_response response;
+    size_t count = 0;
 
     *ret_count = 0;
     if (!queue_send(client, TO_CONTROLLER, API_METADATA, 9, &request, &response))
@@ -60,8 +96,11 @@ bool queue_list(struct queue_client *client, struct str **ret_names, size_t *ret
     if (*ret_names == NULL)
         return queue_lacks_memory(client);
     for (int32_t i = 0; i < response.topics_count; i += NAMES_PER_REQUEST)
-        if (!add_queue_names(client, response.topics + i, response.topics_count - i, *ret_names, ret_count))
+        if (!add_queue_names(client, response.topics + i, response.topics_count - i, *ret_names, &count))
             return false;
-    qsort(*ret_names, *ret_count, sizeof **ret_names, str_compare_elements);
+    qsort(*ret_names, count, sizeof **ret_names, str_compare_elements);
+    for (size_t i = 0; i < count; i++)
+        if (i == 0 || !str_equal((*ret_names)[i], (*ret_names)[i - 1]))
+            (*ret_names)[(*ret_count)++] = (*ret_names)[i];
     return true;
 }

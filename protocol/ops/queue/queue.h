@@ -6,12 +6,13 @@
 #define PENSTOCK_PROTOCOL_OPS_QUEUE_QUEUE_H
 
 #include "protocol/ops/queue/names.h"
-#include "protocol/ops/queue/rules.h"
 #include "protocol/ops/queue/queue_types.h"
+#include "protocol/ops/queue/rules.h"
 
 struct queue_description {
     struct queue_rules rules; /* those in effect; an incomplete queue may lack some */
     bool is_complete;
+    bool is_blocked; /* queue_describe leaves it alone; see queue_find_blocked */
 };
 
 /* Creates the queue, or whatever it lacks, and sets the rules that are given. */
@@ -20,6 +21,9 @@ MUST_CHECK bool queue_put(struct queue_client *client, struct str name, const st
 /* Makes only the checks with which queue_put begins. */
 MUST_CHECK bool queue_check(struct queue_client *client, struct str name, const struct queue_rules *rules);
 MUST_CHECK bool queue_describe(struct queue_client *client, struct str name, struct queue_description *ret);
+/* A queue is blocked if the user for whom it moves delayed jobs and dead letters may no longer do so. Whoever
+ * calls queue_put next becomes that user. */
+MUST_CHECK bool queue_find_blocked(struct queue_client *client, struct str name, bool *ret_is_blocked);
 /* Returns the sorted names of the queues whose settings the user may describe. */
 MUST_CHECK bool queue_list(struct queue_client *client, struct str **ret_names, size_t *ret_count);
 /* Deletes the queue with all its jobs and dead letters, or what is left of it. */

@@ -106,7 +106,7 @@ static bool is_always_written(const struct extra_changes *changes, const struct 
 }
 
 /* AlterConfigs resets all that it does not name. A tool that knows only Kafka's settings would thus let
- * retention delete waiting records, or make them due at once. */
+ * retention delete waiting records, make them due at once, or take a topic out of its queue. */
 static void keep_unnamed_delivery(struct extra_change *change, const struct str *before)
 {
     static const enum extra_config kept[] = {EXTRA_TOPIC_DELIVER_TO, EXTRA_TOPIC_DELIVER_DELAY_MS,
@@ -118,6 +118,15 @@ static void keep_unnamed_delivery(struct extra_change *change, const struct str 
         if (str_is_null(change->values[kept[i]]))
             change->values[kept[i]] = before[kept[i]];
     }
+}
+
+static void keep_unnamed_queue(struct extra_change *change, const struct str *before)
+{
+    if (before[EXTRA_TOPIC_QUEUE].length == 0 || !str_is_null(change->values[EXTRA_TOPIC_QUEUE]))
+        return;
+    change->values[EXTRA_TOPIC_QUEUE] = before[EXTRA_TOPIC_QUEUE];
+    if (str_is_null(change->values[EXTRA_TOPIC_DEAD_LETTERS_ENABLE]))
+        change->values[EXTRA_TOPIC_DEAD_LETTERS_ENABLE] = before[EXTRA_TOPIC_DEAD_LETTERS_ENABLE];
 }
 
 /* Leaves the resource with its other changes. */
@@ -147,8 +156,10 @@ static bool split_extra_changes(const struct extra_changes *changes, struct extr
         else
             change->is_changed[which] = is_always_written(changes, change, which);
     }
-    if (resource->replace)
+    if (resource->replace) {
         keep_unnamed_delivery(change, before);
+        keep_unnamed_queue(change, before);
+    }
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
         if (!str_equal(before[i], change->values[i])) {
             change->is_changed[i] = true;

@@ -7,6 +7,20 @@ bool topic_is_of_queue(const struct metadata_image *image, struct str topic, enu
     return queue_topic_is_named(extra_config_stored(image, EXTRA_TOPIC_QUEUE, topic), which, topic);
 }
 
+struct str queue_listed_by_topic(const struct metadata_image *image, struct str topic)
+{
+    struct str name = queue_name_of_topic(topic);
+    char room[QUEUE_TOPIC_BYTES];
+
+    if (queue_name_fault(name) != NULL ||
+        !str_equal(extra_config_stored(image, EXTRA_TOPIC_QUEUE, topic), name))
+        return str_null();
+    for (enum queue_topic which = QUEUE_JOBS; !queue_topic_is_named(name, which, topic); which++)
+        if (topic_is_of_queue(image, queue_topic_name(name, which, room), which))
+            return str_null();
+    return name;
+}
+
 bool queue_is_ready(const struct metadata_image *image, struct str name)
 {
     char room[QUEUE_TOPIC_BYTES];

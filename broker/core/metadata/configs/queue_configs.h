@@ -8,6 +8,9 @@ struct metadata_image;
 
 /* Returns whether the topic is this part of a queue, which may be incomplete. */
 bool topic_is_of_queue(const struct metadata_image *image, struct str topic, enum queue_topic which);
+/* Returns the queue's name, as a part of `topic`, for the first of the topics that a queue still has. Returns
+ * a null string for any other topic. */
+struct str queue_listed_by_topic(const struct metadata_image *image, struct str topic);
 /* Returns whether there is a complete queue of this name, so that its three topics exist. */
 bool queue_is_ready(const struct metadata_image *image, struct str name);
 /* Returns NULL, or a static text that says why a queue forbids more partitions in this topic. */

@@ -1,5 +1,7 @@
 #include "broker/core/metadata/configs/topic_links.h"
 
+#include "broker/core/metadata/configs/queue_configs.h"
+
 #include <stdlib.h>
 
 bool topic_link_user(const struct metadata_image *image, enum extra_config which, struct str owner,
@@ -172,6 +174,15 @@ struct link_ends link_ends_of(const struct link_ends *all, struct str topic)
     return (struct link_ends){all->at + low, high - low};
 }
 
+/* Only of a queue's group is it known which topic it reads. */
+static enum link_state link_end_state(const struct link_end *end, const struct metadata_image *image,
+                                      const struct authorizer *authorizer)
+{
+    if (end->which == EXTRA_GROUP_DEAD_LETTERS_TOPIC && topic_is_of_queue(image, end->owner, QUEUE_JOBS))
+        return dead_letter_link_state(image, authorizer, end->owner, end->owner);
+    return topic_link_state(image, authorizer, end->which, end->owner);
+}
+
 void link_end_describe(const struct link_end *end, const struct metadata_image *image,
                        const struct authorizer *authorizer, const struct principal *viewer,
                        struct link_description *ret)
@@ -183,5 +194,5 @@ void link_end_describe(const struct link_end *end, const struct metadata_image *
     ret->user = str_null();
     if (is_visible && topic_link_user(image, end->which, end->owner, &ret->room))
         ret->user = ret->room.full_name;
-    ret->problem = topic_link_problem(topic_link_state(image, authorizer, end->which, end->owner));
+    ret->problem = topic_link_problem(link_end_state(end, image, authorizer));
 }

@@ -26,7 +26,8 @@ const FIGURES = [
 ];
 
 const COLUMNS = [
-  { title: 'Queue', wide: true, cell: (/** @type {Api['Queue']} */ { name, complete }) => html`<a href=${link(['queues', name])}>${name}</a>${!complete && html` <${Badge} kind="warn">incomplete<//>`}` },
+  { title: 'Queue', wide: true, cell: (/** @type {Api['Queue']} */ { name, complete, blocked }) => html`<a href=${link(['queues', name])}>${name}</a>${
+    (!complete || blocked) && html` <${Badge} kind="warn">${blocked ? 'blocked' : 'incomplete'}<//>`}` },
   ...FIGURES.map(({ title, less, of }) => ({ title, less, number: true, cell: (/** @type {Api['Queue']} */ queue) => of(queue.status) })),
 ];
 
@@ -44,11 +45,12 @@ export function Queues({ values }) {
 }
 
 /** @param {Api['Queue'] & {reload: () => void}} props */
-function QueueBody({ name, complete, status, rules, reload }) {
+function QueueBody({ name, complete, blocked, status, rules, reload }) {
   const mayDead = useTopicRights(`${name}.dead`);
   const { shows_records } = useDaemon();
   return html`
-    ${!complete && html`<p class="note">Creating or deleting this queue was interrupted. Save its rules to complete it, or delete it.</p>`}
+    ${!complete && html`<p class="note">A part of this queue is missing. Save its rules to complete it, or delete it.</p>`}
+    ${blocked && html`<p class="note">Delayed jobs or dead letters wait, because the queue's creator has lost a permission. Save its rules to take it over.</p>`}
     <dl class="numbers">${FIGURES.map(({ title, hint, of }) => html`<${Tile} name=${title} hint=${hint}>${of(status)}<//>`)}</dl>
     ${complete && Object.values(status).includes(null) && html`<p class="note">A figure is unknown while a broker is starting or down, or if you may not describe all parts of the queue.</p>`}
     <p class="intro">See also its <a href=${link(['topics', name])}>jobs</a>, <a href=${link(['topics', `${name}.later`, 'waiting'])}>delayed jobs</a> and <a href=${link(['groups', name])}>workers</a>.</p>

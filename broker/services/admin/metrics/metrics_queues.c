@@ -34,10 +34,11 @@ static enum kafka_error send_for_scrape(struct request_sender *sender,
 static bool add_scraped_queue(void *arg, const struct metadata_topic *topic)
 {
     struct queue_scrape *scrape = arg;
+    struct str name = queue_listed_by_topic(scrape->image, metadata_topic_name(topic));
 
     if (topic->partition_count > 0 && topic->partitions[0]->leader == scrape->admin->api->node_id &&
-        queue_is_ready(scrape->image, metadata_topic_name(topic)))
-        scrape->names[scrape->count++] = metadata_topic_name(topic);
+        !str_is_null(name))
+        scrape->names[scrape->count++] = name;
     return true;
 }
 
