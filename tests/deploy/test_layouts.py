@@ -5,7 +5,7 @@ from tests.harness.penstock import run
 
 
 def compose(layout):
-    return "docker compose -f layouts/%s.yaml " % layout
+    return "docker compose -f %s/tests/deploy/layouts/%s.yaml " % (ROOT, layout)
 
 
 def check(layout, port=None):
@@ -41,7 +41,6 @@ def bitnamis_brokers_reach_each_other():
 
 
 def combined_nodes_reach_each_other_without_bitnamis_variables():
-    host.run("sed -E 's/KAFKA_CFG_/KAFKA_/g; s/KAFKA_(KRAFT_)?CLUSTER_ID/CLUSTER_ID/' layouts/bitnami-cluster.yaml > layouts/apache-cluster.yaml")
     check("apache-cluster")
 
 
@@ -52,6 +51,5 @@ def confluents_cluster_becomes_healthy():
 with Host() as host:
     host.start_docker()
     host.install_command()
-    host.run("cp -r %s/tests/deploy/layouts ." % ROOT)
     run(apaches_node_warns_only_of_open_access, bitnamis_node_serves_containers_and_the_host, only_the_first_broker_with_zookeeper_starts,
         bitnamis_brokers_reach_each_other, combined_nodes_reach_each_other_without_bitnamis_variables, confluents_cluster_becomes_healthy)
