@@ -395,14 +395,16 @@ static const char *login_challenge(const struct http_exchange *exchange)
                                                        : "Bearer realm=\"penstock\"";
 }
 
-/* Status 401 makes a browser prompt for a password, so a refusal that needs a certificate gets 403. */
+/* Status 401 makes a browser prompt for a password, so a refusal that needs a certificate gets 403. By the
+ * start of the cluster id, `penstock schemas` sees whether its password belongs here. */
 static void respond_refused(struct http_exchange *exchange, bool wants_login, const char *advice)
 {
     if (wants_login)
         http_header(&exchange->call, "WWW-Authenticate", login_challenge(exchange));
     http_problem(&exchange->call, wants_login ? 401 : 403, NULL, NULL,
-                 "%s (HTTP authenticates as listener %s does)", advice,
-                 exchange->server->login_rules.listener_name);
+                 "%s (HTTP authenticates as listener %s does), in cluster %.8s", advice,
+                 exchange->server->login_rules.listener_name,
+                 metadata_cluster_id(exchange->call.admin->api->metadata));
 }
 
 static bool admit_anonymous(struct http_exchange *exchange)
@@ -502,7 +504,8 @@ bool http_login_is_quick(struct http_call *call)
 
     if (exchange->certificate != NULL || exchange->cookies != NULL)
         return false;
-    return exchange->authorization == NULL || (has_scheme(exchange->authorization, "Basic", &encoded) && !http_login_may_hash(call));
+    return exchange->authorization == NULL ||
+           (has_scheme(exchange->authorization, "Basic", &encoded) && !http_login_may_hash(call));
 }
 
 static bool repeat_login(struct http_call *call, bool *ret_lacks_memory)

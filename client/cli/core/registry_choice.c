@@ -9,6 +9,7 @@
 
 #define CHOICE_BYTES_MAX              (4u << 20)
 #define CLUSTER_ID_RESPONSE_BYTES_MAX 4096u
+#define CLUSTER_ID_SHOWN_BYTES        8u
 
 struct registry_choice {
     const struct cli *cli;
@@ -124,7 +125,8 @@ static const char *ask_for_registry_url(const struct registry_choice *choice, st
     return url;
 }
 
-/* Behind a mapping of ports, the address may lead to another cluster. */
+/* Behind a mapping of ports, the address may lead to another cluster or program. So this asks without the
+ * password; a broker's refusal has the start of its cluster id. */
 static bool is_registry_of_cluster(const struct registry_choice *choice, const char *url,
                                    const char *cluster_id)
 {
@@ -135,10 +137,12 @@ static bool is_registry_of_cluster(const struct registry_choice *choice, const c
     if (url == NULL || cluster_id == NULL || !may_get_brokers_login(choice, str_of(url)))
         return false;
     settings.urls = url;
+    settings.user_info = NULL;
     buf_init(&body, CLUSTER_ID_RESPONSE_BYTES_MAX);
     buf_init(&reason, SCHEMA_PROBLEM_BYTES);
-    is_same = schema_registry_send(&settings, "GET", "/v1/metadata/id", str_null(), &body, &reason) == 200 &&
-              body.length > 0 && memmem(body.at, body.length, cluster_id, strlen(cluster_id)) != NULL;
+    is_same = schema_registry_send(&settings, "GET", "/v1/metadata/id", str_null(), &body, &reason) > 0 &&
+              body.length > 0 &&
+              memmem(body.at, body.length, cluster_id, strnlen(cluster_id, CLUSTER_ID_SHOWN_BYTES)) != NULL;
     buf_free(&body);
     buf_free(&reason);
     return is_same;

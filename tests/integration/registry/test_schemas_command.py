@@ -138,6 +138,11 @@ def a_secured_broker_needs_only_its_own_login():
         other.logins.clear()
         schemas(broker, " ".join(["list", "-r", url, *login]))
         assert other.logins == {sent}, url
+    broker.settings += ["penstock.http.listener=http://127.0.0.2:%d" % other.server_port]
+    broker.restart()
+    other.logins.clear()
+    assert subprocess.run([PENSTOCK, "schemas", "list", "-b", "127.0.0.1:%d" % broker.port_of("USERS"), *login], capture_output=True).returncode != 0
+    assert other.logins == {""}, "another program has the port on 127.0.0.1"
     broker.stop()
 
 
