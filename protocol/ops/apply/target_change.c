@@ -206,6 +206,18 @@ static enum kafka_error ask_for_permission(struct apply_target *target, const st
         target, is_acl ? KAFKA_CLUSTER_AUTHORIZATION_FAILED : KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null());
 }
 
+/* A broker checks delete.topic.enable first. If that allows deletions, it refuses the repeated name. */
+static bool are_deletions_disabled(struct apply_target *target)
+{
+    struct str names[] = {STR_LITERAL(""), STR_LITERAL("")};
+    struct delete_topics_request request = {
+        .topic_names = names, .topic_names_count = 2, .timeout_ms = target->timeout_ms};
+    struct delete_topics_response response;
+
+    return apply_target_send(target, API_DELETE_TOPICS, 4, &request, &response) &&
+           response.responses_count > 0 && response.responses->error_code == KAFKA_TOPIC_DELETION_DISABLED;
+}
+
 static enum kafka_error send_planned_changes(struct apply_target *target, const struct apply_change *changes,
                                              size_t count)
 {
@@ -214,6 +226,10 @@ static enum kafka_error send_planned_changes(struct apply_target *target, const 
 
     arena_clear(target->arena);
     buf_reset(&target->problem);
+    if (target->validate_only && is_deletion && (item->kind & (APPLY_TOPIC | APPLY_QUEUE)) != 0 &&
+        are_deletions_disabled(target))
+        return apply_target_note_error(target, KAFKA_TOPIC_DELETION_DISABLED,
+                                       str_of("the cluster has delete.topic.enable=false"));
     if (target->validate_only && (item->kind == APPLY_ACL || (item->kind == APPLY_TOPIC && is_deletion)))
         return ask_for_permission(target, item);
     if (item->kind == APPLY_QUEUE || item->kind == APPLY_RULE)

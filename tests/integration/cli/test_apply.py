@@ -214,7 +214,7 @@ TYPOS = {"{name: a, config: {retention.hours: 24}}": "retention.hours", "{name: 
 
 
 def the_plan_and_check_config_refuse_what_would_fail() -> None:
-    broker = Broker("validated").start()
+    broker = Broker("validated", ["delete.topic.enable=false"]).start()
     clashes = {"{name: a.b}, {name: a_b}": "underscores", "{name: a, config: {penstock.copy.of: b}}, {name: b, config: {penstock.copy.of: a}}": "cycle"}
     files = {"topics: [{name: good}, %s]" % entry: error for entry, error in (TYPOS | clashes).items()}
     files["{topics: [{name: good}], quotas: [{ip: 10.0.0.1, producer_byte_rate: 5}]}"] = "Invalid configuration key"
@@ -227,6 +227,8 @@ def the_plan_and_check_config_refuse_what_would_fail() -> None:
         assert checked.returncode == 2 and error in checked.stderr, checked
     apply(broker, "topics: [{name: a, config: {penstock.copy.of: absent}}]", status=1, error="does not exist")
     assert broker.cli("export", "topics") == "topics: []\n"
+    apply(broker, "topics: [{name: kept}]", "--execute")
+    assert apply(broker, "topics: [{name: new}]", "--execute", "--delete", "topics", status=1, error="delete.topic.enable") == ""
     assert check_config(Broker("valid", [*SECURED, file_option(FILE)])).returncode == 0
     broker.stop()
 
