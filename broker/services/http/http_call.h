@@ -90,6 +90,7 @@ struct http_call {
     struct str body;
     struct str if_none_match; /* the If-None-Match header; null if absent */
     bool takes_new_fields;    /* of the registry; see penstock.registry.old.clients */
+    bool may_be_old_java;     /* has the JDK's User-Agent, and does not ask for those fields */
 
     /* The handler writes the response body here. */
     struct buf response_body;

@@ -530,6 +530,16 @@ static void put_common_headers(struct evhttp_request *request)
 }
 
 /* Applies the guards, finds the route and runs its handler. */
+static void note_registry_client(struct http_exchange *exchange, struct evkeyvalq *headers)
+{
+    bool asks = has_header(headers, "Confluent-Accept-Unknown-Properties", "true");
+
+    exchange->call.takes_new_fields =
+        asks || !OPTION_NOW(exchange->server->settings.options, registry_old_clients);
+    exchange->call.may_be_old_java =
+        !asks && str_starts_with(str_of(evhttp_find_header(headers, "User-Agent")), "Java/");
+}
+
 static void serve(struct http_exchange *exchange)
 {
     struct http_call *call = &exchange->call;
@@ -548,8 +558,8 @@ static void serve(struct http_exchange *exchange)
 
     exchange->is_for_registry = take_registry_root(&exchange->server->settings, &path);
     head.is_for_registry = exchange->is_for_registry;
-    call->takes_new_fields = !OPTION_NOW(exchange->server->settings.options, registry_old_clients) ||
-                             has_header(headers, "Confluent-Accept-Unknown-Properties", "true");
+    if (exchange->is_for_registry)
+        note_registry_client(exchange, headers);
     exchange->takes_gzip = encoding != NULL && strstr(encoding, "gzip") != NULL;
     exchange->authorization =
         arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "Authorization")));

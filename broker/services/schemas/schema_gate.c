@@ -82,31 +82,6 @@ bool schema_gate_applies(const struct metadata_image *image, struct str topic)
     return false;
 }
 
-/* `name` is the end of the version's subject. Its length is remembered, so only the first batch parses. */
-static bool is_named_after_record(const struct schema_state *state, struct schema_version *version,
-                                  struct str name)
-{
-    struct parsed_schema parsed;
-    struct arena *arena;
-    bool is_named;
-
-    if (name.length == 0 || name.length == version->other_name_length)
-        return false;
-    if (name.length == version->record_name_length)
-        return true;
-    arena = arena_new(SCHEMA_BYTES_MAX);
-    if (arena == NULL)
-        return false;
-    is_named = schema_resolve(state, version, SCHEMA_AS_STORED, arena, &parsed, NULL) &&
-               schema_has_record_name(&parsed, name);
-    arena_free(arena);
-    if (is_named)
-        version->record_name_length = name.length;
-    else
-        version->other_name_length = name.length;
-    return is_named;
-}
-
 static bool take_topic_of_subject(struct str *subject, struct str topic)
 {
     if (!str_has_prefix(*subject, topic))
@@ -126,7 +101,7 @@ static bool is_in_required_subject(const struct validation *validation, enum rec
     if (strategy != STRATEGY_RECORD && !take_topic_of_subject(&rest, validation->topic))
         return false;
     return strategy == STRATEGY_TOPIC ? str_equal_text(rest, parts[part].suffix)
-                                      : is_named_after_record(validation->state, version, rest);
+                                      : schema_is_named_after_record(validation->state, version, rest);
 }
 
 static bool is_id_in_subject(const struct validation *validation, enum record_part part,

@@ -13,8 +13,16 @@ void schema_health_read(const struct api_env *api, struct node_health *health)
     const char *flaw;
     int32_t lost_id;
 
-    if (store == NULL || !OPTION_NOW(api->options, registry_enable) || schema_topic_is_foreign(api))
+    if (store == NULL || !OPTION_NOW(api->options, registry_enable))
         return;
+    if (schema_topic_is_foreign(api)) {
+        if (store->changes > 0)
+            node_problem_add(health, CHECK_REGISTRY_BROKEN,
+                             "the topic _schemas has lost flush.messages=1, so it is unprotected and the "
+                             "registry refuses changes: set that again, or set "
+                             "penstock.registry.enable=false if another registry has taken over");
+        return;
+    }
     flaw = schema_topic_flaw(api);
     if (flaw != NULL)
         node_problem_add(health, CHECK_REGISTRY_BROKEN, "the topic _schemas %s", flaw);

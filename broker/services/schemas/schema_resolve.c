@@ -82,6 +82,30 @@ bool schema_check_references(const struct schema_state *state, const struct sche
     return are_allowed;
 }
 
+bool schema_is_named_after_record(const struct schema_state *state, struct schema_version *version,
+                                  struct str name)
+{
+    struct parsed_schema parsed;
+    struct arena *arena;
+    bool is_named;
+
+    if (name.length == 0 || name.length == version->other_name_length)
+        return false;
+    if (name.length == version->record_name_length)
+        return true;
+    arena = arena_new(SCHEMA_BYTES_MAX);
+    if (arena == NULL)
+        return false;
+    is_named = schema_resolve(state, version, SCHEMA_AS_STORED, arena, &parsed, NULL) &&
+               schema_has_record_name(&parsed, name);
+    arena_free(arena);
+    if (is_named)
+        version->record_name_length = name.length;
+    else
+        version->other_name_length = name.length;
+    return is_named;
+}
+
 struct str schema_text_in_form(const struct parsed_schema *schema, enum schema_form form, struct arena *arena)
 {
     struct str text = str_null();

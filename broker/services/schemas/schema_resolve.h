@@ -22,6 +22,9 @@ typedef bool (*schema_reference_fn)(void *arg, const struct schema_reference *re
  * cannot be followed. */
 bool schema_check_references(const struct schema_state *state, const struct schema_version *version,
                              schema_reference_fn allows, void *arg);
+/* `name` is the end of the version's subject. Its length is remembered, so only the first call parses. */
+bool schema_is_named_after_record(const struct schema_state *state, struct schema_version *version,
+                                  struct str name);
 /* Returns the text in the arena, or a null string if it does not fit. */
 struct str schema_text_in_form(const struct parsed_schema *schema, enum schema_form form,
                                struct arena *arena);

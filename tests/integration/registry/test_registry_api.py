@@ -144,6 +144,10 @@ def everything_survives_a_kill():
 
 
 def old_clients_can_be_spared_the_new_fields():
+    java = Schemas(broker, headers={"User-Agent": "Java/17.0.2"})
+    assert java.offer("c", '"string"') == (0, {"id": 1}) and java.get("/schemas/ids/1?fetchMaxId=false") == {"schema": '"string"'}
+    assert set(java.get("/subjects/c/versions/latest")) == {"subject", "version", "id", "schema"}
+    assert java.do("POST", "/subjects/c/versions?normalize=false", {"schema": '"string"'})["guid"] == STRING_GUID
     broker.settings += ["penstock.registry.old.clients=true"]
     broker.restart()
     assert api.offer("c", '"string"') == (0, {"id": 1}) and api.get("/schemas/ids/1") == {"schema": '"string"'}

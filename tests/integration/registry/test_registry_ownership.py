@@ -38,6 +38,10 @@ def harmful_requests_are_refused_until_the_topic_is_handed_over() -> None:
         assert client.produce("_schemas", version_record("b", value))[0] == 0
     assert api.get("/subjects") == ["a"] and BROKEN not in metrics(broker)
     assert {"penstock_registry_subjects 1", "penstock_registry_changes_total 1"} <= set(metrics(broker).splitlines())
+    assert alter(client, TOPIC, "_schemas", {"flush.messages": None})[0] == 0
+    wait_for(lambda: BROKEN in metrics(broker), "the report of the handover")
+    assert alter(client, TOPIC, "_schemas", {"flush.messages": "1"})[0] == 0
+    wait_for(lambda: BROKEN not in metrics(broker), "the end of that report")
     assert alter(client, TOPIC, "_schemas", {"flush.messages": None})[0] == client.delete_topic("_schemas") == 0
     assert api.get("/subjects") == []
     wait_for(lambda: BROKEN in metrics(broker), "the report of the loss")
@@ -61,10 +65,12 @@ def a_topic_with_unsafe_settings_keeps_its_schemas_and_can_be_repaired() -> None
 
 
 def check_payments_are_closed(alice: Schemas) -> None:
-    for subject in "payments-value", "payments-shop.Paid":
+    for subject in "payments-value", "payments-shop.Paid", "payments-my-db.Paid":
         path = "/subjects/" + subject
         assert alice.error("GET", path + "/versions/1") == alice.error("DELETE", path) == alice.offer(subject, '"long"')[0] == DENIED
-    assert alice.error("GET", "/schemas/ids/1") == DENIED and alice.register("own-value", '"string"')
+    assert alice.error("GET", "/schemas/ids/1") == alice.error("GET", "/schemas/ids/2") == DENIED and alice.register("own-value", '"string"')
+    assert alice.offer("payments-my-db.New", avro_record("my-db.New"))[0] == DENIED
+    assert alice.get("/schemas/ids/%d" % alice.register("payments-eu-db.Paid", avro_record("db.Paid")))
 
 
 def a_deny_wins_over_wildcards_and_open_rules() -> None:
@@ -74,6 +80,7 @@ def a_deny_wins_over_wildcards_and_open_rules() -> None:
         if is_open == "false":
             grant(broker.client(), "alice", "ALL Topic *")
         assert alice.register("payments-value", '"int"') == alice.register("payments-shop.Paid", '"int"') == 1
+        assert alice.register("payments-my-db.Paid", avro_record("my-db.Paid")) == 2
         assert client.fetch("_schemas", 0)[0] == alice.error("PUT", "/config", {"compatibility": "NONE"}) == 0
         if is_open == "false":
             deny(broker, "ALL", "payments")
@@ -88,6 +95,21 @@ def a_deny_wins_over_wildcards_and_open_rules() -> None:
         check_payments_are_closed(alice)
         assert client.fetch("_schemas", 0)[0] == 0
         broker.stop()
+
+
+def a_similar_topic_name_opens_no_subject() -> None:
+    broker = TeamBroker("similar", ["allow.everyone.if.no.acl.found=true"]).start()
+    admin, alice, client = Schemas(broker), Schemas(broker, "alice:secret"), broker.client_of("alice")
+    records = {"orders-eu.events": "Event", "orders-db.Value": "orders-db.Value", "pay-paid": "paid", "team-b.Money": "b.Money"}
+    grant(broker.client(), "bob", *("ALL Topic " + name for name in ("orders-eu.events", "orders-db.Value", "pay", "team-b.Money")))
+    grant(broker.client(), "alice", "ALL Topic orders")
+    for topic in "pay-paid", "team":
+        create(client, topic)
+        create(client, topic + ".copy", {"penstock.copy.of": topic})
+    errors = {subject: (alice.error("GET", "/schemas/ids/%d" % admin.register(subject, avro_record(name))), alice.error("DELETE", "/subjects/" + subject))
+              for subject, name in records.items()}
+    assert set(errors.values()) == {(DENIED, DENIED)}, errors
+    broker.stop()
 
 
 def referring(name: str, other: str) -> dict:
@@ -114,7 +136,7 @@ def a_reader_gets_the_versions_that_its_records_need() -> None:
     assert alice.error("GET", "/schemas/ids/2") == DENIED
     assert alice.register("Money", money) == 1 and alice.offer("Money", newer)[0] == alice.offer("Money", avro_record("Money", n=1))[0] == DENIED
     grant(client, "alice", "WRITE Topic orders")
-    assert alice.register("orders-shop.Created", **referring("Created", "Price")) == 5
+    assert alice.register("orders-shop.Created", **referring("shop.Created", "Price")) == 5
     assert {alice.offer(subject, '"int"')[0] for subject in ("orders-eu", "orders-eu-value", "orders-common.proto")} == {DENIED}
     assert money in alice.get("/schemas/ids/4?format=resolved")["schema"]
     deny(broker, "READ", "Money")
@@ -139,4 +161,5 @@ def quotas_do_not_fail_serializers() -> None:
 
 
 run(harmful_requests_are_refused_until_the_topic_is_handed_over, a_topic_with_unsafe_settings_keeps_its_schemas_and_can_be_repaired,
-    a_deny_wins_over_wildcards_and_open_rules, a_reader_gets_the_versions_that_its_records_need, quotas_do_not_fail_serializers)
+    a_deny_wins_over_wildcards_and_open_rules, a_similar_topic_name_opens_no_subject, a_reader_gets_the_versions_that_its_records_need,
+    quotas_do_not_fail_serializers)

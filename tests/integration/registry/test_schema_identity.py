@@ -69,6 +69,7 @@ def guids_are_confluents() -> None:
     assert api.offer("imported", '"double"', id=101, guid=CONFLUENTS_GUID)[0] == 42205
     broker.restart()
     assert api.get("/schemas/guids/" + guid)["schema"] == '"float"' and api.register("not-imported", '"float"') == 100
+    assert Schemas(broker, headers={"User-Agent": "Java/17"}).get("/subjects/imported/versions/latest")["guid"] == guid, "Java cannot compute it"
     assert all(api.get("/schemas/guids/" + one["guid"])["metadata"] == one["metadata"] for one in colliding)
 
 
@@ -175,6 +176,7 @@ def requests_are_served_or_refused_but_not_misread() -> None:
     for fields, error in ({"compatibilityPolicy": "LENIENT"}, 42203), ({"validateFields": True}, 42203), ({"validateFields": False}, 0):
         assert api.error("PUT", "/config/c", {"compatibility": "FULL", **fields}) == error, fields
     assert api.error("GET", "/schemas?ruleType=CEL") == api.error("GET", "/schemas/ids/1?findTags=PII") == 400
+    assert "force=true is not" in api.request("POST", "/subjects/owned/versions?force=true", {"schema": '"int"'})[1]
     assert api.offer("owned", **OWNED, schemaTagsToAdd=[{"tags": ["PII"]}])[0] == 42201
 
 

@@ -3,9 +3,11 @@
 #include "broker/core/acl/acl_authorizer.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/options/options.h"
 #include "broker/core/request/env.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
+#include "broker/services/schemas/schema_resolve.h"
 #include "common/array.h"
 #include "common/hashmap.h"
 
@@ -16,9 +18,9 @@
 
 /* The names whose ACLs apply to a subject. */
 struct subject_topics {
-    struct str own;        /* "orders" for orders-value; otherwise the subject itself */
-    struct str of_record;  /* "orders" for orders-shop.Created; otherwise `own` */
-    bool is_surely_record; /* the end is no file name or plain word, so `of_record` may also grant access */
+    struct str own;       /* "orders" for orders-value; otherwise the subject itself */
+    struct str of_record; /* "orders" for orders-shop.Created; otherwise `own` */
+    bool may_be_record;   /* the end is no file name or plain word */
 };
 
 static bool looks_like_record_name(struct str name)
@@ -51,22 +53,62 @@ static bool acls_say(const struct schema_call *call, enum acl_question question,
             ACL_BIT(operation)) != 0;
 }
 
+/* Whether the subject is `topic`, a dash and the name of its record. Only the schema can tell, because both
+ * names may have dashes. The oldest version decides, so that a new one cannot move the subject. */
+static bool is_record_of_topic(const struct schema_call *call, struct str subject, struct str topic,
+                               bool if_empty)
+{
+    const struct version_list *list = schemas_of_subject(call->state, subject);
+    struct str name = str_of_bytes(subject.at + topic.length + 1, subject.length - topic.length - 1);
+
+    if (list->count > 0)
+        return schema_is_named_after_record(call->state, list->at[0], name);
+    return call->offered == NULL ? if_empty : schema_has_record_name(call->offered, name);
+}
+
+static bool is_record_after_last_dash(const struct schema_call *call, const struct subject_topics *topics)
+{
+    return topics->may_be_record && !call->must_be_quick &&
+           is_record_of_topic(call, topics->own, topics->of_record, true);
+}
+
+/* Whether the ACLs give this answer for "orders" in a subject such as orders-my-db.Value. */
+static bool acls_say_before_namespace(const struct schema_call *call, enum acl_question question,
+                                      enum acl_operation operation, const struct subject_topics *topics,
+                                      bool answer)
+{
+    size_t end = topics->may_be_record ? min_size(topics->of_record.length, TOPIC_NAME_LENGTH_MAX + 1) : 0;
+
+    for (size_t length = 1; length < end; length++) {
+        struct str topic = str_of_bytes(topics->own.at, length);
+
+        if (topics->own.at[length] == '-' && acls_say(call, question, operation, topic) == answer &&
+            (call->must_be_quick || is_record_of_topic(call, topics->own, topic, false)))
+            return true;
+    }
+    return false;
+}
+
 static bool is_subject_denied(const struct schema_call *call, enum acl_operation operation,
                               const struct subject_topics *topics)
 {
     return acls_say(call, ACL_DENIED, operation, topics->own) ||
-           acls_say(call, ACL_DENIED, operation, topics->of_record);
+           acls_say(call, ACL_DENIED, operation, topics->of_record) ||
+           acls_say_before_namespace(call, ACL_DENIED, operation, topics, true);
 }
 
 static bool is_allowed_by_topic(const struct schema_call *call, enum acl_operation operation,
                                 const struct subject_topics *topics)
 {
-    if (acls_say(call, ACL_GRANTED, operation, topics->own) ||
-        (topics->is_surely_record && acls_say(call, ACL_GRANTED, operation, topics->of_record)))
+    if (topics->may_be_record && acls_say(call, ACL_GRANTED, operation, topics->of_record) &&
+        is_record_after_last_dash(call, topics))
         return true;
-    /* With allow.everyone.if.no.acl.found, an ACL for either name closes the subject to other users. */
-    return acls_say(call, ACL_ALLOWED, operation, topics->own) &&
-           acls_say(call, ACL_ALLOWED, operation, topics->of_record);
+    if (!acls_say(call, ACL_ALLOWED, operation, topics->own))
+        return false;
+    /* With allow.everyone.if.no.acl.found, an ACL for any of the names closes the subject to other users. */
+    return acls_say(call, ACL_GRANTED, operation, topics->own) ||
+           (acls_say(call, ACL_ALLOWED, operation, topics->of_record) &&
+            !acls_say_before_namespace(call, ACL_ALLOWED, operation, topics, false));
 }
 
 bool schema_may(const struct schema_call *call, enum acl_operation operation, struct str subject)
@@ -77,18 +119,16 @@ bool schema_may(const struct schema_call *call, enum acl_operation operation, st
 
     if (call->http->admin->api->authorizer == NULL)
         return true;
-    if (is_subject_denied(call, operation, &topics))
-        return false;
     if (topics.own.length > 0 && is_allowed_by_topic(call, operation, &topics))
-        return true;
+        return !is_subject_denied(call, operation, &topics);
     return acls_say(call, ACL_ALLOWED_ON_SHARED, for_all, STR_LITERAL(SCHEMAS_TOPIC)) &&
-           !is_subject_denied(call, for_all, &topics);
+           !is_subject_denied(call, operation, &topics) && !is_subject_denied(call, for_all, &topics);
 }
 
 bool schema_refuse(struct schema_call *call, enum acl_operation operation, struct str subject)
 {
     const struct subject_topics topics = topics_of_subject(subject);
-    struct str topic = topics.is_surely_record ? topics.of_record : topics.own;
+    struct str topic = is_record_after_last_dash(call, &topics) ? topics.of_record : topics.own;
 
     if (topic.length == 0)
         topic = STR_LITERAL(SCHEMAS_TOPIC);
@@ -169,18 +209,38 @@ static bool is_reading_denied(const struct schema_call *call, struct str subject
     return is_subject_denied(call, ACL_DESCRIBE, &topics) || is_subject_denied(call, ACL_READ, &topics);
 }
 
+/* With allow.everyone.if.no.acl.found, anybody can create a source whose name fits a protected subject. So a
+ * subject with two names counts only by its record, and only if it has no ACLs of its own. */
+static bool is_subject_of_source(const struct need_search *search, struct str subject)
+{
+    const struct schema_call *call = search->call;
+    const struct subject_topics topics = topics_of_subject(subject);
+
+    if (hashmap_get(search->sources, topics.of_record) == NULL || is_reading_denied(call, subject))
+        return false;
+    if (str_equal(topics.own, topics.of_record))
+        return true;
+    return is_record_after_last_dash(call, &topics) &&
+           (!OPTION_NOW(call->http->options, allow_everyone_if_no_acl_found) ||
+            acls_say(call, ACL_ALLOWED, ACL_DESCRIBE, subject));
+}
+
+static bool has_referring_version(const struct version_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (list->at[i]->reference_count > 0)
+            return true;
+    return false;
+}
+
 static bool add_first_needed_versions(void *arg, void *value)
 {
     struct need_search *search = arg;
     const struct version_list *list = value;
-    const struct subject_topics topics = topics_of_subject(list->key);
-    bool is_source =
-        hashmap_get(search->sources, topics.is_surely_record ? topics.of_record : topics.own) != NULL &&
-        !is_reading_denied(search->call, list->key);
 
-    for (size_t i = 0; i < list->count; i++)
-        if (is_source ||
-            (list->at[i]->reference_count > 0 && schema_may(search->call, ACL_DESCRIBE, list->key)))
+    if (is_subject_of_source(search, list->key) ||
+        (has_referring_version(list) && schema_may(search->call, ACL_DESCRIBE, list->key)))
+        for (size_t i = 0; i < list->count; i++)
             add_needed_version(search, list->at[i]);
     return true;
 }

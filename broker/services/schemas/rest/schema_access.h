@@ -5,7 +5,7 @@
 
 #include "broker/services/schemas/rest/schema_call.h"
 
-/* These three set no error. */
+/* All need call->state. These three set no error. */
 bool schema_may(const struct schema_call *call, enum acl_operation operation, struct str subject);
 /* Whether the user needs the version to decode records: a readable version refers to it, or the broker moves
  * records of its topic into a readable one. The first call for a state visits all subjects. */

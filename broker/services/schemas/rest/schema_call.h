@@ -51,9 +51,11 @@ struct schema_call {
     struct str subject; /* of the path, or GLOBAL_SUBJECT */
     struct str body;    /* a JSON object, or null */
     int64_t begun_us;
+    bool must_be_quick; /* outside the user's share of the threads; a failure is repeated there */
     struct schema_state *state;
-    struct hashmap *needed;      /* private to schema_access.c */
-    struct candidate *candidate; /* work that a second run need not repeat */
+    const struct parsed_schema *offered; /* the schema that is to become a new version, or NULL */
+    struct hashmap *needed;              /* private to schema_access.c */
+    struct candidate *candidate;         /* work that a second run need not repeat */
 
     /* out */
     struct buf *response;

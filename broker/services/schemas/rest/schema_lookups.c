@@ -315,6 +315,8 @@ static const struct schema_version *visible_version_with_id(struct schema_call *
         if (schema_may(call, ACL_DESCRIBE, list->at[i]->subject))
             return list->at[i];
     }
+    if (call->must_be_quick)
+        return NULL;
     for (size_t i = 0; i < list->count; i++) {
         if (schema_is_needed(call, list->at[i]))
             return list->at[i];

@@ -15,7 +15,7 @@
 
 static bool put_registered_version(struct schema_call *call, const struct schema_version *version)
 {
-    if (call->http->takes_new_fields)
+    if (schema_sends_new_fields(call, version))
         return schema_put_version(call, version);
     buf_printf(call->response, "{\"id\":%d}", version->id);
     return true;
@@ -89,8 +89,10 @@ static bool require_compatible_candidate(struct schema_call *call)
     if (!fits && call->error == SR_OK)
         schema_fail(
             call, SR_INCOMPATIBLE,
-            "The schema is incompatible with an earlier schema of subject '%.*s', whose level is %s:\n%.*s",
-            STR_FORMAT(call->subject), schema_level_in_effect(call)->name, STR_FORMAT(buf_view(&lines)));
+            "The schema is incompatible with an earlier schema of subject '%.*s', whose level is %s%s:\n%.*s",
+            STR_FORMAT(call->subject), schema_level_in_effect(call)->name,
+            schema_flag(call, "force") ? " (force=true is not supported; set the level NONE instead)" : "",
+            STR_FORMAT(buf_view(&lines)));
     buf_free(&lines);
     return fits;
 }
@@ -225,6 +227,16 @@ static bool find_registered_candidate(struct schema_call *call, const struct sch
     return find_or_parse_candidate(call, list, false, SAME_IDENTITY, ret);
 }
 
+static bool may_add_candidate(struct schema_call *call)
+{
+    bool is_allowed;
+
+    call->offered = &call->candidate->identity.parsed;
+    is_allowed = schema_require(call, ACL_WRITE, call->subject);
+    call->offered = NULL;
+    return is_allowed;
+}
+
 /* Serializers register every schema that they use, so only a new one needs the permission Write. */
 bool schema_register(struct schema_call *call)
 {
@@ -238,7 +250,7 @@ bool schema_register(struct schema_call *call)
     if (!find_registered_candidate(call, &found))
         return false;
     if (found == NULL)
-        return schema_require(call, ACL_WRITE, call->subject) && add_candidate_version(call);
+        return may_add_candidate(call) && add_candidate_version(call);
     if (candidate->sent.id > 0 && candidate->sent.id != found->id)
         return schema_fail(call, SR_OTHER_ID, "The schema has the id %d, not %d.", found->id,
                            candidate->sent.id);

@@ -53,13 +53,27 @@ struct str schema_formatted_text(struct schema_call *call, const struct schema_v
     return text;
 }
 
+/* Confluent's Java clients before 6.2 fail on unknown fields, and no version names itself. Those that use
+ * GUIDs send `normalize` with every POST. After a GET, they compute a missing GUID from the response. */
+bool schema_sends_new_fields(const struct schema_call *call, const struct schema_version *version)
+{
+    if (!call->http->takes_new_fields || !call->http->may_be_old_java)
+        return call->http->takes_new_fields;
+    if (call->http->route->method == HTTP_POST)
+        return http_query_find(call->query, "normalize").length > 0;
+    return requested_schema_form(call, version->kind) != SCHEMA_CANONICAL ||
+           !uuid_equal(&version->guid, &version->text_guid) ||
+           !schema_json_is_empty(version->contract[CONTRACT_METADATA]) ||
+           !schema_json_is_empty(version->contract[CONTRACT_RULES]);
+}
+
 bool schema_put_fields(struct schema_call *call, const struct schema_version *version)
 {
     struct str text = schema_formatted_text(call, version);
 
     if (str_is_null(text))
         return false;
-    if (call->http->takes_new_fields) {
+    if (schema_sends_new_fields(call, version)) {
         schema_guid_put(&version->guid, call->response);
         if (version->kind == SCHEMA_AVRO)
             json_put_text(call->response, "schemaType", str_of(schema_kind_name(SCHEMA_AVRO)));
@@ -74,7 +88,7 @@ bool schema_put_version(struct schema_call *call, const struct schema_version *v
     schema_version_put_place(version, call->response);
     if (!schema_put_fields(call, version))
         return false;
-    if (call->http->takes_new_fields)
+    if (schema_sends_new_fields(call, version))
         json_put_bool(call->response, "deleted", version->is_deleted);
     json_close(call->response, '}');
     return true;

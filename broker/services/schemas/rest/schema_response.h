@@ -10,5 +10,7 @@ struct str schema_formatted_text(struct schema_call *call, const struct schema_v
 bool schema_put_fields(struct schema_call *call, const struct schema_version *version);
 /* Writes a whole version as an object. */
 bool schema_put_version(struct schema_call *call, const struct schema_version *version);
+/* Whether the client gets fields such as guid. Sets no error. */
+bool schema_sends_new_fields(const struct schema_call *call, const struct schema_version *version);
 
 #endif

@@ -97,12 +97,14 @@ static void handle_schema_request(struct http_call *http)
                                  .values = http->values,
                                  .query = &http->query,
                                  .begun_us = clock_monotonic_us(http->admin->api->clock),
+                                 .must_be_quick = true,
                                  .response = &http->response_body};
     if (http_query_find(&http->query, "format").length == 0 &&
         schema_run_from_memory(call, &operations[http->route - routes])) {
         http_respond(http, 200, HTTP_REGISTRY_JSON);
         return;
     }
+    call->must_be_quick = false;
     http->state = call;
     http_suspend(http);
     http_resume(http, serve_schema_request);

@@ -47,20 +47,21 @@ static bool subject_has_needed_version(struct schema_call *call, int32_t id)
 
 /* A user without access to the subject gets a version that it needs, and the same refusal in all other cases.
  */
-static bool run_if_readable(struct schema_call *call, const struct schema_operation *operation)
+static bool run_if_permitted(struct schema_call *call, const struct schema_operation *operation)
 {
     int32_t number, id;
 
-    if ((operation->flags & (BY_NUMBER | BY_CONTENT)) == 0 || schema_may(call, ACL_DESCRIBE, call->subject))
+    if (operation->permission == ACL_NOTHING || schema_may(call, operation->permission, call->subject))
         return operation->run(call);
     if ((operation->flags & BY_NUMBER) != 0)
         return schema_path_number(call, &number) && schema_require_readable(call, call->subject, number) &&
                operation->run(call);
-    if (subject_has_needed_version(call, 0) && operation->run(call) && !has_schema_change(call) &&
+    if ((operation->flags & BY_CONTENT) != 0 && subject_has_needed_version(call, 0) && operation->run(call) &&
+        !has_schema_change(call) &&
         schema_json_number(schema_json_member(json_checked(buf_view(call->response)), "id"), &id) && id > 0 &&
         subject_has_needed_version(call, id))
         return true;
-    return schema_refuse(call, ACL_DESCRIBE, call->subject);
+    return schema_refuse(call, operation->permission, call->subject);
 }
 
 /* Takes over the state, which may be NULL. Returns whether the operation has succeeded. */
@@ -75,7 +76,7 @@ static bool run_on_schema_state(struct schema_call *call, const struct schema_op
     buf_reset(call->response);
     schema_records_free(&call->records);
     schema_records_init(&call->records, clock_wall_ms(env_of_schema_call(call)->clock));
-    return state != NULL && schema_require_supported(call) && run_if_readable(call, operation);
+    return state != NULL && schema_require_supported(call) && run_if_permitted(call, operation);
 }
 
 static void fail_for_schema_store(struct schema_call *call, enum kafka_error error)
@@ -313,16 +314,14 @@ static void run_on_current_schemas(struct schema_call *call, const struct schema
     }
 }
 
-static bool admit_schema_operation(struct schema_call *call, const struct schema_operation *operation)
+static bool read_path_subject(struct schema_call *call, const struct schema_operation *operation)
 {
     bool has_subject = (operation->flags & OF_SUBJECT) != 0;
 
     call->subject = has_subject ? schema_plain_subject(call->values[0]) : GLOBAL_SUBJECT;
     if (has_subject && call->subject.length == 0)
         return schema_fail(call, SR_BAD_SUBJECT, "The subject is empty.");
-    if ((operation->flags & (BY_NUMBER | BY_CONTENT)) != 0)
-        return true; /* run_if_readable decides */
-    return operation->permission == ACL_NOTHING || schema_require(call, operation->permission, call->subject);
+    return true;
 }
 
 static void end_schema_run(struct schema_call *call)
@@ -348,7 +347,7 @@ bool schema_run_from_memory(struct schema_call *call, const struct schema_operat
 
 void schema_run(struct schema_call *call, const struct schema_operation *operation)
 {
-    if (!schema_run_from_memory(call, operation) && admit_schema_operation(call, operation))
+    if (!schema_run_from_memory(call, operation) && read_path_subject(call, operation))
         run_on_current_schemas(call, operation);
     if (schema_http_status(call->error) >= 500)
         schema_store_of(env_of_schema_call(call))->failed_requests++;
