@@ -91,6 +91,9 @@ def an_id_is_shared_only_with_equal_message_positions() -> None:
     assert post("events", "?normalize=true", schema=own["schema"], schemaType="PROTOBUF")["id"] == text, "Java then skips the entries"
     text = api.register("one-event", **proto(EVENT % ""))
     descriptor = api.get("/schemas/ids/%d?format=serialized" % text)
+    api.do("PUT", "/mode/one-event", {"mode": "READONLY"})
+    assert api.register("one-event", **descriptor) == text
+    api.do("DELETE", "/mode/one-event")
     assert api.do("POST", "/subjects/one-event", descriptor)["id"] == text != api.register("one-event", **descriptor)
 
 

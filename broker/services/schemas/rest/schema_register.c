@@ -224,7 +224,13 @@ static bool find_registered_candidate(struct schema_call *call, const struct sch
 
     if (latest != NULL && must_become_latest(call->candidate, latest))
         list = &only_latest;
-    return find_or_parse_candidate(call, list, false, SAME_IDENTITY, ret);
+    if (!find_or_parse_candidate(call, list, false, SAME_IDENTITY, ret))
+        return false;
+    /* a client that cannot add its own form of a Protobuf file gets what a lookup would find */
+    if (*ret == NULL &&
+        (schema_mode_in_effect(call) != MODE_READWRITE || !schema_may(call, ACL_WRITE, call->subject)))
+        *ret = candidate_find_among(call, list, false, SAME_BUT_SHIFTED);
+    return true;
 }
 
 static bool may_add_candidate(struct schema_call *call)
