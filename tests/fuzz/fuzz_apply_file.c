@@ -1,6 +1,7 @@
 /* The input is a file for `penstock apply`, or a list of topics.  A file survives being written and parsed
  * again. */
 #include "common/bug.h"
+#include "protocol/ops/apply/check.h"
 #include "protocol/ops/apply/file.h"
 #include "protocol/ops/apply/plan.h"
 #include "tests/fuzz/fuzz.h"
@@ -13,6 +14,8 @@ static void check_round_trip(const struct apply_items *items, struct buf *proble
     struct apply_plan plan = {0};
     struct buf text;
 
+    apply_items_check(items, &again, problem, problem);
+    buf_reset(problem);
     buf_init(&text, 30000); /* a longer value may have been joined from a list, and cannot be read */
     if (apply_file_write(items, &text, problem)) {
         BUG_ON(!apply_file_parse(buf_view(&text), &again, problem));

@@ -7,6 +7,7 @@
 #include "common/json/emit.h"
 #include "protocol/decode/decoder.h"
 #include "protocol/decode/protobuf/proto_internal.h"
+#include "protocol/decode/schema_example.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { BASE64, REASON, SCRATCH, JSON, BYTES, NORMAL, PRINTED, BUFFERS };
@@ -52,6 +53,8 @@ static void check_forms(const struct proto_schema *stored, const struct proto_sc
                        (loses_parts || str_equal(print(again, SCHEMA_NORMAL, PRINTED), normal));
 
         BUG_ON(valid != NULL && !is_same);
+        if (again != NULL)
+            proto_compare_positions(stored, again, form == SCHEMA_NORMAL);
     }
 }
 
@@ -109,6 +112,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (stored != NULL) {
         check_forms(stored, valid);
         check_message(stored, valid != NULL, value);
+        schema_example(&(struct parsed_schema){.kind = SCHEMA_PROTOBUF, .proto = stored}, emptied(JSON));
         other = parse(value, false);
         BUG_ON(other != NULL && reads(stored, other) != (buffers[REASON].length == 0));
     }

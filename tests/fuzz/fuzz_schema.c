@@ -24,10 +24,11 @@ static bool parse_schema(const struct schema_source *source, struct arena *arena
 static void print_schema(struct schema_source source, const struct parsed_schema *schema, struct arena *arena)
 {
     struct schema_text text = source.texts[0];
+    enum schema_form last = source.kind == SCHEMA_AVRO ? SCHEMA_RESOLVED_NORMAL : SCHEMA_NORMAL;
     struct parsed_schema again;
 
     source.texts = &text;
-    for (enum schema_form form = SCHEMA_CANONICAL; form <= SCHEMA_NORMAL; form++) {
+    for (enum schema_form form = SCHEMA_CANONICAL; form <= last; form++) {
         buf_reset(&out);
         schema_print(schema, form, &out);
         text.text = buf_view(&out);
