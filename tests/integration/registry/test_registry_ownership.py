@@ -141,6 +141,8 @@ def a_reader_gets_the_versions_that_its_records_need() -> None:
     assert money in alice.get("/schemas/ids/4?format=resolved")["schema"]
     deny(broker, "READ", "Money")
     assert alice.error("GET", "/schemas/ids/4?format=resolved") == alice.error("GET", "/subjects/Money/versions/1") == DENIED
+    guess = referring("Order", "Price")["schema"].replace('"Price"', referring("Price", "Money")["schema"].replace('"Money"', avro_record("Money", "n")))
+    assert alice.error("POST", "/compatibility/subjects/orders-value/versions?verbose=true", {"schema": guess}) == DENIED
     grant(client, "alice", "DELETE Topic Money")
     assert alice.get("/subjects/Money/versions/1/referencedby") == [3] and "Schema 3, which" in alice.request("DELETE", "/subjects/Money")[1]
     broker.stop()

@@ -293,3 +293,13 @@ bool schema_require_readable(struct schema_call *call, struct str subject, int32
     return schema_may(call, ACL_DESCRIBE, subject) || (version != NULL && schema_is_needed(call, version)) ||
            schema_refuse(call, ACL_DESCRIBE, subject);
 }
+
+static bool require_readable_reference(void *call, const struct schema_reference *reference)
+{
+    return schema_require_readable(call, reference->subject, reference->version);
+}
+
+bool schema_require_references(struct schema_call *call, const struct schema_version *version)
+{
+    return schema_check_references(call->state, version, require_readable_reference, call);
+}

@@ -18,5 +18,7 @@ bool schema_refuse(struct schema_call *call, enum acl_operation operation, struc
 bool schema_require(struct schema_call *call, enum acl_operation operation, struct str subject);
 /* For one version, which may not exist; -1 is the latest. */
 bool schema_require_readable(struct schema_call *call, struct str subject, int32_t number);
+/* For all that the version refers to, also indirectly. Returns false without an error if one is missing. */
+bool schema_require_references(struct schema_call *call, const struct schema_version *version);
 
 #endif

@@ -260,8 +260,7 @@ static bool compare_with_stored(const struct schema_call *call, const struct sch
     return fits;
 }
 
-bool candidate_fits_version(const struct schema_call *call, const struct schema_version *old,
-                            struct buf *lines)
+bool candidate_fits_version(struct schema_call *call, const struct schema_version *old, struct buf *lines)
 {
     const struct compatibility *level = schema_level_in_effect(call);
     struct str key = str_of_bytes(&old->guid, sizeof old->guid);
@@ -269,8 +268,12 @@ bool candidate_fits_version(const struct schema_call *call, const struct schema_
 
     if ((!level->is_backward && !level->is_forward) || hashmap_get(call->candidate->passed, key) == level)
         return true;
-    if (!compare_with_stored(call, old, lines))
+    if (!compare_with_stored(call, old, lines)) {
+        /* the reasons name the fields of referenced versions, so a refusal may replace them */
+        if (schema_require_references(call, old))
+            schema_require_references(call, &call->candidate->sent);
         return false;
+    }
     remembered = hashmap_put(call->candidate->passed, key, (void *)(uintptr_t)level);
     (void)remembered; /* otherwise a later run compares again */
     return true;

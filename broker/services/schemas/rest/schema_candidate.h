@@ -34,8 +34,7 @@ const struct schema_version *candidate_find_among(const struct schema_call *call
 const struct schema_version *candidate_find_in_subject(const struct schema_call *call, bool with_deleted);
 /* Compare the parsed candidate with one version, or with those that the level names. They append a line to
  * `lines` for each of the first reasons against it. */
-bool candidate_fits_version(const struct schema_call *call, const struct schema_version *old,
-                            struct buf *lines);
+bool candidate_fits_version(struct schema_call *call, const struct schema_version *old, struct buf *lines);
 bool candidate_fits_subject(struct schema_call *call, struct buf *lines);
 
 #endif

@@ -13,15 +13,10 @@ static enum schema_form requested_schema_form(const struct schema_call *call, en
     return kind == SCHEMA_AVRO && str_equal_text(format, "resolved") ? SCHEMA_RESOLVED : SCHEMA_CANONICAL;
 }
 
-static bool require_readable_reference(void *call, const struct schema_reference *reference)
-{
-    return schema_require_readable(call, reference->subject, reference->version);
-}
-
 /* The resolved form shows the referenced versions. */
 static bool require_readable_references(struct schema_call *call, const struct schema_version *version)
 {
-    if (schema_check_references(call->state, version, require_readable_reference, call))
+    if (schema_require_references(call, version))
         return true;
     return call->error == SR_OK &&
            schema_fail(call, SR_BAD_SCHEMA, "The references of schema %d cannot be resolved.", version->id);
