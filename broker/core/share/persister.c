@@ -4,6 +4,8 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/share/losses.h"
 #include "common/minmax.h"
 #include "common/os/thread.h"
@@ -62,6 +64,62 @@ static bool check_state_result(struct share_partition *share)
     }
     share_partition_discard(share, error);
     return false;
+}
+
+/* ---- logs that have lost their end while the broker was down ---- */
+
+struct first_end {
+    struct partition_key key;
+    int64_t offset;
+};
+
+static void note_first_end(struct partition *partition, void *ends)
+{
+    struct log_offsets offsets;
+
+    if (partition_offsets(partition, &offsets)) {
+        struct first_end end = {{partition->topic_id, partition->index}, offsets.end};
+
+        buf_append(ends, &end, sizeof end);
+    }
+}
+
+bool persister_note_log_ends(struct shares *shares)
+{
+    const struct metadata_image *image = metadata_acquire(shares->settings.metadata);
+    struct buf *ends = &shares->first_ends;
+
+    buf_init(ends, INT32_MAX);
+    if (!in_cluster(shares->settings.peers) &&
+        metadata_topic_find(image, STR_LITERAL(SHARE_STATE_TOPIC)) != NULL)
+        partition_table_each(shares->settings.partition_table, note_first_end, ends);
+    metadata_release(image);
+    if (ends->length > 0)
+        qsort(ends->at, ends->length / sizeof(struct first_end), sizeof(struct first_end),
+              partition_key_compare);
+    return ends->status == PST_OK;
+}
+
+static int64_t first_end_of(const struct shares *shares, struct partition_key key, int64_t if_unknown)
+{
+    const struct buf *ends = &shares->first_ends;
+    const struct first_end *end = ends->length == 0 ? NULL
+                                                    : bsearch(&key, ends->at, ends->length / sizeof *end,
+                                                              sizeof *end, partition_key_compare);
+
+    return end == NULL ? if_unknown : end->offset;
+}
+
+/* Such a state says nothing about the records that were appended since the start, whatever their offsets. */
+static bool is_state_of_earlier_run(const struct share_partition *share)
+{
+    const struct share_state_item *item = &share->item;
+    const struct metadata_topic *topic =
+        metadata_topic_find(shares_image(shares_of(share)), STR_LITERAL(SHARE_STATE_TOPIC));
+
+    return topic != NULL && share->stored_start != -1 && item->replayed_end > 0 &&
+           item->replayed_end <=
+               first_end_of(shares_of(share), (struct partition_key){topic->id, item->shard}, 0);
 }
 
 /* ---- loading ---- */
@@ -127,6 +185,8 @@ static void load_in_flight(struct share_partition *share)
     }
     if (share->stored_start == -1 && share->reset_ms == RESET_EARLIEST)
         share->missed_count = item->start_offset;
+    if (is_state_of_earlier_run(share))
+        share->log_end = min_i64(share->log_end, first_end_of(shares_of(share), share->key, INT64_MAX));
     make_due_times_monotonic(share, &sorted);
     in_flight_load(&share->flight, item->start_offset, sorted.at, sorted.count, share->log_end);
     if (item->start_offset > share->log_end ||

@@ -16,4 +16,8 @@ void persister_await_load(struct share_partition *share, struct share_wait *wait
 /* Ends the waits whose write is committed, or all of them if the share partition is discarded. */
 void persister_wake(struct share_partition *share);
 
+/* Notes where the logs of a single node end at its start, before producers can use lost offsets again.
+ * Returns false if out of memory. Control thread. */
+MUST_CHECK bool persister_note_log_ends(struct shares *shares);
+
 #endif

@@ -65,6 +65,7 @@ struct shares {
     uint32_t session_partition_count; /* in all sessions together */
     uint32_t session_unusable_count;  /* of those */
     uint64_t sessions_opened;
+    struct buf first_ends;      /* see persister_note_log_ends */
     struct batch_reader reader; /* for the headers of batches; it keeps its buffer between acquisitions */
     struct batch_cache *batch_cache;
     struct buf copies;        /* the batches that the current acquisition has copied */

@@ -108,7 +108,8 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     shares->accounts = hashmap_new();
     shares->turn = 1;
     coordinator.hooks = &shares->hooks;
-    status = shares->groups == NULL || shares->accounts == NULL || shares->batch_cache == NULL
+    status = shares->groups == NULL || shares->accounts == NULL || shares->batch_cache == NULL ||
+                     !persister_note_log_ends(shares)
                  ? PST_NOMEM
                  : coordinator_start(&coordinator, &shares->coordinator);
     if (status != PST_OK) {
@@ -226,6 +227,7 @@ void shares_free(struct shares *shares)
     hashmap_free(shares->groups);
     batch_cache_free(shares->batch_cache);
     buf_free(&shares->copies);
+    buf_free(&shares->first_ends);
     heap_free(&shares->timers);
     batch_reader_free(&shares->reader);
     hashmap_free(shares->accounts);

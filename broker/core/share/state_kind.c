@@ -44,6 +44,7 @@ static enum kafka_error initialize_state(struct shard *shard, struct stored_stat
     state->leader_epoch = state->fence_epoch; /* so that the fence survives pruning */
     state->start_offset = item->start_offset;
     state->complete_count = item->start_offset == -1 ? -1 : 0;
+    state->replayed_end = 0;
     stored_state_clear(state);
     stored_state_write_snapshot(shard, state);
     return KAFKA_NONE;
@@ -104,6 +105,8 @@ static enum kafka_error read_state(struct shard *shard, struct stored_state *sta
     item->batches = copy.at;
     state->is_unread &= item->leader_epoch == -1;
     item->batch_count = copy.count;
+    item->shard = shard->partition;
+    item->replayed_end = state->replayed_end;
     item->state_epoch = state->state_epoch;
     item->start_offset = state->start_offset;
     return KAFKA_NONE;
@@ -131,6 +134,7 @@ static enum kafka_error write_state(struct shard *shard, struct stored_state *st
     if (item->start_offset == start_offset || item->start_offset == -1)
         state->complete_count = item->delivery_complete_count;
     state->start_offset = start_offset;
+    state->replayed_end = 0;
     write_state_change(shard, state, item->batches, item->batch_count);
     return KAFKA_NONE;
 }

@@ -19,6 +19,7 @@ struct stored_state {
     int32_t fence_epoch;    /* the highest leader epoch in any record */
     int32_t complete_count; /* Kafka's deliveryCompleteCount */
     int64_t start_offset;
+    int64_t replayed_end;  /* see struct share_state_item */
     uint32_t update_count; /* since the last snapshot */
     bool is_unread;        /* it is new, and no leader has read it; not stored, so false after a load */
     struct state_batches batches;

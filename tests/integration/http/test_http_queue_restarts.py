@@ -1,12 +1,13 @@
 """What the queue over HTTP stores of locks, retry times and reasons, what that costs, and what it reports of dropped jobs."""
 import re
+import shutil
 import time
 
 from tests.harness.admin import GROUP, TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.http_workers import HttpWorker, counts, new_queue
 from tests.harness.penstock import Broker, run, wait_for
-from tests.harness.share_client import SETTINGS, read_records, state, topic_id
+from tests.harness.share_client import SETTINGS, initialize, read_records, state, state_call, topic_id
 
 STATE_TOPIC = "__share_group_state"
 SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "penstock.log.append.mode=write",
@@ -101,6 +102,45 @@ def a_clock_that_goes_back_does_not_stretch_a_delay() -> None:
     assert counts(worker.take(1)) == [(0, 2)]
 
 
+def new_jobs_with_the_offsets_of_lost_ones_run() -> None:
+    worker, folder = new_queue(broker, "lost"), broker.dir + "/lost-0"
+    worker.add(1)
+    shutil.copytree(folder, broker.dir + ".copy")
+    worker.add(3)
+    kept, accepted, delayed, running = worker.take(4)
+    worker.settle("accept", [accepted])
+    worker.settle("release", [delayed], delay_ms=WEEK)
+    broker.kill()
+    shutil.rmtree(folder)
+    shutil.move(broker.dir + ".copy", folder)
+    broker.start()
+    worker.add(4)
+    assert worker.send("accept", [running])[0] == 409
+    jobs = worker.take(4)
+    assert counts(jobs) == [(1, 1), (2, 1), (3, 1), (4, 1)]
+    worker.settle("accept", [kept, *jobs])
+
+
+def a_state_of_this_run_is_not_cut() -> None:
+    own = Broker("own", SMALL, http=True, faults=True).start()
+    worker, reset = new_queue(own, "own"), new_queue(own, "reset")
+    client = own.restart().client()
+    reset.add(2)
+    initialize(client, "reset", (topic_id(client, "reset"), 0), start=1, epoch=1000)
+    assert counts(reset.take(1)) == [(1, 1)]
+    worker.add(2)
+    partition = topic_id(client, "own"), 0
+    assert state(client, "WriteShareGroupState", "own", partition, stateEpoch=-1, leaderEpoch=-1, startOffset=1)["errorCode"] == 0
+    assert counts(worker.take(1)) == [(1, 1)]
+    initialize(client, "own", partition, start=2, epoch=1000)
+    own.fail("pwritev", STATE_TOPIC, "ENOSPC")  # the coordinator then loads its records again
+    assert state_call(client, "InitializeShareGroupState", "other", partition, stateEpoch=1, startOffset=0)["errorCode"] != 0
+    own.work()
+    wait_for(lambda: client.produce("own", batch([b"v"]))[0] == 0, "room")
+    assert counts(worker.take(1)) == [(2, 1)]
+    own.stop()
+
+
 def a_release_need_not_use_an_attempt() -> None:
     worker = new_queue(broker, "free", {"share.delivery.count.limit": "2", "penstock.share.retry.backoff.ms": str(WEEK)})
     worker.add(1)
@@ -180,6 +220,7 @@ def a_full_disk_stops_deliveries() -> None:
 broker = Broker("queue", SMALL, http=True, faults=True).start()
 run(a_short_job_costs_one_write, a_clean_restart_repeats_no_job, long_locks_and_retry_times_outlast_a_crash,
     a_lock_that_ends_in_an_outage_can_still_be_used, a_clock_that_goes_back_does_not_stretch_a_delay,
+    new_jobs_with_the_offsets_of_lost_ones_run, a_state_of_this_run_is_not_cut,
     a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash,
     dropped_jobs_are_logged_and_counted, a_full_disk_stops_deliveries)
 broker.stop()
