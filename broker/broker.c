@@ -427,11 +427,11 @@ static int64_t tick_during_shutdown(void *partition_table)
  * false if a disk does not respond. */
 static bool begin_broker_stop(struct broker *broker)
 {
-    shares_store_locks(broker->api.shares);
     broker->shutdown_ticker =
         (struct ticker){.tick = tick_during_shutdown, .arg = broker->api.partition_table};
     if (in_cluster(broker->api.peers) && broker->api.partition_table != NULL)
         (void)ticker_start(&broker->shutdown_ticker, "shutdown"); /* the shutdown goes on without it */
+    shares_store_locks(broker->api.shares);
     if (in_cluster(broker->api.peers) && broker->api.metadata != NULL) {
         services_stop(&broker->services, SERVICE_LEAVE);
         if (!broker_leave(broker, broker->has_served ? LEAVE_MS : 0))

@@ -1,5 +1,6 @@
 #include "broker/core/share/served_group.h"
 
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/quota/work_accounts.h"
 #include "common/minmax.h"
 #include "common/os/memory_budget.h"
@@ -63,6 +64,11 @@ void served_group_refresh(struct served_group *group)
 {
     if (shares_time_ms(group->shares) - group->configured_ms >= SETTINGS_AGE_MS_MAX)
         served_group_configure(group);
+}
+
+bool served_group_is_queue(const struct served_group *group)
+{
+    return queue_is_ready(shares_image(group->shares), group->id);
 }
 
 void served_group_charge(struct served_group *group, struct work_account *user, int64_t bytes)

@@ -56,6 +56,8 @@ void served_group_configure(struct served_group *group);
 /* Reads them again if they are old, because the broker's options can change without a new image. */
 void served_group_refresh(struct served_group *group);
 
+/* Returns true if the group belongs to a queue. It looks up several settings. */
+bool served_group_is_queue(const struct served_group *group);
 void served_group_count_dropped(struct served_group *group, int64_t count);
 
 /* ---- memory; `user` may be NULL ---- */

@@ -241,6 +241,13 @@ static void acquire_for_part(struct share_part *part, struct acquisition_limits 
     limits->is_first = false;
 }
 
+/* A stop waits until the Kafka consumers of queues hold no jobs, so they get no more. */
+static bool is_withheld_for_stop(const struct share_part *part)
+{
+    return atomic_load(&part->request->shares->stores_all_locks) && !part->request->by_receipt &&
+           served_group_is_queue(part->share->group);
+}
+
 /* Returns true if it has acquired records. */
 static bool acquire_for_request(struct share_request *request)
 {
@@ -258,7 +265,7 @@ static bool acquire_for_request(struct share_request *request)
     for (uint32_t i = 0; i < request->order_count && limits.records_max > 0; i++) {
         struct share_part *part = request->order[i];
 
-        if (part->share->priority < priority_min) {
+        if (part->share->priority < priority_min || is_withheld_for_stop(part)) {
             share_pass_over(part->share);
             continue;
         }

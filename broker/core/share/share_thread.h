@@ -30,6 +30,11 @@ struct shares_settings { /* the fields of struct api_env with the same names; an
     int32_t node_id;
 };
 
+struct share_timer {
+    struct heap_node node;
+    void (*expired)(struct share_timer *timer);
+};
+
 struct shares {
     struct shares_settings settings;
     struct coordinator *coordinator; /* any thread */
@@ -45,6 +50,8 @@ struct shares {
     /* shares_store_locks */
     _Atomic bool stores_all_locks; /* any thread */
     unsigned lock_write_count;     /* that the stop waits for */
+    int64_t consumers_due_ms;      /* when the stop no longer waits for Kafka consumers */
+    struct share_timer consumers_timer;
     struct mail store_locks;
     struct completion locks_stored;
 
@@ -83,11 +90,6 @@ void shares_post_result(struct shares *shares, struct mail *mail);
 /* Returns the latest image, which is valid until the next mail is delivered. */
 const struct metadata_image *shares_image(struct shares *shares);
 int64_t shares_time_ms(const struct shares *shares); /* monotonic */
-
-struct share_timer {
-    struct heap_node node;
-    void (*expired)(struct share_timer *timer);
-};
 
 void share_timer_init(struct share_timer *timer, void (*expired)(struct share_timer *timer));
 /* Restarts the timer if it is running. Returns false if out of memory, and the timer is then stopped. */

@@ -9,7 +9,9 @@
 
 #include <stdlib.h>
 
-#define STORE_LOCKS_US 5000000
+#define STORE_LOCKS_US    7000000 /* in all; by default, Docker kills a container after ten seconds */
+#define CONSUMERS_WAIT_MS 5000
+#define CONSUMERS_POLL_MS 20
 
 /* ---- the share thread ---- */
 
@@ -139,7 +141,11 @@ static void locks_were_stored(struct share_wait *wait)
 
 static void store_locks_of(struct share_partition *share)
 {
-    if (share->phase != SHARE_READY || share->flight.by_state[RECORD_ACQUIRED] == 0)
+    /* In a cluster every lock is stored before its records leave. */
+    bool may_have_new_locks =
+        !in_cluster(shares_of(share)->settings.peers) && share->flight.by_state[RECORD_ACQUIRED] > 0;
+
+    if (share->phase != SHARE_READY || !(may_have_new_locks || served_group_is_queue(share->group)))
         return;
     share->needs_write |= share->flight.has_new_locks;
     share->stop_wait.wake = locks_were_stored;
@@ -148,19 +154,55 @@ static void store_locks_of(struct share_partition *share)
         shares_of(share)->lock_write_count++;
 }
 
-static void store_all_locks(struct mail *mail)
+static bool do_consumers_hold_jobs(const struct shares *shares)
 {
-    struct shares *shares = CONTAINER_OF(mail, struct shares, store_locks);
+    size_t group_cursor = 0;
+    void *value;
 
+    while (hashmap_next(shares->groups, &group_cursor, NULL, &value)) {
+        const struct served_group *group = value;
+        bool is_queue = served_group_is_queue(group);
+        size_t cursor = 0;
+
+        while (is_queue && hashmap_next(group->partitions, &cursor, NULL, &value)) {
+            if (in_flight_has_session_locks(&((struct share_partition *)value)->flight))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Storing the lock of a Kafka consumer would not help, because a client drops its acknowledgements when its
+ * session ends. */
+static void store_locks_after_consumers(struct share_timer *timer)
+{
+    struct shares *shares = CONTAINER_OF(timer, struct shares, consumers_timer);
+    int64_t now_ms = shares_time_ms(shares);
+
+    if (do_consumers_hold_jobs(shares)) {
+        if (now_ms < shares->consumers_due_ms && share_timer_set(shares, timer, now_ms + CONSUMERS_POLL_MS))
+            return;
+        LOG_WARN(
+            "coordinator.share.interrupted", "reason=\"%s\"",
+            "Kafka consumers have not finished their jobs in time for the stop, so those will run again");
+    }
     shares->lock_write_count = 1;
     for_each_share_partition(shares, store_locks_of);
     end_lock_write(shares);
 }
 
+static void store_all_locks(struct mail *mail)
+{
+    struct shares *shares = CONTAINER_OF(mail, struct shares, store_locks);
+
+    shares->consumers_due_ms = shares_time_ms(shares) + CONSUMERS_WAIT_MS;
+    share_timer_init(&shares->consumers_timer, store_locks_after_consumers);
+    store_locks_after_consumers(&shares->consumers_timer);
+}
+
 void shares_store_locks(struct shares *shares)
 {
-    /* In a cluster every lock is stored before its records leave. */
-    if (shares == NULL || in_cluster(shares->settings.peers))
+    if (shares == NULL)
         return;
     atomic_store(&shares->stores_all_locks, true);
     if (!atomic_load(&shares->is_used))

@@ -10,7 +10,8 @@
 MUST_CHECK enum pst_status shares_start(const struct shares_settings *settings, struct shares **ret);
 
 /* Before a stop, while everything still runs: stores the locks of all receipts, and from now on each new one
- * before its records leave. Blocks for a few seconds at most. Accepts NULL. */
+ * before its records leave. Kafka consumers of queues get no more jobs, and some time to finish theirs.
+ * Blocks for a few seconds at most. Accepts NULL. */
 void shares_store_locks(struct shares *shares);
 
 /* The four steps of a stop. All accept NULL.

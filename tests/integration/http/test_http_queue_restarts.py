@@ -1,13 +1,16 @@
 """What the queue over HTTP stores of locks, retry times and reasons, what that costs, and what it reports of dropped jobs."""
+import contextlib
 import re
 import shutil
 import time
 
 from tests.harness.admin import GROUP, TOPIC, alter, create
 from tests.harness.batches import batch
+from tests.harness.client import Closed
 from tests.harness.http_workers import HttpWorker, counts, new_queue
 from tests.harness.penstock import Broker, run, wait_for
-from tests.harness.share_client import SETTINGS, initialize, read_records, state, state_call, topic_id
+from tests.harness.queue_client import create_queue
+from tests.harness.share_client import ACCEPT, SETTINGS, Member, initialize, read_records, state, state_call, topic_id
 
 STATE_TOPIC = "__share_group_state"
 SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "penstock.log.append.mode=write",
@@ -62,6 +65,26 @@ def a_clean_restart_repeats_no_job() -> None:
     broker.start()
     worker.settle("accept", running)
     assert worker.send("accept", running)[0] == 409 and counts(worker.take(1)) == [(3, 1)] and worker.receive() == []
+
+
+def a_stop_waits_for_the_kafka_consumers_of_a_queue() -> None:
+    queue, client = create_queue(broker, "mixed", partitions=1).join(), broker.client()
+    member = Member(client, "mixed", [(topic_id(client, "mixed"), 0)])
+    queue.add(1)
+    assert len(member.take()) == 1
+    broker.process.terminate()
+    last = 0
+    while client.produce("mixed", batch([b"v"]))[0] == 0 and member.fetch(wait_ms=100):
+        last += 1
+    with contextlib.suppress(Closed):  # the broker need not wait until its response has left
+        member.ack((0, last, ACCEPT))
+    assert broker.process.wait(broker.patience) == 0 and not broker.has_logged("coordinator.share.interrupted")
+    member = Member(broker.start().client(), "mixed", member.partitions)
+    assert [one.record.offset for one in member.take()] == [last + 1]
+    broker.stop()
+    assert broker.has_logged("coordinator.share.interrupted")
+    broker.start()
+    assert counts(HttpWorker(broker, "mixed", "mixed").take(1)) == [(last + 1, 1)]
 
 
 def long_locks_and_retry_times_outlast_a_crash() -> None:
@@ -220,7 +243,7 @@ def a_full_disk_stops_deliveries() -> None:
 broker = Broker("queue", SMALL, http=True, faults=True).start()
 run(a_short_job_costs_one_write, a_clean_restart_repeats_no_job, long_locks_and_retry_times_outlast_a_crash,
     a_lock_that_ends_in_an_outage_can_still_be_used, a_clock_that_goes_back_does_not_stretch_a_delay,
-    new_jobs_with_the_offsets_of_lost_ones_run, a_state_of_this_run_is_not_cut,
+    new_jobs_with_the_offsets_of_lost_ones_run, a_state_of_this_run_is_not_cut, a_stop_waits_for_the_kafka_consumers_of_a_queue,
     a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash,
     dropped_jobs_are_logged_and_counted, a_full_disk_stops_deliveries)
 broker.stop()

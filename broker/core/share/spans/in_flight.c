@@ -442,6 +442,15 @@ int64_t in_flight_archive(struct in_flight *flight, int64_t first, int64_t last)
     return archive_spans(flight, first, last, SPAN_ARCHIVING);
 }
 
+bool in_flight_has_session_locks(struct in_flight *flight)
+{
+    const struct span *span = span_tree_marked(flight->spans.head, SPAN_ACQUIRED);
+
+    while (span != NULL && is_receipt_owner(span->owner))
+        span = span_tree_marked(span->next, SPAN_ACQUIRED);
+    return span != NULL;
+}
+
 void in_flight_release_all(struct in_flight *flight, uint64_t owner)
 {
     for (struct span *span = flight->spans.head; (span = span_tree_marked(span, SPAN_ACQUIRED)) != NULL;

@@ -150,6 +150,7 @@ struct ack_options {
 MUST_CHECK bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t owner,
                                            const struct ack_batch *batch, const struct ack_options *options,
                                            int64_t now_ms);
+bool in_flight_has_session_locks(struct in_flight *flight);
 /* Releases all records of a session that has ended, without a back-off. */
 void in_flight_release_all(struct in_flight *flight, uint64_t owner);
 /* Ends the locks and the back-offs that are due. */
