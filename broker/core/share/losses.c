@@ -136,9 +136,6 @@ void losses_report(struct share_partition *share)
                           "errors.deadletterqueue.topic.name",
         [LOSS_EXHAUSTED] = "records have reached the delivery count limit, and are dropped; to keep such "
                            "records, set errors.deadletterqueue.topic.name",
-        [LOSS_BEFORE_START] =
-            "retention or DeleteRecords has removed records before the group first asked for any; if they "
-            "were meant for it, start workers sooner or raise retention.ms",
         [LOSS_NO_LETTER] = "records got no dead letter, because compaction has removed them or the group has "
                            "no dead letter topic any more",
     };

@@ -6,7 +6,6 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/in_cluster.h"
-#include "broker/core/share/losses.h"
 #include "common/minmax.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
@@ -183,8 +182,6 @@ static void load_in_flight(struct share_partition *share)
         share_partition_discard(share, KAFKA_COORDINATOR_NOT_AVAILABLE);
         return;
     }
-    if (share->stored_start == -1 && share->reset_ms == RESET_EARLIEST)
-        share->missed_count = item->start_offset;
     if (is_state_of_earlier_run(share))
         share->log_end = min_i64(share->log_end, first_end_of(shares_of(share), share->key, INT64_MAX));
     make_due_times_monotonic(share, &sorted);
@@ -247,6 +244,11 @@ static enum kafka_error find_first_share_offset(struct share_partition *share, s
         return KAFKA_OFFSET_NOT_AVAILABLE;
     if (share->reset_ms == RESET_LATEST && offsets->high_watermark > offsets->start)
         warn_of_skipped_records(share, offsets->high_watermark - offsets->start);
+    /* They do not count as dropped, because the group may be much younger than they are. */
+    if (share->reset_ms == RESET_EARLIEST && offsets->start > 0)
+        LOG_SHARE(LOGGER_WARN, "coordinator.share.skipped", share, "count=%" PRId64 " reason=\"%s\"",
+                  offsets->start,
+                  "a new share group starts after records that retention or DeleteRecords has removed");
     if (status == PST_OK)
         share->item.start_offset = found.offset;
     else if (status == PST_NOT_FOUND)
@@ -347,8 +349,6 @@ static void share_state_was_written(struct share_state_call *call)
         share->stored_start = share->item.start_offset;
         share->is_writing = false;
         share->has_written = true;
-        losses_add_dropped(share, LOSS_BEFORE_START, share->missed_count);
-        share->missed_count = 0;
         share_partition_touch(share);
     }
     share_partition_unref(share);

@@ -41,7 +41,6 @@ enum loss_cause {
     LOSS_RECORD_TTL,
     LOSS_REJECTED,
     LOSS_EXHAUSTED,
-    LOSS_BEFORE_START,
     LOSS_NO_LETTER,
     LOSS_CAUSES
 };
@@ -115,7 +114,6 @@ struct share_partition {
         expired_end; /* in an acquisition: the offsets below are past the topic's TTL; 0: none that matter */
     int64_t unreported_losses[LOSS_CAUSES];
     int64_t next_loss_report_ms;
-    int64_t missed_count; /* removed before a new group began; counted once its start offset is stored */
 
     /* records that no member can get leave no room for new ones */
     bool is_blocked;

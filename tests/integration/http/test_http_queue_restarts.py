@@ -209,18 +209,19 @@ def dropped_jobs_are_logged_and_counted() -> None:
     worker.add(15)
     client.delete_records("drops", 8)
     worker.settle("reject", worker.take(1))
-    assert dropped("drops") == 8
+    assert dropped("drops") == 0
     assert alter(client, GROUP, "drops", {"errors.deadletterqueue.topic.name": None})[0] == 0
-    wait_for(lambda: dropped("drops") == 9, "the job that waited for its dead letter")
+    wait_for(lambda: dropped("drops") == 1, "the job that waited for its dead letter")
     worker.settle("reject", worker.take(2))
     for _ in range(2):
         worker.settle("release", worker.take(1), delay_ms=0)
     client.delete_records("drops", 15)
-    wait_for(lambda: worker.receive() == [] and dropped("drops") == 15, "all jobs")
+    wait_for(lambda: worker.receive() == [] and dropped("drops") == 7, "all jobs")
     broker.stop()
     broker.start()
     reported = re.findall(r'share.lost group="drops" .* count=(\d+) reason="(\w+ \w+)', broker.text())
-    assert sorted(reported) == [("1", "records got"), ("1", "records have"), ("2", "workers have"), ("3", "retention or"), ("8", "retention or")], reported
+    assert sorted(reported) == [("1", "records got"), ("1", "records have"), ("2", "workers have"), ("3", "retention or")], reported
+    assert re.search(r'share.skipped group="drops" .* count=8 ', broker.text())
 
 
 def a_full_disk_stops_deliveries() -> None:
