@@ -70,6 +70,7 @@ static const char *const cause_texts[] = {
     [CAUSE_EXHAUSTED] = "The record reached the delivery count limit.",
     [CAUSE_EXPIRED] = "The record expired.",
     [CAUSE_REMOVED] = "The record was removed from its topic before it was finished.",
+    [CAUSE_TIMED_OUT] = "The record reached the delivery count limit. Its last lock ran out.",
 };
 
 static enum dead_letter_form form_of_dead_letter(const struct dead_letter_batch *batch, int64_t offset)

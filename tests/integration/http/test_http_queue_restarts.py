@@ -199,6 +199,14 @@ def a_dead_letter_has_its_reason_after_a_crash() -> None:
     assert dropped("why") == 0
 
 
+def a_dead_letter_says_that_its_lock_ran_out() -> None:
+    queue = create_queue(broker, "silent", max_attempts=2)
+    queue.add(1)
+    queue.settle("release", queue.take(1), delay_ms=0)
+    queue.settle("extend", queue.take(1), lock_ms=1000)
+    assert "lock ran out" in str(wait_for(lambda: broker.get("/queues/silent/dead-letters")["dead_letters"], "the dead letter"))
+
+
 def dropped_jobs_are_logged_and_counted() -> None:
     client, worker = broker.client(), HttpWorker(broker, "drops", "drops")
     create(client, "drops")
@@ -245,6 +253,6 @@ broker = Broker("queue", SMALL, http=True, faults=True).start()
 run(a_short_job_costs_one_write, a_clean_restart_repeats_no_job, long_locks_and_retry_times_outlast_a_crash,
     a_lock_that_ends_in_an_outage_can_still_be_used, a_clock_that_goes_back_does_not_stretch_a_delay,
     new_jobs_with_the_offsets_of_lost_ones_run, a_state_of_this_run_is_not_cut, a_stop_waits_for_the_kafka_consumers_of_a_queue,
-    a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash,
+    a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash, a_dead_letter_says_that_its_lock_ran_out,
     dropped_jobs_are_logged_and_counted, a_full_disk_stops_deliveries)
 broker.stop()

@@ -472,6 +472,8 @@ void in_flight_tick(struct in_flight *flight, int64_t now_ms)
             continue;
         flight->counts->timed_out += (uint64_t)span_size(span);
         release_span(flight, span, backoff_end_ms(flight->rules, span, now_ms));
+        if (span->state == RECORD_ARCHIVING)
+            span->cause = CAUSE_TIMED_OUT;
     }
 }
 
