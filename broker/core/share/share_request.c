@@ -21,7 +21,11 @@
 /* An HTTP worker must not take a partition that could not be read for an empty one. */
 static void report_unread_part(struct share_part *part)
 {
-    if (part->is_fetched && part->error == KAFKA_NONE && part->share->phase != SHARE_READY)
+    if (!part->is_fetched || part->error != KAFKA_NONE)
+        return;
+    if (part->share == NULL) /* there was no memory for it */
+        part->error = KAFKA_SHARE_SESSION_LIMIT_REACHED;
+    else if (part->share->phase != SHARE_READY)
         part->error =
             part->share->phase == SHARE_DISCARDED ? part->share->error : KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 }
@@ -31,11 +35,10 @@ static void close_share_step(struct share_request *request)
     if (--request->open_count > 0)
         return;
     for (uint32_t i = 0; i < request->part_count; i++) {
-        if (request->parts[i].share == NULL)
-            continue;
         if (request->by_receipt)
             report_unread_part(&request->parts[i]);
-        share_partition_unref(request->parts[i].share);
+        if (request->parts[i].share != NULL)
+            share_partition_unref(request->parts[i].share);
     }
     request->done(request);
 }

@@ -43,7 +43,8 @@ const char *queue_error_text(enum kafka_error error)
         return "a partition's leader is Apache Kafka or an older Penstock, which cannot serve HTTP workers; "
                "move the partition";
     case KAFKA_SHARE_SESSION_LIMIT_REACHED:
-        return "a partition's leader has too many share sessions; raise group.share.max.share.sessions";
+        return "a partition's leader has too many share sessions or too little memory; raise "
+               "group.share.max.share.sessions, or look for coordinator.share.blocked in its log";
     case KAFKA_THROTTLING_QUOTA_EXCEEDED:
         return "too many groups and topics are read over HTTP at this broker; use another broker, or try "
                "again later";

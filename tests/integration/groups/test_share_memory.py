@@ -9,7 +9,7 @@ from tests.harness.cgroups import MemoryCgroup
 from tests.harness.file_systems import Unavailable, limit_memory
 from tests.harness.http_workers import HttpWorker, counts, new_queue
 from tests.harness.penstock import is_sanitized, run, wait_for
-from tests.harness.share_client import SETTINGS, read_records
+from tests.harness.share_client import SETTINGS, initialize, read_records, state, topic_id
 from tests.harness.teams import TeamBroker, packed
 
 LIMIT = 128 << 20
@@ -56,6 +56,25 @@ def a_large_job_still_gets_its_memory() -> None:
     wait_for(lambda: read_records(client, "dlq.large"), "the dead letter")
 
 
+def far_beyond_the_limit_only_small_users_get_another_partition() -> None:
+    create(client, "filler")
+    partition = topic_id(client, "filler"), 0
+    ranges = [{"firstOffset": 2 * at, "lastOffset": 2 * at, "deliveryState": 2, "deliveryCount": 1} for at in range(20000)]
+    while state_bytes() < LIMIT // 4:
+        group = "filler-%d" % state_bytes()
+        initialize(client, group, partition)
+        assert state(client, "WriteShareGroupState", group, partition, stateEpoch=-1, leaderEpoch=-1, stateBatches=ranges)["errorCode"] == 0
+    small, large = new_queue(broker, "small", login="bob:secret"), HttpWorker(broker, "refused", "small", "alice:secret")
+    assert alter(client, GROUP, large.group, ORDERED)[0] == 0
+    small.add(1)
+    small.settle("accept", small.take(1))
+    status, answer = large.try_receive()
+    assert status != 200 and "memory" in answer["detail"], answer
+    workers[0].settle("accept", held[workers[0].group][:1])
+    assert client.delete_topic("filler") == 0
+    large.settle("accept", wait_for(lambda: large.try_receive()[1].get("jobs"), "the job"))
+
+
 def the_memory_comes_back() -> None:
     assert client.delete_topic("jobs") == client.delete_topic("other") == 0
     wait_for(lambda: 0 < state_bytes() < 100000, "the state to go")
@@ -75,5 +94,5 @@ with contextlib.ExitStack() as stack:
     client = broker.start().client(120)
     workers, held = [HttpWorker(broker, "group-%d" % number, "jobs", "alice:secret") for number in range(6)], {}
     run(reading_ahead_ends_with_the_users_part, another_user_looks_past_a_busy_key, every_group_goes_on, a_large_job_still_gets_its_memory,
-        the_memory_comes_back)
+        far_beyond_the_limit_only_small_users_get_another_partition, the_memory_comes_back)
     broker.stop()
