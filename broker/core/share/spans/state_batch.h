@@ -69,6 +69,7 @@ struct state_batches {
     uint32_t count;
     size_t capacity;
     size_t reason_bytes; /* in the same allocation, after the batches */
+    size_t spare_bytes;  /* the last of those, which are free for more reasons */
 };
 
 /* Makes a list whose `at` comes from malloc hold its own copy of the reasons. Returns false, and changes
