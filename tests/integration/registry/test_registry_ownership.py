@@ -128,7 +128,9 @@ def a_reader_gets_the_versions_that_its_records_need() -> None:
     create(client, "dlq.orders", {"errors.deadletterqueue.group.enable": "true"})
     create(client, "unrelated", {"penstock.queue": "orders"})
     assert alter(client, GROUP, "orders", {"errors.deadletterqueue.topic.name": "dlq.orders", "errors.deadletterqueue.copy.record.enable": "true"})[0] == 0
-    for topic, error in ("unrelated", DENIED), ("filtered", 0), ("dlq.orders", 0), ("orders", 0):
+    grant(client, "alice", "READ Topic orders", "ALL Topic mine")
+    create(broker.client_of("alice"), "mine", {"penstock.copy.of": "orders"})
+    for topic, error in ("mine", DENIED), ("unrelated", DENIED), ("filtered", 0), ("dlq.orders", 0), ("orders", 0):
         grant(client, "alice", "READ Topic " + topic)
         for path in "/schemas/ids/4", "/subjects/Price/versions/1", "/subjects/Money/versions/1/schema":
             assert alice.error("GET", path) == error, (topic, path)
