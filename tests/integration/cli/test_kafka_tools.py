@@ -119,6 +119,8 @@ def acls():
     assert tool("acls --list") == before
     tool("acls --remove --force --allow-principal User:a --consumer --topic t --group g")
     assert re.findall("User:.", tool("acls --list")) == ["User:b"]
+    tool("acls --add --deny-principal User:c --deny-host 10.0.0.1 --topic pay --resource-pattern-type prefixed")
+    assert "User:c, host=10.0.0.1, operation=ALL, permissionType=DENY" in tool("acls --list --topic payroll --resource-pattern-type match")
 
 
 def the_cluster_is_ready():
