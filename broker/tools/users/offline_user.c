@@ -2,6 +2,9 @@
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"
 
+#include "broker/core/log/files/meta_properties.h"
+#include "broker/core/log/files/text_file.h"
+#include "broker/core/metadata/files/names.h"
 #include "broker/tools/users/offline_credentials.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
@@ -63,6 +66,24 @@ static void create_parents(const char *data)
         mkdir(path, 0755);
         *slash = '/';
     }
+}
+
+/* A NULL entry matches the first directory. */
+static bool find_listed_dir(const char *log_dirs, const char *entry, char ret[PATH_MAX])
+{
+    for (struct str rest = str_of(log_dirs), dir; str_next_item(&rest, &dir);) {
+        snprintf(ret, PATH_MAX, "%.*s", STR_FORMAT(dir));
+        if (entry == NULL || text_file_find(ret, entry) == PST_OK)
+            return true;
+    }
+    return false;
+}
+
+void offline_find_metadata(const char *log_dirs, char ret[PATH_MAX])
+{
+    if (!find_listed_dir(log_dirs, METADATA_DIR_NAME, ret) &&
+        !find_listed_dir(log_dirs, META_PROPERTIES_FILE, ret) && !find_listed_dir(log_dirs, NULL, ret))
+        ret[0] = '\0';
 }
 
 bool offline_user_alter(const struct cli *cli, const struct offline_user *user)

@@ -69,10 +69,11 @@ struct certs {
     const char *user;            /* the first SASL user; NULL if clients authenticate with certificates */
     const char *hosts;           /* the broker's host names and addresses */
     struct buf known_hosts;
-    const char *data;         /* --data, or NULL */
-    char data_path[PATH_MAX]; /* absolute; "" if the run sets no log.dirs */
-    struct stat data_owner;   /* of --data; all zero without the flag */
-    struct broker_file old;   /* the settings from an earlier run */
+    const char *data;            /* --data, or NULL */
+    char data_path[PATH_MAX];    /* absolute paths with commas; "" if the run sets no log.dirs */
+    char metadata_dir[PATH_MAX]; /* the one of them that gets the user */
+    struct stat data_owner;      /* of --data; all zero without the flag */
+    struct broker_file old;      /* the settings from an earlier run */
     bool host_given, port_given;
     const char *node_text, *cluster_id; /* --nodes and --cluster-id, or NULL */
     const char *bootstrap;              /* the addresses of a cluster; NULL for a single broker */
@@ -141,8 +142,8 @@ static const struct cli_flag flags[] = {
     {0, "client", "NAME", CLI_CALL(take_client_name), NULL,
      "create only this client's files; NAME is its user name"},
     {0, "user", "NAME", CLI_CALL(take_user_name), NULL, "require SASL, and create this first user"},
-    {'d', "data", "DIRECTORY", CLI_TEXT(struct certs, data), NULL,
-     "the broker's data directory, new or existing; the broker must be stopped for --user (default with "
+    {'d', "data", "DIR,...", CLI_TEXT(struct certs, data), NULL,
+     "all of the broker's log.dirs, new or existing; the broker must be stopped for --user (default with "
      "--user: the existing log.dirs, else data, beside the certificates)"},
     {0, "nodes", "HOST,...", CLI_TEXT(struct certs, node_text), NULL,
      "create the files of a cluster on these machines; each is [ID@]HOST[:PORT]"},
@@ -430,7 +431,7 @@ static void print_created_user(const struct certs *certs)
 static bool make_user(const struct certs *certs)
 {
     char password[PASSWORD_GENERATED_LENGTH + 1];
-    const struct offline_user user = {.data = certs->data_path,
+    const struct offline_user user = {.data = certs->metadata_dir,
                                       .node = 1,
                                       .name = certs->user,
                                       .password = password,
@@ -473,13 +474,12 @@ static bool adopt_old_data(struct certs *certs)
     const char *log_dirs = certs->old.log_dirs;
     struct stat owner;
 
-    if (!ownership_find(&certs->cli, log_dirs, &owner))
+    offline_find_metadata(log_dirs, certs->metadata_dir);
+    if (!ownership_find(&certs->cli, certs->metadata_dir, &owner))
         return false;
-    if (log_dirs[0] != '/' || strchr(log_dirs, ',') != NULL ||
+    if (certs->metadata_dir[0] != '/' ||
         (out_dir_is_foreign(&certs->dir) && owner.st_uid != certs->dir.info.st_uid)) {
-        cli_error(&certs->cli,
-                  "%s.properties has log.dirs=%s; use --data to name the directory that holds "
-                  "the metadata",
+        cli_error(&certs->cli, "%s.properties has log.dirs=%s; use --data to name all data directories",
                   certs->broker, log_dirs);
         return false;
     }
@@ -487,11 +487,43 @@ static bool adopt_old_data(struct certs *certs)
     return true;
 }
 
-/* Sets data_path, which must be absolute for the settings. */
+/* Appends the absolute path of a directory, which may be new, to data_path.  Sets errno on failure. */
+static bool append_data_dir(struct certs *certs, const char *dir)
+{
+    char resolved[PATH_MAX], current[PATH_MAX] = "";
+    size_t used = strlen(certs->data_path);
+
+    if (realpath(dir, resolved) != NULL)
+        dir = resolved;
+    else if (errno != ENOENT || dir[0] == '\0' || (dir[0] != '/' && getcwd(current, sizeof current) == NULL))
+        return false;
+    errno = ENAMETOOLONG;
+    return (size_t)snprintf(certs->data_path + used, PATH_MAX - used, "%s%s%s%s", used > 0 ? "," : "",
+                            current, current[0] != '\0' ? "/" : "", dir) < PATH_MAX - used;
+}
+
+static bool take_data_dirs(struct certs *certs)
+{
+    for (struct str rest = str_of(certs->data), item; str_next_item(&rest, &item);) {
+        char dir[PATH_MAX];
+        struct stat owner;
+
+        snprintf(dir, sizeof dir, "%.*s", STR_FORMAT(item));
+        if (!ownership_find(&certs->cli, dir, certs->data_path[0] == '\0' ? &certs->data_owner : &owner))
+            return false;
+        if (!append_data_dir(certs, dir)) {
+            cli_error(&certs->cli, "--data %s: %s", dir, strerror(errno));
+            return false;
+        }
+    }
+    if (certs->data_path[0] == '\0')
+        cli_error(&certs->cli, "--data needs a directory");
+    return certs->data_path[0] != '\0';
+}
+
+/* Sets data_path and metadata_dir. */
 static bool find_data(struct certs *certs)
 {
-    char current[PATH_MAX] = "";
-
     if (certs->data == NULL && certs->user != NULL && certs->old.log_dirs[0] != '\0')
         return adopt_old_data(certs);
     if (certs->data == NULL && certs->user != NULL) {
@@ -502,17 +534,10 @@ static bool find_data(struct certs *certs)
                 "the packaged service cannot write to %s; for the service, use --data /var/lib/penstock",
                 certs->data_path);
     }
-    if (certs->data != NULL && !ownership_find(&certs->cli, certs->data, &certs->data_owner))
+    if (certs->data != NULL && !take_data_dirs(certs))
         return false;
-    if (certs->data == NULL || realpath(certs->data, certs->data_path) != NULL)
-        return true;
-    if (errno == ENOENT && certs->data[0] != '\0' &&
-        (certs->data[0] == '/' || getcwd(current, sizeof current) != NULL) &&
-        snprintf(certs->data_path, PATH_MAX, "%s%s%s", current, current[0] != '\0' ? "/" : "", certs->data) <
-            PATH_MAX)
-        return true;
-    cli_error(&certs->cli, "--data %s: %s", certs->data, strerror(errno));
-    return false;
+    offline_find_metadata(certs->data_path, certs->metadata_dir);
+    return true;
 }
 
 /* The first name is advertised: the full name if this machine has one that resolves, else localhost. */

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define FILE_BYTES_MAX (1u << 20)
 
@@ -250,21 +251,35 @@ struct settings_loader {
     bool failed;
 };
 
+/* Returns the value, unless it is the relative path of a store that only the folder of the settings file has.
+ */
+static const char *locate_store(const char *file, const char *key, const char *value, char room[PATH_MAX])
+{
+    const char *slash = strrchr(file, '/');
+
+    if (slash == NULL || !text_ends_with(key, ".location") || value[0] == '\0' || value[0] == '/' ||
+        access(value, F_OK) == 0 ||
+        snprintf(room, PATH_MAX, "%.*s/%s", (int)(slash - file), file, value) >= PATH_MAX)
+        return value;
+    return access(room, F_OK) == 0 ? room : value;
+}
+
 /* Like Java's clients, ignores unknown keys and trims the value. */
 static enum pst_status load_client_setting(void *arg, const char *key, const char *value, unsigned line)
 {
     struct settings_loader *loading = arg;
     struct cli *cli = loading->cli;
     struct pst_error error;
-    char *text = str_dup(properties_trim(str_of(value))), number[UNITS_TEXT_BYTES];
+    char *text = str_dup(properties_trim(str_of(value))), number[UNITS_TEXT_BYTES], store[PATH_MAX];
 
     if (text == NULL)
         return PST_NOMEM;
+    value = locate_store(loading->path, key, text, store);
     if (rdkafka_ignored_index(key) >= 0) {
         if (cli->verbosity > 0 || !is_harmless_setting(key, text))
             report_rdkafka_tuning(cli, loading->path, key);
-    } else if (cli_registry_set(key, str_of(text)) ||
-               pst_config_set(cli->config, key, units_convert_or_keep(key, text, number), &error) == 0) {
+    } else if (cli_registry_set(key, str_of(value)) ||
+               pst_config_set(cli->config, key, units_convert_or_keep(key, value, number), &error) == 0) {
         loading->failed |= !remember_key(cli, key, loading->path);
     } else if (pst_config_get(cli->config, key) != NULL) {
         cli_error(cli, "%s:%u: %s", loading->path, line, error.text);

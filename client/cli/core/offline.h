@@ -6,12 +6,18 @@
 
 #include "client/cli/core/cli.h"
 
+#include <limits.h>
+
 /* Whole commands, as in struct cli_command. */
 int cli_dump(int argc, char **argv);
 int cli_recover(int argc, char **argv);
 int cli_restore(int argc, char **argv);
 int cli_undelete(int argc, char **argv);
 int cli_bucket(int argc, char **argv);
+
+/* Copies the directory of a comma-separated list that has the metadata. If none has, takes one that a broker
+ * has used, which offline_user_alter refuses, or else the first. */
+void offline_find_metadata(const char *log_dirs, char ret[PATH_MAX]);
 
 struct offline_user {
     const char *data; /* the directory, which may be new */

@@ -1,5 +1,5 @@
 """penstock certs in a directory that already has files."""
-import os, subprocess
+import os, socket, subprocess
 from pathlib import Path
 
 from tests.harness.penstock import BUILD, TMP, run
@@ -57,6 +57,35 @@ def replace_keeps_the_settings_that_no_flag_changes():
     assert settings(path) == {**found, "listeners": "SASL_SSL://:9097", "advertised.listeners": "SASL_SSL://[::1]:9097"}
 
 
+def all_data_directories_stay_in_the_settings():
+    folder, empty, home, used = (TOP / name for name in ("several", "empty", "home", "used"))
+    certs(TOP / "earlier", "--user", "first", "--data", home)
+    for user, flags in ("second", ["--data", "%s, %s" % (os.path.relpath(empty), home)]), ("third", ["--replace"]):
+        certs(folder, "--user", user, *flags)
+        assert [Path(path).resolve() for path in settings(folder / "broker.properties")["log.dirs"].split(",")] == [empty, home]
+        subprocess.run([PROGRAM, "users", "delete", "-q", user, "--data", home], check=True, timeout=60)
+    used.mkdir()
+    (used / "meta.properties").write_text((home / "meta.properties").read_text())
+    done = subprocess.run([PROGRAM, "certs", TOP / "unmounted", "--user", "admin", "--data", "%s,%s" % (empty, used)], capture_output=True, text=True, timeout=60)
+    assert "in another directory" in done.stderr and not empty.exists(), done
+
+
+def a_client_finds_a_store_beside_its_settings():
+    folder, other = TOP / "copied", TOP / "elsewhere"
+    certs(folder)
+    other.mkdir()
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        (folder / "own.properties").write_text("bootstrap.servers=%s:%d\nsecurity.protocol=SSL\nssl.ca.location=ca.pem\n" % closed.getsockname())
+
+        def diagnose():
+            return subprocess.run([os.path.abspath(PROGRAM), "doctor", "-F", "../copied/own.properties"], cwd=other, capture_output=True, text=True, timeout=60).stdout
+
+        assert "refused" in diagnose()
+        (other / "ca.pem").write_text("the current directory comes first")
+        assert "FAILED settings" in diagnose()
+
+
 def replace_keeps_listeners_that_were_edited():
     folder = TOP / "edited"
     path = folder / "broker.properties"
@@ -90,4 +119,4 @@ def the_nodes_of_a_cluster_share_an_id_and_keep_their_files():
 
 
 run(the_nodes_of_a_cluster_share_an_id_and_keep_their_files, files_go_to_the_directory_that_was_opened, replace_keeps_the_settings_that_no_flag_changes,
-    replace_keeps_listeners_that_were_edited)
+    replace_keeps_listeners_that_were_edited, all_data_directories_stay_in_the_settings, a_client_finds_a_store_beside_its_settings)
