@@ -100,6 +100,21 @@ static void print_remedy(const struct recover *recover, const char *purpose, con
     puts("`");
 }
 
+/* A bucket supplies metadata only through a restore. */
+static void print_backup_remedy(const struct recover *recover)
+{
+    const char *purpose =
+        "To repair from a file backup or a bucket's URL, which keeps everything that is intact";
+
+    if (recover->lacks_metadata && recover->backup_path_count == 0) {
+        puts("If your backup is in a bucket, first download it into a new directory:\n"
+             "  penstock restore --download URL BACKUP");
+        purpose = "To repair from that directory or a file backup, which keeps everything that is intact";
+    }
+    print_remedy(recover, recover->backup_path_count > 0 ? "To try another backup" : purpose,
+                 " --from BACKUP", false);
+}
+
 void recover_print_remedies(const struct recover *recover)
 {
     bool has_backup = recover->backup_path_count > 0;
@@ -118,12 +133,7 @@ void recover_print_remedies(const struct recover *recover)
     if (has_damage && recover->is_member)
         puts("If another replica has the records, start the broker. It then copies them, and loses nothing.");
     if (has_damage)
-        print_remedy(
-            recover,
-            has_backup
-                ? "To try another backup"
-                : "To repair from a file backup or a bucket's URL, which keeps everything that is intact",
-            " --from BACKUP", false);
+        print_backup_remedy(recover);
     if (recover->counts[RECOVER_REPAIRABLE] > 0 && (has_backup || !has_damage))
         print_remedy(recover, "To make the repairs that lose nothing", has_backup ? "" : " --accept-loss",
                      true);

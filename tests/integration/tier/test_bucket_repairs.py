@@ -241,7 +241,25 @@ def test_compaction_is_not_undone() -> None:
     assert_refused(broker, "outdated", 4, "as after a compaction")
 
 
+def test_lost_metadata_comes_from_a_download_and_newer_records_stay() -> None:
+    broker = BackedUpBroker("metadata", SETTINGS).start()
+    create(broker.client(), "orders")
+    broker.fill("orders", 2)
+    broker.stop()
+    away = without_store(broker)
+    assert away.client().produce("orders", batch([b"newer"]))[0] == 0
+    away.stop()
+    shutil.rmtree(Path(broker.dir, "__cluster_metadata-0"))
+    for name in "metadata.copy", "penstock-bucket":
+        Path(broker.dir, name).unlink()
+    assert "penstock restore --download URL BACKUP" in broker.offline("recover", broker.dir, code=1).stdout
+    broker.offline("restore", "--download", broker.url, broker.dir + ".download")
+    done = broker.offline("recover", "--accept-loss", "--new-metadata", "--from", broker.dir + ".download", broker.dir)
+    assert "from its folders" not in done.stdout and b"newer" in broker.start().batches("orders")[-1]
+    broker.kill()
+
+
 run(test_the_broker_repairs_from_objects_and_packs, test_aborted_records_stay_hidden, test_recover_repairs_segments_ends_and_folders,
     test_a_damaged_object_is_not_used, test_a_repair_outlasts_an_outage_and_a_kill, test_a_clone_and_an_old_copy_get_only_their_own_records,
     test_a_new_topic_gets_nothing_from_its_namesake, test_a_round_follows_a_repair, test_a_repair_outlasts_a_full_or_failing_disk,
-    test_compaction_is_not_undone, test_a_coordinator_loads_after_the_repair)
+    test_compaction_is_not_undone, test_a_coordinator_loads_after_the_repair, test_lost_metadata_comes_from_a_download_and_newer_records_stay)
