@@ -9,7 +9,7 @@ from pathlib import Path
 TABLE = Path(__file__).resolve().with_suffix(".txt")
 ROOT = TABLE.parents[2]
 # The functions and macros that take an event's name, with the level of those that name none.
-LOGGERS = {r"LOG_[A-Z]+|logger_event|\(struct reserve\)": "warn", r"\w*audit\w*|log_node|schema_note_change": "audit"}
+LOGGERS = {r"LOG_[A-Z]+|logger_event|\(struct reserve\)": "warn", r"\w*audit\w*|log_node|log_password|schema_note_change": "audit"}
 LEVELS = ["error", "warn", "info", "audit"]
 
 HEAD = """# Log events

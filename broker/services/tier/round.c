@@ -48,8 +48,8 @@ static void report_new_problems(const struct tier_task *task, const struct tier_
                   "topic=%s partition=%d offset=%" PRId64
                   " prefix=%s reason=\"the store lacks records that are not on this disk either\" "
                   "effect=\"they cannot be read, and local retention deletes nothing more\" help=\"check "
-                  "penstock.tier.url and the bucket's lifecycle rules; if the objects are lost, delete the "
-                  "records up to the end of the gap\"",
+                  "penstock.tier.url and the bucket's lifecycle rules; if the objects are lost, copy the "
+                  "intact records before the gap, and then delete the records up to the end of the gap\"",
                   partition->topic, partition->index, now->tiered_end, task->remote.prefix);
     if (now->stray_bytes > task->listed.stray_bytes)
         LOG_WARN("tier.objects.stray",
