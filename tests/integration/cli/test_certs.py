@@ -66,7 +66,8 @@ def all_data_directories_stay_in_the_settings():
         subprocess.run([PROGRAM, "users", "delete", "-q", user, "--data", home], check=True, timeout=60)
     used.mkdir()
     (used / "meta.properties").write_text((home / "meta.properties").read_text())
-    done = subprocess.run([PROGRAM, "certs", TOP / "unmounted", "--user", "admin", "--data", "%s,%s" % (empty, used)], capture_output=True, text=True, timeout=60)
+    done = subprocess.run([PROGRAM, "certs", TOP / "unmounted", "--user", "admin", "--data", "%s,%s" % (empty, used)],
+                          capture_output=True, text=True, timeout=60)
     assert "in another directory" in done.stderr and not empty.exists(), done
 
 
@@ -79,7 +80,8 @@ def a_client_finds_a_store_beside_its_settings():
         (folder / "own.properties").write_text("bootstrap.servers=%s:%d\nsecurity.protocol=SSL\nssl.ca.location=ca.pem\n" % closed.getsockname())
 
         def diagnose():
-            return subprocess.run([os.path.abspath(PROGRAM), "doctor", "-F", "../copied/own.properties"], cwd=other, capture_output=True, text=True, timeout=60).stdout
+            return subprocess.run([os.path.abspath(PROGRAM), "doctor", "-F", "../copied/own.properties"], cwd=other,
+                                  capture_output=True, text=True, timeout=60).stdout
 
         assert "refused" in diagnose()
         (other / "ca.pem").write_text("the current directory comes first")
