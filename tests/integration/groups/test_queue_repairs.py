@@ -92,8 +92,9 @@ def deleting_topics_by_a_file_spares_queues() -> None:
 
 
 def another_user_takes_over_from_a_creator_who_has_left() -> None:
+    path = file_with("queues: [{name: blind}]")
     for name, kept, repair in (("left", (), lambda: follow_advice("queues describe left")),
-                               ("blind", ("ALL Topic blind.", "WRITE Topic blind"), lambda: cli("apply --execute %s" % file_with("queues: [{name: blind}]")))):
+                               ("blind", ("ALL Topic blind.", "WRITE Topic blind"), lambda: cli("apply --execute %s" % path))):
         cli("acls allow alice all queue " + name)
         alice("queues create " + name)
         cli("queues create " + name)
