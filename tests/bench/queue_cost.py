@@ -24,19 +24,22 @@ from tests.clients.kafka import free_ports
 from tests.harness.penstock import wait_for
 from tests.harness.queue_client import create_queue
 
-LIST_JOBS = 10
-LIST = json.dumps({"jobs": [{"body": VALUE.decode()}] * LIST_JOBS}).encode()
 # What has happened to a change when the server confirms it: Penstock's settings, and Redis's appendfsync
 DURABILITIES: dict[str, tuple[list[str], str]] = {"written": ([], "no"), "synced": (["log.flush.interval.messages=1"], "always")}
-LOADS = [("written", 16, 20000), ("written", 1, 10000), ("synced", 16, 8000)]  # the durability, the clients, and the jobs
+# The durability, the clients, the jobs in a list, and all jobs
+LOADS = [("written", 16, 10, 20000), ("written", 1, 10, 10000), ("written", 16, 1, 4000), ("synced", 16, 10, 8000)]
 
 
 class QueueWorker(Worker):
     ROOT = b"queues"
 
+    def __init__(self, port: int, name: str, limit: int) -> None:
+        super().__init__(port, name)
+        self.limit = limit
+
     def receive(self, wait_ms: int = 60000) -> None:
         self.held = 0
-        self.post(b"receive", b'{"limit":%d,"wait_ms":%d}' % (LIST_JOBS, wait_ms))
+        self.post(b"receive", b'{"limit":%d,"wait_ms":%d}' % (self.limit, wait_ms))
 
 
 class QueueServer:
@@ -46,13 +49,14 @@ class QueueServer:
         self.http, self.process, self.queue = broker.server, broker.process, "jobs-%d" % next(NUMBERS)
         create_queue(self.http, self.queue).join()
 
-    def run(self, clients: int, jobs: int) -> float:
+    def run(self, clients: int, list_jobs: int, jobs: int) -> float:
         """Returns the seconds until all jobs were accepted."""
-        port, began, sent, finished = self.http.http_port, time.monotonic(), clients * LIST_JOBS, 0
+        port, began, sent, finished = self.http.http_port, time.monotonic(), clients * list_jobs, 0
+        body = json.dumps({"jobs": [{"body": VALUE.decode()}] * list_jobs}).encode()
         with selectors.DefaultSelector() as ready, contextlib.ExitStack() as sockets:
             for _ in range(clients):
-                sender, worker = QueueWorker(port, self.queue), QueueWorker(port, self.queue)
-                sender.post(b"jobs", LIST)
+                sender, worker = QueueWorker(port, self.queue, list_jobs), QueueWorker(port, self.queue, list_jobs)
+                sender.post(b"jobs", body)
                 worker.receive()
                 for client in (sender, worker):
                     ready.register(sockets.enter_context(client.socket), selectors.EVENT_READ, (client, client is sender))
@@ -66,8 +70,8 @@ class QueueServer:
                     elif not is_sender:
                         raise Failed("only %d of %d jobs have arrived" % (finished, jobs))
                     elif sent < jobs:
-                        sent += LIST_JOBS
-                        client.post(b"jobs", LIST)
+                        sent += list_jobs
+                        client.post(b"jobs", body)
                     else:
                         ready.unregister(client.socket)
             return time.monotonic() - began
@@ -84,9 +88,9 @@ class Redis:
             [program, "--bind", "127.0.0.1", "--port", self.port, "--dir", folder, "--logfile", self.log, "--save", "", "--appendonly", "yes",
              "--appendfsync", appendfsync, "--auto-aof-rewrite-percentage", "0"], preexec_fn=conditions.on_broker_cpu)
 
-    def run(self, clients: int, jobs: int) -> float:
+    def run(self, clients: int, list_jobs: int, jobs: int) -> float:
         wait_for(lambda: self.log.exists() and "Ready to accept" in self.log.read_text(), "the start of Redis")
-        return float(subprocess.check_output(["node", self.load, self.port, str(clients), str(jobs)], timeout=120))
+        return float(subprocess.check_output(["node", self.load, self.port, str(clients), str(list_jobs), str(jobs)], timeout=120))
 
 
 @contextlib.contextmanager
@@ -111,14 +115,14 @@ def install_bullmq(conditions: Conditions) -> str:
     return json.loads((folder / "package.json").read_text())["dependencies"]["bullmq"]
 
 
-def measure(server: QueueServer | Redis, row: str, clients: int, jobs: int) -> dict[str, dict[str, float]]:
+def measure(server: QueueServer | Redis, row: str, clients: int, list_jobs: int, jobs: int) -> dict[str, dict[str, float]]:
     os.sync()
     meter = Meter(server)
-    return {row: {"rate": jobs / server.run(clients, jobs), **meter.stop(1e6 / jobs)}}
+    return {row: {"rate": jobs / server.run(clients, list_jobs, jobs), **meter.stop(1e6 / jobs)}}
 
 
 def report(series: Series) -> str:
-    return table([["durability, clients", "Penstock, µs per job", "BullMQ, µs per job", "ratio", "Penstock, jobs/s", "BullMQ, jobs/s"], *(
+    return table([["durability, clients × list", "Penstock, µs per job", "BullMQ, µs per job", "ratio", "Penstock, jobs/s", "BullMQ, jobs/s"], *(
         [row, series.cost(row, "auto"), series.cost(row, "bullmq"), series.ratio(row, "bullmq", "total"),
          *(median(series.values(row, name, "rate")) for name in ("auto", "bullmq"))] for row, who in series.results if who == "auto")])
 
@@ -139,10 +143,10 @@ def main() -> int:
         pairs = {name: stack.enter_context(servers(name, options.build, redis, conditions)) for name in DURABILITIES}
         conditions.on_client_cpu()
         for _ in series.turns():
-            for durability, clients, jobs in LOADS:
+            for durability, clients, list_jobs, jobs in LOADS:
                 for server in series.in_order(pairs[durability]):
-                    row = "%s, %d" % (durability, clients)
-                    series.measure(server.name, row, functools.partial(measure, server, row, clients, 500 if options.quick else jobs))
+                    row = "%s, %d × %d" % (durability, clients, list_jobs)
+                    series.measure(server.name, row, functools.partial(measure, server, row, clients, list_jobs, 500 if options.quick else jobs))
         text = report(series) + "\n\n" + series.describe(conditions)
     print(text)
     if options.record:

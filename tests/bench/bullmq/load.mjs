@@ -1,11 +1,11 @@
-// Usage: node load.mjs PORT CLIENTS JOBS
-// Sends jobs in lists of ten while a worker finishes them, and prints the seconds that this took.
+// Usage: node load.mjs PORT CLIENTS LIST_JOBS JOBS
+// Sends jobs in lists while a worker finishes them, and prints the seconds that this took.
 import { Queue, Worker } from 'bullmq';
 
-const [port, clients, jobs] = process.argv.slice(2).map(Number);
+const [port, clients, listJobs, jobs] = process.argv.slice(2).map(Number);
 const connection = { host: '127.0.0.1', port };
 const name = `jobs-${process.pid}`;
-const list = Array(10).fill({ name: 'job', data: 'v'.repeat(100), opts: { attempts: 5, removeOnComplete: true } });
+const list = Array(listJobs).fill({ name: 'job', data: 'v'.repeat(100), opts: { attempts: 5, removeOnComplete: true } });
 const queue = new Queue(name, { connection });
 const worker = new Worker(name, async () => {}, { connection, concurrency: clients * list.length });
 let sent = 0;
