@@ -269,7 +269,8 @@ static enum pst_status prepare_http(struct http_server *server)
     server->accept_again = evtimer_new(server->base, on_accept_again, server);
     server->delays = http_delays_new();
     if (server->box_event == NULL || event_add(server->box_event, NULL) != 0 || server->connections == NULL ||
-        server->accept_again == NULL || server->delays == NULL || server->users == NULL || server->own_mail_event == NULL)
+        server->accept_again == NULL || server->delays == NULL || server->users == NULL ||
+        server->own_mail_event == NULL)
         return PST_NOMEM;
     evhttp_set_gencb(server->http, http_on_request, server);
     evhttp_set_bevcb(server->http, open_http_connection, server);
@@ -277,7 +278,7 @@ static enum pst_status prepare_http(struct http_server *server)
     evhttp_set_allowed_methods(server->http, UINT16_MAX);
     evhttp_set_max_headers_size(server->http, HTTP_HEADER_BYTES_MAX);
     evhttp_set_max_body_size(server->http, HTTP_BODY_BYTES_MAX);
-    evhttp_set_timeout(server->http, HTTP_SILENCE_SECONDS);
+    evhttp_set_timeout(server->http, HTTP_REQUEST_SECONDS);
     if (gethostname(server->machine, sizeof server->machine) != 0)
         server->machine[0] = '\0';
     server->machine[sizeof server->machine - 1] = '\0';

@@ -2,6 +2,7 @@
 
 #include "broker/core/net/listen_sockets.h"
 #include "common/bug.h"
+#include "common/crc32c.h"
 #include "common/hashmap.h"
 #include "common/list.h"
 #include "common/minmax.h"
@@ -14,6 +15,7 @@
 #include <event2/bufferevent.h>
 #include <event2/event.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 
@@ -21,9 +23,11 @@
 #define SMALL_INPUT_BYTES   (2 * HTTP_HEADER_BYTES_MAX)
 #define INPUT_BYTES_MAX     (HTTP_BODY_BYTES_MAX + SMALL_INPUT_BYTES)
 #define ALL_INPUT_BYTES_MAX (64u << 20) /* but at most a sixteenth of the memory */
-#define MEMORY_BYTES_EACH (96u << 10) /* of the machine, for each connection that is allowed */
-#define INPUT_TURNS_MAX 4u /* requests that may exceed the limit, so that some always finish */
-#define RESERVE_USERS_MAX   64u          /* see leave_descriptors_for_files */
+#define MEMORY_BYTES_EACH   (96u << 10) /* of the machine, for each connection that is allowed */
+#define INPUT_TURNS_MAX     6u          /* requests that may exceed the limit, so that some always finish */
+#define SENDER_TURNS_MAX    2u
+#define SENDER_HEAD_BYTES   1024u /* see guess_sender */
+#define RESERVE_USERS_MAX   64u   /* see leave_descriptors_for_files */
 #define SWEEP_US            100000
 #define SECOND_US           INT64_C(1000000)
 
@@ -32,13 +36,15 @@ struct http_connection {
     struct http_connections *all;
     struct bufferevent *socket; /* holds a reference; NULL if the slot is free */
     enum http_phase phase;
-    int64_t since_us;   /* when the wait for a request began, or a complete request arrived */
-    int64_t input_us;   /* when the last byte arrived, or the wait began */
-    size_t input_bytes; /* received and not yet part of a complete request */
-    size_t body_bytes; /* of a large request that is being handled */
+    int64_t since_us;       /* when the wait for a request began, or a complete request arrived */
+    int64_t input_us;       /* when the last byte arrived, or the wait began */
+    size_t input_bytes;     /* received and not yet part of a complete request */
+    size_t body_bytes;      /* of a large request that is being handled */
     struct list pause_link; /* in all->paused while the server does not read */
-    bool was_paused; /* during this request */
-    bool has_turn; /* counted in all->turns */
+    bool has_sent;          /* any byte of any request */
+    bool was_paused;        /* during this request */
+    bool has_turn;          /* is in all->turns */
+    uint32_t sender;        /* of this request; see guess_sender */
 };
 
 struct http_connections {
@@ -52,8 +58,8 @@ struct http_connections {
     int descriptor_max;
     size_t input_bytes; /* the sum of input_bytes and body_bytes over all connections */
     size_t input_bytes_max;
-    struct list paused; /* oldest first */
-    unsigned turns;
+    struct list paused;                             /* oldest first */
+    struct http_connection *turns[INPUT_TURNS_MAX]; /* NULL: free */
     struct http_connection at[];
 };
 
@@ -92,14 +98,52 @@ static void resume_input(struct http_connection *connection)
         bufferevent_enable(connection->socket, EV_READ);
 }
 
-static void give_input_turns(struct http_connections *connections)
+/* libevent shows a request only when it is complete. So the users' turns go by a hash of the unchecked
+ * credentials in its first bytes, or else of its first line. */
+static uint32_t guess_sender(struct evbuffer *input)
 {
-    while (connections->turns < INPUT_TURNS_MAX && !list_is_empty(&connections->paused)) {
-        struct http_connection *connection = CONTAINER_OF(connections->paused.next, struct http_connection, pause_link);
+    char head[SENDER_HEAD_BYTES];
+    const char *line = head;
 
-        connection->has_turn = true;
-        connections->turns++;
-        resume_input(connection);
+    head[max_i64(evbuffer_copyout(input, head, sizeof head - 1), 0)] = '\0';
+    while (line != NULL && strncasecmp(line, "Authorization:", strlen("Authorization:")) != 0) {
+        line = strchr(line, '\n');
+        line = line == NULL ? NULL : line + 1;
+    }
+    line = line == NULL ? head : line;
+    return crc32c(0, line, strcspn(line, "\n"));
+}
+
+/* Resumes a paused connection, unless all turns or those of its sender are taken. */
+static bool take_input_turn(struct http_connection *connection)
+{
+    struct http_connection **turns = connection->all->turns;
+    struct http_connection **free_turn = NULL;
+    unsigned own = 0;
+
+    for (unsigned i = 0; i < INPUT_TURNS_MAX; i++) {
+        if (turns[i] == NULL)
+            free_turn = &turns[i];
+        else
+            own += turns[i]->sender == connection->sender;
+    }
+    if (free_turn == NULL || own >= SENDER_TURNS_MAX)
+        return false;
+    *free_turn = connection;
+    connection->has_turn = true;
+    resume_input(connection);
+    return true;
+}
+
+static void pass_input_turn(struct http_connection *connection)
+{
+    for (unsigned i = 0; i < INPUT_TURNS_MAX; i++) {
+        if (connection->all->turns[i] == connection)
+            connection->all->turns[i] = NULL;
+    }
+    LIST_FOR_EACH (link, &connection->all->paused) {
+        if (take_input_turn(CONTAINER_OF(link, struct http_connection, pause_link)))
+            return;
     }
 }
 
@@ -109,16 +153,16 @@ static void pause_input(struct http_connection *connection)
     connection->was_paused = true;
     if (!is_input_paused(connection))
         list_push_back(&connection->all->paused, &connection->pause_link);
-    give_input_turns(connection->all);
+    take_input_turn(connection);
 }
 
 static void release_body(struct http_connection *connection)
 {
     connection->all->input_bytes -= connection->body_bytes;
-    connection->all->turns -= connection->has_turn;
     connection->body_bytes = 0;
+    if (connection->has_turn)
+        pass_input_turn(connection);
     connection->has_turn = connection->was_paused = false;
-    give_input_turns(connection->all);
 }
 
 static void release_slot(struct http_connection *connection)
@@ -164,7 +208,8 @@ static bool lacks_input_memory(const struct http_connection *connection)
 
     if (connection->input_bytes <= SMALL_INPUT_BYTES)
         all_max += all_max / 2;
-    return !connection->has_turn && connection->input_bytes > PROBE_INPUT_BYTES && connection->all->input_bytes > all_max;
+    return !connection->has_turn && connection->input_bytes > PROBE_INPUT_BYTES &&
+           connection->all->input_bytes > all_max;
 }
 
 /* Limits the input, because libevent keeps reading while it writes, and buffers a chunk-size line of any
@@ -173,9 +218,11 @@ static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info
 {
     struct http_connection *connection = arg;
 
-    (void)input;
     if (info->n_added == 0)
         return;
+    if (connection->input_bytes == 0)
+        connection->sender = guess_sender(input);
+    connection->has_sent = true;
     connection->input_us = clock_monotonic_us(connection->all->clock);
     set_input_bytes(connection, connection->input_bytes + info->n_added);
     if (connection->input_bytes > INPUT_BYTES_MAX)
@@ -186,6 +233,13 @@ static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info
         close_slot(connection, "too many large requests are being received at once");
 }
 
+/* In a burst, a client may take longer than the silence for its TLS handshakes. */
+static bool is_client_silent(const struct http_connection *connection, int64_t now_us)
+{
+    return connection->has_sent && !is_input_paused(connection) &&
+           now_us - connection->input_us > HTTP_SILENCE_SECONDS * SECOND_US;
+}
+
 static void enforce_deadlines(struct http_connection *connection, int64_t now_us)
 {
     int64_t age_us = now_us - connection->since_us;
@@ -194,8 +248,12 @@ static void enforce_deadlines(struct http_connection *connection, int64_t now_us
         if (age_us > HTTP_RESPONSE_SECONDS * SECOND_US)
             close_slot(connection, "the client reads the response too slowly");
     } else if (age_us > (connection->was_paused ? HTTP_PAUSED_SECONDS : HTTP_REQUEST_SECONDS) * SECOND_US) {
-        close_slot(connection, is_input_paused(connection) ? "too many large requests are being received at once" : "the client sends the request too slowly");
-    } else if (!is_input_paused(connection) && now_us - connection->input_us > HTTP_SILENCE_SECONDS * SECOND_US) {
+        const char *reason = is_input_paused(connection)
+                                 ? "too many large requests are being received at once"
+                                 : "the client sends the request too slowly";
+
+        close_slot(connection, connection->has_sent ? reason : NULL);
+    } else if (is_client_silent(connection, now_us)) {
         close_slot(connection, NULL);
     }
 }
@@ -308,9 +366,11 @@ bool http_connections_add(struct http_connections *connections, struct buffereve
     return is_full || has_closed;
 }
 
-void http_connections_keep_body(struct http_connections *connections, struct bufferevent *socket, size_t bytes)
+void http_connections_keep_body(struct http_connections *connections, struct bufferevent *socket,
+                                size_t bytes)
 {
-    struct http_connection *connection = bytes > HTTP_SMALL_BODY_BYTES ? hashmap_get(connections->by_socket, key_of_socket(&socket)) : NULL;
+    struct http_connection *connection =
+        bytes > HTTP_SMALL_BODY_BYTES ? hashmap_get(connections->by_socket, key_of_socket(&socket)) : NULL;
 
     if (connection == NULL)
         return;
@@ -355,11 +415,12 @@ struct http_connections *http_connections_new(struct event_base *base, const str
 
     if (connections == NULL)
         return NULL;
-    *connections = (struct http_connections){.clock = clock,
-                                             .by_socket = hashmap_new(),
-                                             .count_max = count_max,
-.input_bytes_max = min_size(memory_size_bytes() / 16, ALL_INPUT_BYTES_MAX),
-                                             .descriptor_max = socket_descriptor_max()};
+    *connections =
+        (struct http_connections){.clock = clock,
+                                  .by_socket = hashmap_new(),
+                                  .count_max = count_max,
+                                  .input_bytes_max = min_size(memory_size_bytes() / 16, ALL_INPUT_BYTES_MAX),
+                                  .descriptor_max = socket_descriptor_max()};
     list_init(&connections->open);
     list_init(&connections->unused);
     list_init(&connections->paused);

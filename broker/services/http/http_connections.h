@@ -2,7 +2,7 @@
  *
  * libevent limits only the sizes of headers and bodies. This module closes connections that are too slow
  * or send too much. It makes room for a new connection by closing the oldest one that has no running
- * handler. While large requests use up their memory, it reads only a few of them at a time.
+ * handler. While large requests use up their memory, it reads only a few of each user at a time.
  *
  * Thread: the server's. */
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_HTTP_CONNECTIONS_H
@@ -16,10 +16,10 @@
 #define HTTP_HEADER_BYTES_MAX (64u << 10) /* a bearer token with many groups can have tens of KB */
 #define HTTP_BODY_BYTES_MAX   (2u << 20)
 #define HTTP_SMALL_BODY_BYTES (16u << 10) /* each connection may have such a body in its handler */
-#define HTTP_SILENCE_SECONDS  10  /* how long a client that should send or read may do neither */
-#define HTTP_REQUEST_SECONDS  30  /* from connecting, or the last response, to a complete request */
-#define HTTP_PAUSED_SECONDS 120 /* the same for a request that has had to wait for memory */
-#define HTTP_RESPONSE_SECONDS 300 /* from a complete request to the last byte of its response */
+#define HTTP_SILENCE_SECONDS  10          /* how long a client that should send or read may do neither */
+#define HTTP_REQUEST_SECONDS  30          /* from connecting, or the last response, to a complete request */
+#define HTTP_PAUSED_SECONDS   120         /* the same for a request that has had to wait for memory */
+#define HTTP_RESPONSE_SECONDS 300         /* from a complete request to the last byte of its response */
 
 struct bufferevent;
 struct clock;
@@ -47,7 +47,8 @@ bool http_connections_add(struct http_connections *connections, struct buffereve
 /* Returns whether the socket has one of the descriptors that are reserved for files. */
 bool http_connections_uses_reserve(const struct http_connections *connections, struct bufferevent *socket);
 /* Counts the body of a complete request until its handler has ended. Call it in phase HTTP_RECEIVING. */
-void http_connections_keep_body(struct http_connections *connections, struct bufferevent *socket, size_t bytes);
+void http_connections_keep_body(struct http_connections *connections, struct bufferevent *socket,
+                                size_t bytes);
 /* Does nothing for a connection that is being closed. */
 void http_connections_set_phase(struct http_connections *connections, struct bufferevent *socket,
                                 enum http_phase phase);

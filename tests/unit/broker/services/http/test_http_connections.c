@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #define CONNECTIONS 1000u
-#define TURNS       4u /* requests that may exceed the memory */
+#define TURNS       2u /* one sender's requests that may exceed the memory */
 #define SOCKETS     (CONNECTIONS + 2)
 
 struct fixture {
@@ -63,19 +63,23 @@ static void pass_seconds(struct fixture *f, int seconds)
 
 static void each_phase_has_a_deadline(void **state)
 {
-    enum { SILENT, TRICKLING, HANDLED, SENDING };
+    enum { IN_HANDSHAKE, SILENT, TRICKLING, HANDLED, SENDING };
     struct fixture *f = *state;
 
+    open_socket(f, IN_HANDSHAKE, HTTP_RECEIVING);
     open_socket(f, SILENT, HTTP_RECEIVING);
+    receive_bytes(f, SILENT, 1);
     open_socket(f, TRICKLING, HTTP_RECEIVING);
     open_socket(f, HANDLED, HTTP_HANDLING);
     open_socket(f, SENDING, HTTP_SENDING);
     for (int passed = 0; passed <= HTTP_REQUEST_SECONDS; passed += 6) {
         assert_true((f->sockets[SILENT] == NULL) == (passed > HTTP_SILENCE_SECONDS));
+        assert_non_null(f->sockets[IN_HANDSHAKE]);
         assert_non_null(f->sockets[TRICKLING]);
         receive_bytes(f, TRICKLING, 1);
         pass_seconds(f, 6);
     }
+    assert_null(f->sockets[IN_HANDSHAKE]);
     assert_null(f->sockets[TRICKLING]);
     assert_non_null(f->sockets[HANDLED]);
     assert_non_null(f->sockets[SENDING]);
@@ -123,11 +127,11 @@ static void large_requests_share_64_mb_and_small_ones_still_fit(void **state)
 
     http_connections_keep_body(f->connections, f->sockets[32], HTTP_BODY_BYTES_MAX);
     http_connections_set_phase(f->connections, f->sockets[32], HTTP_HANDLING);
-    assert_false(is_read(f, 36));
+    assert_false(is_read(f, 34));
     http_connections_set_phase(f->connections, f->sockets[32], HTTP_SENDING);
-    assert_true(is_read(f, 36) && !is_read(f, 37));
+    assert_true(is_read(f, 34) && !is_read(f, 35));
     pass_seconds(f, HTTP_SILENCE_SECONDS + 1);
-    assert_true(f->sockets[36] == NULL && is_read(f, 39));
+    assert_true(f->sockets[34] == NULL && is_read(f, 39));
 }
 
 static void small_requests_share_96_mb_and_a_probe_still_fits(void **state)
@@ -142,6 +146,19 @@ static void small_requests_share_96_mb_and_a_probe_still_fits(void **state)
     open_socket(f, 800, HTTP_RECEIVING);
     receive_bytes(f, 800, 1000);
     assert_true(is_read(f, 800));
+}
+
+static void a_flood_leaves_turns_for_another_user(void **state)
+{
+    struct fixture *f = *state;
+
+    for (unsigned i = 0; i <= 40; i++) {
+        open_socket(f, i, HTTP_RECEIVING);
+        evbuffer_add_printf(bufferevent_get_input(f->sockets[i]),
+                            "POST /%u HTTP/1.1\r\nauthorization: %s\r\n\r\n", i, i < 40 ? "alice" : "bob");
+        receive_bytes(f, i, HTTP_BODY_BYTES_MAX);
+    }
+    assert_true(!is_read(f, 39) && is_read(f, 40));
 }
 
 static void the_oldest_connection_without_a_handler_makes_room(void **state)
@@ -189,6 +206,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(large_requests_share_64_mb_and_small_ones_still_fit, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(small_requests_share_96_mb_and_a_probe_still_fits, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_flood_leaves_turns_for_another_user, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_oldest_connection_without_a_handler_makes_room, set_up,
                                         tear_down),
     };
