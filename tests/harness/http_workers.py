@@ -48,13 +48,14 @@ class HttpWorker:
     login: str | None = None
     timeout: float = 120
     context: ssl.SSLContext | None = None  # for HTTPS
+    more_headers: tuple[tuple[str, str], ...] = ()
 
     def source(self) -> dict[str, str]:
         return {"topic": self.topic}
 
     def begin(self, action: str, **body: Any) -> http.client.HTTPConnection:
         """Sends a request, whose response answer_of reads."""
-        headers = {"Content-Type": "application/json"}
+        headers = {"Content-Type": "application/json", **dict(self.more_headers)}
         if login := self.login or self.broker.login:
             headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
         if self.context is None:

@@ -69,6 +69,8 @@ struct http_exchange {
 
     struct http_user *user; /* NULL unless http_user_admit has counted the request */
     struct list user_link;
+    size_t header_bytes;  /* of the request, which libevent keeps until the response */
+    size_t counted_bytes; /* see http_count_memory */
 
     /* for handlers that run in steps */
     http_step next_step;

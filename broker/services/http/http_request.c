@@ -18,19 +18,20 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define REASON_BYTES_MAX     1024
-#define RESPONSE_BYTES_MAX   (256u << 20) /* enough for the metrics of a million partitions */
-#define ARENA_BYTES_MAX      (64u << 20)
+#define REASON_BYTES_MAX      1024
+#define RESPONSE_BYTES_MAX    (256u << 20) /* enough for the metrics of a million partitions */
+#define ARENA_BYTES_MAX       (64u << 20)
+#define HEADER_OVERHEAD_BYTES 112u /* libevent makes three allocations for each */
 
-#define API_THREADS_MAX      48u
-#define API_REQUESTS_MIN     48u /* are taken however many others wait */
-#define API_HASHERS_MAX      8u  /* of the threads for API requests */
-#define QUEUE_HASHERS_MAX    2u  /* of the threads for queue requests */
-#define SCRAPES_MAX          16u
-#define SEARCHES_MAX         32u
-#define FOLLOWERS_MAX        64u
-#define REGISTRY_THREADS_MAX 16u
-#define OTHER_CONNECTIONS    192u /* those that waiting requests cannot take */
+#define API_THREADS_MAX       48u
+#define API_REQUESTS_MIN      48u /* are taken however many others wait */
+#define API_HASHERS_MAX       8u  /* of the threads for API requests */
+#define QUEUE_HASHERS_MAX     2u  /* of the threads for queue requests */
+#define SCRAPES_MAX           16u
+#define SEARCHES_MAX          32u
+#define FOLLOWERS_MAX         64u
+#define REGISTRY_THREADS_MAX  16u
+#define OTHER_CONNECTIONS     192u /* those that waiting requests cannot take */
 
 _Static_assert(API_REQUESTS_MIN + SCRAPES_MAX + SEARCHES_MAX + FOLLOWERS_MAX < OTHER_CONNECTIONS &&
                    OTHER_CONNECTIONS < HTTP_CONNECTIONS_MIN,
@@ -356,9 +357,9 @@ static void run(struct http_exchange *exchange)
         executor = HTTP_ON_FOLLOWER;
     if (executor == HTTP_ON_THREAD) {
         call->route->handler(call);
-    } else if (executor == HTTP_ON_QUEUE && call->route->traffic != HTTP_WRITES_RECORDS &&
+    } else if (executor == HTTP_ON_QUEUE && call->route->traffic == HTTP_READS_RECORDS &&
                call->body.length > HTTP_SMALL_BODY_BYTES) {
-        http_problem(call, 413, NULL, NULL, "the body has more than %u bytes; send fewer receipts at a time",
+        http_problem(call, 413, NULL, NULL, "the body of a receive has at most %u bytes",
                      HTTP_SMALL_BODY_BYTES);
     } else if (counts_as_waiting(pools, executor) &&
                http_connections_uses_reserve(exchange->server->connections, socket_of(exchange->request))) {
@@ -371,7 +372,8 @@ static void run(struct http_exchange *exchange)
         http_header(call, "Retry-After", "5");
         http_problem(call, 429, NULL, NULL, "%u %s are running; try again when one has ended",
                      pools[executor].requests_max, pool_limits[executor].what);
-    } else if (!submit(exchange, executor)) {
+    } else if ((!counts_as_waiting(pools, executor) || http_count_memory(call)) &&
+               !submit(exchange, executor)) {
         refuse_while_not_serving(call);
     }
 }
@@ -607,6 +609,16 @@ static void find_peer(struct bufferevent *socket, char ret_peer[PEER_TEXT_BYTES]
     peer_host(&peer, ret_host);
 }
 
+static size_t measure_headers(struct evhttp_request *request)
+{
+    size_t bytes = request->headers_size;
+
+    for (const struct evkeyval *header = evhttp_request_get_input_headers(request)->tqh_first; header != NULL;
+         header = header->next.tqe_next)
+        bytes += HEADER_OVERHEAD_BYTES;
+    return bytes;
+}
+
 void http_on_request(struct evhttp_request *request, void *arg)
 {
     struct http_server *server = arg;
@@ -632,6 +644,7 @@ void http_on_request(struct evhttp_request *request, void *arg)
     exchange->server = server;
     exchange->begun_us = clock_monotonic_us(&real_clock);
     exchange->request = request;
+    exchange->header_bytes = measure_headers(request);
     exchange->certificate = session == NULL ? NULL : http_certificate_of(session);
     memcpy(exchange->peer, peer, sizeof peer);
     exchange->call.arena = arena;

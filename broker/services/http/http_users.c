@@ -1,14 +1,18 @@
 #include "broker/services/http/http_users.h"
 
 #include "broker/services/http/http_internal.h"
+#include "common/os/memory.h"
 
 #include <stdlib.h>
+
+#define UNCOUNTED_BYTES (16u << 10) /* of each request; the limit on connections allows for them */
 
 struct http_user {
     struct principal *principal; /* a reference, for the name */
     unsigned requests;
     unsigned receives;   /* among the requests */
     unsigned handlers;   /* threads in http_user_run */
+    size_t bytes;        /* the sum of the requests' counted_bytes */
     struct list waiting; /* requests that wait for one of those threads */
     struct list polls;   /* oldest first */
 };
@@ -19,6 +23,8 @@ struct http_users {
     struct hashmap *by_name; /* the users who have a request or a handler */
     unsigned requests;
     unsigned receives;
+    size_t bytes; /* also of requests that have no user yet */
+    size_t bytes_max;
     struct list evicted; /* polls that `mail` is going to end */
     struct mail mail;
     bool is_mail_posted;
@@ -33,6 +39,7 @@ struct http_users *http_users_new(void)
     pthread_mutex_init(&users->lock, NULL);
     pthread_cond_init(&users->idle, NULL);
     list_init(&users->evicted);
+    users->bytes_max = memory_size_bytes() / 4;
     users->by_name = hashmap_new();
     if (users->by_name != NULL)
         return users;
@@ -162,11 +169,53 @@ static bool evict_poll(struct http_server *server, unsigned receives)
     return true;
 }
 
+/* ---- memory ---- */
+
+/* A user gets three quarters. The caller holds the lock. */
+static bool add_counted_bytes(struct http_exchange *exchange, size_t bytes)
+{
+    struct http_users *users = exchange->server->users;
+    struct http_user *user = exchange->user;
+
+    if (users->bytes + bytes > users->bytes_max ||
+        (user != NULL && user->bytes + bytes > users->bytes_max / 4 * 3))
+        return false;
+    exchange->counted_bytes += bytes;
+    users->bytes += bytes;
+    if (user != NULL)
+        user->bytes += bytes;
+    return true;
+}
+
+bool http_count_memory(struct http_call *call)
+{
+    struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
+    struct http_users *users = exchange->server->users;
+    size_t bytes = exchange->header_bytes + arena_used_bytes(call->arena);
+    bool fits;
+
+    if (call->body.length <= HTTP_SMALL_BODY_BYTES) /* http_connections counts a larger one */
+        bytes += call->body.length;
+    if (bytes < UNCOUNTED_BYTES + exchange->counted_bytes)
+        return true;
+    pthread_mutex_lock(&users->lock);
+    fits = add_counted_bytes(exchange, bytes - UNCOUNTED_BYTES - exchange->counted_bytes);
+    pthread_mutex_unlock(&users->lock);
+    if (fits)
+        return true;
+    http_header(call, "Retry-After", "1");
+    http_problem(call, 429, NULL, NULL,
+                 "too many requests with long headers or lists are open; send fewer at once, or give the "
+                 "broker more memory");
+    return false;
+}
+
 /* ---- admission ---- */
 
 static bool is_receive_request(const struct http_exchange *exchange)
 {
-    return exchange->call.route->executor == HTTP_ON_QUEUE && exchange->call.route->traffic == HTTP_READS_RECORDS;
+    return exchange->call.route->executor == HTTP_ON_QUEUE &&
+           exchange->call.route->traffic == HTTP_READS_RECORDS;
 }
 
 /* The last eighth of the requests is for users who have few. Receives may wait for long, so they take at most
@@ -193,6 +242,7 @@ static void count_user_request(struct http_exchange *exchange, struct http_user 
     struct http_users *users = exchange->server->users;
 
     exchange->user = user;
+    user->bytes += exchange->counted_bytes;
     user->requests++;
     users->requests++;
     user->receives += is_receive_request(exchange);
@@ -215,11 +265,11 @@ bool http_user_admit(struct http_exchange *exchange)
     }
     pthread_mutex_unlock(&users->lock);
     if (exchange->user != NULL)
-        return true;
+        return http_count_memory(&exchange->call);
     http_header(&exchange->call, "Retry-After", "1");
     http_problem(&exchange->call, 429, NULL, NULL,
-                 "%u of your requests are open, which is your share of this broker; %s, or use more brokers", own,
-                 is_receive_request(exchange) ? "use fewer workers" : "send fewer at once");
+                 "%u of your requests are open, which is your share of this broker; %s, or use more brokers",
+                 own, is_receive_request(exchange) ? "use fewer workers" : "send fewer at once");
     return false;
 }
 
@@ -228,22 +278,26 @@ void http_user_release(struct http_exchange *exchange)
     struct http_users *users = exchange->server->users;
     struct http_user *user = exchange->user;
 
-    if (user == NULL)
-        return;
-    exchange->user = NULL;
     pthread_mutex_lock(&users->lock);
-    user->receives -= is_receive_request(exchange);
-    users->receives -= is_receive_request(exchange);
-    user->requests--;
-    forget_http_user_if_idle(users, user);
-    if (--users->requests == 0)
-        pthread_cond_broadcast(&users->idle);
+    users->bytes -= exchange->counted_bytes;
+    if (user != NULL) {
+        user->bytes -= exchange->counted_bytes;
+        user->receives -= is_receive_request(exchange);
+        users->receives -= is_receive_request(exchange);
+        user->requests--;
+        forget_http_user_if_idle(users, user);
+        if (--users->requests == 0)
+            pthread_cond_broadcast(&users->idle);
+    }
     pthread_mutex_unlock(&users->lock);
+    exchange->user = NULL;
+    exchange->counted_bytes = 0;
 }
 
 /* ---- handlers that block ---- */
 
-void http_user_run(struct http_exchange *exchange, void (*run)(struct http_exchange *exchange, bool has_waited))
+void http_user_run(struct http_exchange *exchange,
+                   void (*run)(struct http_exchange *exchange, bool has_waited))
 {
     struct http_users *users = exchange->server->users;
     struct http_user *user = exchange->user;
@@ -252,7 +306,8 @@ void http_user_run(struct http_exchange *exchange, void (*run)(struct http_excha
     list_push_back(&user->waiting, &exchange->user_link);
     if (user->handlers < share_of_http_user(user, API_HANDLERS_MAX, API_HANDLERS_MAX / 2)) {
         user->handlers++;
-        for (bool has_waited = false; (exchange = take_first_exchange(&user->waiting)) != NULL; has_waited = true) {
+        for (bool has_waited = false; (exchange = take_first_exchange(&user->waiting)) != NULL;
+             has_waited = true) {
             pthread_mutex_unlock(&users->lock);
             run(exchange, has_waited);
             pthread_mutex_lock(&users->lock);

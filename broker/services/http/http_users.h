@@ -7,6 +7,7 @@
 
 #define API_HANDLERS_MAX 8u /* that run at once; a named user gets half */
 
+struct http_call;
 struct http_exchange;
 struct http_users;
 
@@ -18,16 +19,20 @@ void http_users_await_idle(struct http_users *users);
 
 /* ---- on the handler's thread ---- */
 
-/* Counts a request. To make room, it may end a long poll of the user who has the most. Returns false, and ends
- * the call, if there is no room. */
+/* Counts what a request with long headers or a long list keeps in memory while it waits. Call it again when
+ * the arena has grown. Returns false, and ends the call, if there is no room. */
+bool http_count_memory(struct http_call *call);
+/* Counts a request. To make room, it may end a long poll of the user who has the most. Returns false, and
+ * ends the call, if there is no room. */
 bool http_user_admit(struct http_exchange *exchange);
-/* Calls `run` for an admitted request, and then for those of its user that have to wait meanwhile. If the user
- * has enough handlers running, returns at once, and one of their threads takes the request. */
-void http_user_run(struct http_exchange *exchange, void (*run)(struct http_exchange *exchange, bool has_waited));
+/* Calls `run` for an admitted request, and then for those of its user that have to wait meanwhile. If the
+ * user has enough handlers running, returns at once, and one of their threads takes the request. */
+void http_user_run(struct http_exchange *exchange,
+                   void (*run)(struct http_exchange *exchange, bool has_waited));
 
 /* ---- on the server's thread ---- */
 
-/* Does nothing for a request that was not admitted. */
+/* Stops counting a request and its memory, if they were counted. */
 void http_user_release(struct http_exchange *exchange);
 /* Says whether an admitted request is a long poll, which http_report_client_input can end. */
 void http_user_set_polling(struct http_exchange *exchange, bool is_polling);

@@ -3,6 +3,7 @@
 #include "broker/services/queue/api_send.h"
 
 #include "broker/services/http/http_quota.h"
+#include "broker/services/http/http_users.h"
 #include "broker/services/http/local_client.h"
 #include "broker/services/queue/job_outbox.h"
 #include "broker/services/queue/queue_input.h"
@@ -13,8 +14,9 @@
 #include "protocol/ops/queue/names.h"
 #include "protocol/ops/scheduled/headers.h"
 
-#define STICKY_PARTITION_MS 4 /* jobs without a key go to one partition for so long, and can share a batch   \
-                               */
+#define STICKY_PARTITION_MS                                                                                  \
+    4 /* jobs without a key go to one partition for so long, and can share a batch                           \
+       */
 
 struct sent_job {
     struct queue_job job;
@@ -173,6 +175,8 @@ static void send_ready_jobs(struct send_call *sending)
         api_no_memory(call);
         return;
     }
+    if (!http_count_memory(call))
+        return;
     send->done = sending->delay_record_count > 0 ? ready_jobs_sent : last_records_sent;
     for (uint32_t i = 0; i < sending->count; i++) {
         if (sending->jobs[i]->route.topic == QUEUE_JOBS)

@@ -3,6 +3,7 @@ import base64
 import contextlib
 import os
 import resource
+import select
 import signal
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -123,6 +124,30 @@ def a_thousand_sends_wait_in_little_memory() -> None:
     small.stop()
 
 
+def a_stalled_queue_leaves_memory_for_other_users() -> None:
+    try:
+        limit_memory(128 << 20)
+    except Unavailable as why:
+        print("left out: %s" % why)
+        return
+    small = TeamBroker("stalled", SMALL, has_authorizer=False).start()
+    queue, other = create_queue(small, "held", ALICE, partitions=1), create_queue(small, "other", BOB)
+    assert alter(small.client(), TOPIC, "held", {"flush.messages": "1"})[0] == 0
+    long_list = [{"body": "", "headers": [{"name": ""}] * 9}] * 100
+    for sender, jobs in ((replace(queue, more_headers=(("Cookie", "c" * 60000),)), [{"body": ""}]), (queue, long_list)):
+        small.fail("fdatasync", "/held-0/*.log", "HOLD")
+        sends, answers = [], select.poll()
+        while not answers.poll(0 if len(sends) < 600 else 20000):
+            assert len(sends) < 600, "no request was refused"
+            sends.append(sender.begin("jobs", jobs=jobs))
+            answers.register(sends[-1].sock, select.POLLIN)
+        wait_for(lambda: other.try_put(*long_list)[0] == 200, "room for another user")
+        small.work()
+        assert {answer_of(one)[0] for one in sends} - {200, 503} == {429}  # on a slow machine, the held sends time out
+        sender.put(*jobs)
+    small.stop()
+
+
 files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
 broker = TeamBroker("data", SMALL).start()
@@ -130,5 +155,5 @@ admin = broker.client(120)
 grant(admin, "alice", "ALL Topic a.", "ALL Group a.")
 run(a_received_job_can_be_sent_again, a_wrong_request_stores_nothing, only_the_refused_jobs_of_a_list_fail,
     an_id_replaces_a_delayed_job_unless_it_is_refused, permissions_and_quotas_apply, only_stored_jobs_are_confirmed,
-    a_thousand_sends_wait_in_little_memory, schemas_are_validated)
+    a_thousand_sends_wait_in_little_memory, a_stalled_queue_leaves_memory_for_other_users, schemas_are_validated)
 broker.stop()
