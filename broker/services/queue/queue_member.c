@@ -2,6 +2,7 @@
 
 #include "broker/services/http/context.h"
 #include "broker/services/http/other_brokers.h"
+#include "broker/services/queue/running_jobs.h"
 #include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -22,7 +23,8 @@
 #define HEARTBEAT_ARENA_BYTES    (16u << 20)
 #define FIND_COORDINATOR_VERSION 3
 #define MEMBER_KEY_BYTES_MAX     (1u << 20)
-#define MEMBER_HOLD_MS_MAX 300000 /* the jobs may have been finished at another broker */
+#define MEMBER_HOLD_MS_MAX       300000 /* unless can_check_jobs */
+#define JOB_CHECK_TIMEOUT_MS     1000
 
 /* A stopping broker begins no heartbeat after this time, and waits as long for one. */
 #define STOP_LEAVE_MS            1000
@@ -70,6 +72,14 @@ static enum kafka_error send_member_heartbeat(struct queue_member *member, struc
     return response.error_code;
 }
 
+static bool finds_no_running_job(const struct queue_member *member, struct arena *arena)
+{
+    const struct broker_client client =
+        http_broker_client(member->queues->admin, member->heartbeat.user, arena, JOB_CHECK_TIMEOUT_MS);
+
+    return !queue_may_have_running_jobs(&client, member->topic);
+}
+
 static void run_member_heartbeat(struct worker_job *job)
 {
     struct queue_member *member = CONTAINER_OF(job, struct queue_member, heartbeat.job);
@@ -81,6 +91,8 @@ static void run_member_heartbeat(struct worker_job *job)
     else
         member->heartbeat.error =
             send_member_heartbeat(member, arena, stopped_ms != 0 ? STOP_LEAVE_MS : HEARTBEAT_TIMEOUT_MS);
+    member->heartbeat.found_no_jobs = member->heartbeat.error == KAFKA_NONE &&
+                                      member->heartbeat.checks_jobs && finds_no_running_job(member, arena);
     arena_free(arena);
     http_server_post(member->queues->server, &member->heartbeat.mail);
 }
@@ -144,6 +156,18 @@ static void free_queue_member(struct queue_member *member)
     free(member);
 }
 
+static bool is_member_idle(const struct queue_member *member)
+{
+    return member->references == 0 && queue_time_ms() - member->used_ms >= MEMBER_IDLE_MS;
+}
+
+/* A member does not learn of jobs that end at another broker. The leaders know, but tell only for a group
+ * that has its topic's name, as a queue's has. */
+static bool can_check_jobs(const struct queue_member *member)
+{
+    return str_equal(member->group, member->topic);
+}
+
 static bool is_final_join_error(enum kafka_error error)
 {
     return error == KAFKA_GROUP_ID_NOT_FOUND || error == KAFKA_GROUP_MAX_SIZE_REACHED ||
@@ -188,6 +212,8 @@ static void member_heartbeat_ended(struct mail *mail)
         free_queue_member(member);
         return;
     }
+    if (member->heartbeat.found_no_jobs && member->used_ms == member->heartbeat.used_ms)
+        member->held_count = 0;
     take_heartbeat_result(member);
     member->review(member);
 }
@@ -199,6 +225,9 @@ static void begin_member_heartbeat(struct queue_member *member)
 
     member->heartbeat.user = principal_ref(member->user);
     member->heartbeat.epoch = member->epoch;
+    member->heartbeat.used_ms = member->used_ms;
+    member->heartbeat.checks_jobs =
+        member->epoch != SHARE_EPOCH_LEFT && is_member_idle(member) && can_check_jobs(member);
     member->heartbeat.job = (struct worker_job){.run = run_member_heartbeat, .ordering_key = key};
     member->heartbeat.mail.deliver = member_heartbeat_ended;
     workers_submit(member->queues->heartbeats, &member->heartbeat.job);
@@ -224,7 +253,7 @@ static bool is_member_unused(const struct queue_member *member)
         return false;
     if (member->is_refused || member->queues->stopped_ms != 0 || !member_topic_exists(member))
         return true;
-    return queue_time_ms() - member->used_ms >= MEMBER_IDLE_MS && !member_holds_jobs(member);
+    return is_member_idle(member) && !member_holds_jobs(member);
 }
 
 static void on_member_tick(evutil_socket_t fd, short what, void *arg)
@@ -358,7 +387,9 @@ void queue_member_hold(struct queue_member *member, uint32_t count, int32_t lock
         member->held_count += count;
     else
         member->held_count = count > 0 ? count : 1;
-    member->held_until_ms = max_i64(member->held_until_ms, queue_time_ms() + min_i64(lock_ms, MEMBER_HOLD_MS_MAX));
+    if (lock_ms > MEMBER_HOLD_MS_MAX && !can_check_jobs(member))
+        lock_ms = MEMBER_HOLD_MS_MAX;
+    member->held_until_ms = max_i64(member->held_until_ms, queue_time_ms() + lock_ms);
 }
 
 void queue_member_settle(struct http_queues *queues, const struct member_name *name, uint32_t count)

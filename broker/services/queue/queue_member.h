@@ -48,7 +48,7 @@ struct queue_member {
     struct list link;
     struct event *tick;
     int64_t used_ms;
-    uint32_t held_count; /* jobs that were not finished at this broker */
+    uint32_t held_count;   /* jobs that were not finished at this broker */
     int64_t held_until_ms; /* when their last lock ends */
     int32_t epoch;
     bool is_listed; /* in queues->members */
@@ -57,6 +57,9 @@ struct queue_member {
         struct principal *user;
         int32_t epoch; /* in and out */
         int32_t interval_ms;
+        bool checks_jobs; /* in: ask the leaders whether any job is running */
+        bool found_no_jobs;
+        int64_t used_ms; /* the member's, when the heartbeat began */
         enum kafka_error error;
         struct worker_job job;
         struct mail mail;
@@ -76,7 +79,8 @@ struct member_name {
 MUST_CHECK enum kafka_error queue_member_get(struct http_queues *queues, const struct member_name *name,
                                              void (*review)(struct queue_member *member),
                                              struct queue_member **ret);
-/* Keeps the member in its group while workers have jobs: `count` more of them, or with 0, the same ones for longer. */
+/* Keeps the member in its group while workers have jobs: `count` more of them, or with 0, the same ones for
+ * longer. */
 void queue_member_hold(struct queue_member *member, uint32_t count, int32_t lock_ms);
 /* Notes that workers have finished jobs. Does nothing if there is no such member. */
 void queue_member_settle(struct http_queues *queues, const struct member_name *name, uint32_t count);

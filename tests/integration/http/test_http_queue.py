@@ -119,7 +119,7 @@ def bad_requests_change_nothing() -> None:
             ("receive", {}, 400, "topic"), ("receive", {"topic": "none"}, 404, "create it"), ("receive", {"topic": "bad", "limit": 101}, 400, "1 to 100"),
             ("receive", {"topic": "bad", "wait_ms": 2**32}, 400, "60000"), ("accept", {}, 400, "receipts"),
             ("accept", {"receipts": [receipt, changed]}, 400, "receipts[1]"), ("accept", {"receipts": [None]}, 400, "receipts[0]"),
-            ("accept", {"receipts": [receipt] * 101}, 400, "100"), ("accept", {"receipts": [receipt] * 300}, 413, "fewer"),
+            ("accept", {"receipts": [receipt] * 101}, 400, "100"), ("receive", {"topic": "x" * 20000}, 413, "at most"),
             ("accept", {"receipts": [receipt], "delay_ms": 1}, 400, "field"), ("release", {"receipts": [receipt], "delay_ms": -1}, 400, "604800000")]:
         answer = answer_of(worker.begin(action, **body))
         assert answer[0] == status and text in answer[1]["detail"], (body, answer)
@@ -128,7 +128,7 @@ def bad_requests_change_nothing() -> None:
     status, found = replace(worker, group="consumers").try_receive(wait_ms=60000)
     assert status == 409 and "not a share group" in found["detail"], found
     worker.settle("accept", [])
-    worker.settle("accept", jobs)
+    worker.settle("reject", jobs, reason="a long stack trace\n" * 2000)
 
 
 def workers_share_a_group_with_kafkas_consumers() -> None:
@@ -300,14 +300,19 @@ def a_plain_group_says_what_it_skips() -> None:
 
 
 def a_worker_begins_a_long_job() -> None:
-    """The last test looks at its member."""
+    """The last test looks at its member, and at one that has handed out more jobs than it has seen finished."""
     worker = new_queue(broker, "long", {"penstock.share.lock.ms": "600000"})
     worker.add(1)
     long_jobs.extend(worker.take(1))
+    crashed = new_queue(broker, "crashed", {"penstock.share.lock.ms": "600000"})
+    crashed.add(1)
+    crashed.settle("extend", crashed.take(1), lock_ms=1000)
+    crashed.settle("accept", crashed.take(1))
 
 
 def members_leave_when_they_are_idle_or_the_broker_stops() -> None:
     wait_for(lambda: members_of("whole") == [], "the first test's member to leave", 40)
+    wait_for(lambda: members_of("crashed") == [], "a member without running jobs to leave", 40)
     assert members_of("long") == ["http-"]
     waiting = [HttpWorker(broker, "whole", "whole").join().begin_waiting() for _ in range(2)]
     await_waiting(broker, 2)

@@ -126,7 +126,7 @@ def a_thousand_sends_wait_in_little_memory() -> None:
 
 def a_stalled_queue_leaves_memory_for_other_users() -> None:
     try:
-        limit_memory(128 << 20)
+        limit_memory(64 << 20)
     except Unavailable as why:
         print("left out: %s" % why)
         return
@@ -137,8 +137,8 @@ def a_stalled_queue_leaves_memory_for_other_users() -> None:
     for sender, jobs in ((replace(queue, more_headers=(("Cookie", "c" * 60000),)), [{"body": ""}]), (queue, long_list)):
         small.fail("fdatasync", "/held-0/*.log", "HOLD")
         sends, answers = [], select.poll()
-        while not answers.poll(0 if len(sends) < 600 else 20000):
-            assert len(sends) < 600, "no request was refused"
+        while not answers.poll(0 if len(sends) < 350 else 20000):
+            assert len(sends) < 350, "no request was refused"
             sends.append(sender.begin("jobs", jobs=jobs))
             answers.register(sends[-1].sock, select.POLLIN)
         wait_for(lambda: other.try_put(*long_list)[0] == 200, "room for another user")
