@@ -91,6 +91,7 @@ def long_locks_and_retry_times_outlast_a_crash() -> None:
     worker = new_queue(broker, "crash")
     worker.add(4)
     extended, sooner, later = worker.take(3)
+    worker.settle("extend", [extended, later])  # the later writes have to replace this one
     assert worker.send("extend", [extended], lock_ms=WEEK)[1]["lock_ms"] == WEEK
     worker.settle("release", [sooner], delay_ms=HOUR)
     worker.settle("release", [later], delay_ms=3 * HOUR)
