@@ -65,6 +65,20 @@ def a_deleted_user_gets_no_job() -> None:
     assert answer_of(waiting)[0] == 401 and counts(replace(worker, login=BOB).take(1)) == [(0, 1)]
 
 
+def the_waiting_requests_of_a_deleted_user_do_not_run() -> None:
+    assert broker.ask("POST", "/users", {"name": "dave", "password": "a long secret"})[0] == 201
+    grant(admin, "dave", "WRITE Topic q.")
+    create(admin, "q.line", {"flush.messages": "1"})
+    sender = HttpWorker(broker, "q.line", "q.line", "dave:a long secret")
+    sender.ROOT = "topics"
+    assert answer_of(sender.begin("records", value=None))[0] == 201
+    broker.fail("fdatasync", "/q.line-0/*.log", "HOLD")
+    sends = [sender.begin("records", value=None) for _ in range(20)]
+    assert broker.ask("DELETE", "/users/dave")[0] == 204
+    broker.work()
+    assert [answer_of(one)[0] for one in sends].count(401) >= 16, "only four had begun"
+
+
 def one_user_leaves_room_for_others_and_for_acknowledgements() -> None:
     worker = new_queue(broker, "q.room", login=ALICE)
     worker.add(1)
@@ -203,7 +217,8 @@ admin = broker.start().client(120)
 grant(admin, "alice", *RIGHTS)
 grant(admin, "bob", *RIGHTS)
 run(every_request_needs_read_on_the_group_and_the_topic, only_brokers_may_use_receipts_in_kafkas_protocol, a_withdrawn_permission_ends_a_wait,
-    a_deleted_user_gets_no_job, one_user_leaves_room_for_others_and_for_acknowledgements, the_quota_also_stops_receives_that_were_waiting,
+    a_deleted_user_gets_no_job, the_waiting_requests_of_a_deleted_user_do_not_run,
+    one_user_leaves_room_for_others_and_for_acknowledgements, the_quota_also_stops_receives_that_were_waiting,
     the_options_that_restrict_http_apply, accepting_pauses_without_descriptors, a_thousand_receives_wait_without_threads)
 if files_max >= 8192:
     run(connections_leave_descriptors_for_the_logs, one_user_gets_half_of_the_members, wrong_passwords_do_not_delay_acknowledgements)
