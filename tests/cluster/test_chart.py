@@ -164,7 +164,8 @@ def a_dependency_has_its_own_names_unless_it_has_data():
 
     own, plain = ("kafka-penstock", {"app.kubernetes.io/name": "penstock", "app.kubernetes.io/instance": "kafka"}), ("kafka", {"app": "kafka"})
     assert "set penstock.useReleaseName=true" in template("penstock.secured=false", chart=PARENT).stderr
-    assert service("penstock.useReleaseName=false", "--is-upgrade") == own and service("penstock.useReleaseName=true") == service("", "--is-upgrade") == plain
+    assert service("penstock.useReleaseName=false", "--is-upgrade") == own
+    assert service("penstock.useReleaseName=true") == service("", "--is-upgrade") == plain
     api.objects = []
     assert service("", *UPGRADE) == own, "an upgrade adds the dependency"
     api.objects = [{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-kafka-0", "labels": {"app": "kafka"}}}]

@@ -71,6 +71,14 @@ void forward_fill_topic_defaults(const struct broker_options *options,
     fail();
 }
 
+void forward_respond(struct forwarding *forwarding, enum kafka_error error, const void *response)
+{
+    (void)forwarding;
+    (void)error;
+    (void)response;
+    fail();
+}
+
 void forward_close(struct call *call)
 {
     (void)call;
