@@ -13,7 +13,7 @@ struct json_reader {
     char *end;
     bool after_open;     /* no comma comes before the first item */
     const char *problem; /* a static error message; NULL: no error */
-    struct str name; /* the last field name that was read, for error messages */
+    struct str name;     /* the last field name that was read, for error messages */
 };
 
 struct json_reader json_reader_of(char *at, size_t length);

@@ -8,9 +8,11 @@
 #define REDRIVE_GROUP_PREFIX "penstock-redrive:" /* DEAD_LETTER_TOPIC:TOPIC follows */
 
 /* Returns false for any other group. The results point into `group`. */
-static inline bool redrive_group_parse(struct str group, struct str *ret_dead_letter_topic, struct str *ret_topic)
+static inline bool redrive_group_parse(struct str group, struct str *ret_dead_letter_topic,
+                                       struct str *ret_topic)
 {
-    const char *colon = str_take_prefix(&group, REDRIVE_GROUP_PREFIX) ? memchr(group.at, ':', group.length) : NULL;
+    const char *colon =
+        str_take_prefix(&group, REDRIVE_GROUP_PREFIX) ? memchr(group.at, ':', group.length) : NULL;
 
     if (colon == NULL)
         return false;

@@ -74,5 +74,6 @@ void http_kafka_problem(struct http_call *call, enum kafka_error error, struct s
 {
     struct str message = text.length > 0 ? text : str_of(kafka_error_text(error));
 
-    http_problem(call, http_status_of_error(error), kafka_error_name(error), field, "%.*s", STR_FORMAT(message));
+    http_problem(call, http_status_of_error(error), kafka_error_name(error), field, "%.*s",
+                 STR_FORMAT(message));
 }

@@ -103,7 +103,8 @@ static void put_job_delivery(const struct job_writer *writer, const struct fetch
     char text[RECEIPT_TEXT_LENGTH];
 
     receipt_format(&receipt, text);
-    json_put_number(writer->to, writer->receive->is_of_queue ? "attempt" : "delivery_count", job->delivery_count);
+    json_put_number(writer->to, writer->receive->is_of_queue ? "attempt" : "delivery_count",
+                    job->delivery_count);
     json_put_text(writer->to, "receipt", str_of_bytes(text, sizeof text));
 }
 

@@ -395,7 +395,8 @@ static void hold_extending_member(const struct member_name *name, const struct j
 {
     struct queue_member *member;
 
-    if (acks->queues->stopped_ms != 0 || queue_member_get(acks->queues, name, review_member_receives, &member) != KAFKA_NONE)
+    if (acks->queues->stopped_ms != 0 ||
+        queue_member_get(acks->queues, name, review_member_receives, &member) != KAFKA_NONE)
         return;
     queue_member_hold(member, 0, acks->lock_duration_ms);
     queue_member_unref(member);

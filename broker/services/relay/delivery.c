@@ -7,10 +7,10 @@
 #include "broker/services/relay/outgoing.h"
 #include "broker/services/relay/problems.h"
 #include "broker/services/relay/query.h"
+#include "broker/services/relay/spread.h"
 #include "broker/services/relay/timetable.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
-#include "broker/services/relay/spread.h"
 
 #include <stdlib.h>
 
@@ -276,7 +276,8 @@ static enum pst_status add_due_record(struct delivery *delivery, const struct du
     struct timetable *table = &delivery->table;
     int32_t count = delivery->task.route.other_count;
     enum pst_status status =
-        count > 1 ? spread_admit(&delivery->spread, &table->records, entry, count, table->last.count == 0) : PST_OK;
+        count > 1 ? spread_admit(&delivery->spread, &table->records, entry, count, table->last.count == 0)
+                  : PST_OK;
 
     if (status != PST_OK)
         return status;
@@ -299,7 +300,8 @@ static enum pst_status choose_due_records(struct delivery *delivery, int64_t unt
     if (!partition_log_config(delivery->task.own.partition, &config))
         return PST_OFFLINE;
     limit = config.scheduled_bytes_max - RECORD_BATCH_HEADER_BYTES;
-    for (unsigned postponed = 0; table->last.count < PROGRESS_OFFSETS_MAX && postponed < POSTPONED_MAX && delivery->spread.held_count < SPREAD_HELD_MAX;) {
+    for (unsigned postponed = 0; table->last.count < PROGRESS_OFFSETS_MAX && postponed < POSTPONED_MAX &&
+                                 delivery->spread.held_count < SPREAD_HELD_MAX;) {
         enum pst_status status = waiting_records_first(&table->records, 0, &first);
         struct due_entry entry;
         int64_t bytes;
@@ -404,7 +406,8 @@ static void address_batch(struct delivery *delivery)
 {
     const struct relay_route *route = &delivery->task.route;
     struct relay_progress *batch = &delivery->table.last;
-    int32_t partition = route->other_count > 1 ? delivery->spread.partition % route->other_count : route->other_partition;
+    int32_t partition =
+        route->other_count > 1 ? delivery->spread.partition % route->other_count : route->other_partition;
 
     if (!delivery->has_producer || !uuid_equal(&batch->target_id, &route->other_id) ||
         !spread_readdress(&delivery->spread, batch, partition) ||

@@ -1,6 +1,7 @@
 /* The thread, and the choice of its tasks from the metadata. */
 #include "broker/services/relay/relay.h"
 
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/relay_links.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/partition/partition_table.h"
@@ -17,7 +18,6 @@
 #include "common/os/memory.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
-#include "broker/core/metadata/configs/queue_configs.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -273,7 +273,7 @@ static void plan_deliveries(struct relay *relay, struct planned_link *link, cons
     if (has_target && topic_is_of_queue(relay->plan.image, metadata_topic_name(link->owner), QUEUE_DELAYED))
         route->other_count = to->partition_count;
     else if (has_target && to->partition_count != link->owner->partition_count && link->has_changed &&
-        relay->plan.phase == PLAN_KEEPING)
+             relay->plan.phase == PLAN_KEEPING)
         LOG_WARN("relay.partitions.differ", "topic=%s target=%s reason=\"%s\"", link->owner->name, to->name,
                  relay_partitions_warning);
     for (int32_t i = 0; i < link->owner->partition_count; i++) {

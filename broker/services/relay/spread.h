@@ -19,14 +19,15 @@ struct spread {
     size_t sequence_count, sequence_capacity;
 };
 
-/* Takes an entry that has left the due queue. Returns PST_OK if it belongs in the batch, and PST_AGAIN if it is
- * held. This and the next fail like the functions of `records`. */
+/* Takes an entry that has left the due queue. Returns PST_OK if it belongs in the batch, and PST_AGAIN if it
+ * is held. This and the next fail like the functions of `records`. */
 MUST_CHECK enum pst_status spread_admit(struct spread *spread, struct waiting_records *records,
-                                        const struct due_entry *entry, int32_t partition_count, bool is_first);
+                                        const struct due_entry *entry, int32_t partition_count,
+                                        bool is_first);
 MUST_CHECK enum pst_status spread_release(struct spread *spread, struct waiting_records *records);
 
-/* Moves `batch` to another partition, with its producer's next sequence there. A target keeps a producer for a
- * month, so one for each batch would be too many. Returns false if out of memory. */
+/* Moves `batch` to another partition, with its producer's next sequence there. A target keeps a producer for
+ * a month, so one for each batch would be too many. Returns false if out of memory. */
 MUST_CHECK bool spread_readdress(struct spread *spread, struct relay_progress *batch, int32_t partition);
 void spread_free(struct spread *spread);
 

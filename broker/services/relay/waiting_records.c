@@ -1,7 +1,7 @@
 #include "broker/services/relay/waiting_records.h"
 
-#include "common/murmur2.h"
 #include "common/minmax.h"
+#include "common/murmur2.h"
 
 #define FORGOTTEN_AT_ONCE 16384
 #define ROW_COST          16 /* reading a row counts as so many entries */

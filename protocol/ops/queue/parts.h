@@ -2,8 +2,8 @@
 #ifndef PENSTOCK_PROTOCOL_OPS_QUEUE_PARTS_H
 #define PENSTOCK_PROTOCOL_OPS_QUEUE_PARTS_H
 
-#include "protocol/ops/queue/queue_types.h"
 #include "protocol/ops/queue/names.h"
+#include "protocol/ops/queue/queue_types.h"
 #include "protocol/ops/queue/rules.h"
 
 #include "msg/describe_configs.h"

@@ -3,8 +3,8 @@
 #define PENSTOCK_PROTOCOL_OPS_REDRIVE_DEAD_LETTER_H
 
 #include "common/uuid.h"
-#include "protocol/record_batch.h"
 #include "protocol/access/redrive_group.h"
+#include "protocol/record_batch.h"
 
 #define DEAD_LETTER_PREFIX    "__dlq.errors."
 #define DEAD_LETTER_TOPIC     DEAD_LETTER_PREFIX "topic"

@@ -162,7 +162,8 @@ static bool compute_share_targets(struct shard *shard, const struct share_group 
         const struct share_member *member = SHARE_MEMBER(link);
 
         if (!share_member_is_http(member->id))
-            ret->members[ret->member_count++] = (struct simple_member){.topics = &member->topics, .current = &member->target};
+            ret->members[ret->member_count++] =
+                (struct simple_member){.topics = &member->topics, .current = &member->target};
     }
     return simple_assign(ret, shard->scratch) == PST_OK;
 }

@@ -1,5 +1,6 @@
 #include "broker/services/admin/rest/topic_relay.h"
 
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/services/admin/stats/delivery_state.h"
@@ -8,7 +9,6 @@
 #include "broker/services/relay/problems.h"
 #include "broker/services/relay/relay.h"
 #include "common/json/json_writer.h"
-#include "broker/core/metadata/configs/queue_configs.h"
 
 #include <stdlib.h>
 
@@ -19,7 +19,8 @@ static const char *find_delivery_warning(const struct api_env *env, const struct
     const struct metadata_image *image = metadata_acquire(env->metadata);
     struct str name = extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, metadata_topic_name(topic));
     const struct metadata_topic *target = name.length == 0 ? NULL : metadata_topic_find(image, name);
-    bool differs = target != NULL && target->partition_count != topic->partition_count && !topic_is_of_queue(image, metadata_topic_name(topic), QUEUE_DELAYED);
+    bool differs = target != NULL && target->partition_count != topic->partition_count &&
+                   !topic_is_of_queue(image, metadata_topic_name(topic), QUEUE_DELAYED);
 
     metadata_release(image);
     return differs && status->problem == NULL ? relay_partitions_warning : NULL;
