@@ -609,7 +609,7 @@ static void find_peer(struct bufferevent *socket, char ret_peer[PEER_TEXT_BYTES]
     peer_host(&peer, ret_host);
 }
 
-static size_t measure_headers(struct evhttp_request *request)
+static size_t measure_request_headers(struct evhttp_request *request)
 {
     size_t bytes = request->headers_size;
 
@@ -644,7 +644,7 @@ void http_on_request(struct evhttp_request *request, void *arg)
     exchange->server = server;
     exchange->begun_us = clock_monotonic_us(&real_clock);
     exchange->request = request;
-    exchange->header_bytes = measure_headers(request);
+    exchange->header_bytes = measure_request_headers(request);
     exchange->certificate = session == NULL ? NULL : http_certificate_of(session);
     memcpy(exchange->peer, peer, sizeof peer);
     exchange->call.arena = arena;
