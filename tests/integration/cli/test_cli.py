@@ -199,7 +199,7 @@ def a_time_in_seconds_is_rejected():
 def a_consumer_continues_at_the_log_start_after_deletion():
     name = topic("overtaken")
     lines = [b"%0999d\n" % i for i in range(400)]  # far more than a pipe holds
-    penstock("produce", "-t", name, data=b"".join(lines))
+    penstock("produce", "-t", name, "-X", "batch.size=16384", data=b"".join(lines))  # the consumer would fetch two large batches at once
     process = subprocess.Popen([PROGRAM, "consume", name, "-o", "beginning", "-e", "-X", "fetch.max.bytes=1000",
                                 "-X", "max.partition.fetch.bytes=1000"], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                                env=environment())

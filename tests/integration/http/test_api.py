@@ -29,7 +29,7 @@ def topics_are_created_described_and_deleted():
     refused(broker.ask("POST", "/topics", {"name": "x", "partitions": 0}), 422, "INVALID_PARTITIONS", "partitions")
     refused(broker.ask("POST", "/topics", {"name": "x", "settings": {"no.such": "1"}}), 422, "INVALID_CONFIG", "settings")
     for body in ("", "{", "[]", "{}", '{"name":null}', '{"name":"x","colour":"red"}', '{"name":"x"} {}', '{"name":7}'):
-        refused(broker.ask("POST", "/topics", body), 400)
+        refused(broker.ask("POST", "/topics", body), 400, field="colour" if "colour" in body else None)
 
     now = int(time.time() * 1000)
     assert broker.client().produce("plain", batch([b"a", b"b"], now)) == (0, 0)

@@ -11,7 +11,7 @@ from dataclasses import replace
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.file_systems import Unavailable, limit_memory
 from tests.harness.http_workers import answer_of
-from tests.harness.penstock import Broker, is_sanitized, left_out, run, wait_for
+from tests.harness.penstock import Broker, is_sanitized, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.schemas import Schemas
 from tests.harness.teams import TeamBroker, grant
@@ -102,9 +102,7 @@ def only_stored_jobs_are_confirmed() -> None:
 
 
 def a_thousand_sends_wait_in_little_memory() -> None:
-    if files_max < 8192:
-        left_out("a thousand sends need a limit of 8192 open files")
-        return
+    count = 1000 if files_max >= 8192 else 40  # the broker takes HTTP connections in proportion to its limit on open files
     is_limited = False
     with contextlib.suppress(Unavailable):
         limit_memory(128 << 20)
@@ -114,12 +112,12 @@ def a_thousand_sends_wait_in_little_memory() -> None:
     queue, tasks = create_queue(small, "a.burst", ALICE), "/proc/%d/task" % small.process.pid
     threads = len(os.listdir(tasks))
     small.process.send_signal(signal.SIGSTOP)
-    sends = [queue.begin("jobs", jobs=[{"body": str(number)}]) for number in range(1000)]
+    sends = [queue.begin("jobs", jobs=[{"body": str(number)}]) for number in range(count)]
     small.process.send_signal(signal.SIGCONT)
     assert {answer_of(one)[0] for one in sends} == {200} and len(os.listdir(tasks)) < threads + 24
-    assert sorted(map(int, queue.finish(1000))) == list(range(1000))
-    with ThreadPoolExecutor(300) as pool:
-        list(pool.map(queue.put, [{"body": "x" * 500000}] * 300))
+    assert sorted(map(int, queue.finish(count))) == list(range(count))
+    with ThreadPoolExecutor(min(count, 300)) as pool:
+        list(pool.map(queue.put, [{"body": "x" * 500000}] * min(count, 300)))
     assert small.peak_rss_kb() < 90000 or is_sanitized() or not is_limited, small.peak_rss_kb()
     small.stop()
 
