@@ -1,11 +1,13 @@
 #include "broker/core/share/persister.h"
 
 #include "broker/core/metadata/configs/config_rows.h"
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/in_cluster.h"
+#include "broker/core/share/state_table.h"
 #include "common/minmax.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
@@ -70,6 +72,7 @@ static bool check_state_result(struct share_partition *share)
 struct first_end {
     struct partition_key key;
     int64_t offset;
+    bool is_checked; /* see persister_claim_cut */
 };
 
 static void note_first_end(struct partition *partition, void *ends)
@@ -77,7 +80,7 @@ static void note_first_end(struct partition *partition, void *ends)
     struct log_offsets offsets;
 
     if (partition_offsets(partition, &offsets)) {
-        struct first_end end = {{partition->topic_id, partition->index}, offsets.end};
+        struct first_end end = {{partition->topic_id, partition->index}, offsets.end, false};
 
         buf_append(ends, &end, sizeof end);
     }
@@ -99,14 +102,39 @@ bool persister_note_log_ends(struct shares *shares)
     return ends->status == PST_OK;
 }
 
+static struct first_end *find_first_end(const struct shares *shares, struct partition_key key)
+{
+    size_t count = shares->first_ends.length / sizeof(struct first_end);
+
+    if (count == 0)
+        return NULL;
+    return bsearch(&key, shares->first_ends.at, count, sizeof(struct first_end), partition_key_compare);
+}
+
 static int64_t first_end_of(const struct shares *shares, struct partition_key key, int64_t if_unknown)
 {
-    const struct buf *ends = &shares->first_ends;
-    const struct first_end *end = ends->length == 0 ? NULL
-                                                    : bsearch(&key, ends->at, ends->length / sizeof *end,
-                                                              sizeof *end, partition_key_compare);
+    const struct first_end *end = find_first_end(shares, key);
 
     return end == NULL ? if_unknown : end->offset;
+}
+
+static bool is_state_of_queue(const struct metadata_image *image, const struct stored_state *state)
+{
+    const struct metadata_topic *topic = metadata_topic_find(image, state->group_id);
+
+    return topic != NULL && uuid_equal(&topic->id, &state->topic_id) &&
+           topic_is_of_queue(image, state->group_id, QUEUE_JOBS);
+}
+
+bool persister_claim_cut(struct shares *shares, const struct stored_state *state)
+{
+    struct first_end *end = find_first_end(shares, (struct partition_key){state->topic_id, state->partition});
+    const struct state_batches *list = &state->batches;
+
+    if (end == NULL || end->is_checked || !is_state_of_queue(shares_image(shares), state))
+        return false;
+    end->is_checked = true;
+    return (list->count == 0 ? state->start_offset : list->at[list->count - 1].last_offset + 1) > end->offset;
 }
 
 /* Such a state says nothing about the records that were appended since the start, whatever their offsets. */

@@ -17,6 +17,7 @@
 
 struct batch_cache;
 struct peers;
+struct stored_state;
 
 struct shares_settings { /* the fields of struct api_env with the same names; any thread */
     const struct clock *clock;
@@ -63,6 +64,8 @@ struct shares {
     /* Called when this broker has initialized or deleted a state. */
     void (*state_replaced)(struct shares *shares, struct str group_id, const struct uuid *topic_id,
                            int32_t partition);
+    /* Called for each state of a shard that this broker has loaded. */
+    void (*state_replayed)(struct shares *shares, const struct stored_state *state);
 
     /* groups, sessions and share partitions */
     _Atomic bool is_creating_dead_letter_topic; /* any thread */

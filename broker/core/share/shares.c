@@ -1,10 +1,12 @@
 #include "broker/core/share/shares.h"
 
+#include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/share/batch_cache.h"
 #include "broker/core/share/persister.h"
 #include "broker/core/share/share_turn.h"
 #include "broker/core/share/state_kind.h"
+#include "broker/core/share/state_table.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -73,6 +75,28 @@ static void share_state_replaced(struct shares *shares, struct str group_id, con
         share_partition_discard(share, KAFKA_INVALID_RECORD_STATE);
 }
 
+/* Loading a share partition cuts its state. That cannot wait for a worker, because the next run would not
+ * know which offsets were used twice. */
+static void share_state_replayed(struct shares *shares, const struct stored_state *state)
+{
+    struct served_group *group;
+    struct partition *source;
+
+    if (shares->is_stopped || !persister_claim_cut(shares, state) ||
+        partition_table_find_by_id(shares->settings.partition_table, &state->topic_id, state->partition,
+                                   &source) != PST_OK)
+        return;
+    group = served_group_get(shares, state->group_id);
+    if (group != NULL) {
+        struct share_partition *share = share_partition_get(group, source, true);
+
+        if (share != NULL)
+            share_partition_unref(share);
+        served_group_unref(group);
+    }
+    partition_unref(source);
+}
+
 /* ---- lifecycle ---- */
 
 static void share_coordinator_follows(void *arg, const struct metadata_image *image,
@@ -85,7 +109,7 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
 {
     struct shares *shares = calloc(1, sizeof *shares);
     struct coordinator_settings coordinator = {.kind = &share_shard_kind,
-                                               .context = settings->partition_table,
+                                               .context = shares,
                                                .clock = settings->clock,
                                                .options = settings->options,
                                                .partition_table = settings->partition_table,
@@ -100,6 +124,7 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     shares->settings = *settings;
     shares->hooks = (struct coordinator_hooks){serve_shares, shares_image_changed, shares};
     shares->state_replaced = share_state_replaced;
+    shares->state_replayed = share_state_replayed;
     shares->groups = hashmap_new();
     list_init(&shares->retrying);
     list_init(&shares->outgoing);

@@ -4,6 +4,7 @@
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/share/share_thread.h"
 #include "broker/core/share/state_table.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
@@ -206,7 +207,7 @@ static void share_topics_deleted(struct shard *shard, const struct str *topics, 
 
 struct prune_task {
     struct shard_task task;
-    struct partition_table *partition_table;
+    const struct shares *shares;
     int32_t partition;
     int64_t offset;
 };
@@ -217,8 +218,8 @@ static void prune_state_log(struct shard_task *task)
     struct partition *partition;
     int64_t start;
 
-    if (partition_table_find(prune->partition_table, STR_LITERAL(SHARE_STATE_TOPIC), prune->partition,
-                             &partition) != PST_OK)
+    if (partition_table_find(prune->shares->settings.partition_table, STR_LITERAL(SHARE_STATE_TOPIC),
+                             prune->partition, &partition) != PST_OK)
         return;
     if (partition_is_led(partition)) /* after a failure, the next round deletes these records too */
         (void)partition_raise_start(partition, prune->offset, &start);
@@ -243,7 +244,7 @@ static void prune_after_round(struct shard *shard)
     if (prune == NULL)
         return;
     *prune = (struct prune_task){.task = {.run = prune_state_log, .done = free_prune_task},
-                                 .partition_table = (struct partition_table *)(uintptr_t)shard->env->context,
+                                 .shares = shard->env->context,
                                  .partition = shard->partition,
                                  .offset = table->earlier_offset};
     shard->env->start_task(shard->env->arg, shard->partition, &prune->task);
@@ -271,6 +272,17 @@ static void begin_snapshot_round(struct shard *shard, struct shard_timer *timer)
 
 /* ---- lifecycle ---- */
 
+static void report_replayed_states(struct shard *shard, struct shard_timer *timer)
+{
+    struct shares *shares = (struct shares *)(uintptr_t)shard->env->context;
+    size_t cursor = 0;
+    void *state;
+
+    (void)timer;
+    while (shares != NULL && hashmap_next(state_table_of(shard)->states, &cursor, NULL, &state))
+        shares->state_replayed(shares, state);
+}
+
 static enum pst_status open_state_table(struct shard *shard)
 {
     struct state_table *table = calloc(1, sizeof *table);
@@ -283,6 +295,7 @@ static enum pst_status open_state_table(struct shard *shard)
         return PST_NOMEM;
     }
     table->round_offset = table->earlier_offset = -1;
+    shard_timer_init(&table->load_timer, report_replayed_states);
     shard_timer_init(&table->prune_timer, begin_snapshot_round);
     shard->state = table;
     return PST_OK;
@@ -303,6 +316,7 @@ static void close_state_table(struct shard *shard, enum kafka_error error)
 
 static void state_table_loaded(struct shard *shard)
 {
+    shard_timer_start(shard, &state_table_of(shard)->load_timer, 0);
     shard_timer_start(shard, &state_table_of(shard)->prune_timer,
                       shard->env->options->share_state_topic_prune_interval_ms);
 }

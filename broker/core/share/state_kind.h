@@ -1,5 +1,5 @@
 /* The share coordinator: the shards of __share_group_state, and the operations on one stored state. The
- * context of its shards is the broker's struct partition_table. */
+ * context of its shards is the broker's struct shares, or NULL in tests. */
 #ifndef PENSTOCK_BROKER_CORE_SHARE_STATE_KIND_H
 #define PENSTOCK_BROKER_CORE_SHARE_STATE_KIND_H
 

@@ -30,7 +30,8 @@ struct stored_state {
 };
 
 struct state_table {
-    struct hashmap *states; /* struct stored_state, by key */
+    struct hashmap *states;        /* struct stored_state, by key */
+    struct shard_timer load_timer; /* the load runs on a worker, and this continues on the share thread */
     /* Pruning. Every state has a snapshot at or above each of the two offsets; -1 means not yet. */
     struct shard_timer prune_timer;
     int64_t round_offset;   /* where the latest round of snapshots begins */

@@ -10,7 +10,7 @@ from tests.harness.client import Closed
 from tests.harness.http_workers import HttpWorker, counts, new_queue
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.queue_client import create_queue
-from tests.harness.share_client import ACCEPT, SETTINGS, Member, initialize, read_records, state, state_call, topic_id
+from tests.harness.share_client import ACCEPT, SETTINGS, Member, initialize, read_records, state, state_call, stored, topic_id
 
 STATE_TOPIC = "__share_group_state"
 SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "penstock.log.append.mode=write",
@@ -145,6 +145,24 @@ def new_jobs_with_the_offsets_of_lost_ones_run() -> None:
     worker.settle("accept", [kept, *jobs])
 
 
+def a_queue_is_cut_back_without_a_worker() -> None:
+    queues = [create_queue(broker, "unseen%d" % unfinished) for unfinished in range(2)]
+    for unfinished, queue in enumerate(queues):
+        shutil.copytree("%s/%s-0" % (broker.dir, queue.topic), broker.dir + queue.topic)
+        queue.add(2)
+        queue.settle("accept", queue.take(2)[unfinished:])
+    broker.kill()
+    for queue in queues:
+        shutil.rmtree(folder := "%s/%s-0" % (broker.dir, queue.topic))
+        shutil.move(broker.dir + queue.topic, folder)
+    client = broker.start().client()
+    for queue in queues:
+        queue.put({"body": "a"}, {"body": "b"}, {"body": "c"})
+    wait_for(lambda: all(stored(client, one.group, (topic_id(client, one.topic), 0)) == (0, []) for one in queues), "the cuts")
+    crash()
+    assert [queue.finish(3) for queue in queues] == [["a", "b", "c"]] * 2
+
+
 def a_state_of_this_run_is_not_cut() -> None:
     own = Broker("own", SMALL, http=True, faults=True).start()
     worker, reset = new_queue(own, "own"), new_queue(own, "reset")
@@ -253,7 +271,7 @@ def a_full_disk_stops_deliveries() -> None:
 broker = Broker("queue", SMALL, http=True, faults=True).start()
 run(a_short_job_costs_one_write, a_clean_restart_repeats_no_job, long_locks_and_retry_times_outlast_a_crash,
     a_lock_that_ends_in_an_outage_can_still_be_used, a_clock_that_goes_back_does_not_stretch_a_delay,
-    new_jobs_with_the_offsets_of_lost_ones_run, a_state_of_this_run_is_not_cut, a_stop_waits_for_the_kafka_consumers_of_a_queue,
+    new_jobs_with_the_offsets_of_lost_ones_run, a_queue_is_cut_back_without_a_worker, a_state_of_this_run_is_not_cut, a_stop_waits_for_the_kafka_consumers_of_a_queue,
     a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash, a_dead_letter_says_that_its_lock_ran_out,
     dropped_jobs_are_logged_and_counted, a_full_disk_stops_deliveries)
 broker.stop()
