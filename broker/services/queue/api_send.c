@@ -34,7 +34,70 @@ struct send_call {
     uint32_t delay_record_count;
     struct str delay_topic;
     char delay_topic_text[QUEUE_TOPIC_BYTES];
+    bool cancels_ids;
+    bool delays_ids;
+
+    /* under cancelling_lock */
+    uint64_t number;  /* it follows the cancelling sends with a lower one; 0: none yet */
+    struct list link; /* in cancelling_sends, or in another send's followers */
+    struct list followers;
 };
+
+/* ---- the order of sends ----
+ * A worker can get a job before its send has cancelled the id, and delay the next job with that id. The
+ * cancellation would hit that job. So a send that delays ids waits for the queue's earlier cancellations. */
+
+static pthread_mutex_t cancelling_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct list cancelling_sends = {&cancelling_sends, &cancelling_sends}; /* newest first */
+static uint64_t last_send_number;
+
+static void write_ready_jobs(struct http_call *call);
+
+static struct send_call *find_earlier_cancelling_send(const struct send_call *sending)
+{
+    LIST_FOR_EACH (link, &cancelling_sends) {
+        struct send_call *other = CONTAINER_OF(link, struct send_call, link);
+
+        if (other->number < sending->number && str_equal(other->delay_topic, sending->delay_topic))
+            return other;
+    }
+    return NULL;
+}
+
+/* Returns false if the suspended call has to wait. It then belongs to another send, which resumes it. */
+static bool begin_send_turn(struct send_call *sending)
+{
+    struct send_call *earlier;
+
+    if (!sending->cancels_ids && !sending->delays_ids)
+        return true;
+    pthread_mutex_lock(&cancelling_lock);
+    if (sending->number == 0)
+        sending->number = ++last_send_number;
+    earlier = sending->delays_ids ? find_earlier_cancelling_send(sending) : NULL;
+    if (earlier != NULL) {
+        list_push_back(&earlier->followers, &sending->link);
+    } else if (sending->cancels_ids) {
+        sending->number = ++last_send_number;
+        list_init(&sending->followers);
+        list_push_front(&cancelling_sends, &sending->link);
+    }
+    pthread_mutex_unlock(&cancelling_lock);
+    return earlier == NULL;
+}
+
+static void end_send_turn(struct send_call *sending)
+{
+    if (!sending->cancels_ids)
+        return;
+    pthread_mutex_lock(&cancelling_lock);
+    list_remove(&sending->link);
+    LIST_FOR_EACH (link, &sending->followers) {
+        list_remove(link);
+        http_resume(CONTAINER_OF(link, struct send_call, link)->call, write_ready_jobs);
+    }
+    pthread_mutex_unlock(&cancelling_lock);
+}
 
 /* ---- the response ---- */
 
@@ -137,7 +200,10 @@ static void end_send_call(struct http_call *call)
 
 static void last_records_sent(struct job_send *send)
 {
-    http_resume_briefly(CONTAINER_OF(send, struct send_call, send)->call, end_send_call);
+    struct send_call *sending = CONTAINER_OF(send, struct send_call, send);
+
+    end_send_turn(sending);
+    http_resume_briefly(sending->call, end_send_call);
 }
 
 static void send_to_delay_topic(struct http_call *call)
@@ -165,6 +231,15 @@ static void ready_jobs_sent(struct job_send *send)
     http_resume(CONTAINER_OF(send, struct send_call, send)->call, send_to_delay_topic);
 }
 
+static void write_ready_jobs(struct http_call *call)
+{
+    struct send_call *sending = call->state;
+
+    http_suspend(call);
+    if (begin_send_turn(sending))
+        job_outbox_send(call->admin->queues->outbox, &sending->send);
+}
+
 static void send_ready_jobs(struct send_call *sending)
 {
     struct http_call *call = sending->call;
@@ -182,8 +257,7 @@ static void send_ready_jobs(struct send_call *sending)
         if (sending->jobs[i]->route.topic == QUEUE_JOBS)
             add_job_record(send, sending->jobs[i], call->values[0]);
     }
-    http_suspend(call);
-    job_outbox_send(call->admin->queues->outbox, send);
+    write_ready_jobs(call);
 }
 
 /* ---- the request; a function that returns false has ended the call ---- */
@@ -216,6 +290,8 @@ static bool route_sent_jobs(struct send_call *sending)
         sent->route =
             queue_route_job(sent->job.id, sent->job.key, sent->job.delay_ms, topic->partition_count, turn);
         sending->delay_record_count += sent->route.topic == QUEUE_DELAYED || sent->route.cancels_id;
+        sending->cancels_ids |= sent->route.cancels_id;
+        sending->delays_ids |= sent->route.topic == QUEUE_DELAYED && !str_is_null(sent->job.id);
     }
     if (sending->delay_record_count == 0)
         return true;

@@ -69,6 +69,18 @@ def an_id_replaces_a_delayed_job_unless_it_is_refused() -> None:
     wait_for(lambda: broker.get("/queues/a.ids")["status"]["delayed"] == 1, "one delayed job")
 
 
+def a_send_does_not_cancel_the_job_that_its_worker_delays() -> None:
+    queue, ids = create_queue(broker, "again").join(), list("abcde")
+    assert alter(broker.client(), TOPIC, "again", {"flush.messages": "1", "max.message.bytes": "1000"})[0] == 0
+    for name in ids:  # the other jobs need a batch each, which keeps the send busy
+        first = queue.begin("jobs", jobs=[{"body": "first", "id": name}, *[{"body": "x" * 600}] * 99])
+        jobs = queue.take(1)
+        queue.put({"body": "next", "id": jobs[0]["id"], "delay_ms": HOUR})
+        assert answer_of(first)[0] == 200
+        queue.settle("accept", jobs + queue.take(99))
+    assert broker.ask("POST", "/queues/again/cancel", {"ids": ids})[1]["jobs"] == [{"id": name, "outcome": "cancelled"} for name in ids]
+
+
 def schemas_are_validated() -> None:
     queue = create_queue(broker, "a.typed", ALICE)
     valid = {"body_base64": base64.b64encode(Schemas(broker).register("a.typed-value", '"int"').to_bytes(5, "big") + b"\2").decode()}
@@ -151,7 +163,8 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
 broker = TeamBroker("data", SMALL).start()
 admin = broker.client(120)
 grant(admin, "alice", "ALL Topic a.", "ALL Group a.")
-run(a_received_job_can_be_sent_again, a_wrong_request_stores_nothing, only_the_refused_jobs_of_a_list_fail,
+run(a_send_does_not_cancel_the_job_that_its_worker_delays,
+    a_received_job_can_be_sent_again, a_wrong_request_stores_nothing, only_the_refused_jobs_of_a_list_fail,
     an_id_replaces_a_delayed_job_unless_it_is_refused, permissions_and_quotas_apply, only_stored_jobs_are_confirmed,
     a_thousand_sends_wait_in_little_memory, a_stalled_queue_leaves_memory_for_other_users, schemas_are_validated)
 broker.stop()
