@@ -1,7 +1,8 @@
-/* A send writes to the queue's topic first, and then to its delay topic. So a job that is refused never
- * cancels the delayed job that it was to replace. */
+/* A send writes to the queue's delay topic first. In the other order, a quick worker could get a job and
+ * delay the next one with its id, which the send would then cancel. */
 #include "broker/services/queue/api_send.h"
 
+#include "broker/core/metadata/configs/config_rows.h"
 #include "broker/services/http/http_quota.h"
 #include "broker/services/http/http_users.h"
 #include "broker/services/http/local_client.h"
@@ -14,9 +15,8 @@
 #include "protocol/ops/queue/names.h"
 #include "protocol/ops/scheduled/headers.h"
 
-#define STICKY_PARTITION_MS                                                                                  \
-    4 /* jobs without a key go to one partition for so long, and can share a batch                           \
-       */
+/* Jobs without a key go to one partition for so long, and can share a batch. */
+#define STICKY_PARTITION_MS 4
 
 struct sent_job {
     struct queue_job job;
@@ -34,70 +34,7 @@ struct send_call {
     uint32_t delay_record_count;
     struct str delay_topic;
     char delay_topic_text[QUEUE_TOPIC_BYTES];
-    bool cancels_ids;
-    bool delays_ids;
-
-    /* under cancelling_lock */
-    uint64_t number;  /* it follows the cancelling sends with a lower one; 0: none yet */
-    struct list link; /* in cancelling_sends, or in another send's followers */
-    struct list followers;
 };
-
-/* ---- the order of sends ----
- * A worker can get a job before its send has cancelled the id, and delay the next job with that id. The
- * cancellation would hit that job. So a send that delays ids waits for the queue's earlier cancellations. */
-
-static pthread_mutex_t cancelling_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct list cancelling_sends = {&cancelling_sends, &cancelling_sends}; /* newest first */
-static uint64_t last_send_number;
-
-static void write_ready_jobs(struct http_call *call);
-
-static struct send_call *find_earlier_cancelling_send(const struct send_call *sending)
-{
-    LIST_FOR_EACH (link, &cancelling_sends) {
-        struct send_call *other = CONTAINER_OF(link, struct send_call, link);
-
-        if (other->number < sending->number && str_equal(other->delay_topic, sending->delay_topic))
-            return other;
-    }
-    return NULL;
-}
-
-/* Returns false if the suspended call has to wait. It then belongs to another send, which resumes it. */
-static bool begin_send_turn(struct send_call *sending)
-{
-    struct send_call *earlier;
-
-    if (!sending->cancels_ids && !sending->delays_ids)
-        return true;
-    pthread_mutex_lock(&cancelling_lock);
-    if (sending->number == 0)
-        sending->number = ++last_send_number;
-    earlier = sending->delays_ids ? find_earlier_cancelling_send(sending) : NULL;
-    if (earlier != NULL) {
-        list_push_back(&earlier->followers, &sending->link);
-    } else if (sending->cancels_ids) {
-        sending->number = ++last_send_number;
-        list_init(&sending->followers);
-        list_push_front(&cancelling_sends, &sending->link);
-    }
-    pthread_mutex_unlock(&cancelling_lock);
-    return earlier == NULL;
-}
-
-static void end_send_turn(struct send_call *sending)
-{
-    if (!sending->cancels_ids)
-        return;
-    pthread_mutex_lock(&cancelling_lock);
-    list_remove(&sending->link);
-    LIST_FOR_EACH (link, &sending->followers) {
-        list_remove(link);
-        http_resume(CONTAINER_OF(link, struct send_call, link)->call, write_ready_jobs);
-    }
-    pthread_mutex_unlock(&cancelling_lock);
-}
 
 /* ---- the response ---- */
 
@@ -200,13 +137,11 @@ static void end_send_call(struct http_call *call)
 
 static void last_records_sent(struct job_send *send)
 {
-    struct send_call *sending = CONTAINER_OF(send, struct send_call, send);
-
-    end_send_turn(sending);
-    http_resume_briefly(sending->call, end_send_call);
+    http_resume_briefly(CONTAINER_OF(send, struct send_call, send)->call, end_send_call);
 }
 
-static void send_to_delay_topic(struct http_call *call)
+/* A job is left out if the delayed job that it replaces could not be cancelled. */
+static void send_ready_jobs(struct http_call *call)
 {
     struct send_call *sending = call->state;
     struct job_send *send = &sending->send;
@@ -217,30 +152,36 @@ static void send_to_delay_topic(struct http_call *call)
     for (uint32_t i = 0; i < sending->count; i++) {
         struct sent_job *sent = sending->jobs[i];
 
-        if (sent->route.topic == QUEUE_DELAYED)
-            add_job_record(send, sent, sending->delay_topic);
-        else if (sent->route.cancels_id && sent->record->error == KAFKA_NONE)
-            add_cancelling_record(send, sent, sending->delay_topic);
+        if (sent->route.topic == QUEUE_JOBS && (!sent->route.cancels_id || sent->record->error == KAFKA_NONE))
+            add_job_record(send, sent, call->values[0]);
     }
     http_suspend(call);
     job_outbox_send(call->admin->queues->outbox, send);
 }
 
-static void ready_jobs_sent(struct job_send *send)
+static void delay_records_sent(struct job_send *send)
 {
-    http_resume(CONTAINER_OF(send, struct send_call, send)->call, send_to_delay_topic);
+    http_resume(CONTAINER_OF(send, struct send_call, send)->call, send_ready_jobs);
 }
 
-static void write_ready_jobs(struct http_call *call)
+static void send_to_delay_topic(struct send_call *sending)
 {
-    struct send_call *sending = call->state;
+    struct job_send *send = &sending->send;
 
-    http_suspend(call);
-    if (begin_send_turn(sending))
-        job_outbox_send(call->admin->queues->outbox, &sending->send);
+    send->done = delay_records_sent;
+    for (uint32_t i = 0; i < sending->count; i++) {
+        struct sent_job *sent = sending->jobs[i];
+
+        if (sent->route.topic == QUEUE_DELAYED)
+            add_job_record(send, sent, sending->delay_topic);
+        else if (sent->route.cancels_id)
+            add_cancelling_record(send, sent, sending->delay_topic);
+    }
+    http_suspend(sending->call);
+    job_outbox_send(sending->call->admin->queues->outbox, send);
 }
 
-static void send_ready_jobs(struct send_call *sending)
+static void send_routed_jobs(struct send_call *sending)
 {
     struct http_call *call = sending->call;
     struct job_send *send = &sending->send;
@@ -252,12 +193,10 @@ static void send_ready_jobs(struct send_call *sending)
     }
     if (!http_count_memory(call))
         return;
-    send->done = sending->delay_record_count > 0 ? ready_jobs_sent : last_records_sent;
-    for (uint32_t i = 0; i < sending->count; i++) {
-        if (sending->jobs[i]->route.topic == QUEUE_JOBS)
-            add_job_record(send, sending->jobs[i], call->values[0]);
-    }
-    write_ready_jobs(call);
+    if (sending->delay_record_count > 0)
+        send_to_delay_topic(sending);
+    else
+        send_ready_jobs(call);
 }
 
 /* ---- the request; a function that returns false has ended the call ---- */
@@ -270,6 +209,15 @@ static uint32_t turn_with_leader(const struct metadata_topic *topic, uint32_t tu
             break;
     }
     return turn;
+}
+
+static bool is_body_too_large(const struct http_call *call, const struct metadata_image *image,
+                              struct str body)
+{
+    const struct metadata_configs *own =
+        metadata_configs_find(image, METADATA_RESOURCE_TOPIC, call->values[0]);
+
+    return (int64_t)body.length > config_number(TOPIC_MAX_MESSAGE_BYTES, own, call->admin->api->options);
 }
 
 static bool route_sent_jobs(struct send_call *sending)
@@ -289,9 +237,9 @@ static bool route_sent_jobs(struct send_call *sending)
 
         sent->route =
             queue_route_job(sent->job.id, sent->job.key, sent->job.delay_ms, topic->partition_count, turn);
+        if (sent->route.cancels_id && is_body_too_large(call, image, sent->job.body))
+            sent->route.cancels_id = false; /* the leader will refuse it, so the delayed job stays */
         sending->delay_record_count += sent->route.topic == QUEUE_DELAYED || sent->route.cancels_id;
-        sending->cancels_ids |= sent->route.cancels_id;
-        sending->delays_ids |= sent->route.topic == QUEUE_DELAYED && !str_is_null(sent->job.id);
     }
     if (sending->delay_record_count == 0)
         return true;
@@ -352,5 +300,5 @@ void handle_send_jobs(struct http_call *call)
         .arena = call->arena, .user = call->principal, .time_ms = clock_wall_ms(call->admin->api->clock)};
     if (api_require(call, ACL_WRITE, ACL_TOPIC, call->values[0]) && read_send_body(sending) &&
         route_sent_jobs(sending))
-        send_ready_jobs(sending);
+        send_routed_jobs(sending);
 }

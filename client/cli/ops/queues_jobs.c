@@ -63,7 +63,10 @@ static bool cancel_replaced_job(struct job_sender *sender)
     record.partition = 0;
     record.headers = &header;
     record.header_count = 1;
-    return produce_to_queue(sender, QUEUE_DELAYED, record);
+    if (!produce_to_queue(sender, QUEUE_DELAYED, record) || !flush_sent_jobs(sender))
+        return false;
+    sender->stored--; /* that record is no job */
+    return true;
 }
 
 static bool send_one_job(struct job_sender *sender, struct str body)
@@ -86,8 +89,9 @@ static bool send_one_job(struct job_sender *sender, struct str body)
     record.key_bytes = str_of(command->key).length;
     record.value = body.at;
     record.value_bytes = body.length;
-    return produce_to_queue(sender, route.topic, record) &&
-           (!route.cancels_id || (flush_sent_jobs(sender) && cancel_replaced_job(sender)));
+    if (route.cancels_id && !cancel_replaced_job(sender))
+        return false;
+    return produce_to_queue(sender, route.topic, record);
 }
 
 static bool send_input_jobs(struct job_sender *sender)

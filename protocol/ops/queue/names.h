@@ -28,7 +28,7 @@ struct job_route {
     enum queue_topic topic; /* for QUEUE_DELAYED, the record also gets the header penstock-delay-ms */
     int32_t partition;
     /* The job replaces a delayed one, so partition 0 of QUEUE_DELAYED must get a record that has only the
-     * header penstock-cancel-id. The job is sent once both records are stored. */
+     * header penstock-cancel-id. That record must be stored before the job is sent. */
     bool cancels_id;
 };
 

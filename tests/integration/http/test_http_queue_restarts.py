@@ -271,7 +271,8 @@ def a_full_disk_stops_deliveries() -> None:
 broker = Broker("queue", SMALL, http=True, faults=True).start()
 run(a_short_job_costs_one_write, a_clean_restart_repeats_no_job, long_locks_and_retry_times_outlast_a_crash,
     a_lock_that_ends_in_an_outage_can_still_be_used, a_clock_that_goes_back_does_not_stretch_a_delay,
-    new_jobs_with_the_offsets_of_lost_ones_run, a_queue_is_cut_back_without_a_worker, a_state_of_this_run_is_not_cut, a_stop_waits_for_the_kafka_consumers_of_a_queue,
+    new_jobs_with_the_offsets_of_lost_ones_run, a_queue_is_cut_back_without_a_worker, a_state_of_this_run_is_not_cut,
+    a_stop_waits_for_the_kafka_consumers_of_a_queue,
     a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash, a_dead_letter_says_that_its_lock_ran_out,
     dropped_jobs_are_logged_and_counted, a_full_disk_stops_deliveries)
 broker.stop()

@@ -5,6 +5,7 @@ import os
 import resource
 import select
 import signal
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
@@ -60,7 +61,7 @@ def only_the_refused_jobs_of_a_list_fail() -> None:
     assert queue.finish(18) == [body for body in bodies if len(body) == 200] and queue.receive() == []
 
 
-def an_id_replaces_a_delayed_job_unless_it_is_refused() -> None:
+def an_id_replaces_a_delayed_job_unless_it_is_too_large() -> None:
     queue = create_queue(broker, "a.ids", ALICE, partitions=3)
     queue.put(*({"body": "old", "id": name, "delay_ms": HOUR} for name in ("replaced", "kept")))
     assert failures(queue, {"body": "new", "id": "replaced"}, {"body": "x" * 1500000, "id": "kept"}) == [(1, "MESSAGE_TOO_LARGE")]
@@ -79,6 +80,16 @@ def a_send_does_not_cancel_the_job_that_its_worker_delays() -> None:
         assert answer_of(first)[0] == 200
         queue.settle("accept", jobs + queue.take(99))
     assert broker.ask("POST", "/queues/again/cancel", {"ids": ids})[1]["jobs"] == [{"id": name, "outcome": "cancelled"} for name in ids]
+
+
+def no_worker_gets_a_job_before_its_id_is_cancelled() -> None:
+    queue = create_queue(broker, "refusing")
+    assert alter(broker.client(), TOPIC, "refusing.later", {"max.message.bytes": "70"})[0] == 0  # no cancellation fits
+    assert failures(queue, {"body": "over HTTP", "id": "a"}) == [(0, "MESSAGE_TOO_LARGE")]
+    with contextlib.suppress(subprocess.CalledProcessError):
+        raise AssertionError(broker.command_of("admin", "queues", "send", "refusing", "from the command line", "--id", "a"))
+    queue.put({"body": "last"})
+    assert broker.get("/queues/refusing")["status"]["ready"] == 1
 
 
 def schemas_are_validated() -> None:
@@ -163,8 +174,8 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
 broker = TeamBroker("data", SMALL).start()
 admin = broker.client(120)
 grant(admin, "alice", "ALL Topic a.", "ALL Group a.")
-run(a_send_does_not_cancel_the_job_that_its_worker_delays,
+run(a_send_does_not_cancel_the_job_that_its_worker_delays, no_worker_gets_a_job_before_its_id_is_cancelled,
     a_received_job_can_be_sent_again, a_wrong_request_stores_nothing, only_the_refused_jobs_of_a_list_fail,
-    an_id_replaces_a_delayed_job_unless_it_is_refused, permissions_and_quotas_apply, only_stored_jobs_are_confirmed,
+    an_id_replaces_a_delayed_job_unless_it_is_too_large, permissions_and_quotas_apply, only_stored_jobs_are_confirmed,
     a_thousand_sends_wait_in_little_memory, a_stalled_queue_leaves_memory_for_other_users, schemas_are_validated)
 broker.stop()
