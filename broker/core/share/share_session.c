@@ -74,13 +74,12 @@ struct share_session *share_session_to_displace(struct shares *shares, struct st
     return largest == NULL ? NULL : newest_session_of(shares, largest);
 }
 
-/* `sign` is 1 or -1. */
-static void charge_share_session(const struct share_session *session, int64_t sign)
+static void charge_share_session(const struct share_session *session, bool is_added)
 {
     size_t bytes = sizeof *session + 2 * session->member_id.length +
                    session->partition_count * sizeof *session->partitions;
 
-    served_group_charge(session->group, session->account, sign * (int64_t)bytes);
+    served_group_charge(session->group, session->account, is_added ? (int64_t)bytes : -(int64_t)bytes);
 }
 
 struct share_session *share_session_open(struct shares *shares, struct str user, struct str group_id,
@@ -106,7 +105,7 @@ struct share_session *share_session_open(struct shares *shares, struct str user,
     list_init(&session->link);
     share_timer_init(&session->expiry, NULL);
     shares->session_count++;
-    charge_share_session(session, 1);
+    charge_share_session(session, true);
     check_stored_states(group);
     return session;
 }
@@ -125,9 +124,9 @@ bool share_session_set(struct share_session *session, const struct partition_key
         if (partitions == NULL)
             return false;
         session->partitions = partitions;
-        charge_share_session(session, -1);
+        charge_share_session(session, false);
         session->partition_count = count;
-        charge_share_session(session, 1);
+        charge_share_session(session, true);
     }
     if (count > 0)
         memcpy(session->partitions, keys, count * sizeof *keys);
@@ -166,7 +165,7 @@ void share_session_close(struct share_session *session)
     group->shares->session_partition_count -= session->partition_count;
     group->shares->session_unusable_count -= session->unusable_count;
     session->account->share_sessions--;
-    charge_share_session(session, -1);
+    charge_share_session(session, false);
     work_account_unref(session->account);
     free(session->partitions);
     free(session);
