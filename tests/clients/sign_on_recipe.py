@@ -2,7 +2,7 @@
 import base64, http.client, http.server, json, os, pathlib, re, socket, subprocess, sys, threading, time, urllib.parse
 from typing import Any
 
-from tests import ROOT
+from tests.harness.manual import blocks
 from tests.harness.http_api import next_line
 from tests.harness.penstock import TMP, Broker, reserve_port, run, wait_for
 
@@ -68,8 +68,8 @@ class Browser:
 
 
 def recipe(language: str) -> str:
-    section = pathlib.Path(ROOT, "broker/docs/single-sign-on.md").read_text().split("## Single sign-on")[1]
-    return re.search(r"```%s\n(.*?)```" % language, section, re.S)[1].replace("https://login.example.com", ISSUER)
+    (text,) = (block.text for block in blocks("broker/docs/single-sign-on.md") if block.language == language)
+    return text.replace("https://login.example.com", ISSUER)
 
 
 def people_get_their_own_permissions() -> None:
