@@ -1,5 +1,3 @@
-/* A send writes to the queue's delay topic first. In the other order, a quick worker could get a job and
- * delay the next one with its id, which the send would then cancel. */
 #include "broker/services/queue/api_send.h"
 
 #include "broker/core/metadata/configs/config_rows.h"
@@ -18,6 +16,10 @@
 /* Jobs without a key go to one partition for so long, and can share a batch. */
 #define STICKY_PARTITION_MS 4
 
+/* A send writes in this order, and waits for each step. A later cancellation could hit the next job that a
+ * quick worker delays with the same id, and an earlier delayed job could overtake the ready ones. */
+enum send_step { SEND_CANCELLATIONS, SEND_READY_JOBS, SEND_DELAYED_JOBS, SEND_STEP_COUNT };
+
 struct sent_job {
     struct queue_job job;
     struct job_route route;
@@ -32,6 +34,7 @@ struct send_call {
     struct sent_job *jobs[JOBS_PER_REQUEST_MAX];
     uint32_t count;
     uint32_t delay_record_count;
+    enum send_step next_step;
     struct str delay_topic;
     char delay_topic_text[QUEUE_TOPIC_BYTES];
 };
@@ -135,50 +138,60 @@ static void end_send_call(struct http_call *call)
     respond_to_send(call);
 }
 
-static void last_records_sent(struct job_send *send)
+static bool is_cancelled_later_in_list(const struct send_call *sending, uint32_t index)
 {
-    http_resume_briefly(CONTAINER_OF(send, struct send_call, send)->call, end_send_call);
+    struct str id = sending->jobs[index]->job.id;
+
+    for (uint32_t i = index + 1; i < sending->count; i++) {
+        if (sending->jobs[i]->route.cancels_id && str_equal(sending->jobs[i]->job.id, id))
+            return true;
+    }
+    return false;
 }
 
-/* A job is left out if the delayed job that it replaces could not be cancelled. */
-static void send_ready_jobs(struct http_call *call)
+/* A ready job is left out if the delayed job that it replaces could not be cancelled. */
+static void add_records_of_step(struct send_call *sending, enum send_step step)
+{
+    for (uint32_t i = 0; i < sending->count; i++) {
+        struct sent_job *sent = sending->jobs[i];
+
+        if (sent->route.topic == QUEUE_DELAYED) {
+            if (step == (is_cancelled_later_in_list(sending, i) ? SEND_CANCELLATIONS : SEND_DELAYED_JOBS))
+                add_job_record(&sending->send, sent, sending->delay_topic);
+        } else if (step == SEND_CANCELLATIONS && sent->route.cancels_id) {
+            add_cancelling_record(&sending->send, sent, sending->delay_topic);
+        } else if (step == SEND_READY_JOBS &&
+                   (!sent->route.cancels_id || sent->record->error == KAFKA_NONE)) {
+            add_job_record(&sending->send, sent, sending->call->values[0]);
+        }
+    }
+}
+
+static void run_send_step(struct http_call *call)
 {
     struct send_call *sending = call->state;
     struct job_send *send = &sending->send;
 
     send->jobs += send->count;
     send->count = 0;
-    send->done = last_records_sent;
-    for (uint32_t i = 0; i < sending->count; i++) {
-        struct sent_job *sent = sending->jobs[i];
-
-        if (sent->route.topic == QUEUE_JOBS && (!sent->route.cancels_id || sent->record->error == KAFKA_NONE))
-            add_job_record(send, sent, call->values[0]);
+    while (send->count == 0 && sending->next_step < SEND_STEP_COUNT)
+        add_records_of_step(sending, sending->next_step++);
+    if (send->count == 0) {
+        end_send_call(call);
+        return;
     }
     http_suspend(call);
     job_outbox_send(call->admin->queues->outbox, send);
 }
 
-static void delay_records_sent(struct job_send *send)
+static void send_step_ended(struct job_send *send)
 {
-    http_resume(CONTAINER_OF(send, struct send_call, send)->call, send_ready_jobs);
-}
+    struct send_call *sending = CONTAINER_OF(send, struct send_call, send);
 
-static void send_to_delay_topic(struct send_call *sending)
-{
-    struct job_send *send = &sending->send;
-
-    send->done = delay_records_sent;
-    for (uint32_t i = 0; i < sending->count; i++) {
-        struct sent_job *sent = sending->jobs[i];
-
-        if (sent->route.topic == QUEUE_DELAYED)
-            add_job_record(send, sent, sending->delay_topic);
-        else if (sent->route.cancels_id)
-            add_cancelling_record(send, sent, sending->delay_topic);
-    }
-    http_suspend(sending->call);
-    job_outbox_send(sending->call->admin->queues->outbox, send);
+    if (sending->delay_record_count == 0 || sending->next_step == SEND_STEP_COUNT)
+        http_resume_briefly(sending->call, end_send_call);
+    else
+        http_resume(sending->call, run_send_step);
 }
 
 static void send_routed_jobs(struct send_call *sending)
@@ -191,12 +204,9 @@ static void send_routed_jobs(struct send_call *sending)
         api_no_memory(call);
         return;
     }
-    if (!http_count_memory(call))
-        return;
-    if (sending->delay_record_count > 0)
-        send_to_delay_topic(sending);
-    else
-        send_ready_jobs(call);
+    send->done = send_step_ended;
+    if (http_count_memory(call))
+        run_send_step(call);
 }
 
 /* ---- the request; a function that returns false has ended the call ---- */

@@ -82,6 +82,15 @@ def a_send_does_not_cancel_the_job_that_its_worker_delays() -> None:
     assert broker.ask("POST", "/queues/again/cancel", {"ids": ids})[1]["jobs"] == [{"id": name, "outcome": "cancelled"} for name in ids]
 
 
+def the_last_job_of_a_list_has_its_id() -> None:
+    queue, now, later = create_queue(broker, "listed"), {"body": "now"}, {"body": "later", "delay_ms": HOUR}
+    queue.put(later | {"id": "a"}, now | {"id": "a"}, now | {"id": "b"}, later | {"id": "b"})
+    queue.put({"body": "last", "delay_ms": 1})
+    assert sorted(queue.finish(3)) == ["last", "now", "now"]
+    assert broker.ask("POST", "/queues/listed/cancel", {"ids": ["b"]})[1]["jobs"] == [{"id": "b", "outcome": "cancelled"}]
+    wait_for(lambda: broker.get("/queues/listed")["status"]["delayed"] == 0, "no other delayed job")
+
+
 def no_worker_gets_a_job_before_its_id_is_cancelled() -> None:
     queue = create_queue(broker, "refusing")
     assert alter(broker.client(), TOPIC, "refusing.later", {"max.message.bytes": "70"})[0] == 0  # no cancellation fits
@@ -174,7 +183,7 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
 broker = TeamBroker("data", SMALL).start()
 admin = broker.client(120)
 grant(admin, "alice", "ALL Topic a.", "ALL Group a.")
-run(a_send_does_not_cancel_the_job_that_its_worker_delays, no_worker_gets_a_job_before_its_id_is_cancelled,
+run(a_send_does_not_cancel_the_job_that_its_worker_delays, no_worker_gets_a_job_before_its_id_is_cancelled, the_last_job_of_a_list_has_its_id,
     a_received_job_can_be_sent_again, a_wrong_request_stores_nothing, only_the_refused_jobs_of_a_list_fail,
     an_id_replaces_a_delayed_job_unless_it_is_too_large, permissions_and_quotas_apply, only_stored_jobs_are_confirmed,
     a_thousand_sends_wait_in_little_memory, a_stalled_queue_leaves_memory_for_other_users, schemas_are_validated)
