@@ -155,6 +155,9 @@ def a_thousand_sends_wait_in_little_memory() -> None:
 
 
 def a_stalled_queue_leaves_memory_for_other_users() -> None:
+    if files_max < 8192:
+        print("left out: the broker would run out of connections before it runs out of memory")
+        return
     try:
         limit_memory(64 << 20)
     except Unavailable as why:
