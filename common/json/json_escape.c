@@ -29,6 +29,17 @@ size_t utf8_length(const unsigned char *at, size_t left)
     return length;
 }
 
+size_t utf8_cut_length(struct str text, size_t bytes_max)
+{
+    size_t length = bytes_max;
+
+    if (text.length <= bytes_max)
+        return text.length;
+    while (length > 0 && bytes_max - length < 3 && (text.at[length] & 0xc0) == 0x80)
+        length--;
+    return length;
+}
+
 bool utf8_is_printable(const unsigned char *at, size_t length)
 {
     if (length <= 1)

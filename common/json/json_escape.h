@@ -11,6 +11,9 @@
  * readable. */
 size_t utf8_length(const unsigned char *at, size_t left);
 
+/* Returns the length of the longest start that has whole UTF-8 characters and at most bytes_max bytes. */
+size_t utf8_cut_length(struct str text, size_t bytes_max);
+
 /* Returns whether a character of `length` bytes, as utf8_length gives them, can be shown on a terminal.
  * Invalid UTF-8, control characters, line separators and changes of direction cannot. */
 bool utf8_is_printable(const unsigned char *at, size_t length);

@@ -91,12 +91,8 @@ struct str dead_job_headers(const struct record *record, size_t bytes_max, bool 
 /* Does not split a character of UTF-8. */
 static struct str cut_job_part(struct str part, size_t bytes_max, bool *is_cut)
 {
-    if (part.length <= bytes_max)
-        return part;
-    *is_cut = true;
-    part.length = bytes_max;
-    for (int i = 0; i < 3 && part.length > 0 && (part.at[part.length] & 0xc0) == 0x80; i++)
-        part.length--;
+    *is_cut |= part.length > bytes_max;
+    part.length = utf8_cut_length(part, bytes_max);
     return part;
 }
 

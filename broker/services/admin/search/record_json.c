@@ -1,28 +1,17 @@
 #include "broker/services/admin/search/record_json.h"
 
 #include "common/json/emit.h"
+#include "common/json/json_escape.h"
 #include "common/json/json_writer.h"
 #include "protocol/decode/header_value.h"
 
 #define SCHEMA_ID_BYTES 5u
 #define FIELD_BYTES_MAX 1024u
 
-/* Returns the length of the longest start that has whole UTF-8 characters and at most bytes_max bytes. */
-static size_t whole_characters(struct str text, size_t bytes_max)
-{
-    size_t length = bytes_max;
-
-    if (text.length <= bytes_max)
-        return text.length;
-    while (length > 0 && bytes_max - length < 3 && (text.at[length] & 0xc0) == 0x80)
-        length--;
-    return length;
-}
-
 /* JSON is sent as a string, because it may be cut, and because many JSON parsers round large numbers. */
 static void put_json_as_text(struct buf *to, struct str json, size_t bytes_max, bool is_cut)
 {
-    size_t shown = whole_characters(json, bytes_max);
+    size_t shown = utf8_cut_length(json, bytes_max);
 
     json_put_text(to, "json", str_of_bytes(json.at, shown));
     json_put_bool(to, "cut", is_cut || shown < json.length);
@@ -54,7 +43,7 @@ static void put_decoded(const struct record_view *view, struct buf *to, const st
 static void put_bytes(const struct record_view *view, struct buf *to, const char *name, struct str bytes,
                       const struct decoded *decoded)
 {
-    size_t shown = whole_characters(bytes, view->bytes_max);
+    size_t shown = utf8_cut_length(bytes, view->bytes_max);
 
     if (str_is_null(bytes)) {
         json_put_null(to, name);
