@@ -21,8 +21,8 @@ MUST_CHECK bool queue_put(struct queue_client *client, struct str name, const st
 /* Makes only the checks with which queue_put begins. */
 MUST_CHECK bool queue_check(struct queue_client *client, struct str name, const struct queue_rules *rules);
 MUST_CHECK bool queue_describe(struct queue_client *client, struct str name, struct queue_description *ret);
-/* A queue is blocked if the user for whom it moves delayed jobs and dead letters may no longer do so. Whoever
- * calls queue_put next becomes that user. */
+/* A queue is blocked if the user for whom it moves delayed jobs and dead letters may no longer do so. The
+ * next caller of queue_put becomes that user. */
 MUST_CHECK bool queue_find_blocked(struct queue_client *client, struct str name, bool *ret_is_blocked);
 /* Returns the sorted names of the queues whose settings the user may describe. */
 MUST_CHECK bool queue_list(struct queue_client *client, struct str **ret_names, size_t *ret_count);
