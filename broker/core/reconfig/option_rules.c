@@ -44,6 +44,11 @@ static const struct option_order orders[] = {
     MIN_DEFAULT_MAX("group.share.", "delivery.count.limit"),
     MIN_DEFAULT_MAX("group.share.", "partition.max.record.locks"),
     {"group.share.heartbeat.interval.ms", "group.share.session.timeout.ms", 1, true},
+    MIN_DEFAULT_MAX("group.streams.", "session.timeout.ms"),
+    MIN_DEFAULT_MAX("group.streams.", "heartbeat.interval.ms"),
+    MIN_DEFAULT_MAX("group.streams.", "assignment.interval.ms"),
+    {"group.streams.heartbeat.interval.ms", "group.streams.session.timeout.ms", 1, true},
+    {"group.streams.num.standby.replicas", "group.streams.max.standby.replicas", 1, false},
 };
 
 #define ORDER_COUNT (sizeof orders / sizeof orders[0])

@@ -1,8 +1,9 @@
 /* A group: its committed offsets, and its members under one protocol.
  *
  * A request finds the group and calls its protocol through struct group_protocol: the classic protocol
- * (classic.h), the consumer protocol of KIP-848 (consumer.h) or the share protocol of KIP-932 (share.h). A
- * "simple" group, which has no members and only commits offsets, uses the classic protocol.
+ * (classic.h), the consumer protocol of KIP-848 (consumer.h), the share protocol of KIP-932 (share.h) or the
+ * streams protocol of KIP-1071 (streams.h). A "simple" group, which has no members and only commits offsets,
+ * uses the classic protocol.
  *
  * Thread: the shard's. */
 #ifndef PENSTOCK_BROKER_CORE_GROUP_CORE_GROUP_H
@@ -28,7 +29,7 @@ struct group_caller {
 };
 
 struct group_protocol {
-    const char *type;          /* "classic", "consumer" or "share", as in ListGroups v5 */
+    const char *type;          /* "classic", "consumer", "share" or "streams", as in ListGroups v5 */
     bool reverts_to_classic;   /* a JoinGroup turns the group into a classic one once it is empty */
     bool upgrades_to_consumer; /* a ConsumerGroupHeartbeat may convert the group */
     /* Share coordinators hold state of the group, which must be deleted first. Such a group never expires. */
@@ -84,6 +85,7 @@ struct group {
         struct classic_group *classic;
         struct consumer_group *consumer;
         struct share_group *share;
+        struct streams_group *streams;
     };
     struct offsets offsets;
     struct list txns;    /* struct txn_offsets: offsets committed by open transactions */

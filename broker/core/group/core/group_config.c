@@ -14,6 +14,8 @@ int32_t group_config_get(enum config_id which, struct str group_id, const struct
         session_ms = (int32_t)config_number(GROUP_CONSUMER_SESSION_TIMEOUT_MS, own, options);
     else if (which == GROUP_SHARE_HEARTBEAT_INTERVAL_MS)
         session_ms = (int32_t)config_number(GROUP_SHARE_SESSION_TIMEOUT_MS, own, options);
+    else if (which == GROUP_STREAMS_HEARTBEAT_INTERVAL_MS)
+        session_ms = (int32_t)config_number(GROUP_STREAMS_SESSION_TIMEOUT_MS, own, options);
     else
         return value;
     /* One of the two may be the broker's default, and may have changed since the other was set. */
