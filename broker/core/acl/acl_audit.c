@@ -1,6 +1,7 @@
 #include "broker/core/acl/acl_audit.h"
 
 #include "broker/core/security/audit.h"
+#include "common/os/logged_causes.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 
@@ -29,7 +30,7 @@ static uint64_t cause_id(const struct acl_action *action)
 bool acl_audit_is_due(const struct acl_action *action, uint64_t generation, int64_t now_s,
                       unsigned *ret_repeated)
 {
-    return audit_is_due(cause_id(action), generation, now_s, ret_repeated);
+    return logged_cause_is_due(cause_id(action), generation, now_s, ret_repeated);
 }
 
 /* ---- log lines ---- */

@@ -18,6 +18,7 @@
 #include "broker/core/security/audit.h"
 #include "broker/core/share/share_connection.h"
 #include "common/minmax.h"
+#include "common/os/logged_causes.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -253,7 +254,7 @@ static enum frame_verdict refuse_version(const struct session *session, const st
     struct audit_text client_id;
     unsigned repeated;
 
-    if (audit_is_due(cause, 0, clock_monotonic_us(session->env->clock) / 1000000, &repeated))
+    if (logged_cause_is_due(cause, 0, clock_monotonic_us(session->env->clock) / 1000000, &repeated))
         LOG_WARN(
             "api.version.unsupported",
             "peer=%s client_id=\"%s\" api=%s version=%d supported=\"%d-%d\" repeated=%u reason=\"%s\"",

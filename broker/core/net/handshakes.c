@@ -2,6 +2,7 @@
 
 #include "broker/core/net/loop_internal.h"
 #include "common/buf.h"
+#include "common/os/logged_causes.h"
 #include "common/os/logger.h"
 #include "common/os/peer_address.h"
 #include "common/os/time_slice.h"
@@ -19,15 +20,6 @@
 #define CHECK_MS         500
 #define NICENESS         5 /* relative to the event loops */
 #define REASON_BYTES_MAX 1000u
-#define LOGGED_FAILURES  64u /* logged failures that each thread remembers */
-#define SILENT_US        60000000
-
-/* Rate-limits a log line, because a client that cannot connect keeps retrying. */
-struct logged_failure {
-    uint64_t cause; /* hash of the peer's host and the reason */
-    int64_t silent_until_us;
-    unsigned left_out;
-};
 
 /* One handshake thread. */
 struct handshaker {
@@ -36,7 +28,6 @@ struct handshaker {
     struct list open; /* oldest first */
     struct loop_timer check_timer;
     struct mail start_mail;
-    struct logged_failure failures[LOGGED_FAILURES];
 };
 
 struct handshakes {
@@ -53,20 +44,13 @@ static void log_handshake_failure(struct handshaker *handshaker, const struct ha
     int64_t now_us = clock_monotonic_us(handshaker->loop->clock);
     char text[PEER_TEXT_BYTES];
     char host[PEER_HOST_BYTES];
-    struct logged_failure *failure;
-    uint64_t cause;
+    unsigned left_out;
 
     peer_host(handshake->peer, host);
-    cause = str_hash(str_of(host)) * 31 + str_hash(reason);
-    failure = &handshaker->failures[cause % LOGGED_FAILURES];
-    if (failure->cause == cause && now_us < failure->silent_until_us) {
-        failure->left_out++;
+    if (!logged_cause_is_due(str_hash(str_of(host)) * 31 + str_hash(reason), 0, now_us / 1000000, &left_out))
         return;
-    }
     peer_text(handshake->peer, text);
-    LOG_WARN("conn.handshake", "peer=%s reason=\"%.*s\" left_out=%u", text, (int)reason.length, reason.at,
-             failure->cause == cause ? failure->left_out : 0);
-    *failure = (struct logged_failure){.cause = cause, .silent_until_us = now_us + SILENT_US};
+    LOG_WARN("conn.handshake", "peer=%s reason=\"%.*s\" left_out=%u", text, STR_FORMAT(reason), left_out);
 }
 
 static void finish(struct handshake *handshake, bool ready)

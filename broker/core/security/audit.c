@@ -12,8 +12,6 @@
 #define DETAILS_BYTES_MAX 1536u
 #define BUDGETS           256u
 #define LOGIN_SITES       16u
-#define CAUSES            1024u
-#define REPEAT_S          60
 #define LINE_COST_US      ((int64_t)1000000 / LOGGER_LINES_PER_SECOND)
 
 /* ---- client-supplied strings ---- */
@@ -104,31 +102,4 @@ void audit_login_refused(const char *peer, const char *mechanism, struct str use
     logger_event(&sites[str_hash(host) % LOGIN_SITES], LOGGER_WARN, "login.refused",
                  "peer=%s mechanism=%s user=\"%s\" reason=\"%s\"", peer, mechanism,
                  audit_escape(user, &escaped_user), audit_escape(reason, &escaped_reason));
-}
-
-/* A cause that was logged. If another cause takes its slot, the next occurrence of either is logged. */
-static struct logged_cause {
-    _Atomic uint64_t id;
-    _Atomic uint64_t generation;
-    _Atomic int64_t quiet_until_s;
-    _Atomic unsigned repeated;
-} causes[CAUSES];
-
-bool audit_is_due(uint64_t cause, uint64_t generation, int64_t now_s, unsigned *ret_repeated)
-{
-    struct logged_cause *slot = &causes[cause % CAUSES];
-    bool is_known = atomic_load(&slot->id) == cause;
-
-    if (is_known && now_s < atomic_load(&slot->quiet_until_s) &&
-        generation == atomic_load(&slot->generation)) {
-        atomic_fetch_add(&slot->repeated, 1);
-        return false;
-    }
-    *ret_repeated = atomic_exchange(&slot->repeated, 0);
-    if (!is_known)
-        *ret_repeated = 0;
-    atomic_store(&slot->id, cause);
-    atomic_store(&slot->generation, generation);
-    atomic_store(&slot->quiet_until_s, now_s + REPEAT_S);
-    return true;
 }

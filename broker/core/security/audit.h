@@ -36,8 +36,4 @@ void audit_change(const struct principal *principal, const char *event, const ch
  * is "host:port". `user` is the name that the client claimed, or null. Escapes `user` and `reason` itself. */
 void audit_login_refused(const char *peer, const char *mechanism, struct str user, struct str reason);
 
-/* Rate-limits denials that clients repeat. Returns true once a minute for each `cause` (a hash), and when
- * `generation` has changed. *ret_repeated is the number of denials since the last line. */
-bool audit_is_due(uint64_t cause, uint64_t generation, int64_t now_s, unsigned *ret_repeated);
-
 #endif

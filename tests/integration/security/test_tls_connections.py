@@ -179,7 +179,7 @@ def certificates_of_clients_are_checked():
         assert is_refused(strict, settings()) and is_refused(strict, settings(theirs))
     assert is_refused(strict, settings(make_expired(CERTS)))
     wait_for(lambda: "expired" in broker.text()[since:], "a line about the certificate that has ended")
-    lines = [line for line in broker.text()[since:].splitlines() if " conn.handshake " in line]
+    lines = [line for line in broker.text()[since:].splitlines() if " conn.handshake " in line and "certificate" in line]
     assert len(lines) == 3, lines  # one for each cause
 
 

@@ -1,3 +1,4 @@
+#include "common/os/logged_causes.h"
 #include "common/os/logger.h"
 
 #include <jansson.h>
@@ -158,9 +159,21 @@ static void a_call_site_is_rate_limited_and_reports_suppressed_lines(void **stat
     assert_int_equal(seen + suppressed, sent);
 }
 
+static void alternating_causes_whose_hashes_collide_are_logged_once_a_minute(void **state)
+{
+    unsigned repeated = 0;
+
+    (void)state;
+    for (int64_t second = 0; second <= 60; second++)
+        for (uint64_t cause = 1; cause <= 4; cause++)
+            assert_int_equal(logged_cause_is_due(cause << 32, 0, second, &repeated), second % 60 == 0);
+    assert_int_equal(repeated, 59);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(alternating_causes_whose_hashes_collide_are_logged_once_a_minute),
         cmocka_unit_test_setup_teardown(control_characters_never_split_a_line, open_pipe, close_pipe),
         cmocka_unit_test_setup_teardown(events_below_the_level_are_not_written, open_pipe, close_pipe),
         cmocka_unit_test_setup_teardown(json_lines_have_the_pairs_as_fields, open_pipe, close_pipe),
