@@ -85,6 +85,7 @@ LAYERS = {
     "broker/core/group/classic": "the classic group protocol",
     "broker/core/group/consumer": "the consumer group protocol (KIP-848)",
     "broker/core/group/share": "the members of share groups (KIP-932)",
+    "broker/core/group/streams": "Streams groups (KIP-1071)",
     "broker/core/group": "the group coordinator, which chooses the protocol",
     "broker/core/txn": "the transaction coordinator",
     "broker/core/reconfig": "validates settings and applies them at run time",
