@@ -2,8 +2,9 @@
 #ifndef PENSTOCK_COMMON_STORE_LIBCURL_H
 #define PENSTOCK_COMMON_STORE_LIBCURL_H
 
+#include "common/os/shared_library.h"
+
 #include <curl/curl.h>
-#include <stdbool.h>
 
 /* clang-format off */
 #define LIBCURL_FUNCTIONS(X) \
@@ -21,9 +22,8 @@ struct libcurl {
 /* Valid once libcurl_load has succeeded. The library is never unloaded. */
 extern struct libcurl libcurl;
 
-/* Returns false in a statically linked program, which must not call libcurl_load. */
-bool libcurl_is_loadable(void);
-/* Returns NULL, or a static text that says why the library cannot be loaded. */
+/* Returns NULL, or a static text that says why the library cannot be loaded. Check
+ * shared_libraries_are_loadable first. */
 const char *libcurl_load(void);
 
 #endif

@@ -49,7 +49,7 @@ enum pst_status s3_http_new(struct store *store, const struct store_settings *se
     const char *ca_file = s3_setting(settings->ca_file, "AWS_CA_BUNDLE");
     struct s3_http *http;
 
-    if (!libcurl_is_loadable())
+    if (!shared_libraries_are_loadable())
         return store_fail(error, PST_UNSUPPORTED,
                           "use the programs of a package or an image, or a file:// store",
                           "this program is linked statically, so it cannot reach S3");

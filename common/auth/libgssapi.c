@@ -1,0 +1,78 @@
+#include "common/auth/libgssapi.h"
+
+#include "common/os/shared_library.h"
+
+#include <pthread.h>
+
+struct libgssapi libgssapi;
+struct libkrb5 libkrb5;
+
+static struct shared_library library;
+
+static gss_OID find_gssapi_oid(const char *name)
+{
+    const gss_OID *variable = NULL;
+
+    shared_library_find(&library, name, &variable);
+    return variable == NULL ? GSS_C_NO_OID : *variable;
+}
+
+static void open_libgssapi(void)
+{
+    shared_library_open(&library, "libgssapi_krb5.so.2");
+#define FIND_GSS(name)  shared_library_find(&library, "gss_" #name, &libgssapi.name);
+#define FIND_KRB5(name) shared_library_find(&library, "krb5_" #name, &libkrb5.name);
+    LIBGSSAPI_FUNCTIONS(FIND_GSS)
+    LIBKRB5_FUNCTIONS(FIND_KRB5)
+    libgssapi.mechanism = find_gssapi_oid("gss_mech_krb5");
+    libgssapi.principal_name = find_gssapi_oid("GSS_KRB5_NT_PRINCIPAL_NAME");
+}
+
+enum pst_status libgssapi_load(struct buf *reason)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    if (!shared_libraries_are_loadable()) {
+        buf_append_text(reason, "this program is linked statically, so it lacks Kerberos: use the programs "
+                                "of a package or an image");
+        return PST_UNSUPPORTED;
+    }
+    pthread_once(&once, open_libgssapi);
+    if (library.problem[0] == '\0')
+        return PST_OK;
+    buf_printf(reason,
+               "Kerberos needs MIT's libgssapi: install the package libgssapi-krb5-2 or krb5-libs (%s)",
+               library.problem);
+    return PST_UNSUPPORTED;
+}
+
+/* The library's messages quote names that the peer has chosen. */
+static void append_kerberos_message(struct str text, struct buf *out)
+{
+    for (size_t i = 0; i < text.length && text.at[i] != '\0'; i++)
+        buf_put_u8(out, text.at[i] >= ' ' && text.at[i] <= '~' ? (uint8_t)text.at[i] : '?');
+}
+
+void libgssapi_describe(OM_uint32 major, OM_uint32 minor, struct buf *out)
+{
+    /* Kerberos' own codes are negative. With other major codes, a positive one may just mean "Success". */
+    bool has_details = (int32_t)minor < 0 || (minor != 0 && GSS_ROUTINE_ERROR(major) == GSS_S_FAILURE);
+    gss_buffer_desc text = GSS_C_EMPTY_BUFFER;
+    OM_uint32 ignored, position = 0;
+
+    if (libgssapi.display_status(&ignored, has_details ? minor : major,
+                                 has_details ? GSS_C_MECH_CODE : GSS_C_GSS_CODE, libgssapi.mechanism,
+                                 &position, &text) == GSS_S_COMPLETE)
+        append_kerberos_message(str_of_bytes(text.value, text.length), out);
+    else
+        buf_printf(out, "GSSAPI status %#x, minor status %d", major, (int32_t)minor);
+    libgssapi.release_buffer(&ignored, &text);
+}
+
+void libkrb5_describe(krb5_context context, krb5_error_code code, struct buf *out)
+{
+    const char *text = libkrb5.get_error_message(context, code);
+
+    append_kerberos_message(str_of(text), out);
+    libkrb5.free_error_message(context, text);
+}

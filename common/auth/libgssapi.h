@@ -1,0 +1,53 @@
+/* Loads MIT's Kerberos libraries at their first use, so that a program without Kerberos does not need them.
+ * Threads: any. Most of their functions read files, and some wait for the KDC or for DNS. */
+#ifndef PENSTOCK_COMMON_AUTH_LIBGSSAPI_H
+#define PENSTOCK_COMMON_AUTH_LIBGSSAPI_H
+
+#include "common/buf.h"
+
+#include <gssapi/gssapi_krb5.h>
+
+/* clang-format off */
+#define LIBGSSAPI_FUNCTIONS(X) \
+    X(import_name) X(display_name) X(release_name) X(acquire_cred_from) X(release_cred) X(krb5_import_cred) \
+    X(init_sec_context) X(accept_sec_context) X(delete_sec_context) X(wrap) X(unwrap) X(release_buffer) \
+    X(display_status)
+#define LIBKRB5_FUNCTIONS(X) \
+    X(init_context) X(free_context) X(get_error_message) X(free_error_message) \
+    X(get_default_realm) X(free_default_realm)
+/* clang-format on */
+
+#define LIBGSSAPI_FIELD(name) __typeof__(gss_##name) *name;
+struct libgssapi {
+    LIBGSSAPI_FUNCTIONS(LIBGSSAPI_FIELD)
+    gss_OID mechanism;      /* Kerberos 5 */
+    gss_OID principal_name; /* the type of names such as kafka/host@REALM */
+};
+#undef LIBGSSAPI_FIELD
+
+#define LIBKRB5_FIELD(name) __typeof__(krb5_##name) *name;
+struct libkrb5 {
+    LIBKRB5_FUNCTIONS(LIBKRB5_FIELD)
+};
+#undef LIBKRB5_FIELD
+
+/* Valid once libgssapi_load has succeeded. */
+extern struct libgssapi libgssapi;
+extern struct libkrb5 libkrb5;
+
+/* Returns PST_UNSUPPORTED if the program is linked statically or the library is missing, and appends the
+ * cause and the remedy to `reason`. */
+MUST_CHECK enum pst_status libgssapi_load(struct buf *reason);
+
+/* Appends the library's description of a failure, without control characters. Call it on the thread that
+ * got the status, because the library keeps the details for each thread. */
+void libgssapi_describe(OM_uint32 major, OM_uint32 minor, struct buf *out);
+/* The same for the result of a function of libkrb5. `context` may be NULL. */
+void libkrb5_describe(krb5_context context, krb5_error_code code, struct buf *out);
+
+static inline gss_buffer_desc libgssapi_buffer(struct str bytes)
+{
+    return (gss_buffer_desc){.length = bytes.length, .value = (void *)bytes.at};
+}
+
+#endif
