@@ -219,7 +219,7 @@ static void what_restricts_clients_is_not_dropped(void **state)
         {"security.inter.broker.protocol=PLAINTEXT", ""},
         {"process.roles=broker,controller\ncontroller.listener.names=CONTROLLER", ""},
         {"ssl.keystore.location=/k.jks\nsasl.enabled.mechanisms=SCRAM-SHA-512\nssl.provider=SunJSSE", ""},
-        {"sasl.kerberos.service.name=kafka", "sasl.kerberos.service.name has no effect"},
+        {"delegation.token.max.lifetime.ms=1", "delegation.token.max.lifetime.ms has no effect"},
         {"delegation.token.secret.key=x", "delegation.token.secret.key has no effect"},
         {"default.replication.factor=3", "default.replication.factor=3 is treated as 1"},
         {"log.retention.hour=5", "did you mean 'log.retention.hours'?"},
