@@ -76,3 +76,17 @@ void libkrb5_describe(krb5_context context, krb5_error_code code, struct buf *ou
     append_kerberos_message(str_of(text), out);
     libkrb5.free_error_message(context, text);
 }
+
+krb5_error_code libkrb5_cache_of(krb5_context context, krb5_creds *ticket, krb5_ccache *ret)
+{
+    krb5_error_code code = libkrb5.cc_new_unique(context, "MEMORY", NULL, ret);
+
+    if (code != 0)
+        return code;
+    code = libkrb5.cc_initialize(context, *ret, ticket->client);
+    if (code == 0)
+        code = libkrb5.cc_store_cred(context, *ret, ticket);
+    if (code != 0)
+        libkrb5.cc_destroy(context, *ret);
+    return code;
+}

@@ -13,6 +13,12 @@
     X(init_sec_context) X(accept_sec_context) X(delete_sec_context) X(wrap) X(unwrap) X(release_buffer) \
     X(display_status)
 #define LIBKRB5_FUNCTIONS(X) \
+    X(set_error_message) X(parse_name) X(unparse_name) X(free_unparsed_name) X(sname_to_principal) \
+    X(copy_principal) X(principal_compare) X(free_principal) X(kt_default) X(kt_resolve) X(kt_close) \
+    X(kt_start_seq_get) X(kt_next_entry) X(kt_end_seq_get) X(free_keytab_entry_contents) X(cc_default) \
+    X(cc_resolve) X(cc_cache_match) X(cc_new_unique) X(cc_initialize) X(cc_store_cred) X(cc_get_principal) \
+    X(cc_close) X(cc_destroy) X(get_init_creds_keytab) X(get_credentials) X(free_creds) \
+    X(free_cred_contents) \
     X(init_context) X(free_context) X(get_error_message) X(free_error_message) \
     X(get_default_realm) X(free_default_realm)
 /* clang-format on */
@@ -44,6 +50,9 @@ MUST_CHECK enum pst_status libgssapi_load(struct buf *reason);
 void libgssapi_describe(OM_uint32 major, OM_uint32 minor, struct buf *out);
 /* The same for the result of a function of libkrb5. `context` may be NULL. */
 void libkrb5_describe(krb5_context context, krb5_error_code code, struct buf *out);
+
+/* Creates a private cache in memory with a copy of one ticket. The caller frees it with cc_destroy. */
+krb5_error_code libkrb5_cache_of(krb5_context context, krb5_creds *ticket, krb5_ccache *ret);
 
 static inline gss_buffer_desc libgssapi_buffer(struct str bytes)
 {
