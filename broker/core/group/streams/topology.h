@@ -2,6 +2,7 @@
  *
  *   topology.c            the copy and its index, comparison, description
  *   topology_request.c    the checks of a topology that a member sends
+ *   topology_graph.c      the checks of its structure, and the order in which partition counts propagate
  *   topology_configure.c  the numbers of partitions and tasks, and the internal topics to create
  *
  * Each function costs at most the topology's size times a logarithm. Thread: the topology's owner only. */
@@ -10,10 +11,11 @@
 
 #include "common/arena.h"
 #include "msg/streams_group_topology_log.h"
-#include "protocol/wire.h"
+#include "protocol/error_codes.h"
 
 struct create_topics_request;
 struct metadata_image;
+struct metadata_topic;
 struct streams_group_describe_response_topology;
 struct streams_group_heartbeat_request_topology;
 
@@ -58,6 +60,7 @@ struct topology_topics {
 struct subtopology {
     struct str id;
     const struct streams_group_topology_value_subtopology *stored;
+    struct str encoded;                /* the bytes of `stored` */
     struct topology_topics inputs;     /* the source topics, then the repartition topics that it reads */
     struct topology_topics sinks;      /* the repartition topics that it writes */
     struct topology_topics changelogs; /* its tasks are stateful if it has any */
@@ -79,7 +82,11 @@ struct topology {
     uint64_t topics_hash;             /* the group's metadata hash, as Kafka computes it */
     uint32_t task_count;              /* 0 unless it is ready */
 
+    /* private */
     struct arena *memory;
+    struct subtopology **kafka_order; /* all subtopologies, in the order in which Kafka visits them */
+    struct subtopology **flow_order;  /* all, each after the partition count of one of its inputs is known */
+    const struct metadata_topic **existing; /* scratch space with topic_count entries */
 };
 
 /* Checks the limits and the topics' names in one pass without allocating, which is what must hold before the
@@ -91,7 +98,8 @@ enum kafka_error topology_check_request(const struct streams_group_heartbeat_req
  * out of memory. */
 enum kafka_error topology_of_request(const struct streams_group_heartbeat_request_topology *sent,
                                      struct topology **ret, char message[TOPOLOGY_TEXT_BYTES]);
-/* Copies a stored topology, whatever it holds. Returns NULL only if out of memory. */
+/* Copies a stored topology, whatever it holds. Returns NULL if out of memory, or if a string is longer than
+ * any broker can write. */
 struct topology *topology_of_record(const struct streams_group_topology_value *stored);
 void topology_free(struct topology *topology); /* accepts NULL */
 
@@ -119,5 +127,17 @@ MUST_CHECK bool topology_missing_topics(const struct topology *topology, struct 
  * exhausted. */
 struct streams_group_describe_response_topology *topology_describe(const struct topology *topology,
                                                                    struct arena *arena);
+
+/* ---- for the files of this module ---- */
+
+/* Copies an array of subtopologies of a request or a record, which have the same wire format. Returns NULL if
+ * out of memory. */
+struct topology *topology_new(int32_t epoch, const struct message_schema *schema, const void *subtopologies,
+                              int32_t count);
+/* Fills the two orders, or sets the status TOPOLOGY_INVALID. Returns false if out of memory. */
+MUST_CHECK bool topology_analyze(struct topology *topology);
+/* Sets the status and its detail. Returns false. */
+bool topology_fail(struct topology *topology, enum topology_status status, const char *format, ...)
+    PRINTF_LIKE(3, 4);
 
 #endif
