@@ -154,6 +154,14 @@ static bool passes_group_filter(const struct str *filter, int32_t count, const c
     return count <= 0;
 }
 
+/* Kafka's broker knows one state of streams groups under another name than its clients do. */
+static bool passes_state_filter(const struct list_groups_request *list, const char *state)
+{
+    return passes_group_filter(list->states_filter, list->states_filter_count, state) ||
+           (strcmp(state, "NotReady") == 0 &&
+            passes_group_filter(list->states_filter, list->states_filter_count, "not_ready"));
+}
+
 void group_list(struct shard *shard, struct shard_request *request)
 {
     const struct list_groups_request *list = request->body;
@@ -172,7 +180,7 @@ void group_list(struct shard *shard, struct shard_request *request)
         const struct group *group = value;
         const char *state = group->protocol->state(group);
 
-        if (passes_group_filter(list->states_filter, list->states_filter_count, state) &&
+        if (passes_state_filter(list, state) &&
             passes_group_filter(list->types_filter, list->types_filter_count, group->protocol->type))
             response.groups[response.groups_count++] = (struct list_groups_response_listed_group){
                 .group_id = group_id(group),

@@ -3,6 +3,7 @@
 #include "broker/core/coordinator/for_each_shard.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/table.h"
+#include "broker/core/group/streams/streams.h"
 
 struct all_groups_snapshot {
     void (*fn)(void *arg, const struct group *group);
@@ -56,7 +57,9 @@ void group_snapshot_named(struct coordinator *groups, const struct str *ids, int
 
 bool group_has_unsubscribed(const struct group *group, struct str topic)
 {
+    struct str type = group->protocol->protocol_type(group);
+
     return str_equal_text(str_of(group->protocol->state(group)), "Stable") &&
-           str_equal_text(group->protocol->protocol_type(group), "consumer") &&
+           (str_equal_text(type, "consumer") || group->protocol == &streams_protocol) &&
            !group->protocol->is_subscribed(group, topic);
 }

@@ -16,8 +16,8 @@ void group_snapshot_all(struct coordinator *groups, void (*fn)(void *arg, const 
 /* The same for the groups in `ids` that exist. */
 void group_snapshot_named(struct coordinator *groups, const struct str *ids, int32_t count,
                           void (*fn)(void *arg, int32_t index, const struct group *group), void *arg);
-/* For use in fn. Returns true if a stable consumer group no longer subscribes to the topic. Its offsets
- * remain, but no member will advance them. */
+/* For use in fn. Returns true if a stable consumer or streams group no longer subscribes to the topic. Its
+ * offsets remain, but no member will advance them. */
 bool group_has_unsubscribed(const struct group *group, struct str topic);
 
 #endif

@@ -6,6 +6,7 @@
 #include "broker/core/group/core/offset_requests.h"
 #include "broker/core/group/core/txn_offsets.h"
 #include "broker/core/group/share/share.h"
+#include "broker/core/group/streams/streams.h"
 #include "protocol/wire.h"
 
 #include <stdlib.h>
@@ -96,6 +97,14 @@ static enum pst_status replay_group_record(struct shard *shard, const struct rec
     case RECORD_SHARE_CURRENT:
     case RECORD_SHARE_PARTITIONS:
         status = share_group_replay(shard, type, &key, record->value);
+        break;
+    case RECORD_STREAMS_GROUP:
+    case RECORD_STREAMS_MEMBER:
+    case RECORD_STREAMS_TARGET:
+    case RECORD_STREAMS_TARGET_MEMBER:
+    case RECORD_STREAMS_CURRENT:
+    case RECORD_STREAMS_TOPOLOGY:
+        status = streams_replay(shard, type, &key, record->value);
         break;
     default:
         status = PST_OK;

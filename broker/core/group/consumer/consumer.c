@@ -6,12 +6,9 @@
 #include "broker/core/group/core/group_config.h"
 #include "broker/core/metadata/image/image.h"
 #include "common/bug.h"
-#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include "msg/consumer_group_describe.h"
-
-#define VERSION_OF_COMMIT_BY_EPOCH 9 /* of OffsetCommit */
 
 /* ---- queries ---- */
 
@@ -77,10 +74,7 @@ static enum kafka_error check_consumer_commit(struct shard *shard, struct group 
     const struct consumer_member *member;
 
     (void)shard;
-    if (caller->generation < 0 && is_consumer_group_empty(group))
-        return KAFKA_NONE; /* an admin client, or a consumer with manual assignment */
-    if (caller->transactional && caller->generation == -1 && caller->member_id.length == 0 &&
-        str_is_null(caller->instance_id))
+    if (group_commit_needs_no_member(group, caller))
         return KAFKA_NONE;
     member = consumer_member_find(group->consumer, caller->member_id);
     if (member == NULL)
@@ -115,24 +109,12 @@ static enum kafka_error check_consumer_fetch(const struct group *group, const st
 {
     const struct consumer_member *member;
 
-    if (str_is_null(caller->member_id) && caller->generation < 0)
-        return KAFKA_NONE; /* an admin client, or a request without a member id */
+    if (group_fetch_needs_no_member(caller))
+        return KAFKA_NONE;
     member = consumer_member_find(group->consumer, caller->member_id);
     if (member == NULL)
         return KAFKA_UNKNOWN_MEMBER_ID;
     return caller->generation == member->epoch ? KAFKA_NONE : stale_epoch(member);
-}
-
-static enum kafka_error check_consumer_offset_delete(const struct group *group)
-{
-    (void)group;
-    return KAFKA_NONE;
-}
-
-static int64_t consumer_offset_idle_since_ms(const struct group *group, int64_t commit_ms)
-{
-    (void)group;
-    return commit_ms;
 }
 
 static void list_consumer_assigned(const struct group *group, const struct metadata_image *image,
@@ -201,12 +183,8 @@ void consumer_remove_members(struct shard *shard, struct group *group, struct co
 static void fence_consumer_member(struct shard *shard, struct shard_timer *timer,
                                   struct consumer_member *member, const char *reason)
 {
-    if (!shard_is_writable(shard)) {
-        shard_timer_start(shard, timer, UNWRITABLE_RETRY_MS);
+    if (!group_begin_fencing(shard, timer, member->group, member->id, reason))
         return;
-    }
-    LOG_INFO("group.member.fenced", "group=\"%s\" member=\"%.*s\" reason=\"%s\"", member->group->id,
-             STR_FORMAT(member->id), reason);
     consumer_remove_members(shard, member->group, &member, 1);
     arena_clear(shard->scratch);
 }
@@ -338,9 +316,7 @@ void consumer_describe(struct shard *shard, struct shard_request *request)
     }
     if (group == NULL || group->protocol != &consumer_protocol) {
         response.error_code = KAFKA_GROUP_ID_NOT_FOUND;
-        response.error_message = str_of(arena_printf(
-            request->arena, group == NULL ? "Group %.*s not found." : "Group %.*s is not a consumer group.",
-            STR_FORMAT(*id)));
+        response.error_message = group_not_found_message(shard, *id, &consumer_protocol, request->arena);
         shard_respond(shard, request, &response);
         return;
     }
@@ -377,8 +353,8 @@ const struct group_protocol consumer_protocol = {
     .check_commit = check_consumer_commit,
     .check_commit_partition = check_commit_partition,
     .check_fetch = check_consumer_fetch,
-    .check_offset_delete = check_consumer_offset_delete,
-    .offset_idle_since_ms = consumer_offset_idle_since_ms,
+    .check_offset_delete = group_allow_offset_delete,
+    .offset_idle_since_ms = group_offset_idle_since_commit,
     .list_assigned = list_consumer_assigned,
     .join = consumer_classic_join,
     .sync = consumer_classic_sync,

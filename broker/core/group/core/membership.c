@@ -1,6 +1,8 @@
 #include "broker/core/group/core/membership.h"
 
 #include "broker/core/metadata/image/image.h"
+#include "broker/core/security/audit.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include "msg/consumer_group_member_metadata_log.h"
@@ -13,6 +15,13 @@ bool group_metadata_is_new(const struct shard *shard, const struct group_epochs 
     return shard->image != NULL && epochs->hashed_offset != metadata_image_offset(shard->image);
 }
 
+void group_next_epoch(struct group *group, struct group_epochs *epochs)
+{
+    if (epochs->group < INT32_MAX) /* a negative epoch would tell the members that they have left */
+        epochs->group++;
+    group->rebalances++;
+}
+
 bool group_bump_epoch(const struct shard *shard, struct group *group, struct group_epochs *epochs,
                       uint64_t hash, bool changed)
 {
@@ -21,9 +30,7 @@ bool group_bump_epoch(const struct shard *shard, struct group *group, struct gro
     if (!changed && hash == epochs->metadata_hash)
         return false;
     epochs->metadata_hash = hash;
-    if (epochs->group < INT32_MAX) /* a negative epoch would tell the members that they have left */
-        epochs->group++;
-    group->rebalances++;
+    group_next_epoch(group, epochs);
     return true;
 }
 
@@ -38,6 +45,67 @@ int64_t group_assignment_delay_ms(const struct shard *shard, const struct group 
         now_ms - epochs->assignment_ms >= interval_ms)
         return 0;
     return epochs->assignment_ms + interval_ms - now_ms;
+}
+
+/* ---- rules ---- */
+
+bool group_commit_needs_no_member(const struct group *group, const struct group_caller *caller)
+{
+    if (caller->generation < 0 && group->protocol->is_empty(group))
+        return true; /* an admin client, or a consumer with manual assignment */
+    return caller->transactional && caller->generation == -1 && caller->member_id.length == 0 &&
+           str_is_null(caller->instance_id);
+}
+
+bool group_fetch_needs_no_member(const struct group_caller *caller)
+{
+    return str_is_null(caller->member_id) && caller->generation < 0;
+}
+
+bool group_begin_fencing(struct shard *shard, struct shard_timer *timer, const struct group *group,
+                         struct str member_id, const char *reason)
+{
+    struct audit_text group_text, member_text;
+
+    if (!shard_is_writable(shard)) {
+        shard_timer_start(shard, timer, UNWRITABLE_RETRY_MS);
+        return false;
+    }
+    LOG_INFO("group.member.fenced", "group=\"%s\" member=\"%s\" reason=\"%s\"",
+             audit_escape(group_id(group), &group_text), audit_escape(member_id, &member_text), reason);
+    return true;
+}
+
+struct str group_not_found_message(const struct shard *shard, struct str id,
+                                   const struct group_protocol *protocol, struct arena *arena)
+{
+    if (group_find(shard, id) == NULL)
+        return str_of(arena_printf(arena, "Group %.*s not found.", STR_FORMAT(id)));
+    return str_of(arena_printf(arena, "Group %.*s is not a %s group.", STR_FORMAT(id), protocol->type));
+}
+
+enum kafka_error group_allow_offset_delete(const struct group *group)
+{
+    (void)group;
+    return KAFKA_NONE;
+}
+
+int64_t group_offset_idle_since_commit(const struct group *group, int64_t commit_ms)
+{
+    (void)group;
+    return commit_ms;
+}
+
+void group_refuse_classic_join(struct shard *shard, struct group *group, struct shard_request *request)
+{
+    (void)group;
+    shard_refuse(shard, request, KAFKA_INCONSISTENT_GROUP_PROTOCOL);
+}
+
+void group_refuse_classic_member(struct shard *shard, struct group *group, struct shard_request *request)
+{
+    (void)group;
+    shard_refuse(shard, request, KAFKA_UNKNOWN_MEMBER_ID);
 }
 
 /* ---- the fields of members and groups ---- */

@@ -1,5 +1,5 @@
-/* What consumer groups (KIP-848) and share groups (KIP-932) have in common: their epochs, and the form of
- * their records.
+/* What consumer groups (KIP-848), share groups (KIP-932) and streams groups (KIP-1071) have in common: their
+ * epochs, some rules, and the form of their records.
  *
  * A function that runs out of memory fails the shard (shard_fail). Thread: the shard's. */
 #ifndef PENSTOCK_BROKER_CORE_GROUP_CORE_MEMBERSHIP_H
@@ -23,6 +23,8 @@ struct group_epochs {
 
 /* Returns true if the metadata has changed since the group's topics were last hashed. */
 bool group_metadata_is_new(const struct shard *shard, const struct group_epochs *epochs);
+/* The caller must write the group's record. */
+void group_next_epoch(struct group *group, struct group_epochs *epochs);
 /* Notes the hash of the subscribed topics in shard->image. Bumps the group epoch if that hash is new or
  * `changed` is true, and then returns true: the caller must write the group's record. */
 bool group_bump_epoch(const struct shard *shard, struct group *group, struct group_epochs *epochs,
@@ -30,6 +32,27 @@ bool group_bump_epoch(const struct shard *shard, struct group *group, struct gro
 /* Returns how long the setting `interval` still defers the next assignment, or 0. */
 int64_t group_assignment_delay_ms(const struct shard *shard, const struct group *group,
                                   const struct group_epochs *epochs, enum config_id interval);
+
+/* ---- rules ---- */
+
+#define VERSION_OF_COMMIT_BY_EPOCH 9 /* of OffsetCommit */
+
+/* Both return true for a client that may commit or fetch offsets from outside the group. */
+bool group_commit_needs_no_member(const struct group *group, const struct group_caller *caller);
+bool group_fetch_needs_no_member(const struct group_caller *caller);
+/* For a member whose `timer` has expired. Logs the reason and returns true: the caller must remove the
+ * member. If the shard is not writable, it restarts the timer and returns false. */
+bool group_begin_fencing(struct shard *shard, struct shard_timer *timer, const struct group *group,
+                         struct str member_id, const char *reason);
+/* Returns the message of GROUP_ID_NOT_FOUND for a group that is missing or lacks this protocol. */
+struct str group_not_found_message(const struct shard *shard, struct str id,
+                                   const struct group_protocol *protocol, struct arena *arena);
+
+/* Functions for struct group_protocol. */
+enum kafka_error group_allow_offset_delete(const struct group *group);
+int64_t group_offset_idle_since_commit(const struct group *group, int64_t commit_ms);
+void group_refuse_classic_join(struct shard *shard, struct group *group, struct shard_request *request);
+void group_refuse_classic_member(struct shard *shard, struct group *group, struct shard_request *request);
 
 /* ---- the fields of members and groups; both functions store a copy ---- */
 

@@ -4,8 +4,6 @@
 #include "broker/core/group/core/group_config.h"
 #include "broker/core/group/share/simple_assignor.h"
 #include "broker/core/metadata/image/image.h"
-#include "broker/core/security/audit.h"
-#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include "msg/share_group_describe.h"
@@ -74,26 +72,6 @@ static enum kafka_error check_share_offset_delete(const struct group *group)
 {
     (void)group;
     return KAFKA_GROUP_ID_NOT_FOUND;
-}
-
-static int64_t share_offset_idle_since_ms(const struct group *group, int64_t commit_ms)
-{
-    (void)group;
-    return commit_ms;
-}
-
-static void refuse_join_of_share_group(struct shard *shard, struct group *group,
-                                       struct shard_request *request)
-{
-    (void)group;
-    shard_refuse(shard, request, KAFKA_INCONSISTENT_GROUP_PROTOCOL);
-}
-
-static void refuse_member_of_share_group(struct shard *shard, struct group *group,
-                                         struct shard_request *request)
-{
-    (void)group;
-    shard_refuse(shard, request, KAFKA_UNKNOWN_MEMBER_ID);
 }
 
 /* ---- lifecycle ---- */
@@ -179,14 +157,9 @@ void share_expel(struct shard *shard, struct share_member *member)
 static void share_member_expired(struct shard *shard, struct shard_timer *timer)
 {
     struct share_member *member = CONTAINER_OF(timer, struct share_member, session);
-    struct audit_text group, id;
 
-    if (!shard_is_writable(shard)) {
-        shard_timer_start(shard, timer, UNWRITABLE_RETRY_MS);
+    if (!group_begin_fencing(shard, timer, member->share->group, member->id, "no heartbeat"))
         return;
-    }
-    LOG_INFO("group.member.fenced", "group=\"%s\" member=\"%s\" reason=\"no heartbeat\"",
-             audit_escape(group_id(member->share->group), &group), audit_escape(member->id, &id));
     share_expel(shard, member);
     arena_clear(shard->scratch);
 }
@@ -255,10 +228,7 @@ void share_group_describe(struct shard *shard, struct shard_request *request)
     response.group_id = *id;
     if (share == NULL) {
         response.error_code = KAFKA_GROUP_ID_NOT_FOUND;
-        response.error_message = str_of(arena_printf(
-            request->arena,
-            group_find(shard, *id) == NULL ? "Group %.*s not found." : "Group %.*s is not a share group.",
-            STR_FORMAT(*id)));
+        response.error_message = group_not_found_message(shard, *id, &share_protocol, request->arena);
         shard_respond(shard, request, &response);
         return;
     }
@@ -296,12 +266,12 @@ const struct group_protocol share_protocol = {
     .check_commit = check_share_commit,
     .check_fetch = check_share_offset_fetch,
     .check_offset_delete = check_share_offset_delete,
-    .offset_idle_since_ms = share_offset_idle_since_ms,
+    .offset_idle_since_ms = group_offset_idle_since_commit,
     .list_assigned = list_share_partitions,
-    .join = refuse_join_of_share_group,
-    .sync = refuse_member_of_share_group,
-    .heartbeat = refuse_member_of_share_group,
-    .leave = refuse_member_of_share_group,
+    .join = group_refuse_classic_join,
+    .sync = group_refuse_classic_member,
+    .heartbeat = group_refuse_classic_member,
+    .leave = group_refuse_classic_member,
     .loaded = share_group_loaded,
     .topics_deleted = forget_deleted_share_topics,
     .write_tombstones = share_write_tombstones,

@@ -370,6 +370,8 @@ static bool configs_agree(const struct metadata_configs *own, const struct broke
     return own->type != METADATA_RESOURCE_GROUP ||
            (heartbeat_fits(GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS, GROUP_CONSUMER_SESSION_TIMEOUT_MS, own,
                            options, reason) &&
+            heartbeat_fits(GROUP_STREAMS_HEARTBEAT_INTERVAL_MS, GROUP_STREAMS_SESSION_TIMEOUT_MS, own,
+                           options, reason) &&
             heartbeat_fits(GROUP_SHARE_HEARTBEAT_INTERVAL_MS, GROUP_SHARE_SESSION_TIMEOUT_MS, own, options,
                            reason));
 }

@@ -114,17 +114,15 @@ int64_t config_number(enum config_id which, const struct metadata_configs *own,
                       const struct broker_options *options)
 {
     const struct config_row *row = &config_rows[which];
-    int64_t number, limit;
+    int64_t number;
 
     if (!str_parse_i64(config_own_value(which, own), &number))
         return default_number(row, options);
-    if (row->min_option == NULL)
-        return number;
-    limit = config_option_number(options, row->min_option);
-    if (number < limit)
-        return limit;
-    limit = config_option_number(options, row->max_option);
-    return min_i64(number, limit);
+    if (row->min_option != NULL)
+        number = max_i64(number, config_option_number(options, row->min_option));
+    if (row->max_option != NULL)
+        number = min_i64(number, config_option_number(options, row->max_option));
+    return number;
 }
 
 static bool is_whole_number(const struct config_row *row)

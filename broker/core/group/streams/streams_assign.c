@@ -1,0 +1,81 @@
+/* The group epoch, and the target assignment that follows it. */
+#include "broker/core/group/streams/sticky_assignor.h"
+#include "broker/core/group/streams/streams_internal.h"
+
+void streams_update_epoch(struct shard *shard, struct streams_group *streams, bool changed)
+{
+    const struct topology *topology = streams->topology;
+    int32_t standby_replicas = streams_setting(shard, streams, GROUP_STREAMS_NUM_STANDBY_REPLICAS);
+    int32_t validated_epoch;
+
+    streams_group_configure(shard, streams);
+    validated_epoch = topology->status == TOPOLOGY_READY ? topology->record.epoch : -1;
+    changed |= validated_epoch != streams->validated_epoch || standby_replicas != streams->standby_replicas;
+    streams->validated_epoch = validated_epoch;
+    streams->standby_replicas = standby_replicas;
+    if (group_bump_epoch(shard, streams->group, &streams->epochs, topology->topics_hash, changed))
+        streams_write_group(shard, streams);
+}
+
+/* A group that runs is always assigned again, so that it survives the loss of a member. */
+static bool has_memory_for_tasks(const struct streams_group *streams)
+{
+    if (streams_memory_allows_growth())
+        return true;
+    LIST_FOR_EACH (link, &streams->members)
+        if (member_tasks_count(&STREAMS_MEMBER(link)->target) > 0)
+            return true;
+    return false;
+}
+
+/* Returns the members' new targets in the order of the group's list, or NULL if the arena is exhausted. */
+static const struct sticky_member *compute_task_targets(const struct streams_group *streams, struct arena *arena)
+{
+    struct sticky_member *members = arena_array(arena, streams->member_count, sizeof *members);
+    uint32_t count = 0;
+
+    if (members == NULL)
+        return NULL;
+    LIST_FOR_EACH (link, &streams->members) {
+        const struct streams_member *member = STREAMS_MEMBER(link);
+
+        members[count++] = (struct sticky_member){.id = member->id, .process_id = member->details->process_id, .previous_active = member->target.of[TASK_ACTIVE], .previous_standby = member->target.of[TASK_STANDBY]};
+    }
+    return sticky_assign(streams->topology, members, count, streams->standby_replicas, arena) == PST_OK ? members : NULL;
+}
+
+/* The assignment epoch is written last, so a crash in between leads to a new computation. */
+static void take_task_targets(struct shard *shard, struct streams_group *streams, const struct sticky_member *computed)
+{
+    LIST_FOR_EACH (link, &streams->members) {
+        struct streams_member *member = STREAMS_MEMBER(link);
+        struct member_tasks target = {{computed->active, computed->standby}};
+
+        computed++;
+        if (member_tasks_same(&member->target, &target))
+            continue;
+        shard_end_operation_if_large(shard);
+        streams_member_set_target(shard, member, &target);
+        streams_write_target(shard, member);
+    }
+    streams->epochs.assignment = streams->epochs.group;
+    streams_write_assignment(shard, streams);
+}
+
+const char *streams_assign(struct shard *shard, struct streams_group *streams)
+{
+    const struct sticky_member *computed;
+
+    if (shard_timer_is_running(&streams->initial_delay))
+        return "the group waits for more members (streams.initial.rebalance.delay.ms)";
+    if (streams->epochs.assignment >= streams->epochs.group)
+        return NULL;
+    if (group_assignment_delay_ms(shard, streams->group, &streams->epochs, GROUP_STREAMS_ASSIGNMENT_INTERVAL_MS) > 0)
+        return "the last assignment is too recent (streams.assignment.interval.ms)";
+    streams->epochs.assignment_ms = shard_now_ms(shard);
+    computed = has_memory_for_tasks(streams) ? compute_task_targets(streams, shard->scratch) : NULL;
+    if (computed == NULL)
+        return STREAMS_MEMORY_TEXT;
+    take_task_targets(shard, streams, computed);
+    return NULL;
+}

@@ -1,0 +1,111 @@
+/* The state of a streams group: its topology, its members and their tasks. This module has only the data.
+ *
+ * A member holds the tasks in `assigned` and in `revoking`. At most one member holds a task as active, and at
+ * most one member of a process holds it at all, because they share a state directory.
+ *
+ * A function that runs out of memory fails the shard (shard_fail). Thread: the shard's. */
+#ifndef PENSTOCK_BROKER_CORE_GROUP_STREAMS_STREAMS_GROUP_H
+#define PENSTOCK_BROKER_CORE_GROUP_STREAMS_STREAMS_GROUP_H
+
+#include "broker/core/group/core/membership.h"
+#include "broker/core/group/streams/member_details.h"
+#include "broker/core/group/streams/task_set.h"
+#include "broker/core/group/streams/topology.h"
+
+#define STREAMS_EPOCH_LEFT (-1)
+#define STREAMS_EPOCH_JOIN 0
+#define STREAMS_EPOCH_FIRST 1 /* of a new group, and of its empty assignment */
+
+enum task_role { TASK_ACTIVE, TASK_STANDBY, TASK_ROLES };
+
+struct member_tasks {
+    struct task_set of[TASK_ROLES];
+};
+
+/* The values are those in the record. */
+enum streams_state {
+    STREAMS_STABLE = 1,
+    STREAMS_UNREVOKED = 2,  /* must give up tasks before it reaches the next epoch */
+    STREAMS_UNRELEASED = 3, /* waits for tasks that are still held */
+};
+
+struct streams_member {
+    struct streams_group *streams;
+    struct list link; /* in the group's list, in join order */
+    struct str id;
+    member_details *details;
+
+    int32_t epoch;
+    int32_t previous_epoch;
+    enum streams_state state;
+    struct member_tasks assigned; /* only active tasks have epochs */
+    struct member_tasks revoking;
+    struct member_tasks target;
+    bool needs_endpoints; /* whatever endpoint epoch it sends, which may be from before the load */
+
+    struct shard_timer session;
+    struct shard_timer rebalance; /* deadline to give up `revoking` */
+
+    /* private */
+    struct task_holder *held;
+    size_t held_count;
+    size_t counted_bytes;
+};
+
+struct streams_group {
+    struct group *group;
+    struct group_epochs epochs;
+    struct topology *topology; /* NULL only if the log lacks its record */
+    /* what the group epoch stands for, besides the members and the topics */
+    int32_t validated_epoch;  /* the topology's epoch if it was ready, else -1 */
+    int32_t standby_replicas; /* -1: unknown */
+
+    struct list members;
+    uint32_t member_count;
+
+    /* in memory only, as in Kafka */
+    struct shard_timer initial_delay;
+    struct str shutdown_by; /* the member that has asked all to stop; null: none */
+    int32_t endpoint_epoch;
+
+    /* private */
+    struct hashmap *by_id;
+    struct task_holder **holders; /* a list for each task number; NULL until it is needed */
+    size_t counted_bytes;
+};
+
+#define STREAMS_MEMBER(at) CONTAINER_OF(at, struct streams_member, link)
+
+/* Returns NULL if the shard has failed. The caller initializes the timer. */
+struct streams_group *streams_group_new(struct shard *shard, struct group *group);
+void streams_group_free(struct shard *shard, struct streams_group *streams);
+/* Takes over the topology, which may be NULL. */
+void streams_group_set_topology(struct streams_group *streams, struct topology *topology);
+/* Configures the topology for shard->image, unless that has been done. */
+void streams_group_configure(const struct shard *shard, struct streams_group *streams);
+
+/* Returns NULL if there is no such member. */
+struct streams_member *streams_member_find(const struct streams_group *streams, struct str id);
+/* Adds a blank member, whose timers the caller initializes. Returns NULL if the shard has failed. */
+struct streams_member *streams_member_add(struct shard *shard, struct streams_group *streams, struct str id);
+/* Frees the member, releasing its tasks and stopping its timers. */
+void streams_member_remove(struct shard *shard, struct streams_member *member);
+
+/* These store copies. The arguments may borrow from what they replace. */
+void streams_member_set_details(struct shard *shard, struct streams_member *member, const member_details *details);
+void streams_member_set_target(struct shard *shard, struct streams_member *member, const struct member_tasks *target);
+void streams_member_set_tasks(struct shard *shard, struct streams_member *member, const struct member_tasks *assigned, const struct member_tasks *revoking);
+
+/* Returns true if the topology has the task, and none of its holders keeps the member from taking it. */
+bool streams_member_may_take(struct shard *shard, const struct streams_member *member, const struct streams_task *task, enum task_role role);
+
+/* Ignores epochs. */
+bool member_tasks_same(const struct member_tasks *a, const struct member_tasks *b);
+size_t member_tasks_count(const struct member_tasks *tasks);
+
+/* The streams groups of all shards count as state in the memory budget. New groups are refused before
+ * existing ones stop growing, and the rest is left to share groups. */
+bool streams_memory_allows_group(void);
+bool streams_memory_allows_growth(void);
+
+#endif
