@@ -22,14 +22,15 @@ static const struct {
     {"group.version", 0, METADATA_GROUP_VERSION},
     {"transaction.version", 0, METADATA_TRANSACTION_VERSION},
     {"share.version", 0, METADATA_SHARE_VERSION},
+    {"streams.version", 0, 1},
     /* this feature and the next exist only in a cluster, where the controllers set them */
     {"eligible.leader.replicas.version", 0, 1},
     {"kraft.version", 0, 1},
 };
-#define FEATURES_STANDALONE 4
+#define FEATURES_STANDALONE 5
 
 /* Levels are advertised only for supported features; a metadata log that Kafka wrote may contain others. A
- * standalone broker supports the consumer protocol and share groups regardless of what the log says. */
+ * standalone broker supports all types of group regardless of what the log says. */
 static int16_t find_feature_level(const struct call *call, const struct metadata_image *image,
                                   struct str name)
 {
@@ -37,6 +38,8 @@ static int16_t find_feature_level(const struct call *call, const struct metadata
         return METADATA_GROUP_VERSION;
     if (!in_cluster(call->env->peers) && str_equal_text(name, "share.version"))
         return METADATA_SHARE_VERSION;
+    if (!in_cluster(call->env->peers) && str_equal_text(name, "streams.version"))
+        return 1;
     return metadata_feature_level(image, name);
 }
 

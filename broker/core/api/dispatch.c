@@ -131,6 +131,10 @@ static const struct api_row rows[] = {
      api_handle_share_group_state},
     {API_READ_SHARE_GROUP_STATE_SUMMARY, 0, 1, API_ON_LOOP, 0, ACL_CLUSTER_ACTION, ACL_CLUSTER,
      api_handle_share_group_state},
+    {API_STREAMS_GROUP_HEARTBEAT, 0, 0, API_ON_LOOP, 0, ACL_READ, ACL_GROUP,
+     api_handle_streams_group_heartbeat},
+    {API_STREAMS_GROUP_DESCRIBE, 0, 0, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_GROUP,
+     api_handle_streams_group_describe},
     {API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_GROUP,
      api_handle_describe_share_group_offsets},
     {API_ALTER_SHARE_GROUP_OFFSETS, 0, 0, API_ON_LOOP, 0, ACL_READ, ACL_GROUP,
@@ -306,12 +310,12 @@ static enum kafka_error authorize_row(const struct call *call)
                : KAFKA_NONE;
 }
 
-static void serve_call(struct call *call)
+void dispatch_call(struct call *call)
 {
     enum kafka_error error;
 
     kafka3_configs_adapt(call);
-    if ((call->row->flags & API_FORWARDED) != 0)
+    if ((call->row->flags & API_FORWARDED) != 0 && call->on_response == NULL)
         call->on_response = change_log_response;
     if (in_cluster(call->env->peers) && (call->row->flags & API_FORWARDED) != 0 &&
         !extra_creation_is_needed(call) && !derived_growth_is_refused(call) &&
@@ -390,7 +394,7 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
     if (auth == AUTH_ILLEGAL_STATE)
         refuse_request(call, KAFKA_ILLEGAL_SASL_STATE);
     else
-        serve_call(call);
+        dispatch_call(call);
     if (auth == AUTH_ILLEGAL_STATE)
         sasl_session_refuse(session, STR_LITERAL("unexpected request during SASL authentication"));
     return FRAME_TAKEN;

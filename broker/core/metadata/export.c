@@ -99,10 +99,9 @@ static bool forget_controller(void *arg, void *value)
  * have to prove a clean shutdown under this registration. */
 static void lower_features(struct export *export)
 {
-    static const char *const later[] = {"eligible.leader.replicas.version", "streams.version"};
-
-    for (size_t i = 0; i < sizeof later / sizeof later[0] && export->status == PST_OK; i++)
-        export->status = change_set_feature(&export->change, str_of(later[i]), 0);
+    if (export->status == PST_OK)
+        export->status =
+            change_set_feature(&export->change, STR_LITERAL("eligible.leader.replicas.version"), 0);
 }
 
 static void begin_export(struct export *export, const struct metadata_image *image)

@@ -166,6 +166,18 @@ static void call_leave_session(struct call *call)
     call->session = NULL;
 }
 
+struct call *call_new_detached(const struct call *origin, const struct api_row *row)
+{
+    struct call *call = call_new(origin->session, row);
+
+    if (call == NULL)
+        return NULL;
+    call->client_id = str_of(arena_str_dup(call->arena, origin->client_id));
+    call_begin_response(call);
+    call_leave_session(call);
+    return call;
+}
+
 void call_discard(struct call *call)
 {
     struct api_loop *api_loop = call_api_loop(call);

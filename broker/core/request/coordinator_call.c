@@ -79,16 +79,23 @@ static void call_coordinator(struct call *call, struct coordinator *coordinator,
         refuse(call, error);
 }
 
-void group_call_in_part(struct call *call, struct str group_id, shard_handler run, const void *body,
-                        void (*on_response)(struct call *call, const void *response),
-                        void (*refuse)(struct call *call, enum kafka_error error))
+void group_call_then(struct call *call, struct str group_id, shard_handler run, const void *body,
+                     void (*on_response)(struct call *call, const void *response),
+                     void (*refuse)(struct call *call, enum kafka_error error), api_handler done)
 {
     enum kafka_error error = call_authorize(call, call->row->operation, ACL_GROUP, group_id);
 
     if (error != KAFKA_NONE)
         refuse(call, error);
     else
-        call_coordinator(call, call->env->groups, group_id, run, body, on_response, refuse, NULL);
+        call_coordinator(call, call->env->groups, group_id, run, body, on_response, refuse, done);
+}
+
+void group_call_in_part(struct call *call, struct str group_id, shard_handler run, const void *body,
+                        void (*on_response)(struct call *call, const void *response),
+                        void (*refuse)(struct call *call, enum kafka_error error))
+{
+    group_call_then(call, group_id, run, body, on_response, refuse, NULL);
 }
 
 void group_call(struct call *call, struct str group_id, shard_handler run,

@@ -23,6 +23,11 @@ void group_call_in_part(struct call *call, struct str group_id, shard_handler ru
                         void (*on_response)(struct call *call, const void *response),
                         void (*refuse)(struct call *call, enum kafka_error error));
 
+/* Like group_call_in_part, but `done` sends the response once the shard's records are stored. */
+void group_call_then(struct call *call, struct str group_id, shard_handler run, const void *body,
+                     void (*on_response)(struct call *call, const void *response),
+                     void (*refuse)(struct call *call, enum kafka_error error), api_handler done);
+
 /* Like group_call, for the transaction coordinator and with a body that the handler supplies. `done` sends
  * the response once `run` has succeeded without producing one; it is NULL if `run` always produces one. */
 void txn_call(struct call *call, struct str txn_id, shard_handler run, const void *body,

@@ -13,6 +13,8 @@ void api_handle_alter_share_group_offsets(struct call *call);
 void api_handle_alter_user_scram_credentials(struct call *call);
 void api_handle_api_versions(struct call *call);
 void api_handle_consumer_group_describe(struct call *call);
+void api_handle_streams_group_heartbeat(struct call *call);
+void api_handle_streams_group_describe(struct call *call);
 void api_handle_consumer_group_heartbeat(struct call *call);
 void api_handle_create_acls(struct call *call);
 void api_handle_create_partitions(struct call *call);

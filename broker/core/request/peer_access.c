@@ -6,6 +6,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/message_names.h"
+#include "protocol/streams_tasks.h"
 
 #include "msg/consumer_group_describe.h"
 #include "msg/list_offsets.h"
@@ -45,6 +46,7 @@ static const struct access_fields {
     {API_SHARE_FETCH, .subjects = "groupId"}, /* see may_read_share_topics */
     {API_SHARE_ACKNOWLEDGE, .subjects = "groupId"},
     {API_SHARE_GROUP_DESCRIBE, .subjects = "groupIds"},
+    {API_STREAMS_GROUP_DESCRIBE, .subjects = "groupIds"},
     {API_DESCRIBE_SHARE_GROUP_OFFSETS, .subjects = "groupId", .topics_shown = "topicName"},
     {API_ALTER_SHARE_GROUP_OFFSETS, .subjects = "groupId", .topics_read = "topicName", .is_change = true},
     {API_DELETE_SHARE_GROUP_OFFSETS, .subjects = "groupId", .topics_read = "topicName", .is_change = true},
@@ -200,6 +202,28 @@ bool may_see_group_members(const struct api_env *api, const struct principal *us
                                  "topicName");
 }
 
+bool may_see_streams_group(const struct api_env *api, const struct principal *user,
+                           const struct streams_group_describe_response_described_group *group)
+{
+    const struct peer_access access = {.api = api, .user = user};
+
+    return api->authorizer == NULL ||
+           streams_topics_accepted(&streams_group_describe_response_described_group_schema, group,
+                                   has_permission_on, &(struct permission){&access, ACL_DESCRIBE, ACL_TOPIC});
+}
+
+static void refuse_hidden_streams_groups(const struct peer_access *access,
+                                         struct streams_group_describe_response *response)
+{
+    for (int32_t i = 0; i < response->groups_count; i++) {
+        if (may_see_streams_group(access->api, access->user, &response->groups[i]))
+            continue;
+        response->groups[i].error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        response->groups[i].members_count = 0;
+        response->groups[i].topology = NULL;
+    }
+}
+
 static void refuse_hidden_consumer_groups(const struct peer_access *access,
                                           struct consumer_group_describe_response *response)
 {
@@ -248,4 +272,6 @@ void peer_access_filter(const struct peer_access *access, void *response)
         refuse_hidden_consumer_groups(access, response);
     else if (access->api_key == API_SHARE_GROUP_DESCRIBE)
         refuse_hidden_share_groups(access, response);
+    else if (access->api_key == API_STREAMS_GROUP_DESCRIBE)
+        refuse_hidden_streams_groups(access, response);
 }

@@ -32,5 +32,9 @@ struct str peer_access_subject(int16_t api_key, int16_t version, const void *req
  * ConsumerGroupDescribe or ShareGroupDescribe response. Otherwise the user must not see the group. */
 bool may_see_group_members(const struct api_env *api, const struct principal *user,
                            const struct message_schema *schema, const void *group);
+/* The same for every topic of a streams group's topology. */
+struct streams_group_describe_response_described_group;
+bool may_see_streams_group(const struct api_env *api, const struct principal *user,
+                           const struct streams_group_describe_response_described_group *group);
 
 #endif

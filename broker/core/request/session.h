@@ -58,6 +58,10 @@ struct duration_sums api_loops_times(struct api_loop *const *loops, unsigned cou
 
 /* Creates a call in the session's list, without a response slot. Returns NULL if memory runs out. */
 struct call *call_new(struct session *session, const struct api_row *row);
+/* Creates a call with the user, client id and quotas of `origin`, which must still have its session. The
+ * connection does not wait for the new call, and only its on_response sees the response. The caller sets
+ * `request` and `version`. Returns NULL if memory runs out. */
+struct call *call_new_detached(const struct call *origin, const struct api_row *row);
 /* Records the length of the call's frame. The arena's budget grows by enough for a copy, and a large
  * API_IN_PLACE frame counts as frame memory until the call ends. */
 void call_set_frame(struct call *call, size_t length);

@@ -20,6 +20,7 @@ static const struct served_level first_levels[] = {
     {"eligible.leader.replicas.version", 0, 1},
     {"group.version", 0, 1},
     {"share.version", 0, 1},
+    {"streams.version", 0, 1},
     {"transaction.version", 0, 2},
 };
 

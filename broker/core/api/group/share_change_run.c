@@ -1,14 +1,10 @@
 #include "broker/core/api/group/share_change_run.h"
 
 #include "broker/core/coordinator/coordinator.h"
-#include "broker/core/peers/in_cluster.h"
-#include "broker/core/request/lookup.h"
-#include "broker/core/share/share_config.h"
 #include "protocol/error_codes.h"
 
 #define STATE_TIMEOUT_MS     15000 /* half of the clients' default request.timeout.ms */
 #define INITIALIZE_BYTES_MAX (256u << 20)
-#define SHARE_VERSION        "share.version"
 
 static enum kafka_error submit_change_step(struct share_change_run *run,
                                            void (*step)(struct shard *shard, struct shard_request *request),
@@ -85,54 +81,4 @@ void share_change_initialize(const struct api_env *env, struct str group_id)
             .done = share_initialization_ended};
     if (id == NULL || share_change_start(run) != KAFKA_NONE)
         arena_free(arena);
-}
-
-/* ---- share.version ---- */
-
-enum kafka_error call_check_share_version(struct call *call)
-{
-    const struct metadata_image *image = call_image(call);
-
-    if (image == NULL)
-        return KAFKA_UNKNOWN_SERVER_ERROR;
-    return share_groups_enabled(image, in_cluster(call->env->peers)) ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
-}
-
-struct share_version_change {
-    struct metadata_op op;
-    struct call *call;
-    api_handler next;
-};
-
-/* After an error the groups are served all the same, and the next member that joins tries again. */
-static void share_version_finalized(struct metadata_op *op)
-{
-    const struct share_version_change *change = CONTAINER_OF(op, struct share_version_change, op);
-
-    change->next(change->call);
-}
-
-static void finalize_share_version(struct call *call)
-{
-    static const struct metadata_feature_update update = {
-        {SHARE_VERSION, sizeof SHARE_VERSION - 1}, METADATA_SHARE_VERSION, METADATA_FEATURE_UPGRADE};
-    struct share_version_change *change = call->state;
-
-    metadata_update_features(call->env->metadata, &update, 1, false, call->arena, &change->op);
-}
-
-void call_with_share_version(struct call *call, api_handler next)
-{
-    const struct metadata_image *image = in_cluster(call->env->peers) ? NULL : call_image(call);
-    struct share_version_change *change = NULL;
-
-    if (image != NULL && metadata_feature_level(image, STR_LITERAL(SHARE_VERSION)) == 0)
-        change = arena_alloc(call->arena, sizeof *change);
-    if (change == NULL) {
-        next(call);
-        return;
-    }
-    *change = (struct share_version_change){.op.done = share_version_finalized, .call = call, .next = next};
-    call->state = change;
-    call_on_control(call, finalize_share_version);
 }

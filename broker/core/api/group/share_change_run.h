@@ -25,11 +25,4 @@ MUST_CHECK enum kafka_error share_change_start(struct share_change_run *run);
 /* Initializes the group's new partitions in the background. After a failure, a later heartbeat asks again. */
 void share_change_initialize(const struct api_env *env, struct str group_id);
 
-/* Returns KAFKA_NONE, or UNSUPPORTED_VERSION if share.version is 0 in a cluster. */
-enum kafka_error call_check_share_version(struct call *call);
-/* Runs `next` on any thread. A standalone broker first finalizes share.version if it has not yet, so that
- * Kafka serves the groups after it takes over the directory. Until then older releases of Kafka can open it.
- */
-void call_with_share_version(struct call *call, api_handler next);
-
 #endif

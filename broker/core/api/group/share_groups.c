@@ -1,4 +1,5 @@
 /* ShareGroupHeartbeat, ShareGroupDescribe: the members of share groups (KIP-932). */
+#include "broker/core/api/group/group_feature.h"
 #include "broker/core/api/group/share_change_run.h"
 #include "broker/core/group/share/share.h"
 #include "broker/core/request/call_access.h"
@@ -66,7 +67,7 @@ static void send_share_heartbeat(struct call *call)
 void api_handle_share_group_heartbeat(struct call *call)
 {
     const struct share_group_heartbeat_request *request = call->request;
-    enum kafka_error error = call_check_share_version(call);
+    enum kafka_error error = call_check_feature(call, SHARE_FEATURE);
 
     if (error == KAFKA_NONE)
         error = call_authorize(call, call->row->operation, ACL_GROUP, request->group_id);
@@ -76,7 +77,7 @@ void api_handle_share_group_heartbeat(struct call *call)
         prepare_share_refusal(call, error);
         call_respond_prepared(call);
     } else if (request->member_epoch == SHARE_EPOCH_JOIN) {
-        call_with_share_version(call, send_share_heartbeat);
+        call_with_feature(call, SHARE_FEATURE, send_share_heartbeat);
     } else {
         send_share_heartbeat(call);
     }
@@ -150,7 +151,7 @@ void api_handle_share_group_describe(struct call *call)
                                                  .end = share_describe_end};
     const struct share_group_describe_request *request = call->request;
     described_group *groups = arena_array(call->arena, (size_t)request->group_ids_count, sizeof *groups);
-    enum kafka_error error = call_check_share_version(call);
+    enum kafka_error error = call_check_feature(call, SHARE_FEATURE);
 
     if (groups == NULL) {
         call_fail(call, "out of memory");

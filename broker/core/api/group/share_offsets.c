@@ -1,5 +1,6 @@
 /* AlterShareGroupOffsets, DeleteShareGroupOffsets: changes to the start offsets of a share group without
  * members. */
+#include "broker/core/api/group/group_feature.h"
 #include "broker/core/api/group/share_change_run.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
@@ -29,7 +30,7 @@ static struct str share_error_text(enum kafka_error error)
 /* Returns the error for the whole request. */
 static enum kafka_error check_offsets_change(struct call *call, struct str group_id)
 {
-    enum kafka_error error = call_check_share_version(call);
+    enum kafka_error error = call_check_feature(call, SHARE_FEATURE);
 
     if (error == KAFKA_NONE)
         error = call_authorize(call, call->row->operation, ACL_GROUP, group_id);
@@ -160,7 +161,7 @@ void api_handle_alter_share_group_offsets(struct call *call)
     enum kafka_error error = check_offsets_change(call, request->group_id);
 
     if (error == KAFKA_NONE)
-        call_with_share_version(call, alter_share_offsets);
+        call_with_feature(call, SHARE_FEATURE, alter_share_offsets);
     else
         call_refuse(call, error);
 }

@@ -1,4 +1,5 @@
 /* DescribeShareGroupOffsets. It lists each group's partitions, and then measures them all at once. */
+#include "broker/core/api/group/group_feature.h"
 #include "broker/core/api/group/share_change_run.h"
 #include "broker/core/group/share/share.h"
 #include "broker/core/request/call_access.h"
@@ -194,7 +195,7 @@ void api_handle_describe_share_group_offsets(struct call *call)
     struct share_lag *lags = arena_array(call->arena, (size_t)count, sizeof *lags);
     described_group *groups = arena_array(call->arena, (size_t)count, sizeof *groups);
     const struct metadata_image *image = call_image(call);
-    enum kafka_error error = call_check_share_version(call);
+    enum kafka_error error = call_check_feature(call, SHARE_FEATURE);
 
     if (description == NULL || lags == NULL || groups == NULL || image == NULL) {
         call_fail(call, "out of memory");

@@ -9,6 +9,7 @@ const struct served_level served_levels[] = {
     {"group.version", 0, METADATA_GROUP_VERSION},
     {"eligible.leader.replicas.version", 0, 1},
     {"share.version", 0, METADATA_SHARE_VERSION},
+    {"streams.version", 0, 1},
     {FEATURE_MOVED_RECORDS, 0, 1},
 };
 const unsigned served_level_count = sizeof served_levels / sizeof served_levels[0];
