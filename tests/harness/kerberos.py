@@ -78,9 +78,10 @@ class Kdc:
         self.holder.close()
         shutil.rmtree(self.folder)
 
-    def start(self) -> None:
+    def start(self, clock_offset_s: int = 0) -> None:
         with open(f"{self.folder}/kdc.log", "w") as log:
-            self.process = subprocess.Popen(["krb5kdc", "-n"], env=self.tool_environment, stdout=log, stderr=subprocess.DEVNULL)
+            command = ["krb5kdc", "-n", "-T", str(clock_offset_s)]
+            self.process = subprocess.Popen(command, env=self.tool_environment, stdout=log, stderr=subprocess.DEVNULL)
         wait_for(lambda: "commencing operation" in self.log() or self.process.poll() is not None, "the KDC")
         assert self.process.poll() is None, self.log()
 

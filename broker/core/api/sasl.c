@@ -2,6 +2,7 @@
 
 #include "broker/core/request/handlers.h"
 #include "broker/core/sasl/logins.h"
+#include "broker/core/sasl/sasl_worker.h"
 #include "broker/core/security/audit.h"
 #include "broker/core/security/certificates.h"
 #include "protocol/api.h"
@@ -16,6 +17,7 @@
 #define FOREVER_MS         (INT64_MAX / 2000) /* the same bound as in the options */
 #define NAME_BYTES_MAX     (64u << 10)
 #define REAUTH_INTERVAL_US 1000000 /* a client may re-authenticate once a second */
+#define STEP_TIMEOUT_MS    10000   /* for a step on a worker */
 
 enum sasl_session_state {
     AUTH_AT_START,     /* expects ApiVersions or SaslHandshake */
@@ -26,11 +28,29 @@ enum sasl_session_state {
     AUTH_COMPLETE,
 };
 
+/* Where the response to a token goes. */
+struct token_origin {
+    struct session *session;
+    struct call *call; /* NULL for a raw token */
+};
+
+/* A step on the mechanism's worker. It owns the exchange meanwhile. */
+struct pending_step {
+    struct sasl_job job;
+    struct token_origin origin; /* the session is NULL once the step is abandoned */
+    struct loop *loop;
+    struct loop_timer timeout;
+    struct mail mail;
+    struct buf reply;
+    char token[];
+};
+
 struct sasl_session {
     enum sasl_session_state state;
     const struct listener_logins *rules;
     const struct login_mechanism *mechanism; /* the most recently chosen */
     struct sasl_exchange *exchange;          /* NULL if none is in progress */
+    struct pending_step *pending;            /* NULL unless the worker has the exchange */
     int64_t ends_us;                         /* when the client must re-authenticate; 0: never */
     int64_t reauth_us;                       /* when the last re-authentication began; 0: none yet */
 };
@@ -100,10 +120,20 @@ static void end_exchange(struct sasl_session *auth)
     auth->exchange = NULL;
 }
 
+static void abandon_step(struct pending_step *pending)
+{
+    pending->origin.session = NULL;
+    loop_timer_stop(pending->loop, &pending->timeout);
+    sasl_job_abandon(&pending->job);
+}
+
 void sasl_session_free(struct sasl_session *auth)
 {
-    if (auth != NULL)
-        end_exchange(auth);
+    if (auth == NULL)
+        return;
+    if (auth->pending != NULL)
+        abandon_step(auth->pending);
+    end_exchange(auth);
     free(auth);
 }
 
@@ -197,24 +227,23 @@ static int64_t begin_lifetime(struct session *session, const struct sasl_step *s
     return lifetime_ms >= FOREVER_MS ? 0 : lifetime_ms;
 }
 
-/* Processes one token from the client. With SASL_REFUSED, the buffer holds the error message and the
- * failure is logged. */
-static enum sasl_outcome process_sasl_token(struct session *session, struct str token, struct buf *reply,
-                                            int64_t *ret_lifetime_ms)
+/* Applies the outcome of a step to the session. With SASL_REFUSED, the step's response is the error message
+ * and the failure is logged. */
+static enum sasl_outcome apply_sasl_step(struct session *session, const struct sasl_step *step,
+                                         enum sasl_outcome outcome, int64_t *ret_lifetime_ms)
 {
     struct sasl_session *auth = session->auth;
-    struct sasl_step step = {.response = reply, .now_ms = clock_wall_ms(session->env->clock)};
-    enum sasl_outcome outcome = auth->exchange->step(auth->exchange, token, &step);
+    struct buf *reply = step->response;
 
     *ret_lifetime_ms = 0;
     if (outcome == SASL_CONTINUE)
         return outcome;
-    if (outcome == SASL_DONE && !check_authenticated_user(session, step.user, reply))
+    if (outcome == SASL_DONE && !check_authenticated_user(session, step->user, reply))
         outcome = SASL_REFUSED;
-    if (outcome == SASL_DONE && !set_principal(session, step.user))
+    if (outcome == SASL_DONE && !set_principal(session, step->user))
         outcome = SASL_NOMEM;
     if (outcome == SASL_DONE) {
-        *ret_lifetime_ms = begin_lifetime(session, &step);
+        *ret_lifetime_ms = begin_lifetime(session, step);
         auth->state = AUTH_COMPLETE;
         session->open = true;
         conn_set_frame_max(session->conn, 0);
@@ -223,36 +252,163 @@ static enum sasl_outcome process_sasl_token(struct session *session, struct str 
         buf_printf(reply, "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
                    is_reauthentication(auth) ? "re-authentication" : "authentication",
                    auth->mechanism->sasl->name);
-    if (outcome == SASL_REFUSED)
-        log_refusal(session, step.user, step.reason != NULL ? str_of(step.reason) : buf_view(reply));
+    if (outcome == SASL_REFUSED || outcome == SASL_RETRY)
+        log_refusal(session, step->user, step->reason != NULL ? str_of(step->reason) : buf_view(reply));
     end_exchange(auth);
     return outcome;
 }
 
-enum frame_verdict sasl_session_handle_token(struct session *session, struct str token)
+static void send_raw_token(struct conn *conn, struct buf *token)
 {
-    struct response_slot *slot;
-    enum sasl_outcome outcome;
-    int64_t lifetime_ms;
-    struct buf reply;
+    struct response_slot *slot = conn_slot_open(conn);
 
-    if (session->auth->state == AUTH_MECHANISM_CHANGED) {
-        sasl_session_refuse(session,
-                            STR_LITERAL("the SASL mechanism cannot change during re-authentication"));
-        return FRAME_TAKEN;
+    if (slot == NULL)
+        conn_close(conn, "out of memory");
+    else
+        conn_slot_send(slot, token, NULL, 0);
+}
+
+static void respond_to_token(struct token_origin origin, const struct sasl_step *step,
+                             enum sasl_outcome outcome)
+{
+    struct conn *conn = origin.session->conn;
+
+    CALL_RESPONSE(sasl_authenticate_response, response);
+    outcome = apply_sasl_step(origin.session, step, outcome, &response.session_lifetime_ms);
+    if (outcome == SASL_RETRY || outcome == SASL_NOMEM || step->response->status != PST_OK) {
+        if (origin.call != NULL)
+            call_discard(origin.call);
+        if (outcome == SASL_RETRY)
+            conn_set_close_cause(conn, CONN_CAUSE_REFUSED);
+        conn_close(conn, outcome == SASL_RETRY ? NULL : "out of memory");
+    } else if (outcome == SASL_REFUSED) {
+        response.error_code = KAFKA_SASL_AUTHENTICATION_FAILED;
+        response.error_message = buf_view(step->response);
+        if (origin.call != NULL)
+            call_respond(origin.call, &response);
+        end_refused(origin.session);
+    } else if (origin.call != NULL) {
+        response.auth_bytes = buf_view(step->response);
+        call_respond(origin.call, &response);
+    } else if (!step->has_no_token) {
+        send_raw_token(conn, step->response);
     }
-    buf_init(&reply, REPLY_BYTES_MAX);
-    outcome = process_sasl_token(session, token, &reply, &lifetime_ms);
-    if (outcome == SASL_REFUSED)
-        end_refused(session);
-    slot = outcome == SASL_CONTINUE || outcome == SASL_DONE ? conn_slot_open(session->conn) : NULL;
-    if (slot != NULL)
-        conn_slot_send(slot, &reply, NULL, 0);
-    buf_free(&reply);
-    return slot != NULL || outcome == SASL_REFUSED ? FRAME_TAKEN : FRAME_CLOSE;
+}
+
+/* ---- steps on a worker ---- */
+
+static void make_client_retry(struct token_origin origin, const char *reason)
+{
+    respond_to_token(origin, &(struct sasl_step){.response = &(struct buf){0}, .reason = reason}, SASL_RETRY);
+}
+
+static void free_pending_step(struct sasl_job *job)
+{
+    struct pending_step *pending = CONTAINER_OF(job, struct pending_step, job);
+
+    if (job->exchange != NULL)
+        job->exchange->end(job->exchange);
+    buf_free(&pending->reply);
+    free(pending);
+}
+
+static void post_pending_step(struct sasl_job *job)
+{
+    struct pending_step *pending = CONTAINER_OF(job, struct pending_step, job);
+
+    loop_post(pending->loop, &pending->mail);
+}
+
+static void finish_pending_step(struct mail *mail)
+{
+    struct pending_step *pending = CONTAINER_OF(mail, struct pending_step, mail);
+    struct session *session = pending->origin.session;
+
+    if (session != NULL) {
+        loop_timer_stop(pending->loop, &pending->timeout);
+        session->auth->pending = NULL;
+        session->auth->exchange = pending->job.exchange;
+        pending->job.exchange = NULL;
+        respond_to_token(pending->origin, &pending->job.step, pending->job.outcome);
+        conn_resume(session->conn);
+    }
+    free_pending_step(&pending->job);
+}
+
+static void expire_pending_step(struct loop_timer *timer)
+{
+    struct pending_step *pending = CONTAINER_OF(timer, struct pending_step, timeout);
+    struct token_origin origin = pending->origin;
+
+    origin.session->auth->pending = NULL;
+    abandon_step(pending);
+    make_client_retry(origin,
+                      "the ticket was not checked in time; does reading the keytab or krb5.conf hang?");
+}
+
+static void step_on_worker(struct token_origin origin, struct str token)
+{
+    struct session *session = origin.session;
+    struct sasl_session *auth = session->auth;
+    struct pending_step *pending = calloc(1, sizeof *pending + token.length);
+
+    if (pending == NULL) {
+        make_client_retry(origin, "out of memory");
+        return;
+    }
+    if (token.length > 0)
+        memcpy(pending->token, token.at, token.length);
+    pending->job =
+        (struct sasl_job){.exchange = auth->exchange,
+                          .token = str_of_bytes(pending->token, token.length),
+                          .step = {.response = &pending->reply, .now_ms = clock_wall_ms(session->env->clock)},
+                          .on_done = post_pending_step,
+                          .on_abandoned = free_pending_step};
+    pending->origin = origin;
+    pending->loop = conn_loop(session->conn);
+    pending->mail.deliver = finish_pending_step;
+    buf_init(&pending->reply, REPLY_BYTES_MAX);
+    auth->exchange = NULL;
+    if (!sasl_worker_submit(auth->mechanism->worker, str_of(conn_host(session->conn)), &pending->job)) {
+        free_pending_step(&pending->job);
+        make_client_retry(origin, "too many logins are waiting");
+        return;
+    }
+    auth->pending = pending;
+    loop_timer_init(&pending->timeout, expire_pending_step);
+    loop_timer_start(pending->loop, &pending->timeout, STEP_TIMEOUT_MS);
+    if (origin.call != NULL)
+        call_set_cancel(origin.call, call_discard);
 }
 
 /* ---- requests ---- */
+
+static void process_sasl_token(struct token_origin origin, struct str token)
+{
+    struct sasl_session *auth = origin.session->auth;
+    struct buf reply;
+    struct sasl_step step = {.response = &reply, .now_ms = clock_wall_ms(origin.session->env->clock)};
+
+    if (auth->mechanism->worker != NULL) {
+        step_on_worker(origin, token);
+        return;
+    }
+    buf_init(&reply, REPLY_BYTES_MAX);
+    respond_to_token(origin, &step, auth->exchange->step(auth->exchange, token, &step));
+    buf_free(&reply);
+}
+
+enum frame_verdict sasl_session_handle_token(struct session *session, struct str token)
+{
+    if (session->auth->pending != NULL)
+        return FRAME_WAIT;
+    if (session->auth->state == AUTH_MECHANISM_CHANGED)
+        sasl_session_refuse(session,
+                            STR_LITERAL("the SASL mechanism cannot change during re-authentication"));
+    else
+        process_sasl_token((struct token_origin){session, NULL}, token);
+    return FRAME_TAKEN;
+}
 
 /* Returns true if an authenticated client may re-authenticate now. Only sessions that expire can do so. */
 static bool may_reauthenticate(const struct session *session)
@@ -315,27 +471,9 @@ void api_handle_sasl_authenticate(struct call *call)
 {
     const struct sasl_authenticate_request *request = call->request;
     struct session *session = call->session;
-    enum sasl_outcome outcome;
-    struct buf reply;
 
-    CALL_RESPONSE(sasl_authenticate_response, response);
-    if (session->auth == NULL || session->auth->state != AUTH_AT_TOKENS) {
+    if (session->auth == NULL || session->auth->state != AUTH_AT_TOKENS)
         call_refuse(call, KAFKA_ILLEGAL_SASL_STATE);
-        return;
-    }
-    buf_init(&reply, REPLY_BYTES_MAX);
-    outcome = process_sasl_token(session, request->auth_bytes, &reply, &response.session_lifetime_ms);
-    if (outcome == SASL_NOMEM || reply.status != PST_OK) {
-        call_discard(call);
-        conn_close(session->conn, "out of memory");
-    } else if (outcome == SASL_REFUSED) {
-        response.error_code = KAFKA_SASL_AUTHENTICATION_FAILED;
-        response.error_message = buf_view(&reply);
-        call_respond(call, &response);
-        end_refused(session);
-    } else {
-        response.auth_bytes = buf_view(&reply);
-        call_respond(call, &response);
-    }
-    buf_free(&reply);
+    else
+        process_sasl_token((struct token_origin){session, call}, request->auth_bytes);
 }

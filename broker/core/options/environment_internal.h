@@ -51,7 +51,7 @@ void environment_check_java(struct environment *environment, const struct listen
 
 /* Whether the variable holds JVM options. */
 bool environment_is_java(const char *name);
-/* Sets penstock.jaas.file from a variable with JVM options. */
+/* Sets penstock.jaas.file and $KRB5_CONFIG from a variable with JVM options. */
 void environment_read_java(struct environment *environment, const struct variable *variable);
 /* Converts a variable's name, without its prefix, to an option key. */
 const char *environment_key(struct environment *environment, const char *name);

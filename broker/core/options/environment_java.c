@@ -1,10 +1,11 @@
-/* Options that the images pass to the JVM.  One names the JAAS file, some restrict TLS, the rest tune Java.
- */
+/* Options that the images pass to the JVM.  Two name files, some restrict TLS, the rest tune Java. */
 #include "broker/core/options/environment_internal.h"
 
 #include <fnmatch.h>
+#include <stdlib.h>
 
 #define JAAS_PROPERTY "java.security.auth.login.config"
+#define KRB5_PROPERTY "java.security.krb5.conf"
 
 #define REVOCATION    "Penstock would accept revoked certificates. Set ssl.crl.location"
 #define TRUST         "Penstock would trust other CAs. Set ssl.truststore.location"
@@ -75,6 +76,14 @@ static bool next_java_option(struct environment *environment, const char **rest,
     return true;
 }
 
+/* MIT's library takes the file's name only from this variable. It is never overwritten, because a reload runs
+ * beside other threads. */
+static void select_krb5_conf(struct environment *environment, const char *path)
+{
+    if (setenv("KRB5_CONFIG", environment_path(environment, path), 0) != 0)
+        environment_note_status(environment, PST_NOMEM);
+}
+
 void environment_read_java(struct environment *environment, const struct variable *variable)
 {
     struct java_option option;
@@ -84,6 +93,10 @@ void environment_read_java(struct environment *environment, const struct variabl
         const char *path =
             option.value[0] == '=' ? option.value + 1 : option.value; /* "==": this file only */
 
+        if (strcmp(option.property, KRB5_PROPERTY) == 0) {
+            select_krb5_conf(environment, path);
+            continue;
+        }
         if (strcmp(option.property, JAAS_PROPERTY) != 0) {
             has_others = true;
             continue;
@@ -95,7 +108,8 @@ void environment_read_java(struct environment *environment, const struct variabl
     }
     if (has_others)
         buf_printf(environment->messages,
-                   "note: %s has no effect: Penstock has no JVM, and reads only -D" JAAS_PROPERTY "\n",
+                   "note: %s has no effect: Penstock has no JVM, and reads only -D" JAAS_PROPERTY
+                   " and -D" KRB5_PROPERTY "\n",
                    variable->name);
 }
 

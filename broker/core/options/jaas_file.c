@@ -2,7 +2,7 @@
 
 #include "broker/core/options/listener_options.h"
 #include "broker/core/options/listeners.h"
-#include "common/auth/jaas.h"
+#include "common/auth/jaas_kerberos.h"
 #include "common/os/file_ops.h"
 
 #include <ctype.h>
@@ -16,11 +16,11 @@
 static const struct {
     const char *mechanism;
     const char *module;
+    bool is_optional; /* a module that cannot be used is skipped; a listener that needs it then fails */
 } modules[] = {
-    {"PLAIN", JAAS_PLAIN_MODULE},
-    {"SCRAM-SHA-256", JAAS_SCRAM_MODULE},
-    {"SCRAM-SHA-512", JAAS_SCRAM_MODULE},
-    {"OAUTHBEARER", JAAS_OAUTH_MODULE},
+    {"PLAIN", JAAS_PLAIN_MODULE},           {"SCRAM-SHA-256", JAAS_SCRAM_MODULE},
+    {"SCRAM-SHA-512", JAAS_SCRAM_MODULE},   {"OAUTHBEARER", JAAS_OAUTH_MODULE},
+    {"GSSAPI", JAAS_KERBEROS_MODULE, true},
 };
 
 struct jaas_use {
@@ -112,6 +112,12 @@ static enum pst_status apply_listener(struct jaas_use *use, const char *listener
     for (size_t i = 0; i < sizeof modules / sizeof modules[0] && status == PST_OK; i++) {
         if (listener_option(options, listener, modules[i].mechanism, "sasl.jaas.config")[0] == '\0')
             status = apply_mechanism(use, listener, has_section(&use->file, own) ? own : SECTION, i);
+        if (status == PST_INVALID && modules[i].is_optional) {
+            buf_printf(use->messages, "warning: the JAAS file gives listener %s no %s: %.*s\n", listener,
+                       modules[i].mechanism, STR_FORMAT(buf_view(use->reason)));
+            buf_reset(use->reason);
+            status = PST_OK;
+        }
     }
     return status;
 }

@@ -286,6 +286,18 @@ enum pst_status options_check_certificates(const struct broker_options *options,
     return status;
 }
 
+static enum pst_status check_keytabs(const struct broker_options *options,
+                                     const struct listener_addresses *listeners, struct buf *messages)
+{
+    struct logins *logins = NULL;
+    enum pst_status status = logins_new(options, listeners, &logins, messages);
+
+    if (status == PST_OK)
+        status = logins_open_keytabs(logins, messages);
+    logins_free(logins);
+    return status;
+}
+
 enum pst_status options_check_stores(const struct broker_options *options, struct buf *messages)
 {
     struct listener_addresses listeners;
@@ -294,6 +306,8 @@ enum pst_status options_check_stores(const struct broker_options *options, struc
 
     if (status == PST_OK)
         status = options_check_certificates(options, &listeners, options_join_cluster(options), messages);
+    if (status == PST_OK)
+        status = check_keytabs(options, &listeners, messages);
     if (status == PST_OK && options_join_cluster(options))
         status = peers_check_logins(options, messages);
     return status;

@@ -1,8 +1,11 @@
 #include "broker/core/sasl/logins_internal.h"
 
+#include "broker/core/options/listener_options.h"
 #include "broker/core/options/listener_rules.h"
+#include "broker/core/sasl/sasl_gssapi.h"
 #include "broker/core/sasl/sasl_oauth.h"
 #include "broker/core/sasl/sasl_plain.h"
+#include "broker/core/sasl/sasl_worker.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 
@@ -47,11 +50,30 @@ enum pst_status logins_new(const struct broker_options *options, const struct li
     return status;
 }
 
-enum pst_status logins_start(struct logins *logins, struct buf *messages)
+enum pst_status logins_open_keytabs(struct logins *logins, struct buf *messages)
 {
     enum pst_status status = PST_OK;
     struct buf reason;
 
+    buf_init(&reason, REASON_BYTES_MAX);
+    for (unsigned i = 0; i < logins->kerberos_count && status == PST_OK; i++) {
+        if (sasl_gssapi_open(logins->kerberos[i].mechanism->sasl, &reason))
+            continue;
+        buf_printf(messages, "error: sasl.enabled.mechanisms=GSSAPI: listener %s: %.*s\n",
+                   logins->kerberos[i].listener, STR_FORMAT(buf_view(&reason)));
+        status = PST_INVALID;
+    }
+    buf_free(&reason);
+    return status;
+}
+
+enum pst_status logins_start(struct logins *logins, struct buf *messages)
+{
+    enum pst_status status = logins_open_keytabs(logins, messages);
+    struct buf reason;
+
+    for (unsigned i = 0; i < logins->kerberos_count && status == PST_OK; i++)
+        status = sasl_worker_new(&logins->kerberos[i].mechanism->worker);
     buf_init(&reason, REASON_BYTES_MAX);
     for (unsigned i = 0; i < logins->keys_count && status == PST_OK; i++) {
         const struct login_keys *keys = &logins->keys[i];
@@ -78,9 +100,10 @@ void logins_free(struct logins *logins)
         free(logins->keys[i].setting);
     for (unsigned i = 0; i < logins->listener_count; i++) {
         for (unsigned k = 0; k < logins->listeners[i].mechanism_count; k++) {
-            struct sasl_mechanism *sasl = logins->listeners[i].mechanisms[k].sasl;
+            const struct login_mechanism *mechanism = &logins->listeners[i].mechanisms[k];
 
-            sasl->free(sasl);
+            if (sasl_worker_free(mechanism->worker))
+                mechanism->sasl->free(mechanism->sasl);
         }
     }
     scram_accounts_free(logins->scram);
@@ -121,9 +144,20 @@ static struct principal *principal_of(struct str user, struct str host, const ch
     return principal_new(STR_LITERAL("User"), user, host);
 }
 
+bool logins_only_kerberos(const struct broker_options *options, const struct listener_address *listener)
+{
+    struct str names = str_of(listener_option(options, listener->name, NULL, "sasl.enabled.mechanisms"));
+
+    for (struct str name; str_next_item(&names, &name);) {
+        if (!str_equal_text(name, "GSSAPI"))
+            return false;
+    }
+    return listener_has_sasl(listener);
+}
+
 /* Higher is better.  In order of weight, a listener authenticates its clients, is not SSL (so that adding a
- * listener for client certificates does not lock out scrapers with passwords), is not bound to loopback, and
- * is not the inter-broker listener. */
+ * listener for client certificates does not lock out scrapers with passwords), is not bound to loopback,
+ * is not the inter-broker listener, and has another mechanism than Kerberos. */
 static unsigned http_rank(const struct broker_options *options, const struct listener_addresses *listeners,
                           unsigned index)
 {
@@ -131,12 +165,14 @@ static unsigned http_rank(const struct broker_options *options, const struct lis
     unsigned rank = 0;
 
     if (!listener_is_anonymous(options, listener))
-        rank += 8;
+        rank += 16;
     if (listener->protocol != LISTENER_SSL)
-        rank += 4;
+        rank += 8;
     if (!listener_host_is_loopback(listener->host))
-        rank += 2;
+        rank += 4;
     if (listeners_find_inter_broker(options, listeners) != (int)index)
+        rank += 2;
+    if (!logins_only_kerberos(options, listener))
         rank += 1;
     return rank;
 }
@@ -201,7 +237,7 @@ bool logins_takes_passwords(const struct logins *logins, unsigned listener)
 {
     const struct listener_logins *rules = logins_of_listener(logins, listener);
 
-    return rules->mechanism_count > (logins_find(rules, STR_LITERAL("OAUTHBEARER")) != NULL ? 1u : 0u);
+    return scram_mechanisms_of(rules) != 0 || logins_find(rules, STR_LITERAL("PLAIN")) != NULL;
 }
 
 uint64_t logins_password_stamp(struct logins *logins, struct str user)

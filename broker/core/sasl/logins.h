@@ -14,11 +14,12 @@
 
 struct logins;
 
-#define LOGIN_MECHANISMS_MAX 4
+#define LOGIN_MECHANISMS_MAX 5
 
 struct login_mechanism {
     struct sasl_mechanism *sasl;
-    int64_t session_ms_max; /* the client must re-authenticate after this time; 0 or less means never */
+    struct sasl_worker *worker; /* NULL if the steps run on the event loop */
+    int64_t session_ms_max;     /* the client must re-authenticate after this time; 0 or less means never */
 };
 
 /* The SASL settings of one listener. */
@@ -35,8 +36,10 @@ struct listener_logins {
 MUST_CHECK enum pst_status logins_new(const struct broker_options *options,
                                       const struct listener_addresses *listeners, struct logins **ret,
                                       struct buf *messages);
-/* Fetches the keys for signed tokens; call it before any client authenticates. May wait for the network.
- * On failure, `messages` names the URL and the reason. */
+/* For a check of the settings, in place of logins_start. On PST_INVALID, `messages` names the listener. */
+MUST_CHECK enum pst_status logins_open_keytabs(struct logins *logins, struct buf *messages);
+/* Opens the keytabs and fetches the keys for signed tokens; call it before any client authenticates. May wait
+ * for the network. On failure, `messages` has the reason. */
 MUST_CHECK enum pst_status logins_start(struct logins *logins, struct buf *messages);
 void logins_free(struct logins *logins); /* accepts NULL */
 /* A metadata_subscriber. `delta` is NULL for the first image. */
@@ -60,6 +63,8 @@ static inline bool is_valid_user_name(struct str user)
 MUST_CHECK enum pst_status logins_http_listener(const struct broker_options *options,
                                                 const struct listener_addresses *listeners, unsigned *ret,
                                                 struct buf *reason);
+/* Whether the listener's only mechanism is GSSAPI, which HTTP lacks. */
+bool logins_only_kerberos(const struct broker_options *options, const struct listener_address *listener);
 /* Checks a password with the listener's PLAIN and SCRAM mechanisms. Hashing takes milliseconds unless the
  * password is cached, so never call it on an event loop. Returns NULL on failure, and sets *ret_refusal to
  * the reason for the log, or to NULL if out of memory. */

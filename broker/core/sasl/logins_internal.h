@@ -14,15 +14,23 @@ struct login_keys {
     char *setting;              /* "key=value" */
 };
 
+/* One listener's GSSAPI mechanism. */
+struct kerberos_login {
+    struct login_mechanism *mechanism;
+    char listener[LISTENER_NAME_MAX + 1];
+};
+
 struct logins {
     struct scram_accounts *scram;
     struct login_keys keys[LISTENERS_MAX];
     unsigned keys_count;
+    struct kerberos_login kerberos[LISTENERS_MAX];
+    unsigned kerberos_count;
     struct listener_logins listeners[LISTENERS_MAX];
     unsigned listener_count;
 };
 
-/* Fills logins->listeners and logins->keys. After a failure, logins_free releases the partial result. On
+/* Fills `listeners`, `keys` and `kerberos`. After a failure, logins_free releases the partial result. On
  * PST_INVALID, `messages` names the setting. */
 MUST_CHECK enum pst_status logins_set_up(struct logins *logins, const struct broker_options *options,
                                          const struct listener_addresses *listeners, struct buf *messages);

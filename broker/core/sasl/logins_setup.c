@@ -2,15 +2,19 @@
 #include "broker/core/sasl/logins_internal.h"
 
 #include "broker/core/options/listener_options.h"
+#include "broker/core/sasl/sasl_gssapi.h"
 #include "broker/core/sasl/sasl_oauth.h"
 #include "broker/core/sasl/sasl_plain.h"
 #include "broker/core/sasl/sasl_scram.h"
+#include "common/auth/jaas_kerberos.h"
 
 #include <ctype.h>
+#include <stdio.h>
 
 #define SETTINGS_MEMORY_BYTES (16u << 20)
 #define HANDLER_KEY           "sasl.server.callback.handler.class"
 #define OAUTH_PACKAGE         "org.apache.kafka.common.security.oauthbearer."
+#define KEYTAB_OPTIONS        "useKeyTab=true keyTab=\"FILE\" principal=\"kafka/HOST@REALM\""
 
 /* The state for building one mechanism of one listener. */
 struct login_setup {
@@ -262,14 +266,70 @@ static enum pst_status setup_oauth(struct login_setup *setup, struct sasl_mechan
     return status;
 }
 
+static enum pst_status create_gssapi(struct login_setup *setup, struct sasl_mechanism **ret)
+{
+    const char *key = "sasl.jaas.config";
+    struct kerberos_settings settings;
+    struct kerberos_rules *rules = NULL;
+    enum pst_status status;
+    struct buf reason;
+
+    buf_init(&reason, REASON_BYTES_MAX);
+    status = jaas_read_kerberos(&setup->jaas, setup_option(setup, "sasl.kerberos.service.name"), setup->arena,
+                                &settings, &reason);
+    if (status == PST_OK && (!settings.use_keytab || settings.principal == NULL)) {
+        buf_append_text(&reason, "a broker needs " KEYTAB_OPTIONS);
+        status = PST_INVALID;
+    }
+    if (status == PST_OK) {
+        key = "sasl.kerberos.principal.to.local.rules";
+        status = kerberos_rules_new(setup_option(setup, key), &rules, &reason);
+    }
+    if (status == PST_INVALID)
+        buf_printf(setup->messages, "error: %s: GSSAPI of listener %s: %.*s\n", key, setup->listener,
+                   STR_FORMAT(buf_view(&reason)));
+    buf_free(&reason);
+    return status == PST_OK ? sasl_gssapi_new(settings.principal, settings.keytab, rules, ret) : status;
+}
+
+/* GSSAPI is the default, so the operator may not have meant it. */
+static enum pst_status refuse_missing_keytab(const struct login_setup *setup)
+{
+    buf_printf(setup->messages,
+               "error: sasl.enabled.mechanisms=GSSAPI: listener %s: choose SCRAM-SHA-512, SCRAM-SHA-256, "
+               "PLAIN or OAUTHBEARER, or for Kerberos set ",
+               setup->listener);
+    append_setting(setup, "sasl.jaas.config", setup->messages);
+    buf_append_text(setup->messages, "=" JAAS_KERBEROS_MODULE " required " KEYTAB_OPTIONS ";\n");
+    return PST_INVALID;
+}
+
+static enum pst_status setup_gssapi(struct login_setup *setup, struct sasl_mechanism **ret)
+{
+    enum pst_status status = check_callback_class(setup, "SaslServerCallbackHandler");
+
+    if (status == PST_OK)
+        status = read_jaas(setup, JAAS_KERBEROS_MODULE);
+    if (status != PST_OK)
+        return status;
+    return str_is_null(setup->jaas.class_name) ? refuse_missing_keytab(setup) : create_gssapi(setup, ret);
+}
+
+/* Records the mechanism for logins_start. */
+static void note_kerberos(const struct login_setup *setup, struct login_mechanism *mechanism)
+{
+    struct kerberos_login *login = &setup->logins->kerberos[setup->logins->kerberos_count++];
+
+    login->mechanism = mechanism;
+    snprintf(login->listener, sizeof login->listener, "%s", setup->listener);
+}
+
 static const struct {
     const char *name;
     enum pst_status (*setup)(struct login_setup *setup, struct sasl_mechanism **ret);
 } mechanisms[] = {
-    {"PLAIN", setup_plain},
-    {"SCRAM-SHA-256", setup_scram},
-    {"SCRAM-SHA-512", setup_scram},
-    {"OAUTHBEARER", setup_oauth},
+    {"PLAIN", setup_plain},       {"SCRAM-SHA-256", setup_scram}, {"SCRAM-SHA-512", setup_scram},
+    {"OAUTHBEARER", setup_oauth}, {"GSSAPI", setup_gssapi},
 };
 
 static enum pst_status setup_mechanism(struct login_setup *setup, struct str name,
@@ -284,8 +344,7 @@ static enum pst_status setup_mechanism(struct login_setup *setup, struct str nam
     if (i == sizeof mechanisms / sizeof mechanisms[0]) {
         buf_printf(setup->messages,
                    "error: sasl.enabled.mechanisms=%.*s: listener %s: the supported mechanisms are "
-                   "SCRAM-SHA-512, SCRAM-SHA-256, "
-                   "PLAIN and OAUTHBEARER\n",
+                   "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER and GSSAPI\n",
                    STR_FORMAT(name), setup->listener);
         return PST_INVALID;
     }
@@ -296,6 +355,8 @@ static enum pst_status setup_mechanism(struct login_setup *setup, struct str nam
     status = mechanisms[i].setup(setup, &mechanism->sasl);
     if (status != PST_OK)
         return status;
+    if (mechanisms[i].setup == setup_gssapi)
+        note_kerberos(setup, mechanism);
     mechanism->session_ms_max = setup_number(setup, "connections.max.reauth.ms");
     listener->mechanism_count++;
     return PST_OK;

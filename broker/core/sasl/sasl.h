@@ -1,7 +1,7 @@
 /* The interface of a SASL mechanism: an exchange of tokens that authenticates a client.
  *
  * Threads: any thread may use a mechanism. An exchange belongs to the event loop of its connection, so a
- * step must not block. */
+ * step must not block unless the mechanism has a sasl_worker. */
 #ifndef PENSTOCK_BROKER_CORE_SASL_SASL_H
 #define PENSTOCK_BROKER_CORE_SASL_SASL_H
 
@@ -19,6 +19,7 @@ enum sasl_outcome {
     SASL_CONTINUE, /* the client must send another token */
     SASL_DONE,     /* the client has authenticated as `user` */
     SASL_REFUSED,
+    SASL_RETRY, /* like SASL_REFUSED, but without a response, so that the client connects again */
     SASL_NOMEM, /* out of memory */
 };
 
@@ -34,6 +35,7 @@ struct sasl_step {
      * has the reason. */
     const char *reason;
     int64_t valid_to_ms; /* with SASL_DONE, when the credential expires; 0 means never */
+    bool has_no_token;   /* with SASL_DONE: the client expects no token, not even an empty one */
 };
 
 struct sasl_exchange {

@@ -22,6 +22,7 @@ struct java_regex {
     unsigned part_count;
     uint32_t groups;
     bool any_case; /* has the flag i */
+    bool is_strict;
 };
 
 /* ---- patterns ---- */
@@ -183,7 +184,7 @@ static enum pst_status take_reference(struct java_regex *regex, const char **at,
 
     if (*at < end && is_number(**at)) {
         part.group = read_group_number(regex, at, end);
-        if (part.group < 0 && regex->groups > 0)
+        if (part.group < 0 && regex->groups > 0 && !regex->is_strict)
             return add_part(regex, (struct replacement_part){.text = str_of_bytes(*at - 1, 1), .group = -1},
                             reason);
     } else if (*at < end && **at == '{') {
@@ -219,6 +220,10 @@ static enum pst_status compile_replacement(struct java_regex *regex, struct str 
             status = take_reference(regex, &at, end, reason);
             continue;
         }
+        if (*at == '\\' && at + 1 == end && regex->is_strict) {
+            buf_append_text(reason, "the replacement ends with a backslash");
+            return PST_INVALID;
+        }
         if (*at == '\\') { /* the next character is literal */
             start = ++at;
             if (at < end)
@@ -232,16 +237,15 @@ static enum pst_status compile_replacement(struct java_regex *regex, struct str 
     return status;
 }
 
-/* ---- public functions ---- */
-
-enum pst_status java_regex_new(struct str pattern, struct str replacement, struct java_regex **ret,
-                               struct buf *reason)
+static enum pst_status create_java_regex(struct str pattern, struct str replacement, bool is_strict,
+                                         struct java_regex **ret, struct buf *reason)
 {
     struct java_regex *regex = calloc(1, sizeof *regex);
     enum pst_status status;
 
     if (regex == NULL)
         return PST_NOMEM;
+    regex->is_strict = is_strict;
     status = compile_pattern(regex, pattern, reason);
     if (status == PST_OK)
         status = compile_replacement(regex, replacement, reason);
@@ -251,6 +255,20 @@ enum pst_status java_regex_new(struct str pattern, struct str replacement, struc
     }
     *ret = regex;
     return PST_OK;
+}
+
+/* ---- public functions ---- */
+
+enum pst_status java_regex_new(struct str pattern, struct str replacement, struct java_regex **ret,
+                               struct buf *reason)
+{
+    return create_java_regex(pattern, replacement, false, ret, reason);
+}
+
+enum pst_status java_regex_new_strict(struct str pattern, struct str replacement, struct java_regex **ret,
+                                      struct buf *reason)
+{
+    return create_java_regex(pattern, replacement, true, ret, reason);
 }
 
 void java_regex_free(struct java_regex *regex)
@@ -304,7 +322,7 @@ static size_t character_after(struct str text, size_t at)
 }
 
 /* After an empty match, the next character is copied unchanged. */
-static enum pst_status replace_matches(const struct java_regex *regex, struct str text,
+static enum pst_status replace_matches(const struct java_regex *regex, struct str text, bool all,
                                        pcre2_match_data *data, struct buf *to)
 {
     const PCRE2_SIZE *groups = pcre2_get_ovector_pointer(data);
@@ -318,6 +336,8 @@ static enum pst_status replace_matches(const struct java_regex *regex, struct st
         buf_append(to, text.at + copied, groups[0] - copied);
         append_parts(regex, text, groups, to);
         copied = groups[1];
+        if (!all)
+            break;
         from = groups[1] > groups[0] ? groups[1] : character_after(text, groups[1]);
     }
     buf_append(to, text.at + copied, text.length - copied);
@@ -326,7 +346,7 @@ static enum pst_status replace_matches(const struct java_regex *regex, struct st
     return to->status;
 }
 
-enum pst_status java_regex_replace(const struct java_regex *regex, struct str text, struct buf *to)
+enum pst_status java_regex_match(const struct java_regex *regex, struct str text)
 {
     pcre2_match_data *data = pcre2_match_data_create_from_pattern(regex->code, NULL);
     enum pst_status status;
@@ -336,8 +356,21 @@ enum pst_status java_regex_replace(const struct java_regex *regex, struct str te
     status = match_from(regex, text, 0, PCRE2_ANCHORED | PCRE2_ENDANCHORED, data);
     if (status == PST_OK && regex->any_case && has_lookalike_letters(text))
         status = PST_NOT_FOUND;
-    if (status == PST_OK)
-        status = replace_matches(regex, text, data, to);
+    pcre2_match_data_free(data);
+    return status;
+}
+
+enum pst_status java_regex_replace(const struct java_regex *regex, struct str text, bool all, struct buf *to)
+{
+    pcre2_match_data *data;
+    enum pst_status status;
+
+    if (regex->any_case && has_lookalike_letters(text))
+        return PST_INVALID;
+    data = pcre2_match_data_create_from_pattern(regex->code, NULL);
+    if (data == NULL)
+        return PST_NOMEM;
+    status = replace_matches(regex, text, all, data, to);
     pcre2_match_data_free(data);
     return status;
 }

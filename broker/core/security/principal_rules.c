@@ -127,7 +127,9 @@ static enum pst_status apply_rule(const struct principal_rule *rule, struct str 
         return to->status;
     }
     buf_init(&name, to->length_max);
-    status = java_regex_replace(rule->regex, subject, &name);
+    status = java_regex_match(rule->regex, subject);
+    if (status == PST_OK)
+        status = java_regex_replace(rule->regex, subject, true, &name);
     if (status == PST_OK && rule->letters != 0) {
         status = java_change_case(buf_view(&name), rule->letters == 'U', to);
     } else if (status == PST_OK) {

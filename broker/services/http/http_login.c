@@ -22,6 +22,9 @@
 
 #define NAME_BYTES_MAX    (64u << 10)
 #define COOKIE_NAME_BYTES 48u
+#define NO_KERBEROS                                                                                          \
+    "HTTP has no Kerberos: add SCRAM, PLAIN or OAUTHBEARER to the listener, or name another one in "         \
+    "penstock.http.auth.listener"
 
 /* ---- the rules ---- */
 
@@ -85,6 +88,9 @@ enum pst_status http_login_rules_read(const struct broker_options *options,
     if (!is_own && ret->listener_client_auth >= ret->https_client_auth)
         ret->https_client_auth = TLS_CLIENT_AUTH_NONE;
     find_anonymous_access(options, &listeners, ret);
+    ret->has_only_kerberos = logins_only_kerberos(options, &listeners.at[ret->listener]);
+    if (ret->has_only_kerberos && !ret->allows_anonymous)
+        LOG_WARN("http.unusable", "listener=%s text=\"" NO_KERBEROS "\"", ret->listener_name);
     if (https == NULL && ret->listener_client_auth == TLS_CLIENT_AUTH_REQUIRED && !ret->allows_anonymous)
         LOG_WARN("http.unusable",
                  "listener=%s text=\"the listener requires client certificates, so the console and metrics "
@@ -399,6 +405,10 @@ static const char *login_challenge(const struct http_exchange *exchange)
  * start of the cluster id, `penstock schemas` sees whether its password belongs here. */
 static void respond_refused(struct http_exchange *exchange, bool wants_login, const char *advice)
 {
+    if (wants_login && exchange->server->login_rules.has_only_kerberos) {
+        wants_login = false;
+        advice = NO_KERBEROS;
+    }
     if (wants_login)
         http_header(&exchange->call, "WWW-Authenticate", login_challenge(exchange));
     http_problem(&exchange->call, wants_login ? 401 : 403, NULL, NULL,

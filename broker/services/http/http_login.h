@@ -18,6 +18,7 @@ struct http_login_rules {
     bool https_verifies_in_handshake;
     bool allows_anonymous;        /* a request without credentials is User:ANONYMOUS */
     bool allows_remote_anonymous; /* anonymous requests for metrics may come from other machines */
+    bool has_only_kerberos;       /* so no client can log in */
 };
 
 /* `https` is the address of the HTTP port if it uses TLS, and NULL otherwise. Returns PST_INVALID, with
