@@ -3,7 +3,7 @@ import concurrent.futures, gzip, json, os, re, subprocess, sys, tempfile
 
 from tests.clients.install import INSTALL, Failure, java
 from tests.clients.kafka import Kafka
-from tests.harness import penstock, permissions, recorded_requests
+from tests.harness import penstock, permissions, recorded_requests, served_versions
 
 VECTORS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../vectors")
 RECORD = os.path.join(VECTORS, "answers.json.gz")
@@ -31,6 +31,7 @@ def responses(suite):
     try:
         if suite.test("Apache Kafka responds", collect, "Kafka", kafka):
             suite.test("the recording is up to date", recorded)
+            suite.test("the recorded versions are up to date", served_versions.assert_advertises, kafka.port, served_versions.recorded())
             if suite.test("Penstock responds", collect, "Penstock", broker):
                 suite.test("the responses match Apache Kafka's",
                            lambda: differ("differences", recorded_requests.compare(found["Kafka"], found["Penstock"])))
@@ -219,6 +220,7 @@ def record():
     INSTALL["java"]()
     kafka = Kafka(os.path.join(sys.argv[1], "answers")).start()
     try:
+        served_versions.record(kafka.port)
         write_record("answers.json.gz", recorded_requests.responses(kafka.port))
     finally:
         kafka.stop()

@@ -9,6 +9,7 @@ import os
 from tests.cluster.nodes import Cluster
 from tests.harness.penstock import run
 from tests.harness.recorded_requests import KNOWN_DIFFERENCES, compare, responses
+from tests.harness.served_versions import assert_advertises, expected_of_penstock
 
 RECORD = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../vectors/answers.json.gz")
 ONE_REPLICA = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
@@ -29,6 +30,10 @@ def responses_match_apache_kafka() -> None:
     assert not lines, "%d differences:\n%s" % (len(lines), "\n".join(lines[:60]))
 
 
+def the_versions_are_those_of_kafka() -> None:
+    assert_advertises(broker.port, expected_of_penstock(in_cluster=True))
+
+
 with Cluster() as cluster:
     broker = cluster.add(1, ONE_REPLICA).start()
-    run(responses_match_apache_kafka)
+    run(responses_match_apache_kafka, the_versions_are_those_of_kafka)

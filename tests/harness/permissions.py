@@ -321,7 +321,15 @@ row("OffsetFetch", "DESCRIBE Group g, DESCRIBE Topic t, DESCRIBE Topic u, DESCRI
 row("OffsetFetch", "DESCRIBE Group g, DESCRIBE Topic t", {"groupId": "g", "topics": None}, "all", 2, 7)
 row("OffsetFetch", "DESCRIBE Group g, DESCRIBE Group h, DESCRIBE Topic t, DESCRIBE Topic u, DESCRIBE Topic none", {"groups": [
     {"groupId": "g", "topics": THREE}, {"groupId": "h", "topics": THREE}]}, "groups", 8, 9)
-row("OffsetFetch", "DESCRIBE Group g, DESCRIBE Topic t", {"groups": [{"groupId": "g", "topics": None}]}, "all of groups", 8, 9)
+row("OffsetFetch", "DESCRIBE Group g, DESCRIBE Topic t", {"groups": [{"groupId": "g", "topics": None}]}, "all of groups", 8)
+by_id = lambda k, **fields: [dict(k.named(name), **fields) for name in ("none", "t", "u")]
+row("OffsetCommit", "READ Group g, READ Topic t, READ Topic u", lambda k, v: {
+    "groupId": "g", "topics": by_id(k, partitions=[{"committedOffset": 5}])}, "by id", 10)
+row("OffsetCommit", "READ Group g, READ Topic t, READ Topic u", lambda k, v: {
+    "groupId": "g", "generationIdOrMemberEpoch": 5, "memberId": "nobody",
+    "topics": by_id(k, partitions=[{"partitionIndex": 0}, {"partitionIndex": 7}])}, "by id and nobody", 10)
+row("OffsetFetch", "DESCRIBE Group g, DESCRIBE Group h, DESCRIBE Topic t, DESCRIBE Topic u", lambda k, v: {"groups": [
+    {"groupId": group, "topics": by_id(k, partitionIndexes=[0, 7])} for group in "gh"]}, "by id", 10)
 row("OffsetDelete", "DELETE Group g, READ Topic t, READ Topic none", {"groupId": "g", "topics": parts("t", "none", partitionIndex=7)})
 row("OffsetDelete", "DELETE Group none", {"groupId": "none", "topics": parts("t", partitionIndex=0)}, "no group")
 

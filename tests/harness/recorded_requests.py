@@ -110,7 +110,7 @@ class Requester:
         return result["topicId"]
 
     def named(self, topic):
-        """Names a topic for every version of Produce. A topic that `topic` has not created gets an unknown id."""
+        """Names a topic by name and by id, for every version of a request. A topic that `topic` has not created gets an unknown id."""
         ids = [id for id, name in self.names.items() if name == "<id of %s>" % topic]
         return {"name": topic, "topicId": ids[-1] if ids else UNKNOWN_ID}
 
@@ -899,7 +899,7 @@ def group_offsets(k):
     partition = lambda index, offset=5, metadata="": {"partitionIndex": index, "committedOffset": offset,
                                                       "committedMetadata": metadata}
     commit = lambda group, topic, *partitions, **more: dict({"groupId": group, "generationIdOrMemberEpoch": -1, "memberId": "",
-                                                             "topics": [{"name": topic, "partitions": list(partitions)}]}, **more)
+                                                             "topics": [dict(k.named(topic), partitions=list(partitions))]}, **more)
     k.all("an unknown group with a generation", "OffsetCommit", commit("og", "o", partition(0), generationIdOrMemberEpoch=1))
     k.all("two partitions, two others", "OffsetCommit", commit("og", "o", partition(0), partition(1, 7, "words"), partition(3),
                                                                partition(-1)))
@@ -919,7 +919,7 @@ def group_offsets(k):
                   1 if topics is not None else 2, 7)
     k.all("several groups", "OffsetFetch", {"requireStable": 1, "groups": [
         {"groupId": group, "topics": topics} for group in ("og", "none")
-        for topics in (None, [{"name": "o", "partitionIndexes": [0, 7]}])]}, 8)
+        for topics in (None, [dict(k.named("o"), partitionIndexes=[0, 7])])]}, 8)
     delete = lambda group, topic, *partitions: {"groupId": group, "topics": [
         {"name": topic, "partitions": [{"partitionIndex": p} for p in partitions]}]}
     k.all("an offset and none", "OffsetDelete", delete("og", "o", 0, 3))
@@ -931,6 +931,33 @@ def group_offsets(k):
     k.all("groups", "ConsumerGroupDescribe", {"groupIds": ["og", "none", ""], "includeAuthorizedOperations": 1})
     k.one("groups", "DeleteGroups", 2, {"groupsNames": ["og", "none", ""]})
     k.one("groups again", "DeleteGroups", 0, {"groupsNames": ["og"]})
+    offsets_of_a_recreated_topic(k)
+
+
+def offsets_of_a_recreated_topic(k):
+    def commit(title, offset, *topics, least=10, **more):
+        partitions = [{"partitionIndex": index, "committedOffset": offset} for index in (0, 7)]
+        k.all(title, "OffsetCommit", {"groupId": "og", "topics": [dict(topic, partitions=partitions) for topic in topics], **more}, least)
+
+    def fetch(title, *topics):
+        for which, wanted in (("some", [dict(topic, partitionIndexes=[0, 7]) for topic in topics]), ("all", None)):
+            k.all("%s, %s topics" % (title, which), "OffsetFetch", {"groups": [{"groupId": "og", "topics": wanted}]}, 9)
+
+    k.topic("again")
+    old, other, unknown, zero = k.named("again"), k.named("o"), k.named("none"), {"name": "zero", "topicId": NO_ID}
+    k.names[old["topicId"]] = "<old id>"
+    commit("known and unknown topics", 1, unknown, old, zero, other)
+    commit("known and unknown topics of an unknown member", 2, unknown, old, least=2, memberId="m", generationIdOrMemberEpoch=1)
+    commit("only an unknown topic of an unknown member", 2, unknown, least=2, memberId="m", generationIdOrMemberEpoch=1)
+    fetch("before the deletion", unknown, old, zero, other)
+    k.call("DeleteTopics", 5, {"topicNames": ["again"], "timeoutMs": 30000})
+    wait_for(lambda: len(k.call("OffsetFetch", 7, {"groupId": "og", "topics": None})["topics"]) == 1, "the deletion of the offsets")
+    k.topic("again")
+    commit("the id of a deleted topic", 3, old, other)
+    fetch("created again", old, k.named("again"))
+    commit("the old and the new id", 4, old, k.named("again"))
+    fetch("committed again", old, k.named("again"))
+    k.call("DeleteGroups", 2, {"groupsNames": ["og"]})
 
 
 def group_members(k):
@@ -961,7 +988,7 @@ def group_members(k):
     faults = (("no group", {"groupId": ""}), ("an unknown group", {"groupId": "none"}), ("a wrong generation", {"generationId": 2}),
               ("an unknown member", {"memberId": "who"}))
     commit = lambda offset, **more: dict({"groupId": "mg", "generationIdOrMemberEpoch": 1, "memberId": member, "topics": [
-        {"name": "m", "partitions": [{"partitionIndex": 0, "committedOffset": offset, "committedMetadata": ""}]}]}, **more)
+        dict(k.named("m"), partitions=[{"partitionIndex": 0, "committedOffset": offset, "committedMetadata": ""}])]}, **more)
     k.all("before the assignment", "OffsetCommit", commit(1))
     k.all("before the assignment", "Heartbeat", who())
     k.all("again before the assignment", "JoinGroup", join(memberId=member), 4)

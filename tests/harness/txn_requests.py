@@ -157,12 +157,14 @@ def offsets(k):
     p = Producer(k, "unstable")
     k.call("TxnOffsetCommit", 5, commit(p, part(0, 77)))
     asked = {"groupId": "tg", "topics": [{"name": "txn", "partitionIndexes": [0, 1]}]}
+    groups = [dict(asked, topics=[dict(k.named("txn"), partitionIndexes=[0, 1])])]
     for stable in (0, 1):
         k.all("open, stable %d" % stable, "OffsetFetch", dict(asked, requireStable=stable), 7, 7)
-        k.all("open, stable %d" % stable, "OffsetFetch", {"requireStable": stable, "groups": [asked]}, 8, 9)
+        k.all("open, stable %d" % stable, "OffsetFetch", {"requireStable": stable, "groups": groups}, 8)
     p.epochs = True
     p.end()
     k.all("committed", "OffsetFetch", dict(asked, requireStable=1), 7, 7)
+    k.all("committed", "OffsetFetch", {"requireStable": 1, "groups": groups}, 8)
 
 
 def ending(k):

@@ -22,16 +22,23 @@ def member_of(session, group, name):
     return session.members.setdefault((group, name), Member(name if name == "static" else None))
 
 
-def commit(session, group, member, topic, partition, offset, version, stale=False):
+def name_and_id(session, topic, first_id):
+    """With `first_id`, the client has not noticed that the topic was deleted and created again."""
+    first = [chosen for chosen, alias in session.aliases.items() if first_id and alias == topic + "#0"]
+    return {"name": session.prefix + topic, "topicId": first[0] if first else session.topic_id(topic)}
+
+
+def commit(session, group, member, topic, partition, offset, version, stale=False, first_id=False):
     state = member_of(session, group, member)
     committed = {"partitionIndex": partition, "committedOffset": offset, "committedMetadata": f"at {offset}"}
     return session.ask("OffsetCommit", version, groupId=session.prefix + group, memberId=state.id,
                        generationIdOrMemberEpoch=state.epoch - (stale and state.epoch > 0),
-                       topics=[{"name": session.prefix + topic, "partitions": [committed]}])["topics"][0]["partitions"][0]
+                       topics=[{**name_and_id(session, topic, first_id), "partitions": [committed]}])["topics"][0]["partitions"][0]
 
 
-def fetch_offsets(session, group, topic=None, stable=False, version=9):
-    wanted = {"groupId": session.prefix + group, "topics": topic and [{"name": session.prefix + topic, "partitionIndexes": [0, 1]}]}
+def fetch_offsets(session, group, topic=None, stable=False, version=9, first_id=False):
+    named = topic and (name_and_id(session, topic, first_id) if version >= 8 else {"name": session.prefix + topic})
+    wanted = {"groupId": session.prefix + group, "topics": topic and [{**named, "partitionIndexes": [0, 1]}]}
     response = session.ask("OffsetFetch", version, groups=[wanted], requireStable=stable, **wanted)
     return response.get("groups", [response])[0]
 

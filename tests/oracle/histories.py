@@ -145,9 +145,11 @@ class Generator:
                 self.add("commit_in_transaction", producer=self.pick(*self.transactional), group=group, member=member, **self.place(),
                          offset=len(self.steps), add=self.chance(0.9), **self.stale())
             case "commit" | "in transaction":
-                self.add("commit", group=group, member=member, **self.place(), offset=len(self.steps), version=self.pick(2, 8, 9, 9), **self.stale())
+                self.add("commit", group=group, member=member, **self.place(), offset=len(self.steps), version=self.pick(2, 8, 9, 10, 10),
+                         first_id=self.chance(0.4), **self.stale())
             case "fetch":
-                self.add("fetch_offsets", group=group, topic=self.pick(None, self.topic()), stable=self.chance(0.5), version=self.pick(5, 7, 9))
+                self.add("fetch_offsets", group=group, topic=self.pick(None, self.topic()), stable=self.chance(0.5), version=self.pick(5, 7, 9, 10, 10),
+                         first_id=self.chance(0.4))
             case "delete":
                 self.add("delete_offset", group=group, **self.place())
             case "delete group":

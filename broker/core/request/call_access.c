@@ -124,14 +124,12 @@ int32_t call_sort_topics(const struct call *call, enum acl_operation operation, 
     struct str name;
 
     BUG_ON(element_bytes > sizeof swapped);
-    if (call->env->authorizer == NULL)
-        return count;
     while (allowed < count) {
         char *element = elements + (size_t)allowed * element_bytes;
         char *last = elements + (size_t)(count - 1) * element_bytes;
 
         memcpy(&name, element, sizeof name);
-        if (call_authorize(call, operation, ACL_TOPIC, name) == KAFKA_NONE) {
+        if (!str_is_null(name) && call_authorize(call, operation, ACL_TOPIC, name) == KAFKA_NONE) {
             allowed++;
             continue;
         }

@@ -20,7 +20,8 @@ enum acl_operation call_operation(const struct call *call);
 MUST_CHECK enum kafka_error call_authorize_idempotence(const struct call *call);
 
 /* Moves the topics on which the operation is allowed to the front of the array and returns their number.
- * Each element must start with the topic's name. */
+ * Each element must start with the topic's name. A null name stands for an unknown topic id; it is neither
+ * allowed nor audited. */
 int32_t call_sort_topics(const struct call *call, enum acl_operation operation, void *topics, int32_t count,
                          size_t element_bytes);
 

@@ -21,13 +21,15 @@ static const struct access_fields {
     const char *topics_read;  /* request: topics whose offsets change, which need Read */
     const char *listed;       /* response: hidden without the row's permission */
     const char *topics_shown; /* response: hidden without Describe */
+    int16_t version_of_ids; /* unless 0: it and later ones are denied, because they lack the topics' names */
     bool is_change;
 } access_fields[] = {
     {API_PRODUCE, .subjects = "name", .is_change = true},
     {API_FETCH, .subjects = "topic"},
     {API_LIST_OFFSETS, .subjects = "name"},
-    {API_OFFSET_COMMIT, .subjects = "groupId", .topics_read = "name", .is_change = true},
-    {API_OFFSET_FETCH, .subjects = "groupId", .topics_shown = "name"},
+    {API_OFFSET_COMMIT, .subjects = "groupId", .topics_read = "name", .version_of_ids = 10,
+     .is_change = true},
+    {API_OFFSET_FETCH, .subjects = "groupId", .topics_shown = "name", .version_of_ids = 10},
     {API_JOIN_GROUP, .subjects = "groupId"},
     {API_HEARTBEAT, .subjects = "groupId"},
     {API_LEAVE_GROUP, .subjects = "groupId"},
@@ -159,6 +161,8 @@ static bool is_request_permitted(const struct peer_access *access, const struct 
     const struct message_schema *schema = api_find(access->api_key)->request;
     struct permission needed = permission_of_row(access);
 
+    if (fields->version_of_ids != 0 && access->version >= fields->version_of_ids)
+        return false;
     if (needed.resource == ACL_CLUSTER) {
         if (has_permission_on(&needed, ACL_CLUSTER_NAME))
             return true;

@@ -1,10 +1,9 @@
-"""The table of APIs in broker/core/api/DIFFERENCES.md is what the daemon advertises."""
+"""The daemon advertises the versions that Apache Kafka does, and the table in broker/core/api/DIFFERENCES.md lists them."""
 import re
 
 from tests.harness.penstock import Broker, run
 from tests.harness.recorded_requests import API_KEYS
-
-CLUSTER_ONLY = {"AddRaftVoter", "RemoveRaftVoter"}
+from tests.harness.served_versions import CLUSTER_ONLY, assert_advertises, expected_of_penstock
 
 
 def the_table_lists_every_served_version():
@@ -17,8 +16,12 @@ def the_table_lists_every_served_version():
     assert listed == served, set(listed.items()) ^ set(served.items())
 
 
+def the_versions_are_those_of_kafka():
+    assert_advertises(broker.port, expected_of_penstock(in_cluster=False))
+
+
 broker = Broker().start()
 try:
-    run(the_table_lists_every_served_version)
+    run(the_table_lists_every_served_version, the_versions_are_those_of_kafka)
 finally:
     broker.stop()

@@ -3,6 +3,7 @@
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/coordinator_call.h"
 #include "broker/core/request/handlers.h"
+#include "broker/core/request/lookup.h"
 #include "broker/core/security/audit.h"
 #include "protocol/error_codes.h"
 #include "protocol/message_array.h"
@@ -11,29 +12,69 @@
 #include "msg/offset_delete.h"
 #include "msg/offset_fetch.h"
 
-/* Unauthorized topics are removed from a request before the coordinator sees it, and get their error in
- * the response. call_sort_topics moves them behind the other topics. */
+/* Unauthorized topics and unknown topic ids are removed from a request before the coordinator sees it, and
+ * get their error in the response. call_sort_topics moves them behind the other topics. */
+
+#define VERSION_OF_TOPIC_IDS 10 /* of OffsetCommit and OffsetFetch */
+
+/* Returns a name that lives as long as the image, or null for an unknown id. */
+static struct str name_of_offset_topic(const struct metadata_image *image, const struct uuid *id)
+{
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, id);
+
+    return topic == NULL ? str_null() : metadata_topic_name(topic);
+}
+
+/* Returns the error of a topic that call_sort_topics has not allowed. */
+static enum kafka_error error_of_removed_topic(struct str name)
+{
+    return str_is_null(name) ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
 
 /* ---- OffsetCommit ---- */
 
-/* Adds the request's topics up to index `end`, with the error on each partition. */
-static bool add_commit_errors(struct call *call, struct offset_commit_response *response, int32_t end,
-                              enum kafka_error error)
+/* Adds the request's next topic, with the error on each partition. Returns false if memory runs out. */
+static bool add_commit_error(struct call *call, struct offset_commit_response *response,
+                             enum kafka_error error)
+{
+    const struct offset_commit_request *request = call->request;
+    const struct offset_commit_request_topic *topic = &request->topics[response->topics_count];
+    struct offset_commit_response_topic *result = &response->topics[response->topics_count++];
+
+    result->name = topic->name;
+    result->topic_id = topic->topic_id;
+    if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partitions_count))
+        return false;
+    for (int32_t k = 0; k < topic->partitions_count; k++)
+        result->partitions[k] =
+            (struct offset_commit_response_partition){topic->partitions[k].partition_index, error};
+    return true;
+}
+
+/* Completes a response that has the allowed topics. Returns false if memory runs out. */
+static bool add_removed_commits(struct call *call, struct offset_commit_response *response)
 {
     const struct offset_commit_request *request = call->request;
 
-    while (response->topics_count < end) {
-        const struct offset_commit_request_topic *topic = &request->topics[response->topics_count];
-        struct offset_commit_response_topic *result = &response->topics[response->topics_count++];
-
-        result->name = topic->name;
-        if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partitions_count))
+    while (response->topics_count < request->topics_count)
+        if (!add_commit_error(call, response,
+                              error_of_removed_topic(request->topics[response->topics_count].name)))
             return false;
-        for (int32_t k = 0; k < topic->partitions_count; k++)
-            result->partitions[k] =
-                (struct offset_commit_response_partition){topic->partitions[k].partition_index, error};
-    }
     return true;
+}
+
+static void mark_unknown_commits(const struct call *call, struct offset_commit_response *response)
+{
+    const struct metadata_image *image = metadata_acquire(call->env->metadata);
+
+    for (int32_t i = 0; i < response->topics_count; i++) {
+        struct offset_commit_response_topic *topic = &response->topics[i];
+
+        for (int32_t k = 0; k < topic->partitions_count; k++)
+            if (!metadata_has_partition(image, topic->name, topic->partitions[k].partition_index))
+                topic->partitions[k].error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    metadata_release(image);
 }
 
 static int32_t sort_commit_topics(struct call *call)
@@ -43,16 +84,29 @@ static int32_t sort_commit_topics(struct call *call)
     return call_sort_topics(call, ACL_READ, request->topics, request->topics_count, sizeof *request->topics);
 }
 
-static void refuse_commit(struct call *call, enum kafka_error error)
+/* A retriable error also covers unknown partitions, because the coordinator may have newer metadata. */
+static bool fill_commit_refusal(struct call *call, enum kafka_error error,
+                                struct offset_commit_response *response)
 {
     const struct offset_commit_request *request = call->request;
-    int32_t count = request->topics_count;
-    int32_t allowed = error == KAFKA_GROUP_AUTHORIZATION_FAILED ? count : sort_commit_topics(call);
+    bool may_read_group = error != KAFKA_GROUP_AUTHORIZATION_FAILED;
+    int32_t count = may_read_group ? sort_commit_topics(call) : request->topics_count;
 
+    response->topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response->topics);
+    if (response->topics == NULL)
+        return false;
+    while (response->topics_count < count)
+        if (!add_commit_error(call, response, error))
+            return false;
+    if (may_read_group && !kafka_error_is_retriable(error))
+        mark_unknown_commits(call, response);
+    return add_removed_commits(call, response);
+}
+
+static void refuse_commit(struct call *call, enum kafka_error error)
+{
     CALL_RESPONSE(offset_commit_response, response);
-    response.topics = arena_array(call->arena, (size_t)count, sizeof *response.topics);
-    if (response.topics != NULL && add_commit_errors(call, &response, allowed, error) &&
-        add_commit_errors(call, &response, count, KAFKA_TOPIC_AUTHORIZATION_FAILED))
+    if (fill_commit_refusal(call, error, &response))
         call_respond(call, &response);
     else
         call_fail(call, "out of memory");
@@ -70,16 +124,34 @@ static void prepare_commit_response(struct call *call, const void *shard_respons
     if (response.topics_count > 0)
         memcpy(topics, response.topics, (size_t)response.topics_count * sizeof *topics);
     response.topics = topics;
-    if (add_commit_errors(call, &response, request->topics_count, KAFKA_TOPIC_AUTHORIZATION_FAILED))
+    if (add_removed_commits(call, &response))
         call_prepare(call, &response);
+}
+
+/* Returns false if memory runs out. */
+static bool name_commit_topics(struct call *call)
+{
+    const struct offset_commit_request *request = call->request;
+    const struct metadata_image *image = call_image(call);
+
+    if (image == NULL)
+        return false;
+    for (int32_t i = 0; i < request->topics_count; i++)
+        request->topics[i].name = name_of_offset_topic(image, &request->topics[i].topic_id);
+    return true;
 }
 
 void api_handle_offset_commit(struct call *call)
 {
     const struct offset_commit_request *request = call->request;
-    int32_t allowed = sort_commit_topics(call);
     struct offset_commit_request *part;
+    int32_t allowed;
 
+    if (call->version >= VERSION_OF_TOPIC_IDS && !name_commit_topics(call)) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    allowed = sort_commit_topics(call);
     if (allowed == request->topics_count) {
         group_call(call, request->group_id, offset_commit, refuse_commit);
         return;
@@ -201,10 +273,10 @@ static void fetch_refused(struct call_series *series, enum kafka_error error)
         (fetched_group){.group_id = fetching->wanted[series->index].group_id, .error_code = error};
 }
 
-/* Adds the wanted topics from index `from` on, with `error` on each partition. Returns false if memory runs
- * out. */
+/* Adds the wanted topics from index `from` on. Each partition gets `group_error`, or without one the reason
+ * why its topic was removed. Returns false if memory runs out. */
 static bool add_refused_topics(struct call *call, const wanted_group *wanted, int32_t from,
-                               enum kafka_error error, fetched_group *group)
+                               enum kafka_error group_error, fetched_group *group)
 {
     struct offset_fetch_response_topics *topics =
         arena_array(call->arena, (size_t)wanted->topics_count, sizeof *topics);
@@ -217,8 +289,11 @@ static bool add_refused_topics(struct call *call, const wanted_group *wanted, in
     for (int32_t i = from; i < wanted->topics_count; i++) {
         struct offset_fetch_response_topics *topic = &topics[group->topics_count++];
         int32_t count = wanted->topics[i].partition_indexes_count;
+        enum kafka_error error =
+            group_error != KAFKA_NONE ? group_error : error_of_removed_topic(wanted->topics[i].name);
 
         topic->name = wanted->topics[i].name;
+        topic->topic_id = wanted->topics[i].topic_id;
         if (!MESSAGE_ARRAY(call->arena, topic->partitions, count))
             return false;
         for (int32_t k = 0; k < count; k++)
@@ -232,6 +307,24 @@ static bool add_refused_topics(struct call *call, const wanted_group *wanted, in
     return true;
 }
 
+/* Copies both the names, which the ACLs need, and the ids. A response with ids omits the topics that have
+ * none. Returns false if memory runs out. */
+static bool copy_fetched_group(struct call *call, const fetched_group *from, fetched_group *ret)
+{
+    if (message_copy(&offset_fetch_response_group_schema, VERSION_OF_TOPIC_IDS - 1, from, call->arena, ret) !=
+        PST_OK)
+        return false;
+    if (call->version < VERSION_OF_TOPIC_IDS)
+        return true;
+    ret->topics_count = 0;
+    for (int32_t i = 0; i < from->topics_count; i++) {
+        ret->topics[i].topic_id = from->topics[i].topic_id;
+        if (!uuid_is_zero(&ret->topics[i].topic_id))
+            ret->topics[ret->topics_count++] = ret->topics[i];
+    }
+    return true;
+}
+
 /* If the request is for all topics, the ones that the principal may not describe are omitted. */
 static void on_offset_fetch_response(struct call_series *series, const void *response)
 {
@@ -239,15 +332,13 @@ static void on_offset_fetch_response(struct call_series *series, const void *res
     const wanted_group *wanted = &fetching->wanted[series->index];
     int32_t allowed = fetching->allowed.topics_count;
     fetched_group *group = &fetching->fetched[series->index];
-    bool is_copied =
-        message_copy(&offset_fetch_response_group_schema, 9, response, series->call->arena, group) == PST_OK;
+    bool is_copied = copy_fetched_group(series->call, response, group);
 
     if (is_copied && wanted->topics_count < 0)
         group->topics_count = call_sort_topics(series->call, ACL_DESCRIBE, group->topics, group->topics_count,
                                                sizeof *group->topics);
     else if (is_copied && allowed < wanted->topics_count)
-        is_copied =
-            add_refused_topics(series->call, wanted, allowed, KAFKA_TOPIC_AUTHORIZATION_FAILED, group);
+        is_copied = add_refused_topics(series->call, wanted, allowed, KAFKA_NONE, group);
     if (!is_copied)
         fetch_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
 }
@@ -328,6 +419,19 @@ static bool as_group(struct call *call, const struct offset_fetch_request *reque
     return ret->topics != NULL;
 }
 
+/* Returns false if memory runs out. */
+static bool name_wanted_topics(struct call *call, wanted_group *groups, int32_t count)
+{
+    const struct metadata_image *image = call_image(call);
+
+    if (image == NULL)
+        return false;
+    for (int32_t i = 0; i < count; i++)
+        for (int32_t k = 0; k < groups[i].topics_count; k++)
+            groups[i].topics[k].name = name_of_offset_topic(image, &groups[i].topics[k].topic_id);
+    return true;
+}
+
 void api_handle_offset_fetch(struct call *call)
 {
     const struct offset_fetch_request *request = call->request;
@@ -342,6 +446,8 @@ void api_handle_offset_fetch(struct call *call)
     fetching->wanted = several ? request->groups : arena_alloc_zero(call->arena, sizeof *fetching->wanted);
     if (fetching->fetched == NULL || fetching->wanted == NULL ||
         (!several && !as_group(call, request, fetching->wanted)))
+        goto fail;
+    if (call->version >= VERSION_OF_TOPIC_IDS && !name_wanted_topics(call, fetching->wanted, count))
         goto fail;
     group_series_begin(call, &fetch_series, count, fetching);
     return;

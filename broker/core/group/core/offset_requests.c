@@ -17,13 +17,46 @@
 
 typedef struct offset_commit_request_partition commit_partition;
 
+/* ---- topics ---- */
+
+/* A request's topic in the shard's image, which may be newer than the one that the handler has used. */
+struct offset_topic {
+    struct uuid id;          /* the request's, or else the image's; zero if neither has one */
+    int32_t partition_count; /* 0 if the topic does not exist */
+    bool is_id_unknown;      /* the request's id is that of a deleted topic */
+};
+
+/* `id` is zero if the request has only the name. */
+static struct offset_topic find_offset_topic(const struct shard *shard, struct str name, struct uuid id)
+{
+    const struct metadata_topic *now;
+
+    if (shard->image == NULL)
+        return (struct offset_topic){.id = id, .partition_count = INT32_MAX};
+    now = metadata_topic_find(shard->image, name);
+    if (now != NULL && (uuid_is_zero(&id) || uuid_equal(&id, &now->id)))
+        return (struct offset_topic){.id = now->id, .partition_count = now->partition_count};
+    return (struct offset_topic){.id = id, .is_id_unknown = !uuid_is_zero(&id)};
+}
+
+static bool offset_topic_has(const struct offset_topic *topic, int32_t partition)
+{
+    return partition >= 0 && partition < topic->partition_count;
+}
+
+bool offset_partition_exists(const struct shard *shard, struct str topic, int32_t partition)
+{
+    struct offset_topic now = find_offset_topic(shard, topic, (struct uuid){0});
+
+    return offset_topic_has(&now, partition);
+}
+
 /* ---- records ---- */
 
 static void write_commit(struct shard *shard, struct str group, struct str topic,
                          const struct committed *committed)
 {
     struct offset_commit_key key = {.group = group, .topic = topic, .partition = committed->partition};
-    const struct metadata_topic *now = shard->image == NULL ? NULL : metadata_topic_find(shard->image, topic);
     struct offset_commit_value value;
 
     message_init(&offset_commit_value_schema, &value);
@@ -32,8 +65,7 @@ static void write_commit(struct shard *shard, struct str group, struct str topic
     value.metadata = committed->metadata;
     value.commit_timestamp = committed->commit_ms;
     value.expire_timestamp = committed->expire_ms;
-    if (now != NULL)
-        value.topic_id = now->id;
+    value.topic_id = committed->topic_id;
     shard_write(shard, RECORD_OFFSET_COMMIT, &offset_commit_key_schema, &key, &offset_commit_value_schema,
                 committed->expire_ms >= 0 ? VALUE_VERSION_EXPIRING : VALUE_VERSION, &value);
 }
@@ -107,11 +139,6 @@ static size_t utf16_length(struct str s)
     return length;
 }
 
-bool offset_partition_exists(const struct shard *shard, struct str topic, int32_t partition)
-{
-    return shard->image == NULL || metadata_has_partition(shard->image, topic, partition);
-}
-
 static enum kafka_error check_partitions(const struct shard *shard, const struct group *group,
                                          const struct group_caller *caller,
                                          const struct offset_commit_request *commit)
@@ -120,25 +147,31 @@ static enum kafka_error check_partitions(const struct shard *shard, const struct
 
     if (group->protocol->check_commit_partition == NULL)
         return KAFKA_NONE;
-    for (int32_t i = 0; i < commit->topics_count; i++)
-        for (int32_t k = 0; k < commit->topics[i].partitions_count && error == KAFKA_NONE; k++) {
-            int32_t partition = commit->topics[i].partitions[k].partition_index;
+    for (int32_t i = 0; i < commit->topics_count; i++) {
+        const struct offset_commit_request_topic *topic = &commit->topics[i];
+        struct offset_topic now = find_offset_topic(shard, topic->name, topic->topic_id);
 
-            if (offset_partition_exists(shard, commit->topics[i].name, partition))
-                error = group->protocol->check_commit_partition(shard, group, caller, commit->topics[i].name,
-                                                                partition);
+        for (int32_t k = 0; k < topic->partitions_count && error == KAFKA_NONE; k++) {
+            int32_t partition = topic->partitions[k].partition_index;
+
+            if (offset_topic_has(&now, partition))
+                error = group->protocol->check_commit_partition(shard, group, caller, topic->name, partition);
         }
+    }
     return error;
 }
 
 /* If none of a commit's partitions exists, the group is not checked at all, as in Kafka. */
 static bool has_known_partition(const struct shard *shard, const struct offset_commit_request *commit)
 {
-    for (int32_t i = 0; i < commit->topics_count; i++)
-        for (int32_t k = 0; k < commit->topics[i].partitions_count; k++)
-            if (offset_partition_exists(shard, commit->topics[i].name,
-                                        commit->topics[i].partitions[k].partition_index))
+    for (int32_t i = 0; i < commit->topics_count; i++) {
+        const struct offset_commit_request_topic *topic = &commit->topics[i];
+        struct offset_topic now = find_offset_topic(shard, topic->name, topic->topic_id);
+
+        for (int32_t k = 0; k < topic->partitions_count; k++)
+            if (offset_topic_has(&now, topic->partitions[k].partition_index))
                 return true;
+    }
     return false;
 }
 
@@ -163,7 +196,8 @@ static enum kafka_error find_committing_group(struct shard *shard, const struct 
     return *ret == NULL ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_NONE;
 }
 
-static struct committed committed_of(const commit_partition *partition, int64_t now_ms, int64_t retention_ms)
+static struct committed committed_of(const struct uuid *topic_id, const commit_partition *partition,
+                                     int64_t now_ms, int64_t retention_ms)
 {
     int64_t expire_ms;
 
@@ -176,6 +210,7 @@ static struct committed committed_of(const commit_partition *partition, int64_t 
                               .expire_ms = expire_ms,
                               .partition = partition->partition_index,
                               .leader_epoch = partition->committed_leader_epoch,
+                              .topic_id = *topic_id,
                               .metadata = str_is_null(partition->committed_metadata)
                                               ? STR_LITERAL("")
                                               : partition->committed_metadata};
@@ -193,16 +228,20 @@ static bool write_commits(struct shard *shard, const struct shard_request *reque
     for (int32_t i = 0; i < commit->topics_count; i++) {
         const struct offset_commit_request_topic *topic = &commit->topics[i];
         struct offset_commit_response_topic *to = &response->topics[i];
+        struct offset_topic now = find_offset_topic(shard, topic->name, topic->topic_id);
 
         to->name = topic->name;
+        to->topic_id = now.id;
         if (!MESSAGE_ARRAY(request->arena, to->partitions, topic->partitions_count))
             return false;
         for (int32_t k = 0; k < topic->partitions_count; k++) {
             struct committed committed =
-                committed_of(&topic->partitions[k], now_ms, commit->retention_time_ms);
+                committed_of(&now.id, &topic->partitions[k], now_ms, commit->retention_time_ms);
 
             to->partitions[k].partition_index = committed.partition;
-            if (!offset_partition_exists(shard, topic->name, committed.partition))
+            if (now.is_id_unknown)
+                to->partitions[k].error_code = KAFKA_UNKNOWN_TOPIC_ID;
+            else if (!offset_topic_has(&now, committed.partition))
                 to->partitions[k].error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
             else if (utf16_length(committed.metadata) > metadata_max)
                 to->partitions[k].error_code = KAFKA_OFFSET_METADATA_TOO_LARGE;
@@ -222,7 +261,8 @@ static void apply_commits(struct shard *shard, struct group *group,
     for (int32_t i = 0; i < commit->topics_count; i++) {
         for (int32_t k = 0; k < commit->topics[i].partitions_count; k++) {
             struct committed committed =
-                committed_of(&commit->topics[i].partitions[k], now_ms, commit->retention_time_ms);
+                committed_of(&response->topics[i].topic_id, &commit->topics[i].partitions[k], now_ms,
+                             commit->retention_time_ms);
 
             if (response->topics[i].partitions[k].error_code != KAFKA_NONE)
                 continue;
@@ -326,27 +366,45 @@ static fetched_partition fetched_of(const struct committed *committed, int32_t p
     return fetched;
 }
 
-static bool fill_wanted(struct arena *arena, const struct group *group,
+/* An offset that was stored without a topic id belongs to the topic that has the name. */
+static const struct committed *find_wanted_offset(const struct group *group,
+                                                  const struct offset_fetch_request_topics *want,
+                                                  int32_t partition)
+{
+    const struct committed *committed =
+        group == NULL ? NULL : offsets_find(&group->offsets, want->name, partition);
+
+    if (committed == NULL || uuid_is_zero(&want->topic_id) || uuid_is_zero(&committed->topic_id))
+        return committed;
+    return uuid_equal(&want->topic_id, &committed->topic_id) ? committed : NULL;
+}
+
+static bool fill_wanted(const struct shard *shard, struct arena *arena, const struct group *group,
                         const struct offset_fetch_request_topics *want, fetched_topic *ret)
 {
     size_t count = (size_t)want->partition_indexes_count;
+    bool is_id_unknown = find_offset_topic(shard, want->name, want->topic_id).is_id_unknown;
 
     ret->name = want->name;
+    ret->topic_id = want->topic_id;
     if (!MESSAGE_ARRAY(arena, ret->partitions, count))
         return false;
     for (size_t i = 0; i < count; i++) {
         int32_t partition = want->partition_indexes[i];
-        const struct committed *committed =
-            group == NULL ? NULL : offsets_find(&group->offsets, want->name, partition);
 
-        ret->partitions[i] = fetched_of(committed, partition);
+        ret->partitions[i] =
+            fetched_of(is_id_unknown ? NULL : find_wanted_offset(group, want, partition), partition);
+        if (is_id_unknown)
+            ret->partitions[i].error_code = KAFKA_UNKNOWN_TOPIC_ID;
     }
     return true;
 }
 
-static bool fill_all(struct arena *arena, const struct offsets_topic *topic, fetched_topic *ret)
+static bool fill_all(const struct shard *shard, struct arena *arena, const struct offsets_topic *topic,
+                     fetched_topic *ret)
 {
     ret->name = topic->name;
+    ret->topic_id = find_offset_topic(shard, topic->name, (struct uuid){0}).id;
     if (!MESSAGE_ARRAY(arena, ret->partitions, topic->count))
         return false;
     for (uint32_t i = 0; i < topic->count; i++)
@@ -359,7 +417,8 @@ static void refuse_unstable(const struct group *group, fetched_topic *topic)
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         fetched_partition *partition = &topic->partitions[i];
 
-        if (!txn_offsets_are_open(group, topic->name, partition->partition_index))
+        if (partition->error_code != KAFKA_NONE ||
+            !txn_offsets_are_open(group, topic->name, partition->partition_index))
             continue;
         *partition = fetched_of(NULL, partition->partition_index);
         partition->error_code = KAFKA_UNSTABLE_OFFSET_COMMIT;
@@ -383,8 +442,8 @@ void offset_fetch(struct shard *shard, struct shard_request *request)
         error = KAFKA_UNKNOWN_SERVER_ERROR;
     for (int32_t i = 0; i < count && error == KAFKA_NONE; i++) {
         bool filled = fetch->topics_count < 0
-                          ? fill_all(request->arena, &group->offsets.topics[i], &response.topics[i])
-                          : fill_wanted(request->arena, group, &fetch->topics[i], &response.topics[i]);
+                          ? fill_all(shard, request->arena, &group->offsets.topics[i], &response.topics[i])
+                          : fill_wanted(shard, request->arena, group, &fetch->topics[i], &response.topics[i]);
 
         if (!filled)
             error = KAFKA_UNKNOWN_SERVER_ERROR;

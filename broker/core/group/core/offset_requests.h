@@ -3,6 +3,9 @@
  *   offset_requests.c  OffsetCommit, OffsetFetch, replay
  *   offset_deletion.c  OffsetDelete, deleted topics, expiry
  *
+ * Each topic of a commit or a fetch has its name. If it also has an id, and the name no longer belongs to
+ * that id, its partitions get UNKNOWN_TOPIC_ID.
+ *
  * Thread: the shard's. */
 #ifndef PENSTOCK_BROKER_CORE_GROUP_CORE_OFFSET_REQUESTS_H
 #define PENSTOCK_BROKER_CORE_GROUP_CORE_OFFSET_REQUESTS_H

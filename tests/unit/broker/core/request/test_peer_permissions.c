@@ -126,6 +126,15 @@ static void requests_need_kafkas_permissions(void **state)
     }
 }
 
+static void offset_requests_with_topic_ids_are_refused(void **state)
+{
+    (void)state;
+    grant((struct grant){ACL_READ, ACL_GROUP}, (struct grant){ACL_DESCRIBE, ACL_GROUP});
+    for (int16_t key = API_OFFSET_COMMIT; key <= API_OFFSET_FETCH; key++)
+        for (uint64_t seed = 1; seed <= SEEDS; seed++)
+            assert_int_equal(admit(key, 10, random_message(api_find(key)->request, 10, seed)), PST_DENIED);
+}
+
 static void one_hidden_topic_or_an_unknown_api_refuses_the_request(void **state)
 {
     struct describe_log_dirs_request_describable_log_dir_topic topics[] = {{.topic = STR_LITERAL("open")},
@@ -188,6 +197,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests_need_kafkas_permissions),
+        cmocka_unit_test(offset_requests_with_topic_ids_are_refused),
         cmocka_unit_test(one_hidden_topic_or_an_unknown_api_refuses_the_request),
         cmocka_unit_test(responses_hide_what_the_user_may_not_describe),
     };

@@ -31,6 +31,7 @@ struct commit {
     int64_t retention_ms;
     int64_t producer_id; /* 0: not in a transaction */
     uint32_t txn_guard;
+    struct uuid topic_id;
 };
 
 /* Returns the error of the commit's only partition. */
@@ -40,8 +41,10 @@ static enum kafka_error commit(struct group_fixture *fixture, struct commit want
                                                         .committed_offset = want.offset,
                                                         .committed_leader_epoch = 3,
                                                         .committed_metadata = str_of(want.metadata)};
-    struct offset_commit_request_topic topic = {
-        .name = str_of(want.topic), .partitions = &partition, .partitions_count = 1};
+    struct offset_commit_request_topic topic = {.name = str_of(want.topic),
+                                                .topic_id = want.topic_id,
+                                                .partitions = &partition,
+                                                .partitions_count = 1};
     struct offset_commit_request request = {.group_id = str_of(want.group),
                                             .generation_id_or_member_epoch = want.generation,
                                             .member_id = str_of(want.member == NULL ? "" : want.member),
@@ -66,13 +69,14 @@ static enum kafka_error commit(struct group_fixture *fixture, struct commit want
 
 static bool fixture_is_strict; /* fetches require stable offsets */
 
-/* Returns "offset/metadata" or "unstable", in a buffer that the next call overwrites. */
-static const char *committed(struct group_fixture *fixture, const char *group, const char *topic,
-                             int32_t partition)
+/* Returns "offset/metadata", "unstable" or another error's name, in a buffer that the next call overwrites.
+ */
+static const char *committed_by_id(struct group_fixture *fixture, const char *group, const char *topic,
+                                   struct uuid id, int32_t partition)
 {
     static char text[256];
     struct offset_fetch_request_topics want = {
-        .name = str_of(topic), .partition_indexes = &partition, .partition_indexes_count = 1};
+        .name = str_of(topic), .topic_id = id, .partition_indexes = &partition, .partition_indexes_count = 1};
     struct offset_fetch_request_group request = {
         .group_id = str_of(group), .member_epoch = -1, .topics = &want, .topics_count = 1};
     struct offsets_wanted wanted = {&request, fixture_is_strict};
@@ -87,10 +91,18 @@ static const char *committed(struct group_fixture *fixture, const char *group, c
     assert_int_equal(got->partition_index, partition);
     if (got->error_code == KAFKA_UNSTABLE_OFFSET_COMMIT)
         snprintf(text, sizeof text, "unstable");
+    else if (got->error_code != KAFKA_NONE)
+        snprintf(text, sizeof text, "%s", kafka_error_name(got->error_code));
     else
         snprintf(text, sizeof text, "%lld/%.*s", (long long)got->committed_offset, STR_FORMAT(got->metadata));
     fixture_call_free(call);
     return text;
+}
+
+static const char *committed(struct group_fixture *fixture, const char *group, const char *topic,
+                             int32_t partition)
+{
+    return committed_by_id(fixture, group, topic, (struct uuid){0}, partition);
 }
 
 /* ---- tests ---- */
@@ -384,6 +396,49 @@ static void a_recreated_topic_does_not_inherit_transactional_offsets(void **stat
     group_fixture_free(&fixture);
 }
 
+/* The topic is created again after the handler has looked up its name. */
+static void the_id_of_a_deleted_topic_does_not_reach_its_successor(void **state)
+{
+    struct commit want = {"g", "t", 0, 5, "", .generation = -1, .version = 10};
+    struct group_fixture fixture;
+    struct uuid new_id;
+
+    (void)state;
+    group_fixture_init(&fixture);
+    topic_set(&fixture, "t", 1);
+    want.topic_id = topic_id(&fixture, "t");
+    assert_int_equal(commit(&fixture, want), KAFKA_NONE);
+    topic_set(&fixture, "t", 0);
+    assert_int_equal(commit(&fixture, want), KAFKA_UNKNOWN_TOPIC_ID);
+    topic_set(&fixture, "t", 1);
+    new_id = topic_id(&fixture, "t");
+    assert_string_equal(committed_by_id(&fixture, "g", "t", new_id, 0), "-1/");
+    assert_int_equal(commit(&fixture, (struct commit){"g", "t", 0, 2, "", .generation = -1}), KAFKA_NONE);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(commit(&fixture, want), KAFKA_UNKNOWN_TOPIC_ID);
+        assert_string_equal(committed_by_id(&fixture, "g", "t", want.topic_id, 0), "UNKNOWN_TOPIC_ID");
+        assert_string_equal(committed_by_id(&fixture, "g", "t", new_id, 0), "2/");
+        restart_with_topics(&fixture);
+    }
+    topics_free(&fixture);
+    group_fixture_free(&fixture);
+}
+
+static void an_offset_that_was_stored_without_an_id_is_fetched_by_id(void **state)
+{
+    struct commit expiring = {"g", "t", 0, 5, "", .generation = -1, .version = 4, .retention_ms = 60000};
+    struct group_fixture fixture;
+
+    (void)state;
+    group_fixture_init(&fixture);
+    topic_set(&fixture, "t", 1);
+    assert_int_equal(commit(&fixture, expiring), KAFKA_NONE); /* the version of its record has no id */
+    restart_with_topics(&fixture);
+    assert_string_equal(committed_by_id(&fixture, "g", "t", topic_id(&fixture, "t"), 0), "5/");
+    topics_free(&fixture);
+    group_fixture_free(&fixture);
+}
+
 static void a_deleted_group_takes_its_open_transactions_with_it(void **state)
 {
     struct group_fixture fixture;
@@ -416,6 +471,8 @@ int main(void)
         cmocka_unit_test(a_deleted_topic_takes_the_offsets_of_open_transactions_with_it),
         cmocka_unit_test(a_recreated_topic_does_not_inherit_offsets),
         cmocka_unit_test(a_recreated_topic_does_not_inherit_transactional_offsets),
+        cmocka_unit_test(the_id_of_a_deleted_topic_does_not_reach_its_successor),
+        cmocka_unit_test(an_offset_that_was_stored_without_an_id_is_fetched_by_id),
         cmocka_unit_test(groups_map_to_the_same_partitions_as_in_kafka),
     };
 
