@@ -34,7 +34,7 @@ const char *lag_verdict(const struct lag_evidence *evidence)
 
     if (total->records > 0 && !evidence->has_members)
         return "stopped";
-    if (total->records > 0 && evidence->waiting_s >= LAG_STALLED_S)
+    if (evidence->lacks_topics || (total->records > 0 && evidence->waiting_s >= LAG_STALLED_S))
         return "stalled";
     if (total->uncommitted > 0)
         return "no commits";

@@ -38,6 +38,7 @@ struct lag_evidence {
     bool has_members;
     int64_t oldest_ms; /* age of the oldest unread record of all partitions; -1: not known for some */
     int64_t waiting_s; /* for how long the group has had unread records and has not committed */
+    bool lacks_topics; /* a streams group whose members get no tasks, because its topics are not ready */
 };
 
 /* Returns a static string: "keeping up", "behind", "stalled", "stopped", "no commits", "empty" or

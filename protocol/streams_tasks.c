@@ -16,6 +16,11 @@ bool streams_topics_accepted(const struct message_schema *schema, const void *me
     return true;
 }
 
+const char *described_task_id(const struct described_task *task, struct arena *arena)
+{
+    return arena_printf(arena, "%.*s_%d", STR_FORMAT(task->subtopology), task->partition);
+}
+
 const char *described_role_name(enum described_role role)
 {
     return role == DESCRIBED_ACTIVE ? "active" : role == DESCRIBED_STANDBY ? "standby" : "warmup";

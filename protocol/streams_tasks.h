@@ -29,6 +29,8 @@ struct described_task {
  * strings are views into `group`. */
 struct described_task *described_tasks(const struct streams_group_describe_response_described_group *group,
                                        struct arena *arena, size_t *ret_count);
+/* Returns the name that Kafka Streams uses, such as "0_3", or NULL if the arena is full. */
+const char *described_task_id(const struct described_task *task, struct arena *arena);
 const char *described_role_name(enum described_role role); /* "active", "standby" or "warmup" */
 
 #endif

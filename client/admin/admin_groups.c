@@ -1,4 +1,6 @@
 /* Lists, describes and deletes groups, and removes their members. */
+#include "client/admin/admin_groups.h"
+
 #include "client/assignor/consumer_protocol.h"
 #include "client/core/coordinator_call.h"
 #include "client/core/result.h"
@@ -132,6 +134,14 @@ static int compare_group_members(const void *a, const void *b)
                   ((const struct pst_group_member *)b)->member_id);
 }
 
+void group_info_set_members(struct pst_group_info *to, struct pst_group_member *members, size_t count)
+{
+    to->members = members;
+    to->member_count = members == NULL ? 0 : count;
+    if (to->member_count > 0)
+        qsort(members, count, sizeof *members, compare_group_members);
+}
+
 static int compare_assigned(const void *a, const void *b)
 {
     const struct pst_partition_name *left = a, *right = b;
@@ -150,8 +160,8 @@ static void add_assigned(struct arena *arena, struct pst_partition_name *partiti
         partitions[(*count)++] = (struct pst_partition_name){name, numbers[i]};
 }
 
-static void set_partitions(struct pst_group_member *member, struct pst_partition_name *partitions,
-                           size_t count)
+void group_member_set_partitions(struct pst_group_member *member, struct pst_partition_name *partitions,
+                                 size_t count)
 {
     if (count > 0)
         qsort(partitions, count, sizeof *partitions, compare_assigned);
@@ -176,7 +186,7 @@ static void read_classic_assignment(struct arena *arena, struct str bytes, struc
         add_assigned(arena, partitions, &count, assignment.assigned_partitions[i].topic,
                      assignment.assigned_partitions[i].partitions,
                      assignment.assigned_partitions[i].partitions_count);
-    set_partitions(member, partitions, count);
+    group_member_set_partitions(member, partitions, count);
 }
 
 static void take_classic(const struct describe_groups_response_described_group *from, struct arena *arena,
@@ -203,10 +213,7 @@ static void take_classic(const struct describe_groups_response_described_group *
         if (is_consumer)
             read_classic_assignment(arena, member->member_assignment, &members[i]);
     }
-    to->members = members;
-    to->member_count = members == NULL ? 0 : count;
-    if (to->member_count > 0)
-        qsort(members, count, sizeof *members, compare_group_members);
+    group_info_set_members(to, members, count);
 }
 
 static void take_848(const struct consumer_group_describe_response_described_group *from, struct arena *arena,
@@ -238,12 +245,9 @@ static void take_848(const struct consumer_group_describe_response_described_gro
             add_assigned(arena, partitions, &total, assignment->topic_partitions[t].topic_name,
                          assignment->topic_partitions[t].partitions,
                          assignment->topic_partitions[t].partitions_count);
-        set_partitions(&members[i], partitions, total);
+        group_member_set_partitions(&members[i], partitions, total);
     }
-    to->members = members;
-    to->member_count = members == NULL ? 0 : count;
-    if (to->member_count > 0)
-        qsort(members, count, sizeof *members, compare_group_members);
+    group_info_set_members(to, members, count);
 }
 
 static pst_err_t error_of_848(const void *message, int16_t version)
@@ -320,12 +324,9 @@ static void take_share_group(const struct share_group_describe_response_describe
         for (int32_t t = 0; partitions != NULL && t < member->assignment.topic_partitions_count; t++)
             add_assigned(arena, partitions, &total, topics[t].topic_name, topics[t].partitions,
                          topics[t].partitions_count);
-        set_partitions(&members[i], partitions, total);
+        group_member_set_partitions(&members[i], partitions, total);
     }
-    to->members = members;
-    to->member_count = members == NULL ? 0 : count;
-    if (to->member_count > 0)
-        qsort(members, count, sizeof *members, compare_group_members);
+    group_info_set_members(to, members, count);
 }
 
 static pst_err_t error_of_share_group(const void *message, int16_t version)
@@ -392,6 +393,8 @@ static pst_err_t describe_any_group(struct pst_client *client, const char *group
     reply_free(&reply);
     if (code == PST_ERR_NONE && strcmp(to->state, "Dead") == 0)
         describe_if_share_group(client, group_id, deadline_us, arena, to);
+    if (code == PST_ERR_NONE && strcmp(to->state, "Dead") == 0)
+        code = describe_if_streams_group(client, deadline_us, arena, to, error);
     return code;
 }
 

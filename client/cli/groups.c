@@ -20,7 +20,8 @@ static const char usage[] =
     "\n"
     "reset-offsets only shows the new offsets unless --execute is given.  The group must have no members.\n"
     "WHERE is one of --to-..., --by-duration, --shift-by and --from-file.\n"
-    "For a share group, the offsets are its start offsets, and the lag counts its unfinished records.\n";
+    "For a share group, the offsets are its start offsets, and the lag counts its unfinished records.\n"
+    "For a streams group, describe and members also show the tasks.\n";
 
 static const char examples[] =
     "  penstock groups describe billing\n"
@@ -277,7 +278,9 @@ static int groups_list(void *arg)
             json_line_end(stdout);
         } else {
             cli_printf(stdout, "%-32s %s%s\n", group->group_id, group->state,
-                       strcmp(group->type, "share") == 0 ? "  share group" : "");
+                       strcmp(group->type, "share") == 0     ? "  share group"
+                       : strcmp(group->type, "streams") == 0 ? "  streams group"
+                                                             : "");
         }
     }
     pst_result_free(found);
@@ -330,6 +333,8 @@ static void print_group_row_json(const struct groups *groups, const struct pst_g
         json_put_text(json, "client", str_of(row->member->client_id));
         json_put_text(json, "host", str_of(row->member->host));
     }
+    if (groups->tasks != NULL)
+        json_put_text(json, "task", str_of(row->task));
     json_put_known(json, "total_lag", total->records);
     json_put_bool(json, "total_lag_exact", is_total_lag_exact(total));
     waiting_topics_put(groups, row->topic, json);
@@ -367,7 +372,9 @@ bool group_rows_describe(struct group_rows *rows, const struct groups *groups,
                          const struct pst_group_info *group, const struct pst_group_offsets **ret)
 {
     return group_rows_add_committed(rows, groups, group->group_id, ret) &&
-           (add_members(rows, group) || report_out_of_memory(groups)) && group_rows_measure(rows, groups);
+           ((add_members(rows, group) && group_rows_add_tasks(rows, groups->tasks)) ||
+            report_out_of_memory(groups)) &&
+           group_rows_measure(rows, groups);
 }
 
 /* Returns false after printing an error. */
@@ -382,8 +389,12 @@ static bool print_group(struct groups *groups, const struct pst_group_info *grou
         lag_total_add(&total, rows.rows[i].offsets);
     if (known && !groups->cli.json) {
         cli_printf(stdout, "%s  %s  %s  %zu member%s  coordinator %d\n", group->group_id, group->state,
-                   group->assignor[0] != '\0' ? group->assignor : "-", group->member_count,
-                   group->member_count == 1 ? "" : "s", group->coordinator);
+                   group->assignor[0] != '\0' ? group->assignor
+                   : groups->tasks != NULL    ? "streams group"
+                                              : "-",
+                   group->member_count, group->member_count == 1 ? "" : "s", group->coordinator);
+        if (groups->tasks != NULL)
+            group_tasks_print(groups->tasks, group, &rows);
         if (rows.count > 0)
             printf("%-32s %9s %12s %12s %12s  %s\n", "TOPIC", "PARTITION", "COMMITTED", "LOG-END", "LAG",
                    "MEMBER  HOST  CLIENT");
@@ -403,7 +414,8 @@ static bool print_group(struct groups *groups, const struct pst_group_info *grou
     return known;
 }
 
-static void print_member_json(const struct pst_group_info *group, const struct pst_group_member *member)
+static void print_member_json(const struct groups *groups, const struct pst_group_info *group,
+                              const struct pst_group_member *member)
 {
     struct buf *json = json_line_begin();
 
@@ -420,6 +432,8 @@ static void print_member_json(const struct pst_group_info *group, const struct p
         json_close(json, '}');
     }
     json_close(json, ']');
+    if (groups->tasks != NULL)
+        member_tasks_put(groups->tasks, member->member_id, json);
     json_line_end(stdout);
 }
 
@@ -429,7 +443,7 @@ static bool print_members(struct groups *groups, const struct pst_group_info *gr
         const struct pst_group_member *member = &group->members[m];
 
         if (groups->cli.json) {
-            print_member_json(group, member);
+            print_member_json(groups, group, member);
             continue;
         }
         cli_printf(stdout, "%s  %s  %s%s%s ", member->member_id, member->client_id, member->host,
@@ -438,6 +452,8 @@ static bool print_members(struct groups *groups, const struct pst_group_info *gr
         for (size_t i = 0; i < member->partition_count; i++)
             cli_printf(stdout, "%s%s:%d", i == 0 ? " " : ",", member->partitions[i].topic,
                        member->partitions[i].partition);
+        if (groups->tasks != NULL)
+            member_tasks_print(groups->tasks, member->member_id);
         printf("\n");
     }
     return true;
@@ -490,7 +506,7 @@ static int each_group(struct groups *groups,
             cli_error(&groups->cli, "%s: %s", found->groups[i].group_id,
                       found->groups[i].code != 0 ? found->groups[i].text : "there is no such group");
             code = CLI_FAILED;
-        } else if (!show(groups, &found->groups[i])) {
+        } else if (!group_tasks_read(groups, &found->groups[i]) || !show(groups, &found->groups[i])) {
             code = CLI_FAILED;
         }
     }
@@ -567,6 +583,7 @@ int cli_groups(int argc, char **argv)
     if (code == CLI_OK)
         code = cli_run_verb(&groups.cli, &groups);
     waiting_topics_free(&groups.waiting);
+    pst_result_free(groups.tasks);
     cli_end(&groups.cli);
     return code;
 }

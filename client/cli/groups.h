@@ -46,7 +46,8 @@ struct groups {
     /* Receives the partitions after a reset or a deletion of offsets; may be NULL. */
     void (*on_done)(const char *group, const struct group_rows *rows);
     bool shows_waiting;
-    struct waiting_topics waiting; /* empty without shows_waiting */
+    struct waiting_topics waiting;         /* empty without shows_waiting */
+    const struct pst_streams_tasks *tasks; /* of the group being shown; NULL unless it is a streams group */
 };
 
 /* A group's state for one partition. */
@@ -58,6 +59,7 @@ struct group_row {
     int32_t leader_epoch;                  /* of the committed offset; -1 if unknown */
     int64_t target;                        /* the new offset of a reset */
     const struct pst_group_member *member; /* NULL if no member is assigned the partition */
+    const char *task;                      /* the active task that reads the partition, or NULL */
 };
 
 struct group_rows {
@@ -89,6 +91,15 @@ bool group_rows_add_share(struct group_rows *rows, const struct groups *groups, 
 bool groups_print_share(const struct groups *groups, const struct pst_group_info *group);
 /* Returns the exit status. */
 int groups_delete_share_offsets(const struct groups *groups, const char *group);
+
+/* Replaces groups->tasks. Returns false after printing an error. */
+bool group_tasks_read(struct groups *groups, const struct pst_group_info *group);
+/* Accepts NULL for `tasks`. Returns false if memory runs out. */
+bool group_rows_add_tasks(struct group_rows *rows, const struct pst_streams_tasks *tasks);
+void group_tasks_print(const struct pst_streams_tasks *tasks, const struct pst_group_info *group,
+                       struct group_rows *rows);
+void member_tasks_print(const struct pst_streams_tasks *tasks, const char *member_id);
+void member_tasks_put(const struct pst_streams_tasks *tasks, const char *member_id, struct buf *json);
 
 /* The dead letter topic of a share group. */
 struct group_letters {

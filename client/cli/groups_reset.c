@@ -313,7 +313,8 @@ static bool inspect_group(struct groups *groups, const char *group, bool must_be
     info = &found->groups[0];
     is_share = strcmp(info->type, "share") == 0;
     if (groups->is_share && !is_share && info->code == 0 && strcmp(info->state, "Dead") != 0)
-        cli_error(&groups->cli, "%s is a consumer group: leave out --share, or choose another name", group);
+        cli_error(&groups->cli, "%s is a %s group: leave out --share, or choose another name", group,
+                  strcmp(info->type, "streams") == 0 ? "streams" : "consumer");
     else if (is_share && groups->refuses_share)
         cli_error(&groups->cli, "%s is a share group: change it with penstock groups", group);
     else if (must_be_idle && info->member_count > 0)

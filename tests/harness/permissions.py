@@ -10,6 +10,7 @@ from tests.harness.client import Client, Closed
 from tests.harness.messages import ask
 from tests.harness.penstock import wait_for
 from tests.harness.recorded_requests import UNKNOWN_ID, Requester
+from tests.harness.streams_protocol import subtopology, topology
 from tests.harness.txn_requests import TRANSACTIONAL, Producer
 
 SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -416,6 +417,30 @@ row("AlterShareGroupOffsets", "READ Group idle-g, READ Topic t, READ Topic none"
     {"topicName": name, "partitions": [{"partitionIndex": 0, "startOffset": 0}]} for name in ("t", "none")]}))
 row("DeleteShareGroupOffsets", "DELETE Group idle-g, READ Topic t, READ Topic none", with_share_offsets({
     "groupId": "idle-g", "topics": [{"topicName": "t"}, {"topicName": "none"}]}))
+
+# ---- streams groups ----
+
+
+def streams_join(group, *subtopologies, **more):
+    return dict(groupId=group, memberId=MEMBER, rebalanceTimeoutMs=60000, topology=topology(*subtopologies), processId="p", clientTags=[],
+                activeTasks=[], standbyTasks=[], warmupTasks=[], **more)
+
+
+def describe_streams_group(k, version):
+    """Describes a streams group without members that reads t and has its changelog in u."""
+    request = {"groupIds": ["streams-g", "none"], "includeAuthorizedOperations": 1}
+    if k.call("StreamsGroupDescribe", 0, request)["groups"][0]["errorCode"] != 0:
+        join = streams_join("streams-g", subtopology("0", ["t"], ["u"]))
+        wait_for(lambda: k.call("StreamsGroupHeartbeat", 0, join)["errorCode"] == 0, "a member", 60)
+        k.call("StreamsGroupHeartbeat", 0, {"groupId": "streams-g", "memberId": MEMBER, "memberEpoch": -1})
+    return request
+
+
+row("StreamsGroupHeartbeat", "READ Group h", {"groupId": "h", "memberId": MEMBER, "memberEpoch": 3})
+row("StreamsGroupHeartbeat", "READ Group h, DESCRIBE Topic t, DESCRIBE Topic u, DESCRIBE Topic new, DESCRIBE Topic none",
+    streams_join("h", subtopology("0", ["t"], ["u"], ["new"], ["none"]), memberEpoch=3), "a topology")
+row("StreamsGroupHeartbeat", "READ Group h", streams_join("h", subtopology("0", ["t", "__consumer_offsets"])), "an internal topic")
+row("StreamsGroupDescribe", "DESCRIBE Group streams-g, DESCRIBE Topic t, DESCRIBE Topic u, DESCRIBE Group none", describe_streams_group)
 
 # ---- transactions ----
 

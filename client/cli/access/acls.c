@@ -28,6 +28,7 @@ static const char examples[] =
     "  penstock acls allow alice read topic orders -G billing\n"
     "  penstock acls allow bob write,create topic orders- --prefix --host 10.0.0.7\n"
     "  penstock acls allow carol all queue shop- --prefix\n"
+    "  penstock acls allow dave read,write,create,delete topic wordcount- --prefix -G wordcount\n"
     "  penstock acls list -t orders\n"
     "  penstock acls check alice read topic orders\n"
     "  penstock acls delete alice read topic orders\n";

@@ -183,7 +183,8 @@ static bool describe_consumer_group(const struct group_tool *tool, const struct 
         return false;
     }
     putchar('\n');
-    if (group->code != 0 || strcmp(group->state, "Dead") == 0 || strcmp(group->type, "share") == 0) {
+    if (group->code != 0 || strcmp(group->state, "Dead") == 0 || strcmp(group->type, "share") == 0 ||
+        strcmp(group->type, "streams") == 0) {
         cli_printf(stdout, "Error: Executing consumer group command failed due to Group %s not found.\n",
                    group->group_id);
         return true;

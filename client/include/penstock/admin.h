@@ -536,7 +536,7 @@ struct pst_group_info {
     const char *group_id;
     pst_err_t code;                         /* such as GROUP_ID_NOT_FOUND, GROUP_AUTHORIZATION_FAILED */
     const char *text;                       /* never NULL */
-    const char *type;                       /* "classic", "consumer" or "share" */
+    const char *type;                       /* "classic", "consumer", "share" or "streams" */
     const char *state;                      /* "Stable", "Empty", ...; "Dead" if it does not exist */
     const char *assignor;                   /* "" if there is none */
     int32_t coordinator;                    /* broker id */
@@ -630,6 +630,31 @@ PST_PUBLIC pst_err_t pst_alter_share_group_offsets(struct pst_client *client, co
 PST_PUBLIC pst_err_t pst_delete_share_group_offsets(struct pst_client *client, const char *group_id,
                                                     const char *topic, int64_t timeout_ms,
                                                     struct pst_error *error);
+
+/* ---- administration of streams groups ----
+ *
+ * The calls that list, describe and delete consumer groups and their offsets also cover the groups of Kafka
+ * Streams applications with group.protocol=streams.  A member's partitions are those of its active tasks. */
+
+struct pst_streams_task {
+    const char *id;   /* the subtopology and the partition, such as "0_3" */
+    const char *role; /* "active", "standby" or "warmup" */
+    const char *member_id;
+    const char *process_id;                      /* the same for all threads of one instance */
+    const struct pst_partition_name *partitions; /* the task's inputs */
+    size_t partition_count;
+};
+
+struct pst_streams_tasks {
+    const struct pst_streams_task *tasks; /* sorted by subtopology, partition and role */
+    size_t count;
+};
+
+/* Gets the assigned tasks, with one entry for each member that has a task.  Returns GROUP_ID_NOT_FOUND for
+ * another type of group. */
+PST_PUBLIC pst_err_t pst_streams_group_tasks(struct pst_client *client, const char *group_id,
+                                             int64_t timeout_ms, const struct pst_streams_tasks **ret,
+                                             struct pst_error *error);
 
 /* ---- administration of users, ACLs and quotas ---- */
 

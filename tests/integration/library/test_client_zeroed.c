@@ -46,6 +46,7 @@ static void zeroed_structs_are_rejected(void **state)
     REJECTED(pst_elect_leaders(client, &(struct pst_election){0}, 1, false, ms, &error));
     REJECTED(pst_add_voter(client, 0, &(struct pst_quorum_identity){0}, ms, &error));
     REJECTED(pst_upgrade_feature(client, NULL, 0, false, ms, &error));
+    REJECTED(pst_streams_group_tasks(client, NULL, ms, NULL, &error));
     REJECTED(pst_fence_producer(client, NULL, ms, &error));
     REJECTED(pst_abort_hanging_transaction(client, NULL, 0, &(struct pst_producer_state){0}, ms, &error));
     REJECTED(pst_create_topics(client, &(struct pst_new_topic){0}, 1, false, ms, &error));

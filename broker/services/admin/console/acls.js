@@ -12,7 +12,7 @@ const OPERATIONS = {
   TRANSACTIONAL_ID: ['WRITE', 'DESCRIBE'],
   CLUSTER: ['DESCRIBE', 'ALTER', 'CREATE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS', 'IDEMPOTENT_WRITE', 'CLUSTER_ACTION'],
 };
-const ROLES = { consumer: 'Consume', producer: 'Produce', custom: 'Other' };
+const ROLES = { consumer: 'Consume', producer: 'Produce', streams: 'Run Kafka Streams', custom: 'Other' };
 const PATTERNS = { LITERAL: 'is exactly', PREFIXED: 'starts with' };
 
 /** "alice" means User:alice.  A certificate's subject may contain colons, but only after its first "=". */
@@ -27,6 +27,13 @@ function Resource({ of: { resource, name, pattern } }) {
 
 const Sentence = ({ of }) => html`${of.permission === 'DENY' ? 'Deny' : 'Allow'} <b>${of.principal}</b> ${of.operation} on <${Resource} of=${of} />${of.host !== '*' && ` from ${of.host}`}`;
 
+/** What a Streams application needs besides its input and output. It deletes the repartitioned records that it has read. */
+const streamsAcls = (id) => [
+  { operation: 'READ', resource: 'GROUP', name: id, pattern: 'LITERAL' },
+  ...['READ', 'WRITE', 'CREATE', 'DELETE'].map((operation) => ({ operation, resource: 'TOPIC', name: `${id}-`, pattern: 'PREFIXED' })),
+  { operation: 'WRITE', resource: 'TRANSACTIONAL_ID', name: `${id}-`, pattern: 'PREFIXED' },
+];
+
 /** The ACLs that the form describes. */
 function plan({ user, role, permission, resource, name, pattern, second, secondPattern, operations, host }) {
   const common = { principal: principalOf(user.trim()), permission: role === 'custom' ? permission : 'ALLOW', host: host.trim() || '*' };
@@ -35,6 +42,7 @@ function plan({ user, role, permission, resource, name, pattern, second, secondP
     const target = resource === 'CLUSTER' ? { name: 'kafka-cluster', pattern: 'LITERAL' } : { name, pattern };
     return target.name ? operations.map((operation) => ({ ...common, resource, ...target, operation })) : [];
   }
+  if (role === 'streams') return name ? streamsAcls(name).map((acl) => ({ ...common, ...acl })) : [];
   const [operation, other] = role === 'consumer' ? ['READ', 'GROUP'] : ['WRITE', 'TRANSACTIONAL_ID'];
   return [name && { ...common, operation, resource: 'TOPIC', name, pattern }, second && { ...common, operation, resource: other, name: second, pattern: secondPattern }].filter(Boolean);
 }
@@ -65,7 +73,10 @@ function Create({ onDone, onClose }) {
           <fieldset><legend>Operations</legend><div class="choices">
             ${['ALL', ...OPERATIONS[form.resource]].map((one) => html`<label class="check"><input type="checkbox" checked=${form.operations.includes(one)} onChange=${(e) => toggle(one, e.target.checked)} /> ${one}</label>`)}
           </div></fieldset>`
-      : html`${named('Topic', 'name', 'pattern', true)}${named(form.role === 'consumer' ? 'Group (if it uses one)' : 'Transactional id (if it uses one)', 'second', 'secondPattern', false)}`}
+      : form.role === 'streams'
+        ? html`<${Field} label="Application id"><input required ...${bind('name')} /><//>
+            <p class="dim">The user also needs to consume the input topics and to produce to the output topics.</p>`
+        : html`${named('Topic', 'name', 'pattern', true)}${named(form.role === 'consumer' ? 'Group (if it uses one)' : 'Transactional id (if it uses one)', 'second', 'secondPattern', false)}`}
     <${Field} label="Client address"><input placeholder="any" ...${bind('host')} /><//>
     ${acls.length > 0 && html`<ul class="plan" aria-label="New ACLs">${acls.map((acl) => html`<li><${Sentence} of=${acl} /></li>`)}</ul>`}
     ${acls.some(({ name, pattern }) => pattern === 'PREFIXED' ? name.includes('*') : name !== '*' && name.includes('*')) && html`<p class="note">A * matches other names only if it is the whole name. For a prefix, leave it out and choose "starts with".</p>`}

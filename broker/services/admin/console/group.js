@@ -26,6 +26,20 @@ const MEMBERS = [
   { title: 'Partitions', number: true, cell: (m) => count(m.partitions) },
 ];
 
+const TASKS = [
+  { title: 'Task', cell: (t) => t.task },
+  { title: 'Role', cell: (t) => t.role },
+  { title: 'Lag', number: true, cell: (t) => count(t.lag) },
+  { title: 'Member', wide: true, cell: (t) => t.member },
+  { title: 'Process', less: 1, wide: true, cell: (t) => t.process },
+];
+
+const Shortened = ({ rows }) => rows.length > ROWS_MAX && html`<p class="dim">Showing the first ${count(ROWS_MAX)} of ${count(rows.length)}.</p>`;
+
+const Tasks = ({ tasks }) => html`<h2>Tasks</h2>
+  <${Table} caption="Tasks" columns=${TASKS} rows=${tasks.slice(0, ROWS_MAX)} id=${(t) => `${t.task}/${t.member}`} />
+  <${Shortened} rows=${tasks} />`;
+
 function LagChart({ group }) {
   const name = `lag:${group}`;
   const { data } = usePolled(`series?names=${encodeURIComponent(name)}&minutes=60`);
@@ -74,16 +88,18 @@ export function Group({ names: [group] }) {
       <div><dt>Time lag</dt><dd>${totalLate(g)}</dd></div>
       <div><dt>Protocol</dt><dd>${g.protocol}, ${g.state}</dd></div>
     </dl>
+    ${g.state === 'NotReady' && html`<p class="note">The group cannot work: topics are missing or have the wrong number of partitions. The application's log names them.</p>`}
     ${g.uncommitted_records > 0 && html`<p class="note">Assigned partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read.</p>`}
     ${alone === false && g.lag_complete && !g.lag_s_complete && html`<p class="intro">Broker ${node_id} knows the time lag only of the partitions that it has a replica of.</p>`}
     ${g.lag_complete === false && html`<p class="note">Some partitions cannot be read now. Their lag is not included.</p>`}`}<//>
     <${LagChart} group=${group} />
     ${isShare && html`<${ShareDelivery} group=${group} topics=${topics} />`}
+    ${about.data?.tasks?.length > 0 && html`<${Tasks} tasks=${about.data.tasks} />`}
     <h2>Partitions</h2>
     <${Loaded} from=${offsets}>${({ partitions }) =>
       partitions.length > 0
         ? html`<${Table} caption="Partitions" columns=${columns(isShare)} rows=${partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
-            ${partitions.length > ROWS_MAX && html`<p class="dim">Showing the first ${count(ROWS_MAX)} of ${count(partitions.length)}.</p>`}`
+            <${Shortened} rows=${partitions} />`
         : html`<${Empty}>The group has no committed offsets and no assigned partitions.<//>`}<//>
     ${about.data?.members?.length > 0 && html`<h2>Members</h2><${Table} caption="Members" columns=${MEMBERS} rows=${about.data.members.slice(0, ROWS_MAX)} id=${(m) => m.id} />`}
     ${dialog === 'offsets' && html`<${DeleteOffsets} group=${group} isShare=${isShare} topics=${topics} onClose=${close} onDone=${() => {

@@ -11,6 +11,7 @@
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/streams_tasks.h"
 
 #include "msg/delete_groups.h"
 #include "msg/list_groups.h"
@@ -29,16 +30,17 @@ static void put_age(struct buf *to, int64_t age_ms)
     json_put_real(to, "lag_s", age_ms < 0 ? NAN : (double)age_ms / 1000);
 }
 
-static void put_lag(struct http_call *call, struct str group, const struct group_lag *lags, bool has_members,
+static void put_lag(struct http_call *call, const struct group_view *view, const struct group_lag *lags,
                     int64_t deadline_us)
 {
     struct buf *to = &call->response_body;
     struct group_age age = group_lag_age(call->admin->api, lags, deadline_us);
     struct lag_series *history = series_lags(call->series);
     const struct lag_trend no_trend = {0};
-    struct lag_trend recent = history == NULL ? no_trend : lag_series_trend(history, group);
+    struct lag_trend recent = history == NULL ? no_trend : lag_series_trend(history, view->name);
     const struct lag_evidence evidence = {.total = lags->total,
-                                          .has_members = has_members,
+                                          .has_members = view->member_count > 0,
+                                          .lacks_topics = str_equal_text(view->state, "NotReady"),
                                           .oldest_ms = age.is_complete ? age.oldest_ms : -1,
                                           .waiting_s = recent.still_s};
 
@@ -157,7 +159,7 @@ static bool put_listed(struct http_call *call, const listed_group *group, const 
     json_put_text(&call->response_body, "protocol", group->group_type);
     json_put_text(&call->response_body, "state", group->group_state);
     json_put_number(&call->response_body, "members", view.member_count);
-    put_lag(call, group->group_id, lags, view.member_count > 0, deadline_us);
+    put_lag(call, &view, lags, deadline_us);
     json_close(&call->response_body, '}');
     return true;
 }
@@ -213,6 +215,41 @@ static bool read_group(struct http_call *call, struct group_view *view, struct g
     return false;
 }
 
+/* Returns -1 unless the lag of every input is known. The broker does not know how far a standby is behind. */
+static int64_t task_lag_records(const struct described_task *task, const struct group_lag *lags)
+{
+    int64_t sum = -1;
+
+    for (int32_t i = 0; task->role == DESCRIBED_ACTIVE && i < task->topic_count; i++) {
+        const struct partition_lag *input = group_lag_find(lags, task->topics[i], task->partition);
+        int64_t records = input == NULL ? -1 : partition_lag_records(input);
+
+        if (records >= 0)
+            sum = sum < 0 ? records : sum + records;
+        else if (input != NULL && (input->offsets.end < 0 || input->offsets.end > input->offsets.start))
+            return -1;
+    }
+    return sum;
+}
+
+static void put_group_tasks(struct http_call *call, const struct group_view *view,
+                            const struct group_lag *lags)
+{
+    struct buf *to = &call->response_body;
+
+    json_open(to, "tasks", '[');
+    for (const struct described_task *task = view->tasks; task < view->tasks + view->task_count; task++) {
+        json_open(to, NULL, '{');
+        json_put_text(to, "task", str_of(described_task_id(task, call->arena)));
+        json_put_text(to, "role", str_of(described_role_name(task->role)));
+        json_put_text(to, "member", view->members[task->member].id);
+        json_put_text(to, "process", view->members[task->member].process);
+        json_put_known(to, "lag", task_lag_records(task, lags));
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+}
+
 void handle_get_group(struct http_call *call)
 {
     struct group_lag lags;
@@ -225,7 +262,7 @@ void handle_get_group(struct http_call *call)
     json_put_text(to, "group", view.name);
     json_put_text(to, "protocol", view.protocol);
     json_put_text(to, "state", view.state);
-    put_lag(call, view.name, &lags, view.member_count > 0, ages_deadline_us(call));
+    put_lag(call, &view, &lags, ages_deadline_us(call));
     json_put_bool(to, "can_reset", api_may(call, ACL_READ, ACL_GROUP, view.name));
     json_put_bool(to, "can_delete", api_may(call, ACL_DELETE, ACL_GROUP, view.name));
     json_open(to, "members", '[');
@@ -238,6 +275,8 @@ void handle_get_group(struct http_call *call)
         json_close(to, '}');
     }
     json_close(to, ']');
+    if (view.tasks != NULL)
+        put_group_tasks(call, &view, &lags);
     json_close(to, '}');
     api_respond(call);
 }

@@ -7,7 +7,7 @@
 
 struct group_name {
     struct str id;
-    struct str protocol; /* as in ListGroups: "classic", "consumer" or "share" */
+    struct str protocol; /* as in ListGroups: "classic", "consumer", "share" or "streams" */
 };
 
 /* Reads the committed offsets of a group into the call's arena. Returns false, and ends the call, if the

@@ -2,6 +2,8 @@
 
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/group_snapshot.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/env.h"
 #include "broker/core/request/peer_calls.h"
 #include "broker/services/http/api_read.h"
@@ -10,6 +12,7 @@
 #include "broker/services/http/other_brokers.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/streams_tasks.h"
 
 #include "msg/consumer_group_describe.h"
 #include "msg/consumer_protocol_assignment.h"
@@ -43,8 +46,8 @@ static void add_member_view(struct group_view *view, struct str id, struct str c
             (struct member_view){.id = id, .client_id = client_id, .host = host};
 }
 
-static void assign_to_last_member(struct arena *arena, struct group_view *view, struct str name,
-                                  const int32_t *partitions, int32_t count)
+static void assign_to_member(struct arena *arena, struct group_view *view, int32_t index, struct str name,
+                             const int32_t *partitions, int32_t count)
 {
     struct assigned_topic *topic = arena_alloc(arena, sizeof *topic);
     struct member_view *member;
@@ -53,7 +56,7 @@ static void assign_to_last_member(struct arena *arena, struct group_view *view, 
         view->members = NULL;
         return;
     }
-    member = &view->members[view->member_count - 1];
+    member = &view->members[index];
     *topic = (struct assigned_topic){name, partitions, count, member->topics};
     member->topics = topic;
     member->part_count += count;
@@ -75,9 +78,9 @@ static void assign_to_last_member(struct arena *arena, struct group_view *view, 
                                                                                                              \
             add_member_view(view, from->member_id, from->client_id, from->client_host);                      \
             for (int32_t k = 0; k < from->assignment.topic_partitions_count; k++)                            \
-                assign_to_last_member(arena, view, from->assignment.topic_partitions[k].topic_name,          \
-                                      from->assignment.topic_partitions[k].partitions,                       \
-                                      from->assignment.topic_partitions[k].partitions_count);                \
+                assign_to_member(arena, view, i, from->assignment.topic_partitions[k].topic_name,            \
+                                 from->assignment.topic_partitions[k].partitions,                            \
+                                 from->assignment.topic_partitions[k].partitions_count);                     \
         }                                                                                                    \
     } while (0)
 
@@ -105,6 +108,48 @@ static bool read_share_group(struct http_call *call, struct group_view *view)
     return true;
 }
 
+/* ---- streams groups (KIP-1071): a member reads the inputs of its active tasks ---- */
+
+static void view_streams_members(struct arena *arena, struct group_view *view,
+                                 const struct metadata_image *image,
+                                 const struct streams_group_describe_response_described_group *group)
+{
+    view->tasks = described_tasks(group, arena, &view->task_count);
+    if (view->tasks == NULL)
+        return;
+    begin_member_views(arena, view, group->group_state, group->members_count);
+    for (int32_t i = 0; view->members != NULL && i < group->members_count; i++) {
+        add_member_view(view, group->members[i].member_id, group->members[i].client_id,
+                        group->members[i].client_host);
+        view->members[i].process = group->members[i].process_id;
+    }
+    for (const struct described_task *task = view->tasks; task < view->tasks + view->task_count; task++) {
+        for (int32_t i = 0; task->role == DESCRIBED_ACTIVE && i < task->topic_count; i++)
+            if (metadata_has_partition(image, task->topics[i], task->partition))
+                assign_to_member(arena, view, task->member, task->topics[i], &task->partition, 1);
+    }
+}
+
+static bool read_streams_group(struct http_call *call, struct group_view *view)
+{
+    const struct streams_group_describe_request request = {.group_ids = &view->name, .group_ids_count = 1};
+    const struct metadata_image *image = api_image(call);
+    struct streams_group_describe_response response;
+
+    if (image == NULL)
+        return false;
+    /* Without the feature, the coordinator may be of a release that does not know the request. */
+    if (in_cluster(call->admin->api->peers) &&
+        metadata_feature_level(image, STR_LITERAL("streams.version")) == 0)
+        return true;
+    if (!local_client_send_or_fail(call, API_STREAMS_GROUP_DESCRIBE, 0, &request, &response))
+        return false;
+    view->error = response.groups_count == 1 ? response.groups[0].error_code : KAFKA_GROUP_ID_NOT_FOUND;
+    if (view->error == KAFKA_NONE)
+        view_streams_members(call->arena, view, image, response.groups);
+    return true;
+}
+
 /* ---- the classic protocol: the members encode the assignment themselves ---- */
 
 static void view_classic_assignment(struct arena *arena, struct group_view *view, struct str encoded)
@@ -116,9 +161,9 @@ static void view_classic_assignment(struct arena *arena, struct group_view *view
         message_decode(&consumer_protocol_assignment_schema, 0, &reader, arena, &assignment) != PST_OK)
         return; /* not a consumer, or an unknown format */
     for (int32_t i = 0; i < assignment.assigned_partitions_count; i++)
-        assign_to_last_member(arena, view, assignment.assigned_partitions[i].topic,
-                              assignment.assigned_partitions[i].partitions,
-                              assignment.assigned_partitions[i].partitions_count);
+        assign_to_member(arena, view, view->member_count - 1, assignment.assigned_partitions[i].topic,
+                         assignment.assigned_partitions[i].partitions,
+                         assignment.assigned_partitions[i].partitions_count);
 }
 
 static bool read_classic_group(struct http_call *call, struct group_view *view)
@@ -178,8 +223,10 @@ bool group_view_read(struct http_call *call, struct str group, struct str protoc
     static const struct {
         const char *protocol;
         bool (*read)(struct http_call *call, struct group_view *view);
-    } readers[] = {
-        {"classic", read_classic_group}, {"consumer", read_consumer_group}, {"share", read_share_group}};
+    } readers[] = {{"classic", read_classic_group},
+                   {"consumer", read_consumer_group},
+                   {"share", read_share_group},
+                   {"streams", read_streams_group}};
     const size_t count = sizeof readers / sizeof readers[0];
     size_t first = 0;
 

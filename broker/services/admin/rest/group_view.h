@@ -14,6 +14,7 @@ struct member_view {
     struct str id;
     struct str client_id;
     struct str host;
+    struct str process;            /* only in a streams group */
     struct assigned_topic *topics; /* a list */
     int32_t part_count;            /* of all topics */
 };
@@ -26,7 +27,7 @@ struct partition_owner {
 /* The strings and arrays are in the call's arena. */
 struct group_view {
     struct str name;
-    struct str protocol; /* "classic", "consumer" or "share" */
+    struct str protocol; /* "classic", "consumer", "share" or "streams" */
     struct str state;    /* Kafka's name: "Stable", "Empty", ... */
     enum kafka_error error;
     struct str error_text;
@@ -34,6 +35,8 @@ struct group_view {
     int32_t member_count;
     struct partition_owner *owners; /* sorted; set by group_view_find_readers */
     size_t owner_count;
+    const struct described_task *tasks; /* NULL unless it is a streams group */
+    size_t task_count;
 };
 
 /* `protocol` is the group's type from ListGroups. If it is null, the group's coordinator is asked for it.

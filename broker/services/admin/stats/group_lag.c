@@ -48,6 +48,15 @@ bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *
     return true;
 }
 
+const struct partition_lag *group_lag_find(const struct group_lag *lags, struct str topic, int32_t partition)
+{
+    const struct partition_lag wanted = {.topic = topic, .partition = partition};
+
+    return lags->count == 0
+               ? NULL
+               : bsearch(&wanted, lags->at, (size_t)lags->count, sizeof wanted, compare_partition_lags);
+}
+
 void partition_lag_set_share(struct partition_lag *entry, enum kafka_error error, int64_t start_offset,
                              int64_t lag)
 {

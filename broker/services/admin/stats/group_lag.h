@@ -35,6 +35,8 @@ struct group_lag {
  * borrowed from the image, which must contain all these partitions. Returns false if out of memory. */
 bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *assigned,
                             const struct metadata_image *image, struct arena *arena);
+/* For use after that. Returns NULL if the group neither reads the partition nor has a commit for it. */
+const struct partition_lag *group_lag_find(const struct group_lag *lags, struct str topic, int32_t partition);
 /* Sets a share group's position from the partition's result in DescribeShareGroupOffsets. */
 void partition_lag_set_share(struct partition_lag *entry, enum kafka_error error, int64_t start_offset,
                              int64_t lag);
