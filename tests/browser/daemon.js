@@ -69,9 +69,13 @@ export const startSecuredDaemon = (...more) =>
     'offsets.topic.num.partitions=1', 'share.coordinator.state.topic.num.partitions=2', 'group.share.min.heartbeat.interval.ms=200', 'group.share.heartbeat.interval.ms=200',
     'listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0', 'sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256', ...more);
 
+/** Runs a script that may import tests.harness, and returns its output. */
+export const runPython = (script, ...args) =>
+  execFileSync('python3', ['-B', '-c', script, ...args.map(String)], { encoding: 'utf8', env: { ...process.env, PYTHONPATH: '.', PENSTOCK_TMP: tmpdir() } });
+
 /** Leaves a transaction open, with one record in the topic. */
 export function openTransaction({ port }, id, topic) {
   const script = 'import sys; from tests.harness import client, transactions; ' +
     'assert transactions.Producer(client.Client(int(sys.argv[1])), sys.argv[2], timeout_ms=900000).send(sys.argv[3], [b"pending"])[0] == 0';
-  execFileSync('python3', ['-B', '-c', script, String(port), id, topic], { env: { ...process.env, PYTHONPATH: '.', PENSTOCK_TMP: tmpdir() } });
+  runPython(script, port, id, topic);
 }
