@@ -247,6 +247,13 @@ groups:
         annotations:
           summary: "{{ $labels.group }} has committed nothing in assigned partitions of {{ $labels.topic }} that hold {{ $value }} records"
           action: Its consumers may fail on their first record. Silence this if they start at the end, or store their offsets elsewhere.
+      - alert: PenstockStreamsGroupNotReady
+        expr: penstock_streams_topics_ready == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }} gets no tasks, because topics are missing or have the wrong number of partitions"
+          action: The application's log names the topics, and says why the broker could not create them.
       - alert: PenstockGroupStopped
         expr: >-
           penstock_group_lag_records > 0

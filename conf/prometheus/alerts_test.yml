@@ -570,3 +570,13 @@ tests:
           - {labels: '{alertname="PenstockRegistryBroken", instance="a"}', value: 1}
           - {labels: '{alertname="PenstockRegistryBroken", instance="b"}', value: 1}
           - {labels: '{alertname="PenstockFileNotApplied", instance="a"}', value: 1}
+  - name: a streams group that lacks topics for longer than their creation takes
+    interval: 1m
+    input_series:
+      - {series: 'penstock_streams_topics_ready{instance="a", group="stuck"}', values: 0x10}
+      - {series: 'penstock_streams_topics_ready{instance="a", group="new"}', values: 1x8 0 0}
+    promql_expr_test:
+      - expr: count by (alertname, group) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="PenstockStreamsGroupNotReady", group="stuck"}', value: 1}

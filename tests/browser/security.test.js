@@ -114,6 +114,19 @@ test('create a user, give it access, check that, and delete both', () =>
     assert.equal((await topics()).status, 401);
   }));
 
+test('the ACLs of a Kafka Streams application', () =>
+  asUser('root', 'security/acls', async (page) => {
+    const dialog = page.getByRole('dialog');
+    await button(page, 'Create ACLs').click();
+    await dialog.getByLabel('User', { exact: true }).fill('counter');
+    await dialog.getByLabel('Purpose').selectOption('streams');
+    await dialog.getByLabel('Application id').fill('count');
+    await submit(page, 'Create 6 ACLs');
+    for (const access of ['read group count', 'create topic count-changelog', 'write transactional-id count-1']) daemon.command(['acls', 'check', 'counter', ...access.split(' ')]);
+    assert.throws(() => daemon.command(['acls', 'check', 'counter', 'read', 'topic', 'country']));
+    daemon.command(['acls', 'delete', 'counter']);
+  }));
+
 test('set, change and delete quotas', () =>
   asUser('root', 'security/quotas', async (page) => {
     const dialog = page.getByRole('dialog');

@@ -31,9 +31,14 @@ def node_program(suite, save):
     return ["node", save("kafkajs", "hello.mjs")]
 
 
-def prints_its_record(suite, client, prepare):
+def streams_program(suite, save):
+    java, *arguments = java_client(save("class Count", "Count.java"))
+    return [java, "-Djava.io.tmpdir=" + suite.scratch, *arguments]
+
+
+def prints_its_record(suite, client, prepare, greetings="", expected="hello"):
     INSTALL[client]()
-    broker = suite.broker(client, ["group.initial.rebalance.delay.ms=0"]).start()
+    broker = suite.broker(prepare.__name__, ["group.initial.rebalance.delay.ms=0"]).start()
     address, output = "127.0.0.1:%d" % broker.port, pathlib.Path(suite.scratch, client + ".out")
 
     def save(words, name):
@@ -44,9 +49,11 @@ def prints_its_record(suite, client, prepare):
     def has_printed():
         if program.poll() is not None:
             raise Failure("the program has exited:\n" + tail(output, 20))
-        return "hello" in output.read_text().splitlines()
+        return expected in output.read_text().splitlines()
 
     suite.run([os.path.join(penstock.BUILD, "penstock"), "topics", "create", "greetings", "-b", address])
+    if greetings:
+        broker.cli("produce", "-t", "greetings", stdin=greetings)
     with output.open("w") as out, subprocess.Popen(prepare(suite, save), cwd=suite.scratch, stdout=out, stderr=out) as program:
         try:
             penstock.wait_for(has_printed, "the record", 300)
@@ -58,3 +65,4 @@ def prints_its_record(suite, client, prepare):
 def connect_guide(suite):
     for client, prepare in (("java", java_program), ("spring", spring_program), ("python", python_program), ("go", go_program), ("node", node_program)):
         suite.test(client, prints_its_record, suite, client, prepare)
+    suite.test("streams", prints_its_record, suite, "java", streams_program, "hello\nhello\n", "hello 2")

@@ -3,6 +3,7 @@
 
 The argument is the older build's folder or commit. By default the test builds an early commit that has combined nodes."""
 import os
+import re
 import runpy
 import subprocess
 import sys
@@ -24,6 +25,12 @@ def penstock(*words: str) -> str:
     return done.stdout
 
 
+def planned_streams_level() -> int:
+    """Returns the level that `cluster upgrade` would leave streams.version at."""
+    lines = eventually(lambda: penstock("cluster", "upgrade"), START_SECONDS)
+    return int(re.search(r"^streams.version +(0 -> )?1", lines, re.M) is not None)
+
+
 def wait_for_writes(when: str) -> None:
     goals = [writer.successes + 2 for writer in writers]
     eventually(lambda: all(writer.fault or writer.successes >= goal for writer, goal in zip(writers, goals)), START_SECONDS, "writes " + when)
@@ -40,7 +47,9 @@ def the_older_build_serves() -> None:
 
 def a_ready_node_lets_the_next_one_stop() -> None:
     """Nothing but /health/ready is awaited between two nodes."""
+    planned = planned_streams_level()
     for node in cluster.brokers.values():
+        assert planned_streams_level() == planned
         node.stop()
         wait_for_writes("without node %d" % node.node_id)
         node.program = "penstockd"
@@ -56,6 +65,7 @@ def the_voters_and_the_records_are_the_same() -> None:
     eventually(lambda: penstock("cluster", "status"), START_SECONDS)
     penstock("partitions", "elect", "--execute")
     penstock("cluster", "upgrade", "--execute")
+    assert planned_streams_level() == 1
     wait_for_writes("after the upgrade")
     for writer in writers:
         writer.ending.set()

@@ -17,8 +17,6 @@ MISSING = {
     "RenewDelegationToken": NO_TOKENS,
     "ExpireDelegationToken": NO_TOKENS,
     "DescribeDelegationToken": NO_TOKENS,
-    "StreamsGroupHeartbeat": "Penstock has no Streams groups.",
-    "StreamsGroupDescribe": "Penstock has no Streams groups.",
 }
 CLUSTER_ONLY = {"AddRaftVoter": NO_QUORUM, "RemoveRaftVoter": NO_QUORUM}
 ADVERTISED_BY_NEITHER = {"GetTelemetrySubscriptions": NO_TELEMETRY, "PushTelemetry": NO_TELEMETRY}

@@ -23,7 +23,7 @@ def start_members(port: int, names: tuple[str, str] = ("a", "b")) -> list[Member
     members = [Member(client, "count", name, TOPOLOGY) for name in names]
     settle(*members)
     offsets = dict.fromkeys(RECORDS, 1) | {("count-repartition", 0): 0, ("count-repartition", 1): 0}
-    assert not any(client.commit("count", offsets, members[0].epoch, members[0].id, version=9).values())
+    assert client.commit("count", offsets, members[0].epoch, members[0].id, version=9) == 0
     return members
 
 

@@ -4,6 +4,7 @@
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/table.h"
 #include "broker/core/group/streams/streams.h"
+#include "broker/core/group/streams/streams_group.h"
 
 struct all_groups_snapshot {
     void (*fn)(void *arg, const struct group *group);
@@ -62,4 +63,16 @@ bool group_has_unsubscribed(const struct group *group, struct str topic)
     return str_equal_text(str_of(group->protocol->state(group)), "Stable") &&
            (str_equal_text(type, "consumer") || group->protocol == &streams_protocol) &&
            !group->protocol->is_subscribed(group, topic);
+}
+
+bool group_count_tasks(const struct group *group, struct assigned_tasks *ret)
+{
+    *ret = (struct assigned_tasks){0};
+    if (!str_equal_text(STR_LITERAL("streams"), group->protocol->type))
+        return false;
+    LIST_FOR_EACH (link, &group->streams->members) {
+        ret->active += (uint32_t)STREAMS_MEMBER(link)->assigned.of[TASK_ACTIVE].count;
+        ret->standby += (uint32_t)STREAMS_MEMBER(link)->assigned.of[TASK_STANDBY].count;
+    }
+    return true;
 }

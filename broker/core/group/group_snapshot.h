@@ -20,4 +20,12 @@ void group_snapshot_named(struct coordinator *groups, const struct str *ids, int
  * offsets remain, but no member will advance them. */
 bool group_has_unsubscribed(const struct group *group, struct str topic);
 
+struct assigned_tasks {
+    uint32_t active;
+    uint32_t standby;
+};
+
+/* For use in fn. Returns false unless it is a streams group. */
+bool group_count_tasks(const struct group *group, struct assigned_tasks *ret);
+
 #endif

@@ -3,10 +3,12 @@ import json
 import os
 import subprocess
 
-from tests.harness.penstock import BUILD, run
+from tests.harness import manual
+from tests.harness.penstock import BUILD, TMP, run
 from tests.harness.streams_example import SETTINGS, expected_tasks, fill_topics, start_members
-from tests.harness.streams_protocol import Member, subtopology, topology
+from tests.harness.streams_protocol import Member, settle, subtopology, topology
 from tests.harness.teams import TeamBroker, grant
+from tests.integration.groups.test_streams_topics import streams_client
 
 
 def objects(*words):
@@ -36,7 +38,7 @@ def the_command_line_shows_tasks_and_lag():
     assert {row["member"]: row["tasks"] for row in objects("groups", "members", "count")} == {
         name: [{key: one[key] for key in ("task", "role", "process")} for one in tasks if one["member"] == name] for name in "ab"}
     assert broker.cli("groups", "members", "count").count("(standby)") == 2
-    assert "StreamsGroupTopologyValue" in broker.cli("consume", "__consumer_offsets", "-o", "beginning", "-e", "--decode")
+    assert "StreamsGroupTopologyValue" in broker.cli("consume", "__consumer_offsets", "-o", "beginning", "-e", "-s", "auto")
 
 
 def kafkas_tool_for_consumer_groups_leaves_it_out():
@@ -86,8 +88,18 @@ def only_an_empty_group_is_reset_or_deleted():
     assert (broker.get("/groups/count")["protocol"], broker.get("/groups/count")["lag_records"]) == ("streams", 14)
     broker.cli("groups", "delete-offsets", "count", "-t", "more")
     assert broker.cli("groups", "describe", "count").endswith("total lag 8\n")
-    broker.cli("groups", "delete", "count")
-    assert broker.ask("GET", "/groups/count")[0] == 404 and failure("groups", "describe", "count")
+
+
+def the_manuals_commands_let_a_user_run_a_changed_topology():
+    changed = Member(streams_client(broker.port_of("USERS"), "bob"), "count", "m", topology(subtopology("0", ["words"], ["count-new-changelog"])))
+    permissions, change = (block.text for block in manual.blocks("broker/docs/connect.md") if __file__.endswith(block.notes.get("tested by", "?")))
+    environment = os.environ | {"PATH": manual.PROGRAMS + ":" + os.environ["PATH"], "PENSTOCK_BROKER": "127.0.0.1:%d" % broker.port}
+    grant(client, "bob", "READ Topic words")
+    subprocess.run(["sh", "-ec", permissions], env=environment, check=True, timeout=120)
+    assert changed.beat()["errorCode"] == 42
+    subprocess.run(["sh", "-ec", change], env=environment, cwd=TMP, check=True, timeout=120)
+    settle(changed)
+    assert [task["lag"] for task in broker.get("/groups/count")["tasks"]] == [5, 3]
 
 
 broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1"]).start()
@@ -95,5 +107,6 @@ fill_topics(broker.cli)
 members = start_members(broker.port)
 client, tasks = members[0].client, expected_tasks(members)
 run(the_command_line_shows_tasks_and_lag, kafkas_tool_for_consumer_groups_leaves_it_out, the_json_api_and_the_metrics_show_tasks_and_lag,
-    a_user_must_be_allowed_to_describe_every_topic, a_group_without_its_topics_does_not_look_well, only_an_empty_group_is_reset_or_deleted)
+    a_user_must_be_allowed_to_describe_every_topic, a_group_without_its_topics_does_not_look_well, only_an_empty_group_is_reset_or_deleted,
+    the_manuals_commands_let_a_user_run_a_changed_topology)
 broker.stop()

@@ -12,7 +12,7 @@
 #define ATTEMPT_TIMEOUT_MS   30000
 #define ATTEMPT_PAUSE_US     1000000
 #define ATTEMPT_KEPT_US      60000000 /* several heartbeats */
-#define ATTEMPTS_MAX         1024
+#define ATTEMPTS_KEPT_MAX    1024
 #define RUNNING_PER_USER_MAX 16
 #define FAILURES_NAMED_MAX   3 /* as in Kafka */
 #define DENIALS_NAMED_MAX    20
@@ -121,7 +121,7 @@ static bool make_room_for_attempt(int64_t now_us)
             oldest_ended = attempt;
         count++;
     }
-    if (count < ATTEMPTS_MAX)
+    if (count < ATTEMPTS_KEPT_MAX)
         return true;
     if (oldest_ended == NULL)
         return false;

@@ -9,9 +9,11 @@
 static void write_states(const struct lag_snapshot *snapshot, struct buf *to)
 {
     static const char *const states[] = {"Empty",     "PreparingRebalance", "CompletingRebalance",
-                                         "Assigning", "Reconciling",        "Stable"};
+                                         "Assigning", "Reconciling",        "Stable",
+                                         "NotReady"};
 
-    metric_family(to, "penstock_groups", "gauge", "Consumer groups and share groups, by state.");
+    metric_family(to, "penstock_groups", "gauge",
+                  "Consumer groups, share groups and streams groups, by state.");
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
         int64_t count = 0;
 
@@ -36,6 +38,37 @@ static void write_members(const struct lag_snapshot *snapshot, struct buf *to)
         metric_name(to, "penstock_group_rebalances_total");
         metric_label(to, "group", group->id);
         metric_value(to, (int64_t)group->rebalances);
+    }
+}
+
+static void write_tasks_in_role(const struct seen_group *group, const char *role, uint32_t count,
+                                struct buf *to)
+{
+    metric_name(to, "penstock_streams_tasks");
+    metric_label(to, "group", group->id);
+    metric_label(to, "role", str_of(role));
+    metric_value(to, count);
+}
+
+static void write_streams_groups(const struct lag_snapshot *snapshot, struct buf *to)
+{
+    metric_family(to, "penstock_streams_tasks", "gauge",
+                  "Tasks that are assigned to the members of the streams group.");
+    for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
+        if (!group->is_streams)
+            continue;
+        write_tasks_in_role(group, "active", group->tasks.active, to);
+        write_tasks_in_role(group, "standby", group->tasks.standby, to);
+    }
+    metric_family(to, "penstock_streams_topics_ready", "gauge",
+                  "0 while the members of the streams group get no tasks, because topics are missing or have "
+                  "the wrong number of partitions.");
+    for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
+        if (!group->is_streams || group->member_count == 0)
+            continue;
+        metric_name(to, "penstock_streams_topics_ready");
+        metric_label(to, "group", group->id);
+        metric_value(to, !str_equal_text(str_of(group->state), "NotReady"));
     }
 }
 
@@ -138,6 +171,7 @@ void metrics_write_groups(const struct lag_snapshot *snapshot, struct buf *to)
 {
     write_states(snapshot, to);
     write_members(snapshot, to);
+    write_streams_groups(snapshot, to);
     metric_family(to, "penstock_group_lag_records", "gauge", "Records that the group has not read yet.");
     write_group_topics(snapshot, to, write_lag_records);
     write_lag_seconds(snapshot, to);

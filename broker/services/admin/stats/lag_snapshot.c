@@ -60,6 +60,7 @@ static struct seen_group *copy_group(const struct lag_snapshot *snapshot, const 
     seen->id = str_of_bytes(id, group->id_length);
     seen->state = group->protocol->state(group);
     seen->is_share = group->protocol->has_share_state;
+    seen->is_streams = group_count_tasks(group, &seen->tasks);
     seen->member_count = group->protocol->member_count(group);
     seen->rebalances = group->rebalances;
     seen->topics = arena_array(arena, topics_max, sizeof *seen->topics);

@@ -4,6 +4,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_LAG_SNAPSHOT_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_STATS_LAG_SNAPSHOT_H
 
+#include "broker/core/group/group_snapshot.h"
 #include "broker/services/admin/stats/group_lag.h"
 
 #define LAG_SNAPSHOT_BYTES_MAX (256u << 20)
@@ -19,6 +20,8 @@ struct seen_group {
     struct str id;
     const char *state;
     bool is_share;
+    bool is_streams;
+    struct assigned_tasks tasks;
     uint32_t member_count;
     uint64_t rebalances;
     struct seen_group_topic *topics; /* committed or assigned topics, except those that the group has left */
