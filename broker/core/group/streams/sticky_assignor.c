@@ -56,6 +56,7 @@ struct sticky_plan {
     struct placed_task *tasks; /* by task number */
     uint32_t task_count;
     uint32_t *by_partition; /* the task numbers, sorted by partition and then by subtopology */
+    uint32_t standbys;      /* of a stateful task */
     size_t copies;          /* of all tasks */
 
     /* the current round */
@@ -103,14 +104,13 @@ static bool group_by_process(struct sticky_plan *plan, struct sticky_member *mem
 
 static bool list_placed_tasks(struct sticky_plan *plan, int32_t standby_replicas)
 {
-    uint32_t standbys = (uint32_t)clamp_i64(standby_replicas, 0, plan->process_count - 1);
-
+    plan->standbys = (uint32_t)clamp_i64(standby_replicas, 0, plan->process_count - 1);
     plan->tasks = arena_array(plan->arena, plan->task_count, sizeof *plan->tasks);
     if (plan->tasks == NULL)
         return false;
     for (uint32_t s = 0; s < plan->topology->subtopology_count; s++) {
         const struct subtopology *sub = &plan->topology->subtopologies[s];
-        uint32_t copies = sub->changelogs.count > 0 ? 1 + standbys : 1;
+        uint32_t copies = sub->changelogs.count > 0 ? 1 + plan->standbys : 1;
         size_t count = (size_t)sub->task_count;
         struct stream_thread **holders = arena_array(plan->arena, count, copies * sizeof *holders);
 
@@ -205,15 +205,14 @@ static void add_task_holder(struct placed_task *task, struct stream_thread *thre
     thread->process->marked = task;
 }
 
-/* Returns whether the thread, which may be NULL, has taken the task. */
-static bool offer_within_quota(struct sticky_plan *plan, struct placed_task *task,
+/* `thread` may be NULL. */
+static void offer_within_quota(struct sticky_plan *plan, struct placed_task *task,
                                struct stream_thread *thread)
 {
     if (thread == NULL || thread->process->marked == task || thread->load >= plan->quota + (plan->extras > 0))
-        return false;
+        return;
     plan->extras -= thread->load == plan->quota;
     add_task_holder(task, thread);
-    return true;
 }
 
 /* Considers only processes that lack the task. Returns NULL if there is none. */
@@ -232,15 +231,19 @@ static struct stream_thread *former_owner_of(const struct placed_task *task)
     return task->former_owner;
 }
 
-static void keep_tasks_with(struct sticky_plan *plan,
+/* Offers each task that has at most `holders` holders to one candidate. The rounds go in opposite directions,
+ * so that members give up different tasks in each, and a new member can take them all. */
+static void keep_tasks_with(struct sticky_plan *plan, uint32_t holders,
                             struct stream_thread *(*candidate)(const struct placed_task *task))
 {
     for (uint32_t i = 0; i < plan->task_count; i++) {
-        struct placed_task *task = &plan->tasks[plan->by_partition[i]];
+        uint32_t position = plan->places_standbys ? plan->task_count - 1 - i : i;
+        struct placed_task *task = &plan->tasks[plan->by_partition[position]];
 
-        mark_holders(task);
-        while (needs_holder(plan, task) && offer_within_quota(plan, task, candidate(task)))
-            continue;
+        if (task->holder_count <= holders && needs_holder(plan, task)) {
+            mark_holders(task);
+            offer_within_quota(plan, task, candidate(task));
+        }
     }
 }
 
@@ -249,13 +252,9 @@ static void keep_tasks_with(struct sticky_plan *plan,
 /* Among equals, active tasks go round in a fixed order, which spreads each subtopology evenly. Standbys go
  * round in changing orders, so that a member's standbys are on many members, whose quotas allow a takeover.
  */
-static uint32_t break_load_tie(const struct sticky_plan *plan, ptrdiff_t index, uint32_t load)
+static uint32_t break_load_tie(const struct sticky_plan *plan, ptrdiff_t index, uint32_t load, size_t count)
 {
-    uint32_t mixed = ((uint32_t)index + (load << 16)) * 0x9e3779b1u;
-
-    if (!plan->places_standbys)
-        return (uint32_t)index % (1u << TIE_BITS);
-    return (mixed ^ mixed >> 15) * 0x85ebca6bu >> (32 - TIE_BITS);
+    return ((uint32_t)index + (plan->places_standbys ? load : 0)) % (uint32_t)count % (1u << TIE_BITS);
 }
 
 static void set_queue_key(struct heap *heap, struct heap_node *node, int64_t key)
@@ -274,9 +273,10 @@ static struct stream_thread *least_loaded_thread(const struct stream_process *pr
 
 static void queue_stream_thread(const struct sticky_plan *plan, struct stream_thread *thread)
 {
-    set_queue_key(&thread->process->threads, &thread->node,
-                  (int64_t)thread->load << TIE_BITS |
-                      break_load_tie(plan, thread - plan->threads, thread->load));
+    set_queue_key(
+        &thread->process->threads, &thread->node,
+        (int64_t)thread->load << TIE_BITS |
+            break_load_tie(plan, thread - plan->threads, thread->load, thread->process->threads.capacity));
 }
 
 /* Processes are ordered by the load of their least loaded thread, and then by their tasks per thread. */
@@ -287,7 +287,8 @@ static void queue_stream_process(struct sticky_plan *plan, struct stream_process
     int64_t load = least << (LOAD_BITS + FRACTION_BITS) | average;
 
     set_queue_key(&plan->queue, &process->node,
-                  load << TIE_BITS | break_load_tie(plan, process - plan->processes, process->load));
+                  load << TIE_BITS |
+                      break_load_tie(plan, process - plan->processes, (uint32_t)least, plan->process_count));
 }
 
 /* The queue cannot run empty, because a task has no more copies than there are processes. */
@@ -325,8 +326,10 @@ static void run_placing_round(struct sticky_plan *plan, size_t total)
     plan->extras = (int64_t)(total % plan->thread_count);
     for (uint32_t i = 0; i < plan->thread_count; i++)
         plan->extras -= plan->threads[i].load > plan->quota;
-    keep_tasks_with(plan, former_owner_of);
-    keep_tasks_with(plan, least_loaded_former_standby);
+    keep_tasks_with(plan, 1, former_owner_of);
+    /* One copy of each task at a time: a new process cannot take over two standbys of the same task. */
+    for (uint32_t holders = 1; holders <= (plan->places_standbys ? plan->standbys : 1); holders++)
+        keep_tasks_with(plan, holders, least_loaded_former_standby);
     for (uint32_t i = 0; i < plan->thread_count; i++)
         queue_stream_thread(plan, &plan->threads[i]);
     for (uint32_t i = 0; i < plan->process_count; i++)
