@@ -68,6 +68,7 @@ finish() {
         echo "Section: $2"
         echo "Priority: optional"
         [ "$1" != penstock ] || echo "Suggests: penstock-controller"
+        [ "$1" != libpenstock0 ] || echo "Suggests: libgssapi-krb5-2"
         [ "$1" != libpenstock0 ] || echo "Multi-Arch: same"
         echo "Description: $4"
         sed 's/^$/./; s/^/ /'
@@ -91,9 +92,9 @@ take libpenstock-dev "$libdir" usr/include usr/share/man/man3
 take penstock etc usr
 
 mkdir -p "$out"
-# The programs load libcurl at run time, so dpkg-shlibdeps does not see it.
+# The programs load libcurl and libgssapi at run time, so dpkg-shlibdeps does not see them.
 needed=$(libraries penstock/usr/sbin/penstockd penstock/usr/bin/penstock)
-finish penstock net "$needed, libcurl4t64 | libcurl4, ca-certificates, systemd | systemd-standalone-sysusers | systemd-sysusers" \
+finish penstock net "$needed, libcurl4t64 | libcurl4, libgssapi-krb5-2, ca-certificates, systemd | systemd-standalone-sysusers | systemd-sysusers" \
     "message log broker that speaks Apache Kafka's protocol" <<'END'
 Penstock keeps messages in logs on disk and serves them to Kafka's clients
 and tools, which work unchanged. It is one process without a JVM.

@@ -4,7 +4,7 @@
 PROGRAMS is a folder with penstockd and penstock, linked for the images.  ARCHIVE is a tar file with an OCI layout and Docker's
 manifest, so that `docker load`, `podman load` and skopeo all read it.  It holds these images, each also without VERSION:
 
-  penstock:VERSION                   the two programs with their libraries, libcurl and CA certificates
+  penstock:VERSION                   the two programs with their libraries, libcurl, libgssapi and CA certificates
   penstock:VERSION-shell             also a shell and the commands of Kafka's images; its other name is VERSION-testcontainers
   penstock:VERSION-controller        with JARS, the folder of the controller's jars; jlink makes its Java runtime
   penstock:VERSION-controller-shell  both
@@ -38,7 +38,7 @@ CONTROLLER_LICENCES = ["MIT", "BSD-2-Clause", "BSD-3-Clause", "Zlib", "GPL-2.0-o
                        "GPL-3.0-or-later WITH GCC-exception-3.1"]
 CONTROLLER = "usr/share/penstock/controller"
 JAVA_MODULES = ["java.base", "java.logging", "java.management", "java.naming", "java.security.jgss", "java.security.sasl", "java.xml",
-                "jdk.crypto.ec", "jdk.management", "jdk.security.auth", "jdk.unsupported"]
+                "jdk.crypto.ec", "jdk.management", "jdk.security.auth", "jdk.security.jgss", "jdk.unsupported"]
 
 
 def read(path: str) -> bytes:

@@ -42,10 +42,10 @@ def machine_of(programs: str) -> str:
 
 
 def image_libraries(programs: str) -> list[str]:
-    """Returns the system_libraries of the images' two programs, and of libcurl, which they load for S3."""
+    """Returns the system_libraries of the images' two programs, with those that they load for S3 and Kerberos."""
     machine = machine_of(programs)
-    curl = find_library("libcurl.so.4", machine)
-    return [curl, *system_libraries([programs + "/penstockd", programs + "/penstock", system_path(curl)], machine)]
+    loaded = [find_library(name, machine) for name in ("libcurl.so.4", "libgssapi_krb5.so.2")]
+    return [*loaded, *system_libraries([programs + "/penstockd", programs + "/penstock", *map(system_path, loaded)], machine)]
 
 
 def packages_of(names: list[str]) -> list[str]:

@@ -10,8 +10,8 @@ Version: %{number}
 Release: 1%{?dist}
 Summary: Message log broker that speaks Apache Kafka's protocol
 License: Apache-2.0 AND MIT AND BSD-3-Clause
-# The programs load libcurl at run time, for S3.
-Requires: libcurl.so.4()(64bit), ca-certificates
+# The programs load these libraries at run time, for S3 and Kerberos.
+Requires: libcurl.so.4()(64bit), libgssapi_krb5.so.2()(64bit), ca-certificates
 Requires(post): systemd
 Requires(preun): systemd
 Requires(postun): systemd
@@ -22,6 +22,7 @@ tools, which work unchanged. It is one process without a JVM.
 
 %package libs
 Summary: Client library for Penstock and Apache Kafka
+Suggests: libgssapi_krb5.so.2()(64bit)
 
 %description libs
 libpenstock produces to and consumes from Penstock, Apache Kafka and everything

@@ -8,6 +8,7 @@ from tests.clients.connect_guide import connect_guide
 from tests.clients.generated_clients import generated_python, generated_typescript
 from tests.clients.install import INSTALL, Failure, Skip, command, go, java, java_client, librdkafka, need, node, python, tail
 from tests.clients.kafka import Kafka
+from tests.clients.kerberos import kerberos
 from tests.clients.librdkafka_tests import librdkafka_tests
 from tests.clients.mixed import mixed_groups
 from tests.clients.proxy import ResettingProxy
@@ -541,6 +542,7 @@ SUITES = {
     "generated-typescript": generated_typescript,
     "decoders": decoders.decoders,
     "secured": secured.secured,
+    "kerberos": kerberos,
     "hello": connect_guide,
     "secure-guide": secured.guide,
     "sign-on": sign_on.sign_on,

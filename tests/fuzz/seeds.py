@@ -176,9 +176,10 @@ def certificates(put):
             put("certificates", path.name, kind + path.read_bytes())
     for number, line in enumerate((VECTORS / "security/distinguished-names.jsonl").read_text().splitlines()):
         put("certificates", "name-%d" % number, b"n" + bytes.fromhex(json.loads(line)["der"]))
-    for number, text in enumerate((VECTORS / "security/principal-rules.jsonl").read_text().splitlines()):
-        line = json.loads(text)
-        put("principal_rules", "rules-%d" % number, ("%s\n%s" % (line["rules"], line["name"])).encode())
+    for kind in ("principal", "kerberos"):
+        for number, text in enumerate((VECTORS / f"security/{kind}-rules.jsonl").read_text().splitlines()):
+            line = json.loads(text)
+            put(kind + "_rules", "rules-%d" % number, ("%s\n%s" % (line["rules"], line["name"])).encode())
 
 
 def logins(put):

@@ -75,7 +75,7 @@ static bool acquire_service_keys(const struct gssapi_mechanism *mechanism, gss_c
                                             &store, ret, NULL, NULL);
     if (major != GSS_S_COMPLETE) {
         buf_append_text(reason, "cannot read the broker's key: ");
-        libgssapi_describe(major, minor, reason);
+        libgssapi_describe(GSS_S_FAILURE, minor, reason); /* only the minor status names the file */
         buf_append_text(reason, "; compare principal and keyTab with klist -k, as the broker's user");
     }
     libgssapi.release_name(&minor, &name);

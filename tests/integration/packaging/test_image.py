@@ -1,10 +1,11 @@
 """The image's defaults, in a chroot that is read-only and unprivileged. tests/deploy runs the images in Docker."""
-import os, shutil, socket, subprocess, sys
+import os, shlex, shutil, socket, subprocess, sys
 
 from tests.harness import chroot
 from tests.harness.certificates import make_self_signed
 from tests.harness.images import Image, make
-from tests.harness.penstock import BUILD, TMP, run
+from tests.harness.kerberos import Kdc, has_kdc, jaas
+from tests.harness.penstock import BUILD, TMP, left_out, run
 from tests.harness.stores import KEY_ID, SECRET, S3Mock
 
 MB = 1 << 20
@@ -185,6 +186,31 @@ def a_static_program_says_that_it_cannot_reach_s3():
     assert done.returncode > 0 and "linked statically" in done.stderr, done
 
 
+KERBEROS = ["--set", "listeners=SASL_PLAINTEXT://127.0.0.1:9092", "--set", "advertised.listeners=SASL_PLAINTEXT://localhost:9092",
+            "--set", "listener.name.sasl_plaintext.gssapi.sasl.jaas.config=" + jaas("kafka/localhost", "/etc/keytab")]
+
+
+def the_image_has_kerberos():
+    """The container cannot reach the KDC, so it gets a cache that has the ticket for the broker."""
+    if not has_kdc():
+        left_out("needs MIT's KDC")
+        return
+    image = Image("latest")
+    with Kdc() as kdc:
+        keytab = kdc.keytab("kafka/localhost")
+        kdc.tool("kvno", "-c", kdc.kinit("alice")["KRB5CCNAME"], "kafka/localhost")
+        for name, path in (("keytab", keytab), ("krb5.conf", kdc.config), ("tickets", kdc.file_of("alice", "ccache"))):
+            os.chmod(shutil.copy(path, image.folder + "/etc/" + name), 0o644)
+    login = "-b localhost:9092 -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=GSSAPI"
+    out = image.run(START + "start %s\n" % shlex.join(KERBEROS) + round_trip(login) + "stop", KRB5CCNAME="/etc/tickets")
+    assert "hello\n" in out, out
+
+
+def a_static_program_says_that_it_lacks_kerberos():
+    done = subprocess.run([BUILD + "/static/penstockd", "--check-config", *KERBEROS], capture_output=True, text=True)
+    assert done.returncode == 2 and "lacks Kerberos" in done.stderr, done
+
+
 missing = chroot.why_unavailable()
 if missing or not all(os.path.exists(os.path.join(BUILD, folder, "penstock")) for folder in ("static", "image")):
     print(missing or "no static programs or programs for images in this configuration")
@@ -193,4 +219,5 @@ run(make, the_daemon_serves_in_an_image_of_limited_size, a_mounted_file_override
     any_user_keeps_data_on_the_volumes_of_other_images, listeners_follow_the_advertised_ones, the_image_has_the_licences_of_what_it_bundles,
     a_topic_in_an_overlays_lower_layer_can_be_recreated, only_a_container_names_localhost_as_the_consoles_address,
     only_other_containers_are_told_the_host_name, start_scripts_find_their_commands,
-    the_image_reaches_s3_with_its_ca_certificates, a_static_program_says_that_it_cannot_reach_s3)
+    the_image_reaches_s3_with_its_ca_certificates, a_static_program_says_that_it_cannot_reach_s3, the_image_has_kerberos,
+    a_static_program_says_that_it_lacks_kerberos)
