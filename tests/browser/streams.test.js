@@ -22,7 +22,7 @@ after(async () => {
 
 test('a streams group shows its tasks and their lag', () =>
   browser.inPage('groups', async (page) => {
-    await row(page, 'count').getByText('streams').waitFor();
+    await row(page, 'count streams').waitFor();
     await page.getByRole('link', { name: 'count', exact: true }).click();
     assert.match(await row(page, '2_1').innerText(), /2_1\s+active\s+42\s/);
     const tasks = await page.getByRole('table', { name: 'Tasks' }).innerText();
