@@ -19,7 +19,8 @@
 struct gssapi_mechanism {
     struct sasl_mechanism base;
     char *principal;
-    char *keytab; /* NULL for the default */
+    char *keytab;       /* NULL for the default */
+    gss_cred_id_t keys; /* names the keytab, which the library opens for each ticket */
     struct buf default_realm;
     struct kerberos_rules *rules;
 };
@@ -59,8 +60,7 @@ static bool open_replay_cache(struct buf *reason)
 
 /* Without the name, the library would accept a ticket for any service in the keytab. Without the set of
  * mechanisms, it would negotiate others than Kerberos. */
-static bool acquire_service_keys(const struct gssapi_mechanism *mechanism, gss_cred_id_t *ret,
-                                 struct buf *reason)
+static bool acquire_service_keys(struct gssapi_mechanism *mechanism, struct buf *reason)
 {
     gss_key_value_element_desc places[] = {{"rcache", replay_cache}, {"keytab", mechanism->keytab}};
     gss_key_value_set_desc store = {mechanism->keytab == NULL ? 1 : 2, places};
@@ -72,7 +72,7 @@ static bool acquire_service_keys(const struct gssapi_mechanism *mechanism, gss_c
 
     if (major == GSS_S_COMPLETE)
         major = libgssapi.acquire_cred_from(&minor, name, GSS_C_INDEFINITE, &only_kerberos, GSS_C_ACCEPT,
-                                            &store, ret, NULL, NULL);
+                                            &store, &mechanism->keys, NULL, NULL);
     if (major != GSS_S_COMPLETE) {
         buf_append_text(reason, "cannot read the broker's key: ");
         libgssapi_describe(GSS_S_FAILURE, minor, reason); /* only the minor status names the file */
@@ -115,11 +115,12 @@ static bool is_system_failure(OM_uint32 major, OM_uint32 minor)
     return major == GSS_S_FAILURE && minor > 0 && minor <= ERRNO_MAX;
 }
 
-/* Kafka lets the client retry after the first two causes. A failed system call is not the client's fault. */
+/* Kafka lets the client retry after the first two causes. The others are faults of the broker. */
 static enum sasl_outcome fail_gssapi(struct gssapi_exchange *exchange, OM_uint32 major, OM_uint32 minor)
 {
     bool is_temporary = minor == (OM_uint32)KRB5KRB_AP_ERR_REPEAT ||
-                        minor == (OM_uint32)KRB5KRB_AP_ERR_TKT_NYV || is_system_failure(major, minor);
+                        minor == (OM_uint32)KRB5KRB_AP_ERR_TKT_NYV ||
+                        minor == (OM_uint32)KRB5KRB_AP_ERR_NOKEY || is_system_failure(major, minor);
 
     libgssapi_describe(major, minor, &exchange->reason);
     return is_temporary ? SASL_RETRY : SASL_REFUSED;
@@ -186,15 +187,12 @@ static enum sasl_outcome accept_ticket(struct gssapi_exchange *exchange, struct 
                                        struct buf *response)
 {
     gss_buffer_desc input = libgssapi_buffer(token), output = GSS_C_EMPTY_BUFFER;
-    gss_cred_id_t keys = GSS_C_NO_CREDENTIAL;
     gss_name_t client = GSS_C_NO_NAME;
     enum sasl_outcome outcome;
     OM_uint32 major, minor;
 
-    if (!acquire_service_keys(exchange->mechanism, &keys, &exchange->reason))
-        return SASL_RETRY;
-    major = libgssapi.accept_sec_context(&minor, &exchange->context, keys, &input, GSS_C_NO_CHANNEL_BINDINGS,
-                                         &client, NULL, &output, NULL, NULL, NULL);
+    major = libgssapi.accept_sec_context(&minor, &exchange->context, exchange->mechanism->keys, &input,
+                                         GSS_C_NO_CHANNEL_BINDINGS, &client, NULL, &output, NULL, NULL, NULL);
     if (major == GSS_S_COMPLETE)
         outcome = map_client_name(exchange, client);
     else if (is_malformed_ticket(major, minor))
@@ -206,7 +204,6 @@ static enum sasl_outcome accept_ticket(struct gssapi_exchange *exchange, struct 
         outcome = offer_layers(exchange, response);
     move_gssapi_buffer(&output, response);
     libgssapi.release_name(&minor, &client);
-    libgssapi.release_cred(&minor, &keys);
     return outcome;
 }
 
@@ -281,7 +278,10 @@ static struct sasl_exchange *begin_gssapi(struct sasl_mechanism *base)
 static void free_gssapi(struct sasl_mechanism *base)
 {
     struct gssapi_mechanism *mechanism = CONTAINER_OF(base, struct gssapi_mechanism, base);
+    OM_uint32 ignored;
 
+    if (mechanism->keys != GSS_C_NO_CREDENTIAL)
+        libgssapi.release_cred(&ignored, &mechanism->keys);
     kerberos_rules_free(mechanism->rules);
     buf_free(&mechanism->default_realm);
     free(mechanism->keytab);
@@ -314,12 +314,7 @@ enum pst_status sasl_gssapi_new(const char *principal, const char *keytab, struc
 bool sasl_gssapi_open(struct sasl_mechanism *mechanism, struct buf *reason)
 {
     struct gssapi_mechanism *gssapi = CONTAINER_OF(mechanism, struct gssapi_mechanism, base);
-    gss_cred_id_t keys = GSS_C_NO_CREDENTIAL;
-    OM_uint32 ignored;
 
-    if (libgssapi_load(reason) != PST_OK || !read_default_realm(&gssapi->default_realm, reason) ||
-        !open_replay_cache(reason) || !acquire_service_keys(gssapi, &keys, reason))
-        return false;
-    libgssapi.release_cred(&ignored, &keys);
-    return true;
+    return libgssapi_load(reason) == PST_OK && read_default_realm(&gssapi->default_realm, reason) &&
+           open_replay_cache(reason) && acquire_service_keys(gssapi, reason);
 }

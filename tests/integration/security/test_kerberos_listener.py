@@ -221,6 +221,7 @@ def a_hanging_step_neither_keeps_its_connection_nor_delays_the_stop():
 
 
 def check_config(broker):
+    broker.environment["LSAN_OPTIONS"] = "detect_leaks=0"  # MIT's library 1.20 leaks the principal if the keytab lacks it
     result = subprocess.run([*broker.command(), "--check-config"], env=broker.environment, capture_output=True, text=True, timeout=60)
     return result.returncode, result.stdout + result.stderr
 
@@ -233,8 +234,8 @@ def wrong_settings_are_refused_before_the_start():
                            (RULES + "RULE:[1:$2]", "RULE:[1:$2]")):
         status, text = check_config(new_broker(setting))
         assert status == 2 and cause in text, text
-    broker = new_broker(keytab=TMP + "/missing").launch()
-    assert broker.process.wait(60) != 0 and TMP + "/missing" in broker.text()
+    broker = new_broker(keytab=TMP + "/missing")
+    assert check_config(broker)[0] == 2 and broker.launch().process.wait(60) != 0 and TMP + "/missing" in broker.text()
 
 
 def javas_options_name_the_files():
