@@ -4,9 +4,10 @@
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "tests/fuzz/shard_records.h"
-#include "tests/support/group_readers.h"
+#include "tests/support/stream_threads.h"
 
 #include "msg/share_group_heartbeat.h"
+#include "msg/streams_group_describe.h"
 
 #include <stdlib.h>
 
@@ -26,6 +27,22 @@ static void join_as_share_member(struct group_fixture *fixture, const char *grou
     group_fixture_wait(fixture, 60000);
 }
 
+/* The member's topology epoch is so low that the stored topology applies. */
+static void join_as_streams_member(struct group_fixture *fixture, const char *group)
+{
+    struct stream_thread thread = {.fixture = fixture, .id = "fuzz", .port = 80, .is_deaf = true};
+    struct streams_group_heartbeat_request *request = stream_request(&thread);
+
+    request->group_id = str_of(group);
+    request->topology->epoch = INT32_MIN;
+    for (int i = 0; i < 3; i++) {
+        fixture_call_free(fixture_run(fixture, streams_describe, &request->group_id, 0,
+                                      &streams_group_describe_response_described_group_schema));
+        stream_send(&thread, request);
+        group_fixture_wait(fixture, 30000);
+    }
+}
+
 static void serve(struct group_fixture *fixture, const char *group)
 {
     struct reader reader = {
@@ -36,6 +53,7 @@ static void serve(struct group_fixture *fixture, const char *group)
         group_fixture_wait(fixture, 20000);
     if (share_group_find(fixture->shard, str_of(group)) != NULL)
         join_as_share_member(fixture, group);
+    join_as_streams_member(fixture, group);
     picture = group_picture(fixture, group);
     free(picture);
     reader_free(&reader);

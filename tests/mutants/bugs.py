@@ -238,6 +238,9 @@ CLUSTER_BUGS = {
 
 ENDLESS_ABORT = "protocol/aborted_filter.c", "entry->has_ended = true;", "entry->has_ended = false;"
 NODE_BUGS = {
+    "a streams task moves before its owner has given it up": Bug(
+        "tests/unit/broker/core/group/streams/test_streams_records.c", "broker/core/group/streams/streams_group.c",
+        "hold_tasks(member, &member->revoking.of[role], role);", ""),
     "a repair from the bucket undoes a compaction": Bug(
         "tests/integration/tier/test_bucket_repairs.py", "broker/core/replication/partition_repair.c", "!log_repair_is_same_state(repair)", "false"),
     "a fetch under another leader epoch counts": Bug(

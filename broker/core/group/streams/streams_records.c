@@ -16,38 +16,50 @@
 void streams_write_group(struct shard *shard, const struct streams_group *streams)
 {
     char number[sizeof "-2147483648"];
-    struct streams_group_metadata_value_last_assignment_config config = {.key = STR_LITERAL(STANDBY_REPLICAS_KEY)};
-    struct streams_group_metadata_value value = {.epoch = streams->epochs.group, .metadata_hash = (int64_t)streams->epochs.metadata_hash,
-        .validated_topology_epoch = streams->validated_epoch, .last_assignment_configs = &config, .last_assignment_configs_count = streams->standby_replicas >= 0};
+    struct streams_group_metadata_value_last_assignment_config config = {
+        .key = STR_LITERAL(STANDBY_REPLICAS_KEY)};
+    struct streams_group_metadata_value value = {.epoch = streams->epochs.group,
+                                                 .metadata_hash = (int64_t)streams->epochs.metadata_hash,
+                                                 .validated_topology_epoch = streams->validated_epoch,
+                                                 .last_assignment_configs = &config,
+                                                 .last_assignment_configs_count =
+                                                     streams->standby_replicas >= 0};
 
     snprintf(number, sizeof number, "%d", streams->standby_replicas);
     config.value = str_of(number);
-    group_write_record(shard, streams->group, RECORD_STREAMS_GROUP, &streams_group_metadata_value_schema, &value);
+    group_write_record(shard, streams->group, RECORD_STREAMS_GROUP, &streams_group_metadata_value_schema,
+                       &value);
 }
 
 void streams_write_topology(struct shard *shard, const struct streams_group *streams)
 {
-    group_write_record(shard, streams->group, RECORD_STREAMS_TOPOLOGY, &streams_group_topology_value_schema, &streams->topology->record);
+    group_write_record(shard, streams->group, RECORD_STREAMS_TOPOLOGY, &streams_group_topology_value_schema,
+                       &streams->topology->record);
 }
 
 void streams_write_assignment(struct shard *shard, const struct streams_group *streams)
 {
-    struct streams_group_target_assignment_metadata_value value = {streams->epochs.assignment, streams->epochs.assignment_ms};
+    struct streams_group_target_assignment_metadata_value value = {streams->epochs.assignment,
+                                                                   streams->epochs.assignment_ms};
 
-    group_write_record(shard, streams->group, RECORD_STREAMS_TARGET, &streams_group_target_assignment_metadata_value_schema, &value);
+    group_write_record(shard, streams->group, RECORD_STREAMS_TARGET,
+                       &streams_group_target_assignment_metadata_value_schema, &value);
 }
 
 void streams_write_member(struct shard *shard, const struct streams_member *member)
 {
-    member_write_record(shard, member->streams->group, member->id, RECORD_STREAMS_MEMBER, &streams_group_member_metadata_value_schema, member->details);
+    member_write_record(shard, member->streams->group, member->id, RECORD_STREAMS_MEMBER,
+                        &streams_group_member_metadata_value_schema, member->details);
 }
 
 void streams_write_target(struct shard *shard, const struct streams_member *member)
 {
     struct streams_group_target_assignment_member_value value = {0};
 
-    if (TASK_SET_TO_FIELD(&member->target.of[TASK_ACTIVE], shard->scratch, value.active_tasks) && TASK_SET_TO_FIELD(&member->target.of[TASK_STANDBY], shard->scratch, value.standby_tasks))
-        member_write_record(shard, member->streams->group, member->id, RECORD_STREAMS_TARGET_MEMBER, &streams_group_target_assignment_member_value_schema, &value);
+    if (TASK_SET_TO_FIELD(&member->target.of[TASK_ACTIVE], shard->scratch, value.active_tasks) &&
+        TASK_SET_TO_FIELD(&member->target.of[TASK_STANDBY], shard->scratch, value.standby_tasks))
+        member_write_record(shard, member->streams->group, member->id, RECORD_STREAMS_TARGET_MEMBER,
+                            &streams_group_target_assignment_member_value_schema, &value);
     else
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
 }
@@ -56,12 +68,18 @@ void streams_write_current(struct shard *shard, const struct streams_member *mem
 {
     const struct task_set *assigned = member->assigned.of, *revoking = member->revoking.of;
     struct arena *arena = shard->scratch;
-    struct streams_group_current_member_assignment_value value = {.member_epoch = member->epoch, .previous_member_epoch = member->previous_epoch, .state = (int8_t)member->state};
+    struct streams_group_current_member_assignment_value value = {.member_epoch = member->epoch,
+                                                                  .previous_member_epoch =
+                                                                      member->previous_epoch,
+                                                                  .state = (int8_t)member->state};
 
     if (task_set_to_record(&assigned[TASK_ACTIVE], arena, &value.active_tasks, &value.active_tasks_count) &&
-        task_set_to_record(&revoking[TASK_ACTIVE], arena, &value.active_tasks_pending_revocation, &value.active_tasks_pending_revocation_count) &&
-        TASK_SET_TO_FIELD(&assigned[TASK_STANDBY], arena, value.standby_tasks) && TASK_SET_TO_FIELD(&revoking[TASK_STANDBY], arena, value.standby_tasks_pending_revocation))
-        member_write_record(shard, member->streams->group, member->id, RECORD_STREAMS_CURRENT, &streams_group_current_member_assignment_value_schema, &value);
+        task_set_to_record(&revoking[TASK_ACTIVE], arena, &value.active_tasks_pending_revocation,
+                           &value.active_tasks_pending_revocation_count) &&
+        TASK_SET_TO_FIELD(&assigned[TASK_STANDBY], arena, value.standby_tasks) &&
+        TASK_SET_TO_FIELD(&revoking[TASK_STANDBY], arena, value.standby_tasks_pending_revocation))
+        member_write_record(shard, member->streams->group, member->id, RECORD_STREAMS_CURRENT,
+                            &streams_group_current_member_assignment_value_schema, &value);
     else
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
 }
@@ -107,20 +125,24 @@ static int32_t stored_standby_replicas(const struct streams_group_metadata_value
     int64_t number;
 
     for (int32_t i = 0; i < value->last_assignment_configs_count; i++)
-        if (str_equal_text(value->last_assignment_configs[i].key, STANDBY_REPLICAS_KEY) && str_parse_i64(value->last_assignment_configs[i].value, &number) && number >= 0 && number <= INT32_MAX)
+        if (str_equal_text(value->last_assignment_configs[i].key, STANDBY_REPLICAS_KEY) &&
+            str_parse_i64(value->last_assignment_configs[i].value, &number) && number >= 0 &&
+            number <= INT32_MAX)
             return (int32_t)number;
     return -1;
 }
 
 /* The functions for values return false if memory runs out. */
-static bool replay_streams_group(struct streams_group *streams, enum group_record type, const union streams_value *value)
+static bool replay_streams_group(struct streams_group *streams, enum group_record type,
+                                 const union streams_value *value)
 {
     if (type == RECORD_STREAMS_TOPOLOGY) {
         streams_group_set_topology(streams, topology_of_record(&value->topology));
         return streams->topology != NULL;
     }
     if (type == RECORD_STREAMS_TARGET) {
-        streams->epochs.assignment = (int32_t)max_i64(value->assignment.assignment_epoch, STREAMS_EPOCH_FIRST);
+        streams->epochs.assignment =
+            (int32_t)max_i64(value->assignment.assignment_epoch, STREAMS_EPOCH_FIRST);
         streams->epochs.assignment_ms = value->assignment.assignment_timestamp;
         return true;
     }
@@ -131,14 +153,19 @@ static bool replay_streams_group(struct streams_group *streams, enum group_recor
     return true;
 }
 
-static bool replay_current_tasks(struct shard *shard, struct streams_member *member, const struct streams_group_current_member_assignment_value *value)
+static bool replay_current_tasks(struct shard *shard, struct streams_member *member,
+                                 const struct streams_group_current_member_assignment_value *value)
 {
     struct arena *arena = shard->scratch;
     struct member_tasks assigned, revoking;
 
-    if (!task_set_of_record(value->active_tasks, value->active_tasks_count, value->member_epoch, arena, &assigned.of[TASK_ACTIVE]) ||
-        !task_set_of_record(value->active_tasks_pending_revocation, value->active_tasks_pending_revocation_count, value->member_epoch, arena, &revoking.of[TASK_ACTIVE]) ||
-        !TASK_SET_OF_FIELD(value->standby_tasks, arena, &assigned.of[TASK_STANDBY]) || !TASK_SET_OF_FIELD(value->standby_tasks_pending_revocation, arena, &revoking.of[TASK_STANDBY]))
+    if (!task_set_of_record(value->active_tasks, value->active_tasks_count, value->member_epoch, arena,
+                            &assigned.of[TASK_ACTIVE]) ||
+        !task_set_of_record(value->active_tasks_pending_revocation,
+                            value->active_tasks_pending_revocation_count, value->member_epoch, arena,
+                            &revoking.of[TASK_ACTIVE]) ||
+        !TASK_SET_OF_FIELD(value->standby_tasks, arena, &assigned.of[TASK_STANDBY]) ||
+        !TASK_SET_OF_FIELD(value->standby_tasks_pending_revocation, arena, &revoking.of[TASK_STANDBY]))
         return false;
     member->epoch = value->member_epoch;
     member->previous_epoch = value->previous_member_epoch;
@@ -147,7 +174,8 @@ static bool replay_current_tasks(struct shard *shard, struct streams_member *mem
     return true;
 }
 
-static bool replay_streams_member(struct shard *shard, struct streams_member *member, enum group_record type, const union streams_value *value)
+static bool replay_streams_member(struct shard *shard, struct streams_member *member, enum group_record type,
+                                  const union streams_value *value)
 {
     struct member_tasks target;
 
@@ -157,7 +185,8 @@ static bool replay_streams_member(struct shard *shard, struct streams_member *me
         streams_member_set_details(shard, member, &value->details);
         return true;
     }
-    if (!TASK_SET_OF_FIELD(value->target.active_tasks, shard->scratch, &target.of[TASK_ACTIVE]) || !TASK_SET_OF_FIELD(value->target.standby_tasks, shard->scratch, &target.of[TASK_STANDBY]))
+    if (!TASK_SET_OF_FIELD(value->target.active_tasks, shard->scratch, &target.of[TASK_ACTIVE]) ||
+        !TASK_SET_OF_FIELD(value->target.standby_tasks, shard->scratch, &target.of[TASK_STANDBY]))
         return false;
     streams_member_set_target(shard, member, &target);
     return true;
@@ -165,7 +194,8 @@ static bool replay_streams_member(struct shard *shard, struct streams_member *me
 
 /* In a compacted log, records are in the order of their last update. So the first record that names a group
  * or a member creates it. */
-static bool replay_streams_value(struct shard *shard, enum group_record type, const struct membership_key *key, const union streams_value *value)
+static bool replay_streams_value(struct shard *shard, enum group_record type,
+                                 const struct membership_key *key, const union streams_value *value)
 {
     struct streams_group *streams = streams_group_get(shard, key->group_id);
     struct streams_member *member;
@@ -191,7 +221,8 @@ static void replay_streams_group_tombstone(struct shard *shard, struct group *gr
     }
 }
 
-static void replay_streams_tombstone(struct shard *shard, enum group_record type, const struct membership_key *key)
+static void replay_streams_tombstone(struct shard *shard, enum group_record type,
+                                     const struct membership_key *key)
 {
     static const struct member_tasks nothing;
     struct streams_group *streams = streams_group_find(shard, key->group_id);
@@ -216,9 +247,11 @@ static void replay_streams_tombstone(struct shard *shard, enum group_record type
     }
 }
 
-enum pst_status streams_replay(struct shard *shard, enum group_record type, struct wire_reader *key, struct str value)
+enum pst_status streams_replay(struct shard *shard, enum group_record type, struct wire_reader *key,
+                               struct str value)
 {
-    bool of_group = type == RECORD_STREAMS_GROUP || type == RECORD_STREAMS_TARGET || type == RECORD_STREAMS_TOPOLOGY;
+    bool of_group =
+        type == RECORD_STREAMS_GROUP || type == RECORD_STREAMS_TARGET || type == RECORD_STREAMS_TOPOLOGY;
     struct membership_key names;
     union streams_value decoded;
     enum pst_status status = membership_read_key(shard, key, of_group, &names);
@@ -230,7 +263,10 @@ enum pst_status streams_replay(struct shard *shard, enum group_record type, stru
         return PST_OK;
     }
     status = membership_read_value(shard, streams_value_schemas[type], value, &decoded);
+    if (status == PST_UNSUPPORTED) /* a newer Kafka's value must not keep the other groups from loading */
+        return PST_OK;
     if (status != PST_OK)
         return status;
-    return replay_streams_value(shard, type, &names, &decoded) && shard->failure == KAFKA_NONE ? PST_OK : PST_NOMEM;
+    return replay_streams_value(shard, type, &names, &decoded) && shard->failure == KAFKA_NONE ? PST_OK
+                                                                                               : PST_NOMEM;
 }

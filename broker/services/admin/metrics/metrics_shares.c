@@ -123,7 +123,8 @@ void metrics_write_shares(struct shares *shares, struct buf *to)
     if (arena != NULL && share_stats_get(shares, arena, &stats)) {
         metric_single(to, "penstock_share_sessions", "gauge", "Open share sessions.", stats.session_count);
         metric_single(to, "penstock_share_state_bytes", "gauge",
-                      "Memory that the state of share groups holds or has reserved.", memory_state_used());
+                      "Memory that the state of share groups and streams groups holds or has reserved.",
+                      memory_state_used());
         write_share_counts(&stats.counts, to);
         write_share_drops(&stats, to);
         for (enum share_gauge gauge = 0; gauge < SHARE_GAUGES; gauge++)

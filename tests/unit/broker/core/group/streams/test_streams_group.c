@@ -438,6 +438,23 @@ static void an_older_epoch_commits_only_for_tasks_held_since_then(void **state)
     assert_int_equal(commit("a", 2, kept, 9), KAFKA_NONE);
 }
 
+static void a_member_fetches_offsets_only_with_its_epoch(void **state)
+{
+    struct group_caller caller = {.generation = -1};
+    const struct group *group;
+
+    (void)state;
+    assert_beat(a);
+    group = group_find(fixture.shard, str_of("g"));
+    assert_int_equal(streams_protocol.check_fetch(group, &caller), KAFKA_NONE);
+    caller.member_id = str_of("b");
+    assert_int_equal(streams_protocol.check_fetch(group, &caller), KAFKA_UNKNOWN_MEMBER_ID);
+    caller.member_id = str_of("a");
+    assert_int_equal(streams_protocol.check_fetch(group, &caller), KAFKA_STALE_MEMBER_EPOCH);
+    caller.generation = a->epoch;
+    assert_int_equal(streams_protocol.check_fetch(group, &caller), KAFKA_NONE);
+}
+
 static void offsets_expire_only_when_the_group_is_empty(void **state)
 {
     (void)state;
@@ -493,6 +510,7 @@ int main(void)
         TEST(tags_are_a_bounded_set),
         TEST(without_memory_nothing_starts_but_a_running_group_recovers),
         TEST(an_older_epoch_commits_only_for_tasks_held_since_then),
+        TEST(a_member_fetches_offsets_only_with_its_epoch),
         TEST(offsets_expire_only_when_the_group_is_empty),
         TEST(monitoring_sees_the_inputs_before_any_heartbeat),
     };

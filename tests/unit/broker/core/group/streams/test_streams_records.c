@@ -235,6 +235,16 @@ static void records_that_an_older_release_left_behind_block_nothing(void **state
     assert_state("Stable");
 }
 
+static void a_value_of_a_newer_version_is_skipped(void **state)
+{
+    struct record_batch_info batch = {.producer_id = -1};
+    struct record record = {.key = STR_LITERAL("\0\21\0\1g"), .value = STR_LITERAL("\0\1")};
+
+    (void)state;
+    assert_int_equal(shard_replay(fixture.shard, &batch, &record), PST_OK);
+    assert_state("Dead");
+}
+
 static void a_group_recovers_from_a_missing_record(void **state)
 {
     static const int types[] = {RECORD_STREAMS_GROUP, RECORD_STREAMS_MEMBER, RECORD_STREAMS_TARGET,
@@ -359,6 +369,7 @@ int main(void)
         TEST(only_an_empty_group_changes_between_streams_and_classic),
         TEST(consumer_groups_and_streams_groups_are_not_converted),
         TEST(records_that_an_older_release_left_behind_block_nothing),
+        TEST(a_value_of_a_newer_version_is_skipped),
         TEST(a_group_recovers_from_a_missing_record),
         TEST(no_history_gives_a_task_two_owners),
     };
