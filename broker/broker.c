@@ -335,6 +335,7 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
     broker->services.rows = service_table;
     broker->api.services = &broker->services;
     broker->api.find_row = dispatch_find;
+    broker->api.dispatch = dispatch_call;
     replica_manager_init(&broker->replicas, &broker->api);
     status = start_parts(broker, messages);
     if (status != PST_OK) {

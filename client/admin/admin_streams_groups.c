@@ -4,7 +4,7 @@
 #include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/streams_tasks.h"
+#include "protocol/groups/streams_tasks.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 
 #include "client/cli/core/cli.h"
 #include "common/buf.h"
-#include "protocol/offset_reset.h"
+#include "protocol/groups/offset_reset.h"
 
 #define GROUP_TOPICS_MAX  256
 #define GROUP_TOPIC_BYTES 250 /* a topic's name and its NUL */

@@ -11,6 +11,7 @@
 
 struct api_row;
 struct authorizer;
+struct call;
 struct certificates;
 struct copy_limits;
 struct partition_table;
@@ -71,6 +72,7 @@ struct api_env {
     const struct services *services; /* see service.h */
     struct hooks hooks;
     const struct api_row *(*find_row)(int16_t api_key); /* dispatch_find, for the folders before its own */
+    void (*dispatch)(struct call *call);                /* dispatch_call, likewise */
 };
 
 #endif

@@ -5,8 +5,8 @@
 #include "broker/core/security/audit.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/groups/streams_tasks.h"
 #include "protocol/message_names.h"
-#include "protocol/streams_tasks.h"
 
 #include "msg/consumer_group_describe.h"
 #include "msg/list_offsets.h"

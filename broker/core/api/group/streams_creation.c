@@ -1,6 +1,5 @@
 #include "broker/core/api/group/streams_creation.h"
 
-#include "broker/core/api/dispatch.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/change_log.h"
 #include "broker/core/request/session.h"
@@ -211,7 +210,7 @@ static void run_creation_attempt(struct creation_attempt *attempt, struct call *
     creation->request = request;
     creation->version = STREAMS_CREATION_VERSION;
     creation->on_response = on_internal_topics_created;
-    dispatch_call(creation);
+    creation->env->dispatch(creation);
 }
 
 static uint64_t hash_creatable_names(const struct create_topics_request *request)
@@ -238,7 +237,7 @@ const char *streams_create_topics(struct call *call, const struct create_topics_
     if (attempt != NULL) {
         failure = arena_str_dup(call->arena, str_of(attempt->failure));
         if (is_creation_due(attempt, now_us))
-            attempt->running = creation = call_new_detached(call, dispatch_find(API_CREATE_TOPICS));
+            attempt->running = creation = call_new_detached(call, call->env->find_row(API_CREATE_TOPICS));
     }
     pthread_mutex_unlock(&attempts_lock);
     if (creation != NULL)

@@ -6,7 +6,7 @@
 #include "broker/core/request/coordinator_call.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/peer_access.h"
-#include "protocol/streams_tasks.h"
+#include "protocol/groups/streams_tasks.h"
 
 #include "msg/streams_group_describe.h"
 

@@ -18,7 +18,7 @@
 #include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/offset_reset.h"
+#include "protocol/groups/offset_reset.h"
 
 #include "msg/offset_commit.h"
 #include "msg/offset_delete.h"

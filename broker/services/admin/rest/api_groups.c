@@ -11,7 +11,7 @@
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/streams_tasks.h"
+#include "protocol/groups/streams_tasks.h"
 
 #include "msg/delete_groups.h"
 #include "msg/list_groups.h"

@@ -12,7 +12,7 @@
 #include "broker/services/http/other_brokers.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/streams_tasks.h"
+#include "protocol/groups/streams_tasks.h"
 
 #include "msg/consumer_group_describe.h"
 #include "msg/consumer_protocol_assignment.h"

@@ -1,5 +1,5 @@
 /* Measures a group's lag. Gathers the committed offsets and the partitions' ranges, from local logs or
- * from the leaders, for protocol/consumer_lag.h.
+ * from the leaders, for protocol/groups/consumer_lag.h.
  *
  * The committed offset is read before the end offset of its partition. Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_GROUP_LAG_H
@@ -7,8 +7,8 @@
 
 #include "broker/core/group/core/partition_set.h"
 #include "broker/core/request/leader_offsets.h"
-#include "protocol/consumer_lag.h"
 #include "protocol/error_codes.h"
+#include "protocol/groups/consumer_lag.h"
 
 #define AGES_US_MAX 1000000 /* time per response for reading markers, and again for reading ages */
 

@@ -1,4 +1,4 @@
-#include "protocol/streams_tasks.h"
+#include "protocol/groups/streams_tasks.h"
 
 #include "protocol/message_names.h"
 

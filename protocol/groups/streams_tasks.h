@@ -1,6 +1,6 @@
 /* Reads the topics and the tasks out of the messages about streams groups. Thread: any. */
-#ifndef PENSTOCK_PROTOCOL_STREAMS_TASKS_H
-#define PENSTOCK_PROTOCOL_STREAMS_TASKS_H
+#ifndef PENSTOCK_PROTOCOL_GROUPS_STREAMS_TASKS_H
+#define PENSTOCK_PROTOCOL_GROUPS_STREAMS_TASKS_H
 
 #include "protocol/message.h"
 

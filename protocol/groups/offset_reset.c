@@ -1,4 +1,4 @@
-#include "protocol/offset_reset.h"
+#include "protocol/groups/offset_reset.h"
 
 #include <stddef.h>
 

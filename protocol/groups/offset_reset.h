@@ -1,9 +1,9 @@
 /* Computes the target of a group offset reset, for both the command line and the JSON API. The rules are
  * those of kafka-consumer-groups.sh. Pure functions; any thread. */
-#ifndef PENSTOCK_PROTOCOL_OFFSET_RESET_H
-#define PENSTOCK_PROTOCOL_OFFSET_RESET_H
+#ifndef PENSTOCK_PROTOCOL_GROUPS_OFFSET_RESET_H
+#define PENSTOCK_PROTOCOL_GROUPS_OFFSET_RESET_H
 
-#include "protocol/consumer_lag.h"
+#include "protocol/groups/consumer_lag.h"
 
 enum offset_reset {
     RESET_EARLIEST,

@@ -1,4 +1,4 @@
-#include "protocol/consumer_lag.h"
+#include "protocol/groups/consumer_lag.h"
 
 int64_t consumer_first_unread(struct consumer_offsets offsets)
 {

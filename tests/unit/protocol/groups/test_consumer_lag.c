@@ -1,5 +1,5 @@
-#include "protocol/consumer_lag.h"
-#include "protocol/offset_reset.h"
+#include "protocol/groups/consumer_lag.h"
+#include "protocol/groups/offset_reset.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* Consumer lag, defined once for the command line, the JSON API and the metrics. Pure functions; any
  * thread. */
-#ifndef PENSTOCK_PROTOCOL_CONSUMER_LAG_H
-#define PENSTOCK_PROTOCOL_CONSUMER_LAG_H
+#ifndef PENSTOCK_PROTOCOL_GROUPS_CONSUMER_LAG_H
+#define PENSTOCK_PROTOCOL_GROUPS_CONSUMER_LAG_H
 
 #include <stdbool.h>
 #include <stdint.h>
