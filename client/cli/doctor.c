@@ -26,7 +26,7 @@ static const char usage[] =
     "  name, port    the host name resolves, and the port is open\n"
     "  protocol      client and broker agree on TLS and SASL\n"
     "  certificate   the broker's certificate is valid for this host, and its CA is trusted\n"
-    "  login         the broker accepts the user and password\n"
+    "  login         the broker accepts the password, the token or the Kerberos ticket\n"
     "  versions      client and broker have API versions in common\n"
     "  advertised    the brokers are reachable at their advertised addresses\n"
     "  disk          no log directory is full, stalled or has failed (shown only if one is)\n"
@@ -263,7 +263,7 @@ static bool greet(struct doctor *doctor)
     }
     if (encrypts(doctor) && (code == 0 || code == PST_ERR_AUTHENTICATION))
         report_step(doctor, true, "certificate", "it passes the checks that the ssl.* settings require");
-    if (code == PST_ERR_AUTHENTICATION) {
+    if (code == PST_ERR_AUTHENTICATION || (code != 0 && strstr(error.text, ": GSSAPI: ") != NULL)) {
         report_step(doctor, false, "login", "%s", error.text);
         return false;
     }

@@ -23,6 +23,8 @@ static const char usage[] =
     "A profile holds the address and the client settings of a cluster, in a file in ~/.config/penstock that "
     "only\n"
     "you can read.  Give secrets with -F, because other users can see a command line.\n"
+    "For Kerberos, set security.protocol and sasl.mechanism=GSSAPI, and run kinit or set "
+    "sasl.kerberos.keytab.\n"
     "\n"
     "--profile NAME selects a profile for one command.  A command without --profile, -b and -F uses\n"
     "$PENSTOCK_PROFILE, else $PENSTOCK_BROKER, else the profile that use has chosen.\n";
@@ -50,10 +52,9 @@ static int report_profile_error(const struct cli *cli, const char *path)
 /* A profile must work in every directory, so the paths of existing files become absolute. */
 static void put_profile_setting(const char *key, const char *value, struct buf *to)
 {
-    const char *ending = strrchr(key, '.');
     char *directory = NULL, *absolute = NULL;
 
-    if (ending != NULL && strcmp(ending, ".location") == 0 && value[0] != '/' && access(value, F_OK) == 0 &&
+    if (cli_setting_is_path(key) && value[0] != '/' && access(value, F_OK) == 0 &&
         ((directory = getcwd(NULL, 0)) == NULL || asprintf(&absolute, "%s/%s", directory, value) < 0)) {
         absolute = NULL;
         to->status = PST_NOMEM;

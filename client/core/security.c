@@ -267,10 +267,10 @@ static pst_err_t check_sasl_settings(const struct pst_config *config, struct pst
     const char *callback_class = config->text[OPTION_CALLBACK_CLASS];
     const char *name = strrchr(callback_class, '.');
 
-    if (config->number[OPTION_MECHANISM] == 0)
+    if (config->number[OPTION_MECHANISM] == 0 && !security_wants_kerberos(config))
         return error_set(error, PST_ERR_INVALID_CONFIG,
                          "security.protocol=%s needs sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or "
-                         "OAUTHBEARER (GSSAPI, Kafka's default, is not supported)",
+                         "OAUTHBEARER (or GSSAPI for Kerberos, which takes no password or login callback)",
                          config->text[OPTION_SECURITY_PROTOCOL]);
     if (callback_class[0] != '\0' &&
         (name == NULL || strcmp(name + 1, "OAuthBearerLoginCallbackHandler") != 0))
@@ -296,6 +296,8 @@ static pst_err_t open_credentials(const struct pst_config *config, struct sasl_c
         return error_set_code(error, PST_ERR_NO_MEMORY);
     if (strcmp(settings.mechanism, "OAUTHBEARER") == 0)
         code = security_find_tokens(config, arena, &settings, error);
+    else if (strcmp(settings.mechanism, "GSSAPI") == 0)
+        code = security_open_kerberos(config, arena, &settings.kerberos, error);
     else if (config->on_login != NULL)
         code = login_callback_open(config, &settings.tokens, error);
     else
@@ -322,7 +324,8 @@ static pst_err_t check_protocol_given(const struct pst_config *config, struct ps
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
         const char *key = config_key(id);
 
-        if (!config->given[id] || config->text[id][0] == '\0')
+        /* Many files have sasl.kerberos.service.name, whether they use Kerberos or not. */
+        if (!config->given[id] || config->text[id][0] == '\0' || text_starts_with(key, "sasl.kerberos."))
             continue;
         if (text_starts_with(key, "sasl."))
             return error_set(error, PST_ERR_INVALID_CONFIG,

@@ -3,7 +3,7 @@
 #define PENSTOCK_CLIENT_CORE_SECURITY_H
 
 #include "client/core/config.h"
-#include "common/auth/jaas.h"
+#include "common/auth/kerberos_login.h"
 #include "protocol/link/channel.h"
 
 /* Sets the TLS context and the credentials in `link`; the caller releases them with security_close.
@@ -12,7 +12,7 @@
 pst_err_t security_open(const struct pst_config *config, struct link_settings *link, struct pst_error *error);
 void security_close(struct link_settings *link);
 
-/* ---- shared with security_oauth.c ---- */
+/* ---- shared with security_oauth.c and security_kerberos.c ---- */
 
 #define OPTION_NONE OPTION_COUNT
 
@@ -25,5 +25,10 @@ pst_err_t security_read_jaas(const struct pst_config *config, struct arena *aren
 /* Sets the token source and the extensions for OAUTHBEARER.  The extensions are allocated in the arena. */
 pst_err_t security_find_tokens(const struct pst_config *config, struct arena *arena,
                                struct sasl_credentials_settings *ret, struct pst_error *error);
+/* GSSAPI is the default mechanism.  Returns false if the settings suggest that the user forgot to choose
+ * another. */
+bool security_wants_kerberos(const struct pst_config *config);
+pst_err_t security_open_kerberos(const struct pst_config *config, struct arena *arena,
+                                 struct kerberos_login **ret, struct pst_error *error);
 
 #endif

@@ -101,7 +101,7 @@ static void authenticate_channel(struct channel *channel)
     channel->state = channel->state == CHANNEL_UP ? CHANNEL_UP : CHANNEL_AUTHENTICATING;
     channel->sasl_link = (struct sasl_link){
         .tasks = channel->env->reactor->tasks, .send = send_sasl_request, .ended = on_sasl_ended};
-    channel->sasl = sasl_client_new(settings_of(channel)->credentials, &channel->sasl_link);
+    channel->sasl = sasl_client_new(settings_of(channel)->credentials, channel->host, &channel->sasl_link);
     if (channel->sasl == NULL)
         channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
     else

@@ -6,7 +6,8 @@
 static const struct sasl_client_mechanism *find_mechanism(const char *name)
 {
     static const struct sasl_client_mechanism *const all[] = {&sasl_client_plain, &sasl_client_scram_256,
-                                                              &sasl_client_scram_512, &sasl_client_oauth};
+                                                              &sasl_client_scram_512, &sasl_client_oauth,
+                                                              &sasl_client_gssapi};
 
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
         if (strcmp(all[i]->name, name) == 0)
@@ -31,6 +32,7 @@ enum pst_status sasl_credentials_new(const struct sasl_credentials_settings *set
     if (credentials == NULL) {
         if (settings->tokens != NULL)
             settings->tokens->free(settings->tokens);
+        kerberos_login_free(settings->kerberos);
         return PST_NOMEM;
     }
     atomic_init(&credentials->holders, 1);
@@ -38,6 +40,7 @@ enum pst_status sasl_credentials_new(const struct sasl_credentials_settings *set
     pthread_mutex_init(&credentials->lock, NULL);
     buf_init(&credentials->salt, SCRAM_SALT_BYTES_MAX);
     credentials->tokens = settings->tokens;
+    credentials->kerberos = settings->kerberos;
     credentials->mechanism = find_mechanism(settings->mechanism);
     credentials->user = copy_text(settings->user, &failed);
     credentials->password = copy_text(settings->password, &failed);
@@ -62,6 +65,7 @@ void sasl_credentials_unref(struct sasl_credentials *credentials)
         return;
     if (credentials->tokens != NULL)
         credentials->tokens->free(credentials->tokens);
+    kerberos_login_free(credentials->kerberos);
     if (credentials->password != NULL)
         OPENSSL_cleanse(credentials->password, strlen(credentials->password));
     OPENSSL_cleanse(credentials->salted, sizeof credentials->salted);

@@ -19,14 +19,16 @@ static void sasl_client_release(struct blocking_task *task);
 static void message_prepared(struct blocking_task *task);
 static void prepare_message(struct blocking_task *task);
 
-struct sasl_client *sasl_client_new(struct sasl_credentials *credentials, struct sasl_link *link)
+struct sasl_client *sasl_client_new(struct sasl_credentials *credentials, const char *host,
+                                    struct sasl_link *link)
 {
-    struct sasl_client *sasl = calloc(1, sizeof *sasl);
+    struct sasl_client *sasl = calloc(1, sizeof *sasl + strlen(host) + 1);
 
     if (sasl == NULL)
         return NULL;
     sasl->credentials = sasl_credentials_ref(credentials);
     sasl->link = link;
+    memcpy(sasl->host, host, strlen(host));
     sasl->holders = 1;
     sasl->user = credentials->user;
     sasl->password = credentials->password;
@@ -54,8 +56,8 @@ static void drop_sasl_client(struct sasl_client *sasl)
 {
     if (atomic_fetch_sub(&sasl->holders, 1) > 1)
         return;
-    scram_client_end(&sasl->scram);
-    OPENSSL_cleanse(sasl->salted, sizeof sasl->salted);
+    if (sasl->credentials->mechanism->end != NULL)
+        sasl->credentials->mechanism->end(sasl);
     forget_secret(&sasl->message);
     forget_secret(&sasl->token);
     buf_free(&sasl->challenge);
@@ -69,6 +71,8 @@ void sasl_client_cancel(struct sasl_client *sasl)
     if (sasl == NULL)
         return;
     sasl->link = NULL;
+    if (sasl->preparing && sasl->credentials->mechanism->interrupt != NULL)
+        sasl->credentials->mechanism->interrupt(sasl);
     if (sasl->preparing)
         blocking_task_cancel(&sasl->task);
     drop_sasl_client(sasl);
@@ -211,7 +215,7 @@ static void run_sasl_step(struct sasl_client *sasl)
     }
     if (status != PST_OK)
         fail_sasl_client(sasl, status);
-    else if (sasl->message.length == 0)
+    else if (sasl->message.length == 0 && !sasl->continues)
         sasl_client_end(sasl, LINK_ERR_NONE, "");
     else
         send_message(sasl);

@@ -10,6 +10,7 @@
 
 /* ---- credentials, shared by all connections of a client ---- */
 
+struct kerberos_login;
 struct sasl_credentials;
 
 /* A source of OAUTHBEARER tokens.  For the other mechanisms, a token is a user name and a password, each
@@ -24,12 +25,13 @@ struct token_source {
 };
 
 struct sasl_credentials_settings {
-    const char *mechanism; /* PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER */
+    const char *mechanism; /* PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI */
     const char *user;      /* only without `tokens`; user and password are copied */
     const char *password;
     struct token_source *tokens; /* replaces user and password; owned by the callee, even on failure */
     /* for OAUTHBEARER: NAME=VALUE pairs, each ending in \001; copied; may be NULL */
     const char *extensions;
+    struct kerberos_login *kerberos; /* for GSSAPI; owned by the callee, even on failure */
 };
 
 /* Returns PST_UNSUPPORTED for an unknown mechanism, or PST_NOMEM. */
@@ -57,8 +59,9 @@ struct sasl_link {
     void (*ended)(struct sasl_link *link, link_err_t code, const char *why, int64_t lifetime_ms);
 };
 
-/* Returns NULL if memory runs out. */
-struct sasl_client *sasl_client_new(struct sasl_credentials *credentials, struct sasl_link *link);
+/* Copies the name of the broker's host.  Returns NULL if memory runs out. */
+struct sasl_client *sasl_client_new(struct sasl_credentials *credentials, const char *host,
+                                    struct sasl_link *link);
 /* May call `ended` at once. */
 void sasl_client_begin(struct sasl_client *sasl);
 /* Drops the authentication after `ended`, or when the connection breaks.  Accepts NULL. */

@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_PROTOCOL_LINK_SASL_INTERNAL_H
 #define PENSTOCK_PROTOCOL_LINK_SASL_INTERNAL_H
 
+#include "common/auth/kerberos_login.h"
 #include "common/auth/scram.h"
 #include "protocol/link/sasl.h"
 
@@ -14,13 +15,16 @@ struct sasl_client_mechanism {
      * run before the next call.  After PST_DENIED and other errors, the state's `reason` says why.  Runs
      * on the reactor's thread, so it must not block or hash a password. */
     enum pst_status (*respond)(struct sasl_client *sasl, struct str challenge, struct buf *out);
-    /* Does the slow work, on its own thread.  It takes less than a second, whatever the broker does. */
+    /* Does the slow work, on its own thread.  It takes less than a second, whatever the broker does, or else
+     * `interrupt` ends it. */
     enum pst_status (*prepare)(struct sasl_client *sasl);
+    void (*interrupt)(struct sasl_client *sasl); /* on the reactor's thread; may be NULL */
+    void (*end)(struct sasl_client *sasl);       /* frees the mechanism's state, on any thread; may be NULL */
     const char *advice; /* added to the error when the broker rejects the credentials */
 };
 
 extern const struct sasl_client_mechanism sasl_client_plain, sasl_client_scram_256, sasl_client_scram_512,
-    sasl_client_oauth;
+    sasl_client_oauth, sasl_client_gssapi;
 
 struct sasl_credentials {
     const struct sasl_client_mechanism *mechanism;
@@ -28,6 +32,7 @@ struct sasl_credentials {
     char *password;
     struct token_source *tokens;
     char *extensions;
+    struct kerberos_login *kerberos;
     _Atomic bool refused; /* a broker rejected the last token */
     _Atomic unsigned holders;
 
@@ -49,6 +54,7 @@ struct sasl_client {
     bool mechanism_accepted; /* SaslHandshake has succeeded */
     struct buf challenge;
     struct buf message; /* the client's next message */
+    bool continues;     /* the message is sent even if it is empty */
     struct buf reason;
     int64_t lifetime_ms;
 
@@ -58,8 +64,13 @@ struct sasl_client {
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
     bool hashed; /* `salted` is set */
     struct buf token;
-    const char *user; /* borrowed from the credentials or the token; NULL for OAUTHBEARER */
+    const char *user; /* borrowed from the credentials, token or ticket; NULL for OAUTHBEARER */
     const char *password;
+    struct kerberos_ticket *ticket;
+    struct gss_ctx_id_struct *gssapi;
+    bool has_token; /* `token` is GSSAPI's next message */
+    bool cancelled; /* guarded by the Kerberos login */
+    char host[];
 };
 
 #endif

@@ -2,6 +2,8 @@
  * way. */
 #include "protocol/link/sasl_internal.h"
 
+#include <openssl/crypto.h>
+
 /* Returns false if no hash is cached for this salt. */
 static bool find_cached_hash(struct sasl_client *sasl)
 {
@@ -98,11 +100,19 @@ static enum pst_status scram_client_step(struct sasl_client *sasl, struct str ch
     return status;
 }
 
+static void end_scram_client(struct sasl_client *sasl)
+{
+    scram_client_end(&sasl->scram);
+    OPENSSL_cleanse(sasl->salted, sizeof sasl->salted);
+}
+
 const struct sasl_client_mechanism sasl_client_scram_256 = {.name = "SCRAM-SHA-256",
                                                             .respond = scram_client_step,
                                                             .prepare = hash_password,
+                                                            .end = end_scram_client,
                                                             .advice = "check user name and password"};
 const struct sasl_client_mechanism sasl_client_scram_512 = {.name = "SCRAM-SHA-512",
                                                             .respond = scram_client_step,
                                                             .prepare = hash_password,
+                                                            .end = end_scram_client,
                                                             .advice = "check user name and password"};

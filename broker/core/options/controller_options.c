@@ -252,6 +252,42 @@ static enum pst_status check_controller_store(const struct broker_options *optio
 
 /* ---- security ---- */
 
+/* Kafka has no default for the service name. The broker's own login reports other faults of the module. */
+static bool lacks_kerberos_service(const struct broker_options *options, const char *listener)
+{
+    return listener_option(options, listener, "GSSAPI", "sasl.kerberos.service.name")[0] == '\0' &&
+           strstr(listener_option(options, listener, "GSSAPI", "sasl.jaas.config"), "serviceName") == NULL;
+}
+
+static enum pst_status check_controller_login(const struct broker_options *options, const char *listener,
+                                              struct buf *reason)
+{
+    const char *mechanism = options->sasl_mechanism_controller_protocol;
+    bool is_kerberos = strcmp(mechanism, "GSSAPI") == 0;
+
+    if (!is_kerberos && strcmp(mechanism, "PLAIN") != 0)
+        return options_refuse(
+            options, "sasl.mechanism.controller.protocol", reason,
+            "controllers need PLAIN, GSSAPI or client certificates to elect a leader; SCRAM users "
+            "exist only afterwards");
+    if (!str_list_has(str_of(listener_option(options, listener, NULL, "sasl.enabled.mechanisms")),
+                      str_of(mechanism)) ||
+        listener_option(options, listener, mechanism, "sasl.jaas.config")[0] == '\0') {
+        buf_printf(
+            reason,
+            "sasl.mechanism.controller.protocol=%s: listener %s needs %s in sasl.enabled.mechanisms, and ",
+            mechanism, listener, mechanism);
+        listener_key(listener, mechanism, "sasl.jaas.config", reason);
+        buf_append_text(reason, is_kerberos ? "; without Kerberos, choose PLAIN" : "");
+        return PST_INVALID;
+    }
+    if (!is_kerberos || !lacks_kerberos_service(options, listener))
+        return PST_OK;
+    buf_append_text(reason, "sasl.kerberos.service.name is missing: set it to the first part of the "
+                            "controllers' principals, usually kafka");
+    return PST_INVALID;
+}
+
 /* Refuses what Kafka's controller would ignore, could not start with, or would leave open. */
 static enum pst_status check_controller_security(const struct broker_options *options,
                                                  const struct listener_address *listener, bool is_first,
@@ -291,23 +327,8 @@ static enum pst_status check_controller_security(const struct broker_options *op
                         "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler");
         return PST_INVALID;
     }
-    if (!is_first || !listener_has_sasl(listener))
-        return PST_OK;
-    if (strcmp(options->sasl_mechanism_controller_protocol, "PLAIN") != 0)
-        return options_refuse(options, "sasl.mechanism.controller.protocol", reason,
-                              "controllers need PLAIN or client certificates to elect a leader; SCRAM users "
-                              "exist only afterwards");
-    if (!str_list_has(str_of(listener_option(options, listener->name, NULL, "sasl.enabled.mechanisms")),
-                      STR_LITERAL("PLAIN")) ||
-        listener_option(options, listener->name, "PLAIN", "sasl.jaas.config")[0] == '\0') {
-        buf_printf(reason,
-                   "sasl.mechanism.controller.protocol=PLAIN: listener %s needs PLAIN in "
-                   "sasl.enabled.mechanisms, and ",
-                   listener->name);
-        listener_key(listener->name, "PLAIN", "sasl.jaas.config", reason);
-        return PST_INVALID;
-    }
-    return PST_OK;
+    return is_first && listener_has_sasl(listener) ? check_controller_login(options, listener->name, reason)
+                                                   : PST_OK;
 }
 
 enum pst_status controller_options_check(const struct broker_options *options, struct buf *reason)

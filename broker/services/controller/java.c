@@ -207,6 +207,21 @@ static bool begin_java_command(const struct java *java, struct java_command *com
     return command->arena != NULL;
 }
 
+/* MIT's library reads a list of files, and Java only one. */
+static void add_kerberos_config(struct java_command *command)
+{
+    struct str item;
+
+    for (struct str rest = str_of(getenv("KRB5_CONFIG")); str_next_part(&rest, ':', &item);) {
+        const char *path = arena_str_dup(command->arena, item);
+
+        if (path != NULL && access(path, R_OK) == 0) {
+            add_java_argument(command, arena_printf(command->arena, "-Djava.security.krb5.conf=%s", path));
+            return;
+        }
+    }
+}
+
 /* They come last, so that they override the others. */
 static void add_own_java_options(const struct java *java, struct java_command *command)
 {
@@ -290,6 +305,7 @@ pid_t java_start_controller(struct java *java, const char *dir, const char *sett
                                            : SIMPLE_LOGGER "defaultLogLevel=warn");
     for (size_t i = 0; i < sizeof logging / sizeof logging[0]; i++)
         add_java_argument(&command, logging[i]);
+    add_kerberos_config(&command);
     add_own_java_options(java, &command);
     add_java_argument(&command, SIMPLE_LOGGER "showDateTime=true");
     add_java_argument(&command, arena_printf(command.arena, SIMPLE_LOGGER "dateTimeFormat='%s'", prefix));

@@ -251,13 +251,18 @@ struct settings_loader {
     bool failed;
 };
 
+bool cli_setting_is_path(const char *key)
+{
+    return text_ends_with(key, ".location") || strcmp(key, "sasl.kerberos.keytab") == 0;
+}
+
 /* Returns the value, unless it is the relative path of a store that only the folder of the settings file has.
  */
 static const char *locate_store(const char *file, const char *key, const char *value, char room[PATH_MAX])
 {
     const char *slash = strrchr(file, '/');
 
-    if (slash == NULL || !text_ends_with(key, ".location") || value[0] == '\0' || value[0] == '/' ||
+    if (slash == NULL || !cli_setting_is_path(key) || value[0] == '\0' || value[0] == '/' ||
         access(value, F_OK) == 0 ||
         snprintf(room, PATH_MAX, "%.*s/%s", (int)(slash - file), file, value) >= PATH_MAX)
         return value;

@@ -1,4 +1,5 @@
 /* Confluent's `cub kafka-ready`, with which start scripts wait for the brokers. */
+#include "client/cli/kafka/kafka_opts.h"
 #include "client/cli/kafka/tools.h"
 
 #include <inttypes.h>
@@ -72,7 +73,7 @@ int confluent_cub(int argc, char **argv)
     int code = cli_read(&cli, &syntax, argc, argv, &cli);
 
     if (code == CLI_OK)
-        code = cli_run_verb(&cli, &cli);
+        code = kafka_opts_apply(&cli) ? cli_run_verb(&cli, &cli) : CLI_USAGE;
     cli_end(&cli);
     return code;
 }

@@ -1,6 +1,7 @@
 #include "client/cli/kafka/tools.h"
 
 #include "client/cli/core/print.h"
+#include "client/cli/kafka/kafka_opts.h"
 #include "common/array.h"
 
 #include <ctype.h>
@@ -15,6 +16,8 @@ int tool_read_with_words(struct cli *cli, const struct cli_syntax *syntax, int a
         return code;
     if (!cli->broker_named)
         return cli_usage(cli, "give --bootstrap-server HOST:PORT");
+    if (!kafka_opts_apply(cli))
+        return CLI_USAGE;
     /* Start scripts rely on the tools to wait a minute for the broker. */
     return cli_has_setting(cli, "max.block.ms") || cli_set_pair(cli, "max.block.ms=60000") ? CLI_OK
                                                                                            : CLI_FAILED;

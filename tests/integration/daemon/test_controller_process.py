@@ -405,7 +405,7 @@ def mistakes_get_a_message_that_says_what_to_do() -> None:
             ("node 1 is named twice", "controller.quorum.voters=1@a:1,1@b:1"),
             ("add CONTROLLER://HOST:9093", "listeners=PLAINTEXT://127.0.0.1:0"),
             ("at least twice broker.heartbeat.interval.ms", "broker.session.timeout.ms=600"),
-            ("need PLAIN or client certificates", "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT",
+            ("need PLAIN, GSSAPI or client certificates", "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT",
              "sasl.mechanism.controller.protocol=SCRAM-SHA-512"),
             ("ssl.truststore.location is missing", "listener.security.protocol.map=CONTROLLER:SSL", "ssl.client.auth=required"),
             ("would accept unsigned tokens", "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER",

@@ -1,5 +1,6 @@
 /* Clients of brokers that use TLS and SASL. */
 #include "client/include/penstock/penstock.h"
+#include "common/auth/jaas_kerberos.h"
 #include "common/bug.h"
 #include "tests/support/certificates.h"
 #include "tests/support/guarded_broker.h"
@@ -114,7 +115,23 @@ static void settings_that_miss_or_contradict_something_are_refused(void **state)
         {{"security.protocol", "ssl", "bootstrap.servers", "PLAINTEXT://b:2"},
          "contradicts security.protocol=SSL"},
         {{"security.protocol", "SASL_PLAINTEXT"}, "sasl.mechanism"},
-        {{"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "GSSAPI"}, "sasl.mechanism"},
+        {{"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "GSSAPI", "sasl.password", "hush"},
+         "takes no password"},
+        {{"security.protocol", "SASL_PLAINTEXT", "sasl.kerberos.service.name", "kafka", "sasl.username", "u"},
+         "needs sasl.mechanism"},
+        {{"security.protocol", "SASL_PLAINTEXT", "sasl.kerberos.keytab", "/nowhere"},
+         "the keytab /nowhere cannot be read"},
+        {{"security.protocol", "SASL_PLAINTEXT", "sasl.jaas.config", JAAS_KERBEROS_MODULE " required;"},
+         "needs useKeyTab=true"},
+        {{"security.protocol", "SASL_PLAINTEXT", "sasl.jaas.config",
+          JAAS_KERBEROS_MODULE " required useKeyTab=TRUE;"},
+         "needs principal="},
+        {{"security.protocol", "SASL_PLAINTEXT", "sasl.kerberos.service.name", "a", "sasl.jaas.config",
+          JAAS_KERBEROS_MODULE " required useTicketCache=true serviceName=b;"},
+         "serviceName differs"},
+        {{"security.protocol", "SASL_PLAINTEXT", "sasl.kerberos.principal", "a", "sasl.jaas.config",
+          JAAS_KERBEROS_MODULE " required useTicketCache=true;"},
+         "remove it, or"},
         {{"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "PLAIN"},
          "needs sasl.username and sasl.password"},
         {{"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "PLAIN", "sasl.password", "hush"},
