@@ -1,6 +1,6 @@
 #include "common/auth/libgssapi.h"
 
-#include "common/os/shared_library.h"
+#include "common/shared_library.h"
 
 #include <pthread.h>
 
@@ -53,20 +53,27 @@ static void append_kerberos_message(struct str text, struct buf *out)
         buf_put_u8(out, text.at[i] >= ' ' && text.at[i] <= '~' ? (uint8_t)text.at[i] : '?');
 }
 
-void libgssapi_describe(OM_uint32 major, OM_uint32 minor, struct buf *out)
+/* Returns false if the status has no useful text: the library numbers even a minor status of "Success". */
+static bool append_gssapi_status(OM_uint32 status, int type, struct buf *out)
 {
-    /* Kerberos' own codes are negative. With other major codes, a positive one may just mean "Success". */
-    bool has_details = (int32_t)minor < 0 || (minor != 0 && GSS_ROUTINE_ERROR(major) == GSS_S_FAILURE);
     gss_buffer_desc text = GSS_C_EMPTY_BUFFER;
     OM_uint32 ignored, position = 0;
+    bool is_useful = libgssapi.display_status(&ignored, status, type, libgssapi.mechanism, &position,
+                                              &text) == GSS_S_COMPLETE &&
+                     !str_equal_text(str_of_bytes(text.value, text.length), strerror(0));
 
-    if (libgssapi.display_status(&ignored, has_details ? minor : major,
-                                 has_details ? GSS_C_MECH_CODE : GSS_C_GSS_CODE, libgssapi.mechanism,
-                                 &position, &text) == GSS_S_COMPLETE)
+    if (is_useful)
         append_kerberos_message(str_of_bytes(text.value, text.length), out);
-    else
-        buf_printf(out, "GSSAPI status %#x, minor status %d", major, (int32_t)minor);
     libgssapi.release_buffer(&ignored, &text);
+    return is_useful;
+}
+
+void libgssapi_describe(OM_uint32 major, OM_uint32 minor, struct buf *out)
+{
+    if (minor != 0 && append_gssapi_status(minor, GSS_C_MECH_CODE, out))
+        return;
+    if (!append_gssapi_status(major, GSS_C_GSS_CODE, out))
+        buf_printf(out, "GSSAPI status %#x, minor status %d", major, (int32_t)minor);
 }
 
 void libkrb5_describe(krb5_context context, krb5_error_code code, struct buf *out)

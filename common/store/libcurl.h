@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_COMMON_STORE_LIBCURL_H
 #define PENSTOCK_COMMON_STORE_LIBCURL_H
 
-#include "common/os/shared_library.h"
+#include "common/shared_library.h"
 
 #include <curl/curl.h>
 

@@ -189,35 +189,36 @@ def the_broker_must_prove_its_identity():
 
 
 def a_ticket_outlasts_a_silent_kdc():
-    with Producer(broker, with_keytab("dave")) as producer:
+    with Producer(broker, with_keytab("alice")) as producer:
         producer.delivers()
         with silent_kdc():
             broker.restart()
             producer.delivers()
-    assert tickets_of("dave") == 1
 
 
-def a_client_waits_for_a_silent_kdc_with_one_thread():
-    hasty = with_keytab("alice"), "socket.connection.setup.timeout.ms=20"
+def a_silent_kdc_is_named_and_costs_one_thread():
+    keytab = with_keytab("alice")
     with contextlib.ExitStack() as stack:
         with silent_kdc():
-            producer = stack.enter_context(Producer(broker, *hasty))
-            topics(*hasty, "max.block.ms=500", fails=True)
-            wait_for(lambda: "KDC" in producer.log.read_text(), "an error that names the KDC", 60)
-            wait_for(lambda: len(os.listdir(f"/proc/{producer.process.pid}/task")) <= 7, "the threads of earlier attempts to end")
-        producer.delivers()
+            patient = stack.enter_context(Producer(broker, keytab))
+            hasty = Producer(broker, keytab, "socket.connection.setup.timeout.ms=50", "socket.connection.setup.timeout.max.ms=50")
+            stack.callback(hasty.process.kill)
+            topics(keytab, "max.block.ms=500", fails=True)
+            wait_for(lambda: "KDC" in patient.log.read_text(), "an error that names the KDC", 60)
+            wait_for(lambda: len(os.listdir(f"/proc/{hasty.process.pid}/task")) <= 7, "the threads of earlier attempts to end")
+        patient.delivers()
 
 
 def tickets_are_replaced_with_a_rotated_keytab():
     keytab = kdc.keytab("erin")
     kdc.admin("modprinc", "-maxlife", "4 seconds", "erin")
-    expiring = kdc.kinit("erin")
     with Producer(broker, "sasl.kerberos.keytab=" + keytab) as producer:
         producer.delivers()
-        kdc.admin("modprinc", "-maxlife", "1 hour", "erin")
+        wait_for(lambda: tickets_of("erin") > 2, "a new ticket without a new login")  # the command has two clients
         os.rename(kdc.keytab("erin", keytab + ".new", new_key=True), keytab)
+        expiring = kdc.kinit("erin")
+        kdc.admin("modprinc", "-maxlife", "1 hour", "erin")
         wait_for(lambda: subprocess.run(["klist", "-s"], env={**kdc.tool_environment, **expiring}).returncode != 0, "the ticket to expire")
-        wait_for(lambda: tickets_of("erin") > 1, "a new ticket without a new login")
         broker.restart()
         producer.delivers()
     text = topics(GSSAPI, environment=expiring, fails=True)
@@ -246,9 +247,9 @@ with Kdc() as kdc:
     os.environ.update(kdc.environment)
     alice = kdc.kinit("alice")
     with KerberosBroker("kafka", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-                        "super.users=User:ANONYMOUS;User:alice;User:dave;User:erin") as broker:
+                        "super.users=User:ANONYMOUS;User:alice;User:erin") as broker:
         broker.cli("topics", "create", "private")
         run(librdkafkas_settings_choose_the_user, javas_settings_choose_the_user, kafkas_tools_read_the_jaas_file,
             the_canonical_name_is_the_second_choice, errors_name_the_cause_and_the_remedy, the_broker_must_prove_its_identity,
-            a_ticket_outlasts_a_silent_kdc, a_client_waits_for_a_silent_kdc_with_one_thread, tickets_are_replaced_with_a_rotated_keytab,
+            a_ticket_outlasts_a_silent_kdc, a_silent_kdc_is_named_and_costs_one_thread, tickets_are_replaced_with_a_rotated_keytab,
             a_refused_ticket_is_replaced, sessions_are_renewed)

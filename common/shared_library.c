@@ -1,4 +1,4 @@
-#include "common/os/shared_library.h"
+#include "common/shared_library.h"
 
 #include <dlfcn.h>
 #include <link.h>

@@ -1,6 +1,6 @@
 /* Loads a shared library at run time, so that only its users pay for it. Threads: any. */
-#ifndef PENSTOCK_COMMON_OS_SHARED_LIBRARY_H
-#define PENSTOCK_COMMON_OS_SHARED_LIBRARY_H
+#ifndef PENSTOCK_COMMON_SHARED_LIBRARY_H
+#define PENSTOCK_COMMON_SHARED_LIBRARY_H
 
 #include <stdbool.h>
 
