@@ -148,7 +148,8 @@ def only_kerberos_tickets_for_this_service_count():
         assert "HTTP/localhost" in refusal(broker, Initiator(alice, "HTTP/localhost"))
         assert "not a Kerberos 5 ticket" in refusal(broker, Initiator(alice, SERVICE, mechanism=SPNEGO))
         initiator = Initiator(alice, SERVICE)
-        for initiator.ticket in (b"", b"\0alice\0password", initiator.ticket[:100]):
+        for token in (b"", b"\0alice\0password", initiator.ticket[:100]):
+            initiator.ticket = token
             assert "not a Kerberos 5 ticket" in refusal(broker, initiator)
 
 
