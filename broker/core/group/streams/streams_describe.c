@@ -85,7 +85,9 @@ static struct topology_topics subtopology_inputs(const struct topology *topology
 {
     const struct subtopology *subtopology = topology == NULL ? NULL : topology_find_subtopology(topology, id);
 
-    return subtopology == NULL ? (struct topology_topics){0} : subtopology->inputs;
+    if (subtopology == NULL)
+        return (struct topology_topics){0};
+    return subtopology->inputs;
 }
 
 /* An input may have fewer partitions than its subtopology has tasks. */
