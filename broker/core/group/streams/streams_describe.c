@@ -103,7 +103,7 @@ static input_topic input_of_tasks(const struct topology_topic *topic, const stru
 /* Returns NULL if the arena is exhausted. */
 static input_topic *list_task_inputs(const struct topology *topology, const struct task_set *set, struct arena *arena, int32_t *ret_count)
 {
-    struct streams_group_heartbeat_response_task_ids *tasks = NULL;
+    struct streams_group_heartbeat_response_task_ids *tasks;
     int32_t tasks_count = 0;
     input_topic *topics;
     size_t count = 0;
