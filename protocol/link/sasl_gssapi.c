@@ -69,7 +69,7 @@ static enum pst_status present_ticket(struct sasl_client *sasl)
                                                 &sasl->ticket, &sasl->reason);
     krb5_context context = NULL;
     krb5_error_code code;
-    krb5_ccache cache;
+    krb5_ccache cache = NULL;
 
     if (status != PST_OK)
         return status;

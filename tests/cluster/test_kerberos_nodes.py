@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""All nodes log in to each other with Kerberos: a combined node, a Penstock broker, and an Apache Kafka broker."""
+"""All nodes log in to each other with Kerberos: two combined nodes, a Penstock broker, and an Apache Kafka broker."""
 import os
 import signal
 import subprocess
@@ -11,12 +11,14 @@ from tests.cluster.routes import Routes
 from tests.harness import penstock
 from tests.harness.kerberos import Kdc, skip_without_kdc
 
-PORTS = dict(enumerate(free_ports(3), 1))  # of the listeners with Kerberos, by node id
+PORTS = dict(enumerate(free_ports(4), 1))  # of the listeners with Kerberos, by node id
 written: list[str] = []
 
 
 def settings(node_id: int, plain_port: int) -> list[str]:
-    listeners = f"PLAINTEXT://127.0.0.1:{plain_port},NODES://HOST:{PORTS[node_id]}" + (f",CONTROLLER://HOST:{cluster.ports[1]}" if node_id == 1 else "")
+    listeners = f"PLAINTEXT://127.0.0.1:{plain_port},NODES://HOST:{PORTS[node_id]}"
+    if node_id in cluster.ports:
+        listeners += f",CONTROLLER://HOST:{cluster.ports[node_id]}"
     return ["listeners=" + listeners.replace("HOST", "127.0.0.1"), "advertised.listeners=" + listeners.replace("HOST", "localhost"),
             "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,NODES:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT", "inter.broker.listener.name=NODES",
             "sasl.kerberos.service.name=kafka", "listener.name.nodes.gssapi.connections.max.reauth.ms=5000",
@@ -42,7 +44,7 @@ def write_and_read() -> None:
 
 
 def each_broker_leads_and_follows() -> None:
-    eventually(lambda: routes.create("orders", [[1, 2, 3], [2, 3, 1], [3, 1, 2]], {"min.insync.replicas": "3"}, may_exist=True), START_SECONDS)
+    eventually(lambda: routes.create("orders", [[1, 4, 3], [4, 3, 2], [3, 1, 4]], {"min.insync.replicas": "3"}, may_exist=True), START_SECONDS)
     write_and_read()
 
 
@@ -62,22 +64,22 @@ def our_client_renews_its_session_with_kafka() -> None:
 def a_silent_kdc_holds_up_only_a_starting_broker() -> None:
     kdc.process.send_signal(signal.SIGSTOP)
     write_and_read()
-    second.stop()
-    second.launch().wait_for_event("KDC")
-    second.process.terminate()
-    second.process.wait(10)
-    second.launch().wait_for_event("KDC")
+    broker_only.stop()
+    broker_only.launch().wait_for_event("KDC")
+    broker_only.process.terminate()
+    broker_only.process.wait(10)
+    broker_only.launch().wait_for_event("KDC")
     kdc.process.send_signal(signal.SIGCONT)
-    second.wait_until_ready()
+    broker_only.wait_until_ready()
     write_and_read()
 
 
 def a_combined_node_starts_once_the_kdc_is_back() -> None:
-    first.stop()
+    combined.stop()
     kdc.stop()
-    first.launch().wait_for_event("LoginException")
+    combined.launch().wait_for_event("LoginException")
     kdc.start()
-    first.wait_until_ready()
+    combined.wait_until_ready()
     write_and_read()
 
 
@@ -86,15 +88,16 @@ nodes.INSTALL["java"]()
 with Kdc() as kdc:
     os.environ.update(kdc.environment)
     login, alice = kdc.jaas("kafka/localhost"), kdc.kinit("alice")
-    cluster = CombinedCluster(["broker.session.timeout.ms=9000"], count=1)
-    controller = f"localhost:{cluster.ports[1]}"
-    first, second = cluster.brokers[1], cluster.add(2, ["controller.quorum.bootstrap.servers=" + controller])
-    second.port, apache_port = free_ports(2)
-    first.settings += [*settings(1, first.port), "controller.quorum.voters=1@" + controller]
-    second.settings += settings(2, second.port)
-    second.patience = START_SECONDS
+    cluster = CombinedCluster(["broker.session.timeout.ms=9000"], count=2)
+    controllers = cluster.servers().replace("127.0.0.1", "localhost")
+    for node in cluster.brokers.values():
+        node.settings += [*settings(node.node_id, node.port), "controller.quorum.voters=" + cluster.voters().replace("127.0.0.1", "localhost")]
+    combined, broker_only = cluster.brokers[1], cluster.add(4, ["controller.quorum.bootstrap.servers=" + controllers])
+    broker_only.port, apache_port = free_ports(2)
+    broker_only.settings += [*settings(4, broker_only.port), "penstock.cluster.id=" + nodes.CLUSTER_ID]
+    broker_only.patience = START_SECONDS
     nodes.COMMON += "".join(line + "\n" for line in settings(3, apache_port))
-    apache = nodes.Node(os.path.join(penstock.TMP, "a3"), f"process.roles=broker\nnode.id=3\ncontroller.quorum.bootstrap.servers={controller}\n",
+    apache = nodes.Node(os.path.join(penstock.TMP, "a3"), f"process.roles=broker\nnode.id=3\ncontroller.quorum.bootstrap.servers={controllers}\n",
                         [*nodes.QUICK_JVM, kdc.java_option])
     apache.port = apache_port
     apache.format([])
