@@ -81,7 +81,7 @@ def many_heartbeats_cause_one_attempt_a_second():
     members = [member_of(admin, "storm", *(internal_topic("storm%d" % i, replicas=9) for i in range(5)), name=name) for name in "abcd"]
     for member in members * 25:
         assert await_status(member, "Creation failed").endswith(" and 2 more.")
-    assert 1 <= attempts() - before <= 5 * (time.monotonic() - began + 1)
+    assert wait_for(lambda: attempts() - before, "a counted attempt") <= 5 * (time.monotonic() - began + 1)
 
 
 def a_stale_member_does_not_create_the_topics_of_another():
