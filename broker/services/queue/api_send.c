@@ -1,6 +1,5 @@
 #include "broker/services/queue/api_send.h"
 
-#include "broker/core/metadata/configs/config_rows.h"
 #include "broker/services/http/http_quota.h"
 #include "broker/services/http/http_users.h"
 #include "broker/services/http/local_client.h"
@@ -13,17 +12,23 @@
 #include "protocol/ops/queue/names.h"
 #include "protocol/ops/scheduled/headers.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 /* Jobs without a key go to one partition for so long, and can share a batch. */
 #define STICKY_PARTITION_MS 4
 
-/* A send writes in this order, and waits for each step. A later cancellation could hit the next job that a
- * quick worker delays with the same id, and an earlier delayed job could overtake the ready ones. */
-enum send_step { SEND_CANCELLATIONS, SEND_READY_JOBS, SEND_DELAYED_JOBS, SEND_STEP_COUNT };
+/* A send writes in this order, and waits for each step: see struct job_route. Delayed jobs come last, or they
+ * could overtake the ready ones. */
+enum send_step { SEND_MARKS, SEND_READY_JOBS, SEND_DELAY_RECORDS, SEND_STEP_COUNT };
 
 struct sent_job {
     struct queue_job job;
     struct job_route route;
-    struct record_header cancellation;
+    struct record_header cancellation[2];
+    char cancel_below[sizeof "-9223372036854775808"];
+    bool is_replacing;                 /* the job is stored, and `record` cancels the delayed one */
+    const struct outgoing_job *mark;   /* the cancellation that only yields an offset */
     const struct outgoing_job *record; /* the last that was written for the job; it has the result */
 };
 
@@ -48,11 +53,14 @@ static int status_of_sent_job(const struct outgoing_job *record)
     return kafka_error_is_retriable(record->error) ? 503 : http_status_of_error(record->error);
 }
 
-static void put_send_error(struct buf *to, const struct outgoing_job *record)
+static void put_send_error(struct buf *to, const struct sent_job *sent)
 {
+    const struct outgoing_job *record = sent->record;
     const char *detail = record->detail != NULL ? record->detail : kafka_error_text(record->error);
 
-    if (record->error == QUEUE_NO_MEMORY)
+    if (sent->is_replacing)
+        detail = QUEUE_NOT_REPLACED;
+    else if (record->error == QUEUE_NO_MEMORY)
         detail = queue_error_text(record->error);
     else if (record->error == KAFKA_MESSAGE_TOO_LARGE && record->detail == NULL)
         detail = "the job is too large; raise max.message.bytes of the queue's topics, or send a reference "
@@ -64,9 +72,9 @@ static void put_send_error(struct buf *to, const struct outgoing_job *record)
 
 /* Returns the result with the highest status, so that an error that is worth another attempt takes
  * precedence. Returns NULL if no job has failed. */
-static const struct outgoing_job *put_send_results(const struct send_call *sending, struct buf *to)
+static const struct sent_job *put_send_results(const struct send_call *sending, struct buf *to)
 {
-    const struct outgoing_job *worst = NULL;
+    const struct sent_job *worst = NULL;
     uint32_t succeeded = sending->count;
 
     json_open(to, "failed", '[');
@@ -75,12 +83,12 @@ static const struct outgoing_job *put_send_results(const struct send_call *sendi
 
         if (record->error == KAFKA_NONE)
             continue;
-        if (worst == NULL || status_of_sent_job(record) > status_of_sent_job(worst))
-            worst = record;
+        if (worst == NULL || status_of_sent_job(record) > status_of_sent_job(worst->record))
+            worst = sending->jobs[i];
         succeeded--;
         json_open(to, NULL, '{');
         json_put_number(to, "index", i);
-        put_send_error(to, record);
+        put_send_error(to, sending->jobs[i]);
         json_close(to, '}');
     }
     json_close(to, ']');
@@ -91,13 +99,13 @@ static const struct outgoing_job *put_send_results(const struct send_call *sendi
 static void respond_to_send(struct http_call *call)
 {
     struct buf *to = &call->response_body;
-    const struct outgoing_job *worst;
+    const struct sent_job *worst;
     int status = 200;
 
     json_open(to, NULL, '{');
     worst = put_send_results(call->state, to);
     if (worst != NULL) {
-        status = status_of_sent_job(worst);
+        status = status_of_sent_job(worst->record);
         json_put_text(to, "title", str_of(http_status_title(status)));
         put_send_error(to, worst);
     }
@@ -121,12 +129,16 @@ static void add_job_record(struct job_send *send, struct sent_job *sent, struct 
                                                       .value = sent->job.body};
 }
 
-static void add_cancelling_record(struct job_send *send, struct sent_job *sent, struct str topic)
+static void add_cancelling_record(struct job_send *send, struct sent_job *sent, struct str topic,
+                                  int64_t below)
 {
-    sent->cancellation = (struct record_header){STR_LITERAL(HEADER_CANCEL_ID), sent->job.id};
+    snprintf(sent->cancel_below, sizeof sent->cancel_below, "%" PRId64, below);
+    sent->cancellation[0] = (struct record_header){STR_LITERAL(HEADER_CANCEL_ID), sent->job.id};
+    sent->cancellation[1] =
+        (struct record_header){STR_LITERAL(HEADER_CANCEL_BELOW), str_of(sent->cancel_below)};
     sent->record = &send->jobs[send->count];
     send->jobs[send->count++] =
-        (struct outgoing_job){.topic = topic, .headers = &sent->cancellation, .header_count = 1};
+        (struct outgoing_job){.topic = topic, .headers = sent->cancellation, .header_count = 2};
 }
 
 /* This broker's Produce handler charges its own records, but another leader sees only the broker's user. */
@@ -149,19 +161,32 @@ static bool is_cancelled_later_in_list(const struct send_call *sending, uint32_t
     return false;
 }
 
-/* A ready job is left out if the delayed job that it replaces could not be cancelled. */
+static void add_replacing_record(struct send_call *sending, struct sent_job *sent, enum send_step step)
+{
+    if (step != SEND_MARKS && sent->record->error != KAFKA_NONE)
+        return;
+    if (step == SEND_MARKS) {
+        add_cancelling_record(&sending->send, sent, sending->delay_topic, 0);
+        sent->mark = sent->record;
+    } else if (step == SEND_READY_JOBS) {
+        add_job_record(&sending->send, sent, sending->call->values[0]);
+    } else {
+        add_cancelling_record(&sending->send, sent, sending->delay_topic, sent->mark->offset);
+        sent->is_replacing = true;
+    }
+}
+
 static void add_records_of_step(struct send_call *sending, enum send_step step)
 {
     for (uint32_t i = 0; i < sending->count; i++) {
         struct sent_job *sent = sending->jobs[i];
 
         if (sent->route.topic == QUEUE_DELAYED) {
-            if (step == (is_cancelled_later_in_list(sending, i) ? SEND_CANCELLATIONS : SEND_DELAYED_JOBS))
+            if (step == (is_cancelled_later_in_list(sending, i) ? SEND_MARKS : SEND_DELAY_RECORDS))
                 add_job_record(&sending->send, sent, sending->delay_topic);
-        } else if (step == SEND_CANCELLATIONS && sent->route.cancels_id) {
-            add_cancelling_record(&sending->send, sent, sending->delay_topic);
-        } else if (step == SEND_READY_JOBS &&
-                   (!sent->route.cancels_id || sent->record->error == KAFKA_NONE)) {
+        } else if (sent->route.cancels_id) {
+            add_replacing_record(sending, sent, step);
+        } else if (step == SEND_READY_JOBS) {
             add_job_record(&sending->send, sent, sending->call->values[0]);
         }
     }
@@ -221,15 +246,6 @@ static uint32_t turn_with_leader(const struct metadata_topic *topic, uint32_t tu
     return turn;
 }
 
-static bool is_body_too_large(const struct http_call *call, const struct metadata_image *image,
-                              struct str body)
-{
-    const struct metadata_configs *own =
-        metadata_configs_find(image, METADATA_RESOURCE_TOPIC, call->values[0]);
-
-    return (int64_t)body.length > config_number(TOPIC_MAX_MESSAGE_BYTES, own, call->admin->api->options);
-}
-
 static bool route_sent_jobs(struct send_call *sending)
 {
     struct http_call *call = sending->call;
@@ -247,9 +263,7 @@ static bool route_sent_jobs(struct send_call *sending)
 
         sent->route =
             queue_route_job(sent->job.id, sent->job.key, sent->job.delay_ms, topic->partition_count, turn);
-        if (sent->route.cancels_id && is_body_too_large(call, image, sent->job.body))
-            sent->route.cancels_id = false; /* the leader will refuse it, so the delayed job stays */
-        sending->delay_record_count += sent->route.topic == QUEUE_DELAYED || sent->route.cancels_id;
+        sending->delay_record_count += sent->route.cancels_id ? 2 : sent->route.topic == QUEUE_DELAYED;
     }
     if (sending->delay_record_count == 0)
         return true;

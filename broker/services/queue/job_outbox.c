@@ -153,6 +153,12 @@ static void end_outgoing_batch(struct job_producer *producer, int32_t index, enu
     }
 }
 
+static void note_job_offsets(struct outgoing_batch *batch, int64_t offset)
+{
+    LIST_FOR_EACH (link, &batch->jobs)
+        OUTGOING_JOB(link)->offset = offset++;
+}
+
 static void take_batch_result(struct job_producer *producer, int32_t index)
 {
     const struct outgoing_job *job = OUTGOING_JOB(producer->batches[index].jobs.next);
@@ -164,6 +170,7 @@ static void take_batch_result(struct job_producer *producer, int32_t index)
             const struct produce_response_partition_produce_response *part = &topic->partition_responses[p];
 
             if (part->index == job->partition && str_equal(topic->name, job->topic)) {
+                note_job_offsets(&producer->batches[index], part->base_offset);
                 end_outgoing_batch(producer, index, part->error_code, part->error_message);
                 return;
             }

@@ -20,6 +20,7 @@ struct outgoing_job {
     /* out */
     enum kafka_error error; /* after a retriable one, the job may be stored nevertheless */
     const char *detail;     /* the leader's message; may be NULL */
+    int64_t offset;         /* valid without an error */
 
     /* private */
     struct job_send *send;

@@ -168,7 +168,7 @@ static enum pst_status apply_change(struct timetable *table, const struct batch_
     else if (change->action == SCHEDULE_RESCHEDULE)
         status = waiting_records_reschedule(&table->records, row.offset,
                                             schedule_due_ms(change, reader->record.timestamp_ms, 0));
-    else
+    else if (row.first_offset < change->cancel_below)
         waiting_records_remove(&table->records, row.offset);
     return status;
 }

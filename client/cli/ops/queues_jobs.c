@@ -17,6 +17,7 @@ struct job_sender {
     int32_t partition_count;
     uint32_t turn;
     _Atomic uint64_t stored; /* jobs */
+    _Atomic int64_t last_offset;
     atomic_bool has_failed;
 };
 
@@ -25,6 +26,7 @@ static void note_job_delivery(const struct pst_delivery *delivery, void *arg)
 {
     struct job_sender *sender = arg;
 
+    sender->last_offset = delivery->offset;
     if (delivery->code == 0)
         sender->stored++;
     else if (!atomic_exchange(&sender->has_failed, true))
@@ -55,18 +57,37 @@ static bool flush_sent_jobs(struct job_sender *sender)
     return !sender->has_failed;
 }
 
-static bool cancel_replaced_job(struct job_sender *sender)
+static bool cancel_job_below(struct job_sender *sender, int64_t offset)
 {
-    struct pst_header header = text_header(HEADER_CANCEL_ID, sender->command->id);
+    struct pst_header headers[2] = {text_header(HEADER_CANCEL_ID, sender->command->id)};
     struct pst_record record = PST_RECORD_INIT;
+    char below[24];
 
+    snprintf(below, sizeof below, "%" PRId64, offset);
+    headers[1] = text_header(HEADER_CANCEL_BELOW, below);
     record.partition = 0;
-    record.headers = &header;
-    record.header_count = 1;
+    record.headers = headers;
+    record.header_count = 2;
     if (!produce_to_queue(sender, QUEUE_DELAYED, record) || !flush_sent_jobs(sender))
         return false;
     sender->stored--; /* that record is no job */
     return true;
+}
+
+/* struct job_route explains the three writes. */
+static bool replace_delayed_job(struct job_sender *sender, struct pst_record record)
+{
+    int64_t mark;
+
+    if (!cancel_job_below(sender, 0))
+        return false;
+    mark = sender->last_offset;
+    if (!produce_to_queue(sender, QUEUE_JOBS, record) || !flush_sent_jobs(sender))
+        return false;
+    if (cancel_job_below(sender, mark))
+        return true;
+    cli_error(&sender->command->cli, QUEUE_NOT_REPLACED);
+    return false;
 }
 
 static bool send_one_job(struct job_sender *sender, struct str body)
@@ -89,8 +110,8 @@ static bool send_one_job(struct job_sender *sender, struct str body)
     record.key_bytes = str_of(command->key).length;
     record.value = body.at;
     record.value_bytes = body.length;
-    if (route.cancels_id && !cancel_replaced_job(sender))
-        return false;
+    if (route.cancels_id)
+        return replace_delayed_job(sender, record);
     return produce_to_queue(sender, route.topic, record);
 }
 
@@ -128,6 +149,8 @@ int queues_send(void *arg)
         return cli_usage(cli, "--id names one job, so give exactly one BODY");
     if (command->id != NULL && check_job_id(cli, command->id) != CLI_OK)
         return CLI_USAGE;
+    if (command->id != NULL && !cli_set(cli, "acks", "all"))
+        return CLI_FAILED;
     if (queues_open(command) != CLI_OK || !cli_partition_count(cli, cli->argv[1], &sender.partition_count))
         return CLI_FAILED;
     if (pst_producer_new(cli->client, note_job_delivery, &sender, &sender.producer, &error) != 0) {

@@ -23,12 +23,17 @@ bool queue_topic_is_named(struct str queue, enum queue_topic which, struct str t
 /* Returns the partition for a key as Java's producer does, or `turn` modulo the count for a null key. */
 int32_t queue_partition_of(struct str key, int32_t partition_count, uint32_t turn);
 
+#define QUEUE_NOT_REPLACED "the job is stored, but a delayed job with its id may still run too"
+
 /* A job is a record with its key, its body as the value, and its id in the header penstock-id. */
 struct job_route {
     enum queue_topic topic; /* for QUEUE_DELAYED, the record also gets the header penstock-delay-ms */
     int32_t partition;
-    /* The job replaces a delayed one, so partition 0 of QUEUE_DELAYED must get a record that has only the
-     * header penstock-cancel-id. That record must be stored before the job is sent. */
+    /* The job replaces a delayed one. That takes three writes, each after the success of the one before:
+     * 1. Partition 0 of QUEUE_DELAYED gets a cancellation of the id below offset 0, which cancels nothing.
+     * 2. The job is sent. If that fails, the delayed job stays.
+     * 3. The id is cancelled below the first write's offset, which spares a job that a quick worker has
+     *    delayed with the same id. */
     bool cancels_id;
 };
 

@@ -13,6 +13,7 @@ enum header_role {
     ROLE_TIME,
     ROLE_ID,
     ROLE_OFFSET,
+    ROLE_BOUND,
     ROLE_MOVED,
     ROLE_TOPIC,
 };
@@ -36,6 +37,7 @@ static const struct header_row {
     ROW(HEADER_ID, ROLE_ID, AN_ID, .action = SCHEDULE_DELIVER),
     ROW(HEADER_CANCEL, ROLE_OFFSET, AN_OFFSET, .action = SCHEDULE_CANCEL),
     ROW(HEADER_CANCEL_ID, ROLE_ID, AN_ID, .action = SCHEDULE_CANCEL),
+    ROW(HEADER_CANCEL_BELOW, ROLE_BOUND, AN_OFFSET, .action = SCHEDULE_DELIVER),
     ROW(HEADER_RESCHEDULE, ROLE_OFFSET, AN_OFFSET, .action = SCHEDULE_RESCHEDULE),
     ROW(HEADER_RESCHEDULE_ID, ROLE_ID, AN_ID, .action = SCHEDULE_RESCHEDULE),
     ROW(HEADER_ORIGIN, ROLE_DATA, "anything", .action = SCHEDULE_DELIVER),
@@ -81,7 +83,7 @@ bool schedule_header_is_instruction(struct str name)
     const struct header_row *row = find_header_row(name);
 
     return row->action != SCHEDULE_DELIVER || row->role == ROLE_TIME || row->role == ROLE_MOVED ||
-           row->role == ROLE_TOPIC;
+           row->role == ROLE_TOPIC || row->role == ROLE_BOUND;
 }
 
 static bool parse_schedule_number(struct str text, int64_t *ret)
@@ -104,6 +106,8 @@ static bool take_schedule_header(const struct header_row *row, struct str value,
         return parse_schedule_number(value, &to->time_ms);
     case ROLE_OFFSET:
         return parse_schedule_number(value, &to->offset);
+    case ROLE_BOUND:
+        return parse_schedule_number(value, &to->cancel_below);
     case ROLE_ID:
         if (value.length == 0 || value.length > SCHEDULE_ID_BYTES_MAX)
             return false;
@@ -129,6 +133,8 @@ static const char *find_schedule_contradiction(const struct record_schedule *sch
     if (counts[ROLE_ID] + counts[ROLE_OFFSET] > 1)
         return "a record may have only one of the headers " HEADER_ID ", " HEADER_CANCEL ", " HEADER_CANCEL_ID
                ", " HEADER_RESCHEDULE " and " HEADER_RESCHEDULE_ID;
+    if (counts[ROLE_BOUND] > (schedule->action == SCHEDULE_CANCEL ? counts[ROLE_ID] : 0))
+        return "a record may have the header " HEADER_CANCEL_BELOW " only once, and with " HEADER_CANCEL_ID;
     if (counts[ROLE_MOVED] > 0 && schedule->action != SCHEDULE_DELIVER)
         return "the header " HEADER_MOVED_FROM " must be left to the broker";
     if (schedule->action == SCHEDULE_RESCHEDULE && counts[ROLE_TIME] == 0)
@@ -143,7 +149,7 @@ const char *schedule_read(struct str raw_headers, struct record_schedule *ret)
     const char *contradiction;
     const char *fault = NULL;
 
-    *ret = (struct record_schedule){.offset = -1};
+    *ret = (struct record_schedule){.offset = -1, .cancel_below = INT64_MAX};
     while (record_header_next(&raw_headers, &header)) {
         const struct header_row *row = find_header_row(header.key);
 
@@ -162,7 +168,7 @@ const char *schedule_read(struct str raw_headers, struct record_schedule *ret)
     if (contradiction != NULL) {
         /* A moved record stays one, or it would be delivered beside its original. */
         if (counts[ROLE_MOVED] == 0 || ret->action != SCHEDULE_DELIVER)
-            *ret = (struct record_schedule){.offset = -1};
+            *ret = (struct record_schedule){.offset = -1, .cancel_below = INT64_MAX};
         ret->id = str_null();
     }
     return fault != NULL ? fault : contradiction;

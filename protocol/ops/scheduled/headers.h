@@ -10,7 +10,8 @@
 #define HEADER_ID               "penstock-id"
 #define HEADER_CANCEL           "penstock-cancel" /* the offset of a waiting record in the same partition */
 #define HEADER_CANCEL_ID        "penstock-cancel-id"
-#define HEADER_RESCHEDULE       "penstock-reschedule" /* an offset, like that of HEADER_CANCEL */
+#define HEADER_CANCEL_BELOW     "penstock-cancel-below" /* spares a record from this offset on */
+#define HEADER_RESCHEDULE       "penstock-reschedule"   /* an offset, like that of HEADER_CANCEL */
 #define HEADER_RESCHEDULE_ID    "penstock-reschedule-id"
 /* The broker adds these. */
 #define HEADER_ORIGIN           "penstock-origin"     /* "topic/partition/offset" */
@@ -30,8 +31,9 @@ struct record_schedule {
     enum schedule_action action;
     enum schedule_time time;
     int64_t time_ms;
-    struct str id;  /* the record's own, or that of the record to change; null: none */
-    int64_t offset; /* of the record to change, or from HEADER_MOVED_FROM; -1: none */
+    struct str id;        /* the record's own, or that of the record to change; null: none */
+    int64_t offset;       /* of the record to change, or from HEADER_MOVED_FROM; -1: none */
+    int64_t cancel_below; /* INT64_MAX without that header */
     int64_t moved_timestamp_ms;
     struct str topic_id;     /* null: none */
     bool has_unknown_header; /* its name begins like those above */

@@ -70,6 +70,27 @@ def an_id_replaces_a_delayed_job_unless_it_is_too_large() -> None:
     wait_for(lambda: broker.get("/queues/a.ids")["status"]["delayed"] == 1, "one delayed job")
 
 
+def a_failed_send_keeps_the_delayed_job_with_its_id() -> None:
+    queue = create_queue(broker, "keeping")
+    queue.put(*({"body": "old", "id": name, "delay_ms": HOUR} for name in ("http", "command", "replaced")))
+    assert alter(broker.client(), TOPIC, "keeping", {"max.message.bytes": "1000"})[0] == 0
+    assert failures(queue, {"body": "new", "id": "http", "key": "k" * 2000}) == [(0, "MESSAGE_TOO_LARGE")]
+    with contextlib.suppress(subprocess.CalledProcessError):
+        raise AssertionError(broker.command_of("admin", "queues", "send", "keeping", os.urandom(2000).hex(), "--id", "command"))
+    broker.command_of("admin", "queues", "send", "keeping", "new", "--id", "replaced")
+    queue.put({"body": "last", "delay_ms": 1})
+    assert sorted(queue.finish(2)) == ["last", "new"]
+    states = [broker.get("/topics/keeping.later/scheduled?id=" + name)["records"][0]["state"] for name in ("http", "command", "replaced")]
+    assert states == ["waiting", "waiting", "cancelled"], states
+
+
+def a_send_says_that_only_its_cancellation_has_failed() -> None:
+    queue = create_queue(broker, "both", partitions=1)
+    queue.put(*[{"body": "old", "id": "a", "delay_ms": HOUR}] * 10)
+    assert alter(broker.client(), TOPIC, "both.later", {"max.message.bytes": "113"})[0] == 0  # only an offset of one digit fits
+    assert "the job is stored" in queue.try_put({"body": "new", "id": "a"})[1]["detail"] and queue.finish(1) == ["new"]
+
+
 def a_send_does_not_cancel_the_job_that_its_worker_delays() -> None:
     queue, ids = create_queue(broker, "again").join(), list("abcde")
     assert alter(broker.client(), TOPIC, "again", {"flush.messages": "1", "max.message.bytes": "1000"})[0] == 0
@@ -91,7 +112,7 @@ def the_last_job_of_a_list_has_its_id() -> None:
     wait_for(lambda: broker.get("/queues/listed")["status"]["delayed"] == 0, "no other delayed job")
 
 
-def no_worker_gets_a_job_before_its_id_is_cancelled() -> None:
+def no_job_is_sent_if_its_id_cannot_be_cancelled() -> None:
     queue = create_queue(broker, "refusing")
     assert alter(broker.client(), TOPIC, "refusing.later", {"max.message.bytes": "70"})[0] == 0  # no cancellation fits
     assert failures(queue, {"body": "over HTTP", "id": "a"}) == [(0, "MESSAGE_TOO_LARGE")]
@@ -186,7 +207,8 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
 broker = TeamBroker("data", SMALL).start()
 admin = broker.client(120)
 grant(admin, "alice", "ALL Topic a.", "ALL Group a.")
-run(a_send_does_not_cancel_the_job_that_its_worker_delays, no_worker_gets_a_job_before_its_id_is_cancelled, the_last_job_of_a_list_has_its_id,
+run(a_send_does_not_cancel_the_job_that_its_worker_delays, no_job_is_sent_if_its_id_cannot_be_cancelled, the_last_job_of_a_list_has_its_id,
+    a_failed_send_keeps_the_delayed_job_with_its_id, a_send_says_that_only_its_cancellation_has_failed,
     a_received_job_can_be_sent_again, a_wrong_request_stores_nothing, only_the_refused_jobs_of_a_list_fail,
     an_id_replaces_a_delayed_job_unless_it_is_too_large, permissions_and_quotas_apply, only_stored_jobs_are_confirmed,
     a_thousand_sends_wait_in_little_memory, a_stalled_queue_leaves_memory_for_other_users, schemas_are_validated)

@@ -183,7 +183,7 @@ def wrong_units_and_misspelled_headers_are_refused() -> None:
     later, now = pair("units"), now_ms()
     for headers in (*({"penstock-deliver-at": due} for due in (now // 1000, now * 1000, now * 1000000)), {"penstock-delay-ms": now + HOUR},
                     {"penstock-delay": 5}, {"Penstock-Delay-Ms": 5}, {"penstock_id": 5}, {"penstock-id": ""}, {"penstock-id": "x" * 256},
-                    {"penstock-reschedule-id": "a"}, {"penstock-id": "a", "penstock-cancel-id": "b"}):
+                    {"penstock-cancel-below": "1"}, {"penstock-reschedule-id": "a"}, {"penstock-id": "a", "penstock-cancel-id": "b"}):
         assert error_of(headers) == INVALID_RECORD, headers
     assert error_of({"penstock-deliver-at": YEAR_2100, "penstock-ttl-ms": 5}) == error_of({"penstock-delay-ms": 10000 * HOUR}) == 0
     assert alter(client, TOPIC, later, {"penstock.deliver.max.delay.ms": str(2 * HOUR)})[0] == 0
