@@ -18,6 +18,7 @@ message ReadShareGroupStateResponse response 84 0 flexible 0+ {
             ErrorMessage string 0+ null 0+ default null
             StateEpoch int32 0+
             StartOffset int64 0+
+            WriterEpoch int32 0+ tag 1000 default -1 ignorable # a Penstock extension: see struct share_state_item
             StateBatches []StateBatch 0+ {
                 FirstOffset int64 0+
                 LastOffset int64 0+

@@ -12,6 +12,7 @@ message ShareSnapshotValue value 0 0 flexible 0+ {
     DeliveryCompleteCount int32 0+ tag 0 default -1
     CreateTimestamp int64 0+
     WriteTimestamp int64 0+
+    WriterEpoch int32 0+ tag 1000 default -1 ignorable # a Penstock extension: see struct share_state_item
     StateBatches []StateBatch 0+ {
         FirstOffset int64 0+
         LastOffset int64 0+

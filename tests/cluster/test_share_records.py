@@ -1,5 +1,6 @@
 """The records of a share group while the leaders of its partitions and its share coordinators move, die and are cut off. The second
 cluster has a broker of Apache Kafka, which takes each of the two roles. `penstock` or `apache` as an argument runs only one cluster."""
+import glob
 import os
 import signal
 import sys
@@ -63,6 +64,30 @@ def a_reset_reaches_a_leader_on_another_broker() -> None:
     assert len(member.take()) == 4 and member.ack((0, 3, ACCEPT)) == 0
     ask_share_coordinator(bed.routes, "InitializeShareGroupState", "reset", partition, stateEpoch=2, startOffset=2)
     assert offsets(Member(Client(bed.node(1).port, 120), "reset", [partition], "next").take()) == [2, 3]
+
+
+def jobs_with_the_offsets_of_lost_ones_are_delivered() -> None:
+    """The only replica loses its second batch. The share coordinator moves before the next fetch."""
+    bed.routes.create_topic("lossy", 3, 1)
+    client = Client(bed.node(1).port, 120)
+    pattern = bed.node(1).dir + "*/lossy-*/*.log"
+    bed.wait(lambda: any(client.produce("lossy", batch([b"kept"] * 2), index)[0] == 0 for index in range(3)), "the first batch")
+    segment, = glob.glob(pattern)
+    partition = topic_id(client, "lossy"), int(os.path.dirname(segment)[-1])
+    assert client.produce("lossy", batch([b"lost"] * 3), partition[1])[0] == 0
+    bed.wait(lambda: ask_share_coordinator(bed.routes, "InitializeShareGroupState", "lossy", partition, stateEpoch=1), "the state")
+    member = Member(client, "lossy", [partition])
+    assert len(member.take()) == 5 and member.ack((0, 2, ACCEPT), (4, 4, ACCEPT)) == 0
+    bed.kill(1)
+    os.truncate(segment, len(batch([b"kept"] * 2)))
+    bed.start(1)
+    bed.wait_until_in_sync()
+    client = Client(bed.node(1).port, 120)
+    bed.wait(lambda: client.produce("lossy", batch([b"new"] * 4), partition[1])[0] == 0, "the new records")
+    for coordinator in 3, 2:
+        bed.make_leader(coordinator, STATE_TOPIC)
+    delivered = offsets(Member(client, "lossy", [partition], "next").take())
+    assert delivered == [2, 3, 4, 5], delivered
 
 
 def create_again(group: str, partition: Partition) -> None:
@@ -142,5 +167,6 @@ def in_cluster(name: str, *tests: Callable[[], None]) -> None:
 SETTINGS.append("share.coordinator.state.topic.num.partitions=4")
 in_cluster("penstock", leaders_and_coordinators_move, the_leader_and_the_coordinator_are_killed, a_replaced_leader_delivers_nothing,
            a_reset_reaches_a_leader_on_another_broker, a_late_write_of_a_deleted_group_does_not_reach_its_successor,
-           a_new_session_does_not_inherit_the_position_of_a_deleted_group, an_acknowledgement_waits_for_the_followers)
+           a_new_session_does_not_inherit_the_position_of_a_deleted_group, an_acknowledgement_waits_for_the_followers,
+           jobs_with_the_offsets_of_lost_ones_are_delivered)
 in_cluster("apache", leaders_and_coordinators_move)

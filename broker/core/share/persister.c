@@ -285,6 +285,21 @@ static enum kafka_error find_first_share_offset(struct share_partition *share, s
     return status == PST_OK || status == PST_NOT_FOUND ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
 }
 
+/* A state says nothing about the records of later leader epochs, which may have the offsets of lost ones.
+ * Returns false if the log is offline. */
+static bool limit_to_writer_epoch(struct share_partition *share, struct partition *source)
+{
+    int32_t epoch = share->item.writer_epoch;
+    int64_t end;
+
+    if (share->stored_start == -1 || epoch < 0 || epoch >= share->leader_epoch)
+        return true;
+    if (!partition_epoch_end(source, epoch, share->leader_epoch, &epoch, &end))
+        return false;
+    share->log_end = min_i64(share->log_end, end);
+    return true;
+}
+
 /* Runs on a worker. */
 static void find_share_start(struct worker_job *job)
 {
@@ -303,6 +318,8 @@ static void find_share_start(struct worker_job *job)
         share->item.error = find_first_share_offset(share, source, &offsets);
     if (status != PST_OFFLINE)
         share->log_end = offsets.end;
+    if (share->item.error == KAFKA_NONE && !limit_to_writer_epoch(share, source))
+        share->item.error = KAFKA_KAFKA_STORAGE_ERROR;
     if (source == NULL || partition_leader_epoch(source) != share->leader_epoch)
         share->item.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     partition_unref(source);

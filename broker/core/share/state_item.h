@@ -39,6 +39,8 @@ struct share_state_item {
     int32_t delivery_complete_count; /* the finished offsets from start_offset on */
     struct state_batch *batches;     /* after SHARE_STATE_READ: malloc'ed or NULL; the owner frees it */
     uint32_t batch_count;
+    /* After SHARE_STATE_READ: the leader epoch of the last SHARE_STATE_WRITE, or -1 if it is unknown. */
+    int32_t writer_epoch;
     /* After SHARE_STATE_READ on this broker: the partition of SHARE_STATE_TOPIC, and the offset after the
      * state's last record there. The offset is 0 if the state has changed since that partition was loaded. */
     int32_t shard;

@@ -43,6 +43,7 @@ static enum kafka_error initialize_state(struct shard *shard, struct stored_stat
     }
     state->state_epoch = item->state_epoch;
     state->leader_epoch = state->fence_epoch; /* so that the fence survives pruning */
+    state->writer_epoch = -1;
     state->start_offset = item->start_offset;
     state->complete_count = item->start_offset == -1 ? -1 : 0;
     state->replayed_end = 0;
@@ -106,6 +107,7 @@ static enum kafka_error read_state(struct shard *shard, struct stored_state *sta
     item->batches = copy.at;
     state->is_unread &= item->leader_epoch == -1;
     item->batch_count = copy.count;
+    item->writer_epoch = state->writer_epoch;
     item->shard = shard->partition;
     item->replayed_end = state->replayed_end;
     item->state_epoch = state->state_epoch;
@@ -134,6 +136,7 @@ static enum kafka_error write_state(struct shard *shard, struct stored_state *st
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (item->start_offset == start_offset || item->start_offset == -1)
         state->complete_count = item->delivery_complete_count;
+    state->writer_epoch = item->leader_epoch;
     state->start_offset = start_offset;
     state->replayed_end = 0;
     write_state_change(shard, state, item->batches, item->batch_count);

@@ -175,6 +175,7 @@ const void *share_state_response_of(const struct share_state_call *call, struct 
         BUILD_RESPONSE(read_share_group_state_response, {
             entry->state_epoch = item->state_epoch;
             entry->start_offset = item->start_offset;
+            entry->writer_epoch = item->error == KAFKA_NONE ? item->writer_epoch : -1;
             PUT_STATE_BATCHES()
             if (!copy_reasons_into(arena, entry))
                 return NULL;
@@ -269,6 +270,7 @@ void share_state_read_response(struct share_state_call *call, const void *body)
         READ_RESPONSE(read_share_group_state_response, {
             item->state_epoch = entry->state_epoch;
             item->start_offset = entry->start_offset;
+            item->writer_epoch = entry->writer_epoch;
             item->error = read_stored_batches(entry, item);
         });
     default:

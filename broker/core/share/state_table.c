@@ -121,6 +121,7 @@ static enum pst_status replay_share_snapshot(struct shard *shard, struct stored_
     note_leader_epoch(state, value.leader_epoch);
     state->start_offset = value.start_offset;
     state->complete_count = value.delivery_complete_count;
+    state->writer_epoch = value.writer_epoch;
     state->update_count = 0;
     stored_state_clear(state);
     return replay_state_batches(state, batches, value.state_batches_count);
@@ -144,6 +145,7 @@ static enum pst_status replay_share_update(struct shard *shard, struct stored_st
     if (value.start_offset != -1)
         state->start_offset = value.start_offset;
     state->complete_count = value.delivery_complete_count;
+    state->writer_epoch = value.writer_epoch;
     state->update_count++;
     return replay_state_batches(state, batches, value.state_batches_count);
 }
@@ -207,6 +209,7 @@ void stored_state_write_snapshot(struct shard *shard, struct stored_state *state
                                          .leader_epoch = state->leader_epoch,
                                          .start_offset = state->start_offset,
                                          .delivery_complete_count = state->complete_count,
+                                         .writer_epoch = state->writer_epoch,
                                          .create_timestamp = now_ms,
                                          .write_timestamp = now_ms,
                                          .state_batches_count = (int32_t)state->batches.count};
@@ -229,6 +232,7 @@ void stored_state_write_update(struct shard *shard, struct stored_state *state,
                                        .leader_epoch = state->leader_epoch,
                                        .start_offset = state->start_offset,
                                        .delivery_complete_count = state->complete_count,
+                                       .writer_epoch = state->writer_epoch,
                                        .state_batches_count = (int32_t)count};
 
     value.state_batches = arena_array(shard->scratch, count, sizeof *value.state_batches);

@@ -17,6 +17,7 @@ struct stored_state {
     int32_t state_epoch;
     int32_t leader_epoch;   /* as in the latest record */
     int32_t fence_epoch;    /* the highest leader epoch in any record */
+    int32_t writer_epoch;   /* see struct share_state_item */
     int32_t complete_count; /* Kafka's deliveryCompleteCount */
     int64_t start_offset;
     int64_t replayed_end;  /* see struct share_state_item */
