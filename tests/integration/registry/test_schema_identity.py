@@ -82,7 +82,6 @@ def an_id_of_a_context_never_gives_another_schema() -> None:
 def an_id_is_shared_only_with_equal_message_positions() -> None:
     text = api.register("events", **proto(EVENT % "message Refunded { int64 refunded = 1; }"))
     descriptor = api.get("/schemas/ids/%d?format=serialized" % text)
-    assert "follow a map" in api.request("POST", "/subjects/events", descriptor)[1]
     own = post("normalized", "?normalize=true", **descriptor)
     assert api.register("events", **descriptor) == api.register("paid-value", **descriptor) == own["id"] != text
     create(broker.client(), "paid")
@@ -95,6 +94,21 @@ def an_id_is_shared_only_with_equal_message_positions() -> None:
     assert api.register("one-event", **descriptor) == text
     api.do("DELETE", "/mode/one-event")
     assert api.do("POST", "/subjects/one-event", descriptor)["id"] == text != api.register("one-event", **descriptor)
+
+
+def a_lookup_gets_an_id_with_its_own_message_positions() -> None:
+    file = proto(EVENT % "message Lost { int64 lost = 1; }")
+    text, = {api.register(subject, **file) for subject in ("looked-up", "frozen", "evolved", "event.proto")}
+    descriptor = api.get("/schemas/ids/%d?format=serialized" % text)
+    own = Schemas(broker, headers={"User-Agent": "Java/17"}).do("POST", "/subjects/looked-up", descriptor)
+    assert own["version"] == 2 and api.do("POST", "/subjects/looked-up", descriptor)["id"] == own["id"]
+    assert api.do("POST", "/subjects/looked-up", file)["id"] == api.do("POST", "/subjects/event.proto", descriptor)["id"] == text
+    create(broker.client(), "looked")
+    assert broker.client().produce("looked", batch([framed(own["id"], b"\4\0\2\10\5")]))[0] == 0
+    assert cli("consume", "looked", "-o", "beginning", "-e", "-s", "value=protobuf").split() == ['{"paid":5}']
+    api.do("PUT", "/mode/frozen", {"mode": "READONLY"})
+    api.register("evolved", **proto(EVENT % "message Lost { int64 lost = 1; } int32 more = 2;"))
+    assert all("follow a map" in api.request("POST", "/subjects/" + subject, descriptor)[1] for subject in ("frozen", "evolved"))
 
 
 def avro_in_one_piece_finds_the_version_with_references() -> None:
@@ -188,5 +202,6 @@ api = Schemas(broker)
 run(the_ids_and_guids_of_the_last_release_stay_valid, guids_are_confluents, an_id_of_a_context_never_gives_another_schema,
     an_id_is_shared_only_with_equal_message_positions, avro_in_one_piece_finds_the_version_with_references, contracts_are_parsed_amended_and_removed,
     the_schemas_of_connectors_work_and_evolve, an_imported_message_may_change_its_package, errors_name_their_place, patterns_are_ecmascripts,
-    requests_are_served_or_refused_but_not_misread)
+    requests_are_served_or_refused_but_not_misread,
+    a_lookup_gets_an_id_with_its_own_message_positions)
 broker.stop()
