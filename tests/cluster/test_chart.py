@@ -163,7 +163,13 @@ def a_dependency_has_its_own_names_unless_it_has_data():
         return name, objects["Service", name]["spec"]["selector"]
 
     own, plain = ("kafka-penstock", {"app.kubernetes.io/name": "penstock", "app.kubernetes.io/instance": "kafka"}), ("kafka", {"app": "kafka"})
-    assert "set penstock.useReleaseName=true" in template("penstock.secured=false", chart=PARENT).stderr
+    assert service("") == plain
+    namesake = parent_of(CHART, Path(TMP, "namesake"))
+    (namesake / "Chart.yaml").write_text((PARENT / "Chart.yaml").read_text().replace("name: app", "name: kafka"))
+    assert ("StatefulSet", "kafka") in parse_objects(render("penstock.secured=false", chart=namesake))
+    (namesake / "templates").mkdir()
+    (namesake / "templates/_helpers.tpl").write_text('{{ define "kafka.fullname" }}{{ .Values.fullnameOverride | default .Release.Name }}{{ end }}')
+    assert "set penstock.useReleaseName=true" in template("penstock.secured=false", chart=namesake).stderr
     assert service("penstock.useReleaseName=false", "--is-upgrade") == own
     assert service("penstock.useReleaseName=true") == service("", "--is-upgrade") == plain
     api.objects = []

@@ -4,7 +4,7 @@
 fullnameOverride: ""
 # Names the objects RELEASE-NAME.
 nameOverride: ""
-# Names a dependency's objects RELEASE, as the chart once did. With auto, the chart looks into the cluster; `helm template` and Argo CD need true or false.
+# Names a dependency's objects RELEASE, as the chart once did. With auto, the chart looks into the cluster; `helm template` and Argo CD cannot, and keep that name.
 useReleaseName: auto
 # Labels for all objects and pods.
 commonLabels: {}

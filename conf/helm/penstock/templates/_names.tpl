@@ -61,8 +61,8 @@ unless it was installed with the former: the claims have that name, and a Statef
 {{- else if not (or $override .Values.nameOverride) }}
 {{- $isDependency := contains "/charts/" .Template.BasePath }}
 {{- $isUnknown := and $isDependency (not $visible) (ne $choice "false") }}
-{{- if and $isUnknown (not .Release.IsUpgrade) }}
-{{- fail (printf "without access to the cluster, the chart cannot tell which volumes hold your data; set %s.useReleaseName=true if its StatefulSet is named %s and has the selector app, or %s.useReleaseName=false otherwise, as in a new installation" .Chart.Name $release .Chart.Name) }}
+{{- if and $isUnknown (not .Release.IsUpgrade) (include "penstock.parentHasReleaseName" .) }}
+{{- fail (printf "the parent chart may name its objects after the release too, and without access to the cluster, this chart cannot tell which volumes hold your data; set %s.useReleaseName=true if its StatefulSet is named %s and has the selector app, or %s.useReleaseName=false otherwise, as in a new installation" .Chart.Name $release .Chart.Name) }}
 {{- end }}
 {{- $isPlain = or (not $isDependency) $isUnknown (include "penstock.hasPlainClaim" (list .Release $usual)) }}
 {{- end }}
@@ -72,6 +72,17 @@ unless it was installed with the former: the claims have that name, and a Statef
 {{- else }}
 {{- $_ = set . "FullName" $usual }}
 {{- $_ = set . "Selector" (dict "app.kubernetes.io/name" $chart "app.kubernetes.io/instance" $release) }}
+{{- end }}
+{{- end }}
+
+{{- /* Is empty unless the parent has the name helper of `helm create`, and that gives the release's name by default. The parent's values
+are not visible here. An empty definition replaces no template, so it only keeps `include` from failing. */}}
+{{- define "penstock.parentHasReleaseName" }}
+{{- $parent := splitList "/" .Template.BasePath | first }}
+{{- if contains $parent .Release.Name }}
+{{- $helper := print $parent ".fullname" }}
+{{- $context := dict "Release" .Release "Template" .Template "Chart" (dict "Name" $parent) "Values" (pick .Values "global") }}
+{{- if tpl (printf "{{ define %q }}{{ end }}{{ include %q . }}" $helper $helper) $context | trim | eq .Release.Name }}true{{ end }}
 {{- end }}
 {{- end }}
 
