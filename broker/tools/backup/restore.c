@@ -29,7 +29,8 @@ static const char usage[] =
     "The command only reads the bucket, and prints up to when each partition is complete.  The new broker\n"
     "continues the backup, unless you add --rehearse.  If the command is interrupted, run it again: it\n"
     "keeps what it has downloaded.  It changes nothing and exits with 1 if the directory is not empty, or\n"
-    "if objects are missing.  penstock undelete brings one topic back into a running broker.\n"
+    "if objects are missing or a first backup is unfinished.  penstock undelete brings one topic back into\n"
+    "a running broker.\n"
     "\n" STORE_KEYS_HELP;
 
 static const char examples[] =
@@ -329,21 +330,25 @@ static bool lacks_round_of_leader(const struct partition_history *history)
     return true;
 }
 
-/* Nothing helps if a first backup has not finished. But another time, or a manifest that is missing, may have
- * the records. */
+static const char *advice_for_unfinished(const struct restore *restore,
+                                         const struct partition_history *history)
+{
+    if (restore->flags.at != NULL)
+        return " from that time; choose a later one";
+    if (!history->is_legacy && lacks_round_of_leader(history))
+        return ", because its leader's round is missing; put it back, name it with --head";
+    return " yet; let its broker finish the first one";
+}
+
 static bool require_finished_partitions(const struct restore *restore)
 {
     for (size_t i = 0; i < restore->histories.count; i++) {
         const struct partition_history *history = &restore->histories.at[i];
 
-        if (!history->is_unfinished ||
-            (restore->flags.at == NULL && (history->is_legacy || !lacks_round_of_leader(history))))
+        if (!history->is_unfinished)
             continue;
         cli_error(&restore->cli, "%s-%d has no complete backup%s, or add --accept-loss to restore the rest",
-                  history->topic->name, history->index,
-                  restore->flags.at != NULL
-                      ? " from that time; choose a later one"
-                      : ", because its leader's round is missing; put it back, name it with --head");
+                  history->topic->name, history->index, advice_for_unfinished(restore, history));
         return false;
     }
     return true;

@@ -68,7 +68,8 @@ def a_first_backup_continues_after_each_kill() -> None:
     outcome = broker.look("verify", code=1)
     assert outcome.partition("small")["endOffset"] == 1
     assert outcome.partition("table")["isUnfinished"] and outcome.partition("table")["endOffset"] == 0
-    assert Outcome(broker.offline("restore", "-J", broker.url, broker.dir + ".new")).partition("table")["endOffset"] == 0
+    assert "table-0 has no complete backup" in broker.offline("restore", broker.url, broker.dir + ".new", code=1).stderr
+    assert Outcome(broker.offline("restore", "-J", "--accept-loss", broker.url, broker.dir + ".new")).partition("table")["endOffset"] == 0
     first = broker.large_packs()
     broker.run_briefly(2)
     broker.kill()

@@ -232,7 +232,8 @@ def test_a_first_backup_has_not_finished():
     assert [line["topic"] for line in broker.look("verify", "-q", code=1).of("partition")] == ["output"]
     broker.lose_disk()
     assert "from that time" in broker.restore("--at", "now", code=1).errors
-    assert broker.come_back().partition("output")["isUnfinished"]
+    assert "finish the first one" in broker.restore(code=1).errors
+    assert broker.come_back("--accept-loss").partition("output")["isUnfinished"]
     assert broker.positions("job") == {("input", 0): 0, ("purged", 0): 0} and broker.positions("reader") == {("output", 0): 0}
     broker.kill()
 
