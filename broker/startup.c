@@ -4,6 +4,7 @@
 #include "broker/core/group/kind.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/dir_moves.h"
 #include "broker/core/peers/in_cluster.h"
@@ -292,9 +293,8 @@ static enum pst_status status_of_metadata_op(const struct broker *broker, const 
 
 static void options_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
-    for (unsigned i = 0; i < delta->config_count; i++)
-        if (delta->configs[i].type == METADATA_RESOURCE_BROKER)
-            broker_apply_options(arg, image);
+    if (delta_sets_broker_options(image, delta))
+        broker_apply_options(arg, image);
 }
 
 /* Runs with the first image that describes the cluster. That image may contain dynamic broker configs too,

@@ -70,7 +70,7 @@ def jobs_with_the_offsets_of_lost_ones_are_delivered() -> None:
     """The only replica loses its second batch. The share coordinator moves before the next fetch."""
     bed.routes.create_topic("lossy", 3, 1)
     client = Client(bed.node(1).port, 120)
-    pattern = bed.node(1).dir + "*/lossy-*/*.log"
+    pattern = bed.node(1).dir + "/*/lossy-*/*.log"
     bed.wait(lambda: any(client.produce("lossy", batch([b"kept"] * 2), index)[0] == 0 for index in range(3)), "the first batch")
     segment, = glob.glob(pattern)
     partition = topic_id(client, "lossy"), int(os.path.dirname(segment)[-1])

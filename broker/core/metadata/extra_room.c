@@ -147,10 +147,22 @@ static bool has_extra_room(const struct extra_reservation *reservation, unsigned
     return reservation->own_stored + added <= free_count - added;
 }
 
+/* Far from the limit, it is enough to take all cluster-wide settings for the user's own. */
+static void estimate_stored_extras(struct extra_reservation *reservation)
+{
+    const struct metadata_configs *all =
+        metadata_configs_find(reservation->md->image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+
+    reservation->stored = reservation->own_stored = all == NULL ? 0 : all->count;
+}
+
 const char *extra_reserve(struct extra_reservation *reservation, unsigned count)
 {
-    count_stored_extras(reservation);
     count_other_reservations(reservation);
+    if (reservation->counted_offset == -1)
+        estimate_stored_extras(reservation);
+    if (reservation->counted_offset != -1 || !has_extra_room(reservation, count))
+        count_stored_extras(reservation);
     if (has_extra_room(reservation, count)) {
         reservation->count += count;
         return NULL;

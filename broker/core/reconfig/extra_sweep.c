@@ -67,6 +67,17 @@ static void report_stored_faults(struct extra_sweep *sweep, const struct metadat
     sweep->ignored_crc = crc;
 }
 
+static bool adds_stored_fault(const struct metadata_image *image, const struct metadata_delta *delta)
+{
+    struct extra_diff diff = extra_diff_of(image, delta);
+
+    for (struct extra_entry entry; extra_diff_next_entry(&diff, &entry);) {
+        if (!str_is_null(entry.value) && find_stored_fault(image, &entry) != NULL)
+            return true;
+    }
+    return false;
+}
+
 static bool changes_broker_configs(const struct metadata_delta *delta)
 {
     for (unsigned i = 0; i < delta->config_count; i++) {
@@ -181,25 +192,31 @@ static bool creates_or_deletes_topics(const struct metadata_delta *delta)
     return false;
 }
 
-static bool has_sweep_work(const struct extra_sweep *sweep, const struct metadata_image *image)
+static bool has_sweep_work(struct extra_sweep *sweep, const struct metadata_image *image)
 {
     unsigned key_cursor = 0, link_cursor = 0;
     struct extra_entry link;
     struct str key;
 
-    return (metadata_is_first_active(sweep->metadata, image) &&
-            extra_stale_key_next(image, &key_cursor, &key)) ||
-           (binds_links(sweep, image) && next_unbound_link(sweep, image, &link_cursor, &link));
+    if (!sweep->is_tidy && metadata_is_first_active(sweep->metadata, image)) {
+        if (extra_stale_key_next(image, &key_cursor, &key))
+            return true;
+        sweep->is_tidy = true;
+    }
+    return binds_links(sweep, image) && next_unbound_link(sweep, image, &link_cursor, &link);
 }
 
 void extra_sweep_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
     struct extra_sweep *sweep = arg;
 
-    if (delta == NULL || changes_broker_configs(delta))
-        report_stored_faults(sweep, image);
-    else if (!delta->brokers_changed && !creates_or_deletes_topics(delta))
+    if (delta != NULL && !changes_broker_configs(delta) && !delta->brokers_changed &&
+        !creates_or_deletes_topics(delta))
         return;
+    if (delta == NULL || sweep->ignored_crc != 0 || adds_stored_fault(image, delta))
+        report_stored_faults(sweep, image);
+    if (delta == NULL || delta_leaves_stale_keys(image, delta))
+        sweep->is_tidy = false;
     if (!has_sweep_work(sweep, image))
         return;
     sweep->is_wanted_again = true;

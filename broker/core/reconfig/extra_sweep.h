@@ -25,6 +25,7 @@ struct extra_sweep { /* begins zeroed, except for the first four fields */
     struct arena *arena;
     struct metadata_config *writes; /* in the arena */
     unsigned write_count;
+    bool is_tidy; /* the last search found no stale key, and no change since can have left one */
     bool is_busy;
     bool is_wanted_again;
     uint32_t ignored_crc; /* of the settings that were logged last */

@@ -753,9 +753,22 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
     return left;
 }
 
-/* Returns the names of the topics that are new or have other settings, or NULL if out of memory. */
-static struct hashmap *list_reconfigured_topics(const struct metadata_delta *delta)
+static bool next_topic_with_other_extras(const struct metadata_image *image, struct extra_diff *diff,
+                                         struct str *ret)
 {
+    for (struct extra_entry entry; extra_diff_next_entry(diff, &entry);) {
+        *ret = extra_entry_owner(image, &entry);
+        if (str_is_null(entry.group) && !str_is_null(*ret))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the names of the topics that are new, deleted or have other settings, or NULL if out of memory. */
+static struct hashmap *list_reconfigured_topics(const struct metadata_image *image,
+                                                const struct metadata_delta *delta)
+{
+    struct extra_diff diff = extra_diff_of(image, delta);
     struct hashmap *names = hashmap_new();
     enum pst_status status = names == NULL ? PST_NOMEM : PST_OK;
 
@@ -766,7 +779,11 @@ static struct hashmap *list_reconfigured_topics(const struct metadata_delta *del
     for (unsigned i = 0; i < delta->topic_count && status == PST_OK; i++) {
         if (delta->topics[i].before == NULL)
             status = hashmap_put(names, metadata_topic_name(delta->topics[i].after), names);
+        else if (delta->topics[i].after == NULL)
+            status = hashmap_put(names, metadata_topic_name(delta->topics[i].before), names);
     }
+    for (struct str name; status == PST_OK && next_topic_with_other_extras(image, &diff, &name);)
+        status = hashmap_put(names, name, names);
     if (status == PST_OK)
         return names;
     hashmap_free(names);
@@ -788,11 +805,11 @@ static bool changes_delivery_chain(const struct metadata_image *image, const str
 static void reconfigure_waiting_topics(struct replica_manager *replicas, const struct metadata_image *image,
                                        const struct metadata_delta *delta)
 {
-    struct hashmap *changed = list_reconfigured_topics(delta); /* NULL counts as all */
+    struct hashmap *changed = list_reconfigured_topics(image, delta); /* NULL counts as all */
     bool has_changes = changed == NULL || hashmap_count(changed) > 0;
     struct extra_entry entry;
 
-    for (unsigned cursor = 0; has_changes && extra_config_next(image, &cursor, &entry);) {
+    for (unsigned cursor = 0; has_changes && extra_relay_link_next(image, &cursor, &entry);) {
         const struct metadata_topic *topic =
             entry.which == EXTRA_TOPIC_DELIVER_TO ? metadata_topic_find_by_id(image, &entry.topic_id) : NULL;
 
@@ -806,6 +823,7 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
                                    const struct metadata_delta *delta)
 {
     struct replica_manager *replicas = arg;
+    struct extra_diff diff = extra_diff_of(image, delta);
     unsigned dropped = 0;
     unsigned added = 0;
 
@@ -830,6 +848,8 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
         if (delta->configs[i].type == METADATA_RESOURCE_TOPIC)
             reconfigure_topic(replicas, image, delta->configs[i].name);
     }
+    for (struct str name; next_topic_with_other_extras(image, &diff, &name);)
+        reconfigure_topic(replicas, image, name);
     if (delta->config_count + delta->topic_count > 0)
         reconfigure_waiting_topics(replicas, image, delta);
 }

@@ -528,12 +528,9 @@ static bool start_relay_thread(struct relay *relay)
 static bool has_relay_links(const struct metadata_image *image)
 {
     struct extra_entry entry;
+    unsigned cursor = 0;
 
-    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
-        if (entry.which == EXTRA_TOPIC_DELIVER_TO || entry.which == EXTRA_TOPIC_COPY_OF)
-            return true;
-    }
-    return false;
+    return extra_relay_link_next(image, &cursor, &entry);
 }
 
 void relay_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)

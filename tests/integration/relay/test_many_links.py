@@ -73,6 +73,14 @@ def lists_are_edited_in_linear_time() -> None:
     check_cost(lambda: alter_all(setting, others, operation=SUBTRACT), lambda: alter_all(setting, others))
 
 
+def a_setting_reconfigures_only_its_own_topic() -> None:
+    def change(setting: str) -> None:
+        for value in range(10**9, 10**9 + 20):
+            assert alter(bob, TOPIC, "b.source", {setting: str(value)})[0] == 0
+
+    check_cost(lambda: change("penstock.ttl.ms"), lambda: change("retention.ms"))
+
+
 def group_changes(prefix: str, count: int, setting: str, value: str, validate: bool) -> tuple[int, int, bytes]:
     change = [{"name": setting, "value": value, "configOperation": SET}]
     resources = [{"resourceType": GROUP, "resourceName": "%s%d" % (prefix, index), "configs": change} for index in range(count)]
@@ -146,6 +154,7 @@ if __name__ == "__main__":
     create(bob, "b.source")
     assert create_all([{"name": name} for name in NAMES], validate=False) == {0}
     run(a_chain_of_links_is_checked_in_linear_time, new_names_are_checked_in_linear_time, manual_assignments_are_checked_in_linear_time,
+        a_setting_reconfigures_only_its_own_topic,
         lists_are_edited_in_linear_time, the_administrator_is_served_during_a_large_request, a_change_hurries_only_the_tasks_of_its_topics,
         a_chain_of_links_is_planned_in_linear_time, requests_that_take_turns_keep_to_the_users_room)
     broker.stop()

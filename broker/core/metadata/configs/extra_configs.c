@@ -119,19 +119,36 @@ static const struct metadata_configs *cluster_wide_configs(const struct metadata
     return metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
 }
 
-bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret)
+static bool is_relay_link_key(struct str key)
+{
+    return str_ends_with(key, extra_config_rows[EXTRA_TOPIC_DELIVER_TO]->name) ||
+           str_ends_with(key, extra_config_rows[EXTRA_TOPIC_COPY_OF]->name);
+}
+
+static bool next_extra_entry(const struct metadata_image *image, bool only_links, unsigned *cursor,
+                             struct extra_entry *ret)
 {
     const struct metadata_configs *all = cluster_wide_configs(image);
 
     while (all != NULL && *cursor < all->count) {
         const struct metadata_config *config = &all->configs[(*cursor)++];
 
-        if (parse_extra_key(config->name, ret)) {
+        if ((!only_links || is_relay_link_key(config->name)) && parse_extra_key(config->name, ret)) {
             ret->value = config->value;
             return true;
         }
     }
     return false;
+}
+
+bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret)
+{
+    return next_extra_entry(image, false, cursor, ret);
+}
+
+bool extra_relay_link_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret)
+{
+    return next_extra_entry(image, true, cursor, ret);
 }
 
 /* Returns a null string if the owner can have no extra settings. */
@@ -241,19 +258,101 @@ static struct str without_note_suffix(struct str key)
 
 /* A key is written after its topic, in the same log. So an image with the key and without the topic has seen
  * the deletion. */
+static bool is_stale_extra_key(const struct metadata_image *image, struct str key)
+{
+    struct extra_entry entry;
+
+    if (!parse_extra_key(without_note_suffix(key), &entry))
+        return false;
+    if (str_is_null(entry.group) && metadata_topic_find_by_id(image, &entry.topic_id) == NULL)
+        return true;
+    return entry.key.length < key.length &&
+           str_is_null(metadata_config_get(cluster_wide_configs(image), entry.key));
+}
+
 bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, struct str *ret)
 {
     const struct metadata_configs *all = cluster_wide_configs(image);
-    struct extra_entry entry;
 
     while (all != NULL && *cursor < all->count) {
         *ret = all->configs[(*cursor)++].name;
-        if (!parse_extra_key(without_note_suffix(*ret), &entry))
-            continue;
-        if (str_is_null(entry.group) && metadata_topic_find_by_id(image, &entry.topic_id) == NULL)
-            return true;
-        if (entry.key.length < ret->length && str_is_null(metadata_config_get(all, entry.key)))
+        if (is_stale_extra_key(image, *ret))
             return true;
     }
     return false;
+}
+
+/* ---- changes ---- */
+
+struct extra_diff extra_diff_of(const struct metadata_image *image, const struct metadata_delta *delta)
+{
+    return (struct extra_diff){.before = cluster_wide_configs(delta->before),
+                               .after = cluster_wide_configs(image)};
+}
+
+static const struct metadata_config *config_at_index(const struct metadata_configs *all, unsigned index)
+{
+    return all != NULL && index < all->count ? &all->configs[index] : NULL;
+}
+
+bool extra_diff_next(struct extra_diff *diff, struct str *ret_key)
+{
+    while (diff->before != diff->after) {
+        const struct metadata_config *old = config_at_index(diff->before, diff->before_at);
+        const struct metadata_config *now = config_at_index(diff->after, diff->after_at);
+        int order;
+
+        if (old == NULL && now == NULL)
+            break;
+        order = old == NULL ? 1 : now == NULL ? -1 : str_compare(old->name, now->name);
+        diff->before_at += order <= 0;
+        diff->after_at += order >= 0;
+        *ret_key = order < 0 ? old->name : now->name;
+        if (order != 0 || !str_equal(old->value, now->value))
+            return true;
+    }
+    return false;
+}
+
+bool extra_diff_next_entry(struct extra_diff *diff, struct extra_entry *ret)
+{
+    for (struct str key; extra_diff_next(diff, &key);) {
+        if (parse_extra_key(key, ret)) {
+            ret->value = metadata_config_get(diff->after, key);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool changes_only_extras(struct extra_diff diff)
+{
+    bool has_change = false;
+
+    for (struct str key; extra_diff_next(&diff, &key); has_change = true) {
+        if (!str_starts_with(key, TOPIC_PREFIX) && !str_starts_with(key, GROUP_PREFIX))
+            return false;
+    }
+    return has_change;
+}
+
+bool delta_sets_broker_options(const struct metadata_image *image, const struct metadata_delta *delta)
+{
+    for (unsigned i = 0; i < delta->config_count; i++) {
+        if (delta->configs[i].type == METADATA_RESOURCE_BROKER &&
+            (delta->configs[i].name.length > 0 || !changes_only_extras(extra_diff_of(image, delta))))
+            return true;
+    }
+    return false;
+}
+
+bool delta_leaves_stale_keys(const struct metadata_image *image, const struct metadata_delta *delta)
+{
+    struct extra_diff diff = extra_diff_of(image, delta);
+
+    for (struct str key; extra_diff_next(&diff, &key);) {
+        if (str_is_null(metadata_config_get(diff.after, key)) || is_stale_extra_key(image, key))
+            return true;
+    }
+    return delta->topic_count > 0 && delta->topics[0].after == NULL;
 }

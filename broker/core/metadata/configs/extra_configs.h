@@ -76,6 +76,8 @@ struct extra_entry {
 
 /* Iterates over all stored extra settings. Start with *cursor = 0; returns false at the end. */
 bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
+/* The same for penstock.deliver.to and penstock.copy.of alone, and much faster. */
+bool extra_relay_link_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
 
 /* ---- notes: what the broker records about a stored extra setting ----
  *
@@ -101,5 +103,22 @@ struct str extra_note_of(const struct metadata_image *image, enum extra_config w
 bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, struct str *ret);
 /* Returns the group id or the topic's name, or a null string if the topic is deleted or internal. */
 struct str extra_entry_owner(const struct metadata_image *image, const struct extra_entry *entry);
+
+/* ---- changes ---- */
+
+/* Iterates over the names of the cluster-wide broker settings that a delta sets, changes or removes. */
+struct extra_diff {
+    const struct metadata_configs *before, *after;
+    unsigned before_at, after_at;
+};
+
+struct extra_diff extra_diff_of(const struct metadata_image *image, const struct metadata_delta *delta);
+bool extra_diff_next(struct extra_diff *diff, struct str *ret_key);
+/* Skips all but the extra settings. The value of a removed one is null. */
+bool extra_diff_next_entry(struct extra_diff *diff, struct extra_entry *ret);
+/* Returns true if the delta sets an option of brokers, even to its old value. Extra settings are none. */
+bool delta_sets_broker_options(const struct metadata_image *image, const struct metadata_delta *delta);
+/* Returns true if the delta may have added to the keys of extra_stale_key_next. */
+bool delta_leaves_stale_keys(const struct metadata_image *image, const struct metadata_delta *delta);
 
 #endif

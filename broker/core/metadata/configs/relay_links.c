@@ -83,13 +83,11 @@ enum pst_status relay_links_read_next(struct relay_links *links, const struct me
 {
     struct extra_entry entry;
 
-    while (extra_config_next(image, &links->cursor, &entry)) {
+    while (extra_relay_link_next(image, &links->cursor, &entry)) {
         struct str value = entry.value;
         enum link_state state;
         struct str name;
 
-        if (entry.which != EXTRA_TOPIC_DELIVER_TO && entry.which != EXTRA_TOPIC_COPY_OF)
-            continue;
         name = extra_entry_owner(image, &entry);
         /* No topic has such a name, and the two differ so that they close no cycle. */
         if (!extra_config_is_valid(entry.which, value))

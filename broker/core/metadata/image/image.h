@@ -228,6 +228,7 @@ struct metadata_record_change {
 
 /* Valid only during the subscriber's callback. */
 struct metadata_delta {
+    const struct metadata_image *before;
     const struct metadata_topic_change *topics; /* deleted topics come first */
     unsigned topic_count;
     const struct metadata_config_resource

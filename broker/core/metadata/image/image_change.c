@@ -157,6 +157,7 @@ static enum pst_status list_config_changes(struct image_change *change)
             continue;
         change->config_changes[change->delta.config_count++] = one;
     }
+    change->delta.before = change->base;
     change->delta.configs = change->config_changes;
     return PST_OK;
 }
