@@ -54,7 +54,9 @@ def kafkas_records_load_and_ours_equal_them() -> None:
     def key_of(row: dict) -> bytes:
         return bytes.fromhex(row["key_hex"]).replace(*(base64.urlsafe_b64decode(id + "==") for id in (row["key"]["TopicId"], ids[row["key"]["TopicId"]])))
 
-    assert read_records(client, STATE_TOPIC)[1][1:3] == (key_of(update), bytes.fromhex(update["value_hex"]))
+    value, writer_epoch = bytearray.fromhex(update["value_hex"]), b"\xe8\7\4\0\0\0\0"
+    value[-7] += 1  # the number of tagged fields
+    assert read_records(client, STATE_TOPIC)[1][1:3] == (key_of(update), value + writer_epoch)
     for row in rows:
         data = batch([row["value_hex"] and bytes.fromhex(row["value_hex"])], keys=[key_of(row)])
         client.send_raw(client.frame(0, 3, client.produce_body(STATE_TOPIC, data), "__admin_client"))
