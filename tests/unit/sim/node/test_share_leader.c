@@ -50,6 +50,7 @@ static struct share_state_item respond(enum share_state_operation operation, str
     assert_true(call.item_count == 1 && str_equal_text(call.group_id, "g"));
     result.topic_id = sent.topic_id;
     result.partition = sent.partition;
+    result.writer_epoch = -1;
     call.items = &result;
     network_respond(2, share_state_api_key(operation), share_state_response_of(&call, node.arena));
     return sent;
