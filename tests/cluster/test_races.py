@@ -11,7 +11,7 @@ from tests.harness.penstock import BUILD, run
 from tests.harness.transactions import read_committed
 
 ONE_REPLICA = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
-NOT_LEADER, PREFERRED = 6, 0
+NOT_LEADER, UNKNOWN_TOPIC_ID, PREFERRED = 6, 100, 0
 
 
 def restart(node_id: int, delays: str) -> None:
@@ -48,6 +48,31 @@ def a_transaction_in_a_new_topic_gets_its_marker() -> None:
     producer.send("new", 0, [b"a"])
     producer.end()
     eventually(lambda: read_committed(routes.to(1), "new", 0) == [b"a"], 15, "the marker")
+
+
+def a_slow_coordinator_keeps_the_offsets_of_two_topic_ids_apart() -> None:
+    """The client learns each id from the quick broker."""
+    group = next(name for name in ("g%d" % i for i in range(100)) if eventually(lambda name=name: routes.coordinator(name, 0)) == 2)
+
+    def create_with_id() -> str:
+        return routes.ask(1, "CreateTopics", 7, {"timeoutMs": 30000, "topics": [
+            {"name": "twice", "numPartitions": 1, "replicationFactor": 1}]})["topics"][0]["topicId"]
+
+    def commit(topic_id: str, offset: int) -> int:
+        response = routes.ask(2, "OffsetCommit", 10, {"groupId": group, "topics": [{"topicId": topic_id, "partitions": [{"committedOffset": offset}]}]})
+        return response["topics"][0]["partitions"][0]["errorCode"]
+
+    def fetch(topic_id: str) -> list[int]:
+        response = routes.ask(2, "OffsetFetch", 10, {"groups": [{"groupId": group, "topics": [{"topicId": topic_id, "partitionIndexes": [0]}]}]})
+        return [one["committedOffset"] for topic in response["groups"][0]["topics"] for one in topic["partitions"] if one["errorCode"] == 0]
+
+    old = create_with_id()
+    eventually(lambda: commit(old, 5) == 0)
+    assert routes.to(1).delete_topic("twice") == 0
+    new = create_with_id()
+    assert commit(old, 6) in (0, UNKNOWN_TOPIC_ID)
+    assert eventually(lambda: fetch(new)) == [-1]
+    assert (commit(new, 1), commit(old, 7), fetch(new)) == (0, UNKNOWN_TOPIC_ID, [1])
 
 
 def every_broker_knows_a_topic_that_the_command_has_changed() -> None:
@@ -94,4 +119,5 @@ with Cluster() as cluster:
     cluster.add(2, ONE_REPLICA)
     restart(2, "image=70")
     run(a_new_topic_has_a_leader_from_the_start, a_transaction_in_a_new_topic_gets_its_marker,
+        a_slow_coordinator_keeps_the_offsets_of_two_topic_ids_apart,
         every_broker_knows_a_topic_that_the_command_has_changed, a_deposed_leader_does_not_acknowledge)

@@ -61,6 +61,11 @@ def commit(group, topic, partitions, offset):
     return encode_request("OffsetCommit", 2, commit_request(group, {(topic, p): offset for p in range(partitions)}))
 
 
+def commit_by_id(group, topic_id, partitions, offset):
+    committed = [{"partitionIndex": p, "committedOffset": offset} for p in range(partitions)]
+    return encode_request("OffsetCommit", 10, {"groupId": group, "topics": [{"topicId": topic_id, "partitions": committed}]})
+
+
 def classic_heartbeats(client, count):
     """Returns one Heartbeat request per member. Each member has its own group, so that no join waits for other members."""
     requests = []
