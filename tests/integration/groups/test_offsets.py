@@ -70,6 +70,7 @@ def groups_of_a_directory_kafka_has_written_are_found():
     reader = GroupClient(other.start().port)
     assert reader.committed("readers") == {("codec-gzip", 0): (300, ""), ("codec-gzip", 1): (200, ""),
                                            ("txn", 0): (0, ""), ("txn", 1): (0, "")}
+    assert reader.committed_by_id("readers", "codec-gzip", 1) == 200
     assert reader.list_groups() == {"readers": "consumer"}
     assert reader.describe_group("readers") == (0, "Empty", "consumer", "", {})
     assert reader.join("readers", session=6000)[:2] == (0, 3)

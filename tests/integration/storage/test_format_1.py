@@ -26,6 +26,9 @@ def same_responses(state, broker, more):
                     assert of(now)[:len(of(response))] == of(response) and len(of(now)) == len(of(response)) + more, request_name
         else:
             assert now == response, "%s, %s: %s, once %s" % (state, request_name, str(now)[:500], str(response)[:500])
+        if request_name.startswith("committed "):
+            for topic, partition, offset, _ in response:
+                assert client.committed_by_id(request_name.removeprefix("committed "), topic, partition) == offset, request_name
 
 
 for state in STATES:

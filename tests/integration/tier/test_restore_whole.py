@@ -48,6 +48,7 @@ def test_nothing_is_missing_after_a_clean_stop():
         partitions = [("tiered", 0), ("plain", 0), ("plain", 1), ("emptied", 0), ("table", 0), ("jobs", 0)]
         return [[(broker.offset(t, -2, p), broker.offset(t, -1, p), broker.batches(t, p)) for t, p in partitions],
                 broker.groups().committed("billing"), queue.stored(), Schemas(broker).get("/schemas"),
+                [broker.groups().committed_by_id("billing", *place) for place in broker.positions("billing")],
                 *(broker.cli(*words.split()) for words in ("export topics", "users list", "acls list", "quotas list"))]
 
     before = everything()

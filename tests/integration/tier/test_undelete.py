@@ -41,6 +41,7 @@ def test_records_settings_and_groups_come_back():
     assert [records("orders", index) for index in (0, 1)] == before
     assert [(line["records"], line["keepsOffsets"]) for line in outcome.of("undeleted")] == [(6, False), (2, True)]
     assert broker.positions("billing") == {("orders", 0): 2, ("orders", 1): 2} and before[0][2][2] == value_at(5).decode()
+    assert broker.groups().committed_by_id("billing", "orders", 0) == 2
     assert own_settings(broker.client(), TOPIC, "orders") == {**settings, "retention.ms": "-1"}
     assert [(line["name"], line["value"]) for line in outcome.of("withheld")] == [("retention.ms", "86400000")]
 
