@@ -1,0 +1,67 @@
+// Times Apache Kafka's assignor of Streams groups for assign_tasks.py, which describes the input and the output.
+import java.lang.management.ManagementFactory;
+import java.util.*;
+import java.util.stream.IntStream;
+import org.apache.kafka.coordinator.group.streams.assignor.*;
+
+public class AssignTasks {
+    static final Scanner input = new Scanner(System.in);
+
+    record Topology(List<String> subtopologies, int partitions) implements TopologyDescriber {
+        public int maxNumInputPartitions(String id) {
+            return partitions;
+        }
+
+        public boolean isStateful(String id) {
+            return true;
+        }
+    }
+
+    static int readNumber() {
+        return Integer.parseInt(input.next());
+    }
+
+    static Map<String, Set<Integer>> readTasks() {
+        var tasks = new HashMap<String, Set<Integer>>();
+        for (int i = readNumber(); i > 0; i--) tasks.computeIfAbsent(input.next(), id -> new HashSet<>()).add(readNumber());
+        return tasks;
+    }
+
+    static void appendTasks(StringBuilder output, Map<String, Set<Integer>> tasks) {
+        tasks.forEach((id, partitions) -> partitions.forEach(partition -> output.append(id + " " + partition + " ")));
+        output.append('\n');
+    }
+
+    static void timeOneGroup() {
+        var topology = new Topology(IntStream.range(0, readNumber()).mapToObj(String::valueOf).sorted().toList(), readNumber());
+        var settings = Map.of("num.standby.replicas", input.next());
+        long durationNs = readNumber() * 1_000_000L;
+        var members = new LinkedHashMap<String, AssignmentMemberSpec>();
+        for (int i = readNumber(); i > 0; i--) {
+            String id = input.next(), process = input.next();
+            members.put(id, new AssignmentMemberSpec(Optional.empty(), Optional.empty(), readTasks(), readTasks(), Map.of(), process,
+                                                     Map.of(), Map.of(), Map.of()));
+        }
+        var group = new GroupSpecImpl(new HashMap<>(members), settings);
+        var assignor = new StickyTaskAssignor();
+        var clock = ManagementFactory.getThreadMXBean();
+        long began = clock.getCurrentThreadCpuTime(), spent, calls = 0;
+        GroupAssignment result;
+        do {
+            result = assignor.assign(group, topology);
+            calls++;
+            spent = clock.getCurrentThreadCpuTime() - began;
+        } while (spent < durationNs);
+        var output = new StringBuilder(spent / calls + "\n");
+        for (String id : members.keySet()) {
+            appendTasks(output, result.members().get(id).activeTasks());
+            appendTasks(output, result.members().get(id).standbyTasks());
+        }
+        System.out.print(output);
+        System.out.flush();
+    }
+
+    public static void main(String[] arguments) {
+        while (input.hasNext()) timeOneGroup();
+    }
+}
