@@ -1,6 +1,11 @@
 /* Loads arbitrary __consumer_offsets records into a shard. The accepted state must serve members, and must
- * be unchanged after the shard's own records are loaded again. */
+ * be unchanged after the shard's own records are loaded again.
+ *
+ * Input: the records. The word BEATS may follow, and then parts that are each a byte and a
+ * StreamsGroupHeartbeat request. The byte says what happens before the request. */
 #include "broker/core/group/share/share.h"
+#include "broker/core/group/streams/streams.h"
+#include "broker/core/metadata/image/image.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "tests/fuzz/shard_records.h"
@@ -11,6 +16,7 @@
 
 #include <stdlib.h>
 
+#define BEATS      "BEATS"
 #define GROUPS_MAX 4 /* groups that are exercised */
 
 static void join_as_share_member(struct group_fixture *fixture, const char *group)
@@ -27,6 +33,44 @@ static void join_as_share_member(struct group_fixture *fixture, const char *grou
     group_fixture_wait(fixture, 60000);
 }
 
+static void describe_streams_group(struct group_fixture *fixture, struct str group)
+{
+    fixture_call_free(fixture_run(fixture, streams_describe, &group, 0,
+                                  &streams_group_describe_response_described_group_schema));
+}
+
+static void disturb(struct group_fixture *fixture, uint8_t event)
+{
+    fixture->options.group_streams_num_standby_replicas = event >> 4 & 1;
+    if (event & 0x20)
+        topic_set(fixture, "bar",
+                  metadata_topic_find(fixture->shard->image, STR_LITERAL("bar")) == NULL ? 2 : 0);
+    if (event & 0x40)
+        topic_set(fixture, "foo", 3);
+    if (event & 0x80)
+        restart_with_topics(fixture);
+    group_fixture_wait(fixture, (event & 0x0f) * 4000);
+}
+
+static void send_streams_heartbeats(struct group_fixture *fixture, struct wire_reader reader)
+{
+    struct arena *arena = arena_new(1 << 24);
+    struct streams_group_heartbeat_request request;
+    struct str part;
+
+    while (fuzz_next_part(&reader, &part) && part.length > 0) {
+        disturb(fixture, (uint8_t)part.at[0]);
+        if (message_decode_copy(&streams_group_heartbeat_request_schema, 0,
+                                str_of_bytes(part.at + 1, part.length - 1), arena, &request) == PST_OK) {
+            fixture_call_free(fixture_run(fixture, streams_heartbeat, &request, 0,
+                                          &streams_group_heartbeat_response_schema));
+            describe_streams_group(fixture, request.group_id);
+        }
+        arena_clear(arena);
+    }
+    arena_free(arena);
+}
+
 /* The member's topology epoch is so low that the stored topology applies. */
 static void join_as_streams_member(struct group_fixture *fixture, const char *group)
 {
@@ -36,8 +80,7 @@ static void join_as_streams_member(struct group_fixture *fixture, const char *gr
     request->group_id = str_of(group);
     request->topology->epoch = INT32_MIN;
     for (int i = 0; i < 3; i++) {
-        fixture_call_free(fixture_run(fixture, streams_describe, &request->group_id, 0,
-                                      &streams_group_describe_response_described_group_schema));
+        describe_streams_group(fixture, request->group_id);
         stream_send(&thread, request);
         group_fixture_wait(fixture, 30000);
     }
@@ -49,6 +92,7 @@ static void serve(struct group_fixture *fixture, const char *group)
         .fixture = fixture, .group = group, .id = "fuzz", .topics = "foo", .rebalance_ms = 1000};
     char *picture;
 
+    describe_streams_group(fixture, str_of(group));
     for (int i = 0; i < 3 && reader_beat(&reader) == KAFKA_NONE; i++)
         group_fixture_wait(fixture, 20000);
     if (share_group_find(fixture->shard, str_of(group)) != NULL)
@@ -61,7 +105,9 @@ static void serve(struct group_fixture *fixture, const char *group)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct wire_reader reader = wire_reader_of(data, size);
+    const uint8_t *beats = size == 0 ? NULL : memmem(data, size, BEATS, strlen(BEATS));
+    size_t record_bytes = beats == NULL ? size : (size_t)(beats - data);
+    struct wire_reader reader = wire_reader_of(data, record_bytes);
     struct group_fixture fixture;
     char *groups[GROUPS_MAX];
     size_t cursor = 0;
@@ -72,6 +118,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     group_fixture_init(&fixture);
     topic_set(&fixture, "foo", 2);
     if (replay_records(&fixture, &reader)) {
+        if (beats != NULL)
+            send_streams_heartbeats(
+                &fixture, wire_reader_of(beats + strlen(BEATS), size - record_bytes - strlen(BEATS)));
         while (count < GROUPS_MAX && hashmap_next(group_table(fixture.shard)->groups, &cursor, &id, &group))
             groups[count++] = str_dup(id);
         while (count > 0) {

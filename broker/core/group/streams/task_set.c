@@ -129,16 +129,6 @@ bool task_set_same(const struct task_set *a, const struct task_set *b)
     return a->count == b->count && task_set_within(a, b);
 }
 
-bool task_set_equal(const struct task_set *a, const struct task_set *b)
-{
-    if (!task_set_same(a, b))
-        return false;
-    for (size_t i = 0; i < a->count; i++)
-        if (a->items[i].epoch != b->items[i].epoch)
-            return false;
-    return true;
-}
-
 /* ---- messages ---- */
 
 /* One element of a message's array. */

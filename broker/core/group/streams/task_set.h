@@ -36,8 +36,6 @@ void task_set_free(struct task_set *set); /* leaves it empty */
 /* Returns NULL if the task is not in the set. */
 const struct streams_task *task_set_find(const struct task_set *set, struct str subtopology,
                                          int32_t partition);
-/* Returns true if both have the same tasks with the same epochs. */
-bool task_set_equal(const struct task_set *a, const struct task_set *b);
 /* Returns true if both have the same tasks, whatever their epochs. */
 bool task_set_same(const struct task_set *a, const struct task_set *b);
 /* Returns true if every task of a is in b. */

@@ -56,8 +56,8 @@ static void assign_in_both_orders(const struct topology *topology, uint32_t coun
     assert_int_equal(assign_and_verify(topology, members, count, standbys, arena), fewest);
     assert_int_equal(sticky_assign(topology, reversed, count, standbys, arena), PST_OK);
     for (uint32_t i = 0; i < count; i++) {
-        assert_true(task_set_equal(&reversed[count - 1 - i].active, &members[i].active));
-        assert_true(task_set_equal(&reversed[count - 1 - i].standby, &members[i].standby));
+        assert_true(task_set_same(&reversed[count - 1 - i].active, &members[i].active));
+        assert_true(task_set_same(&reversed[count - 1 - i].standby, &members[i].standby));
     }
 }
 

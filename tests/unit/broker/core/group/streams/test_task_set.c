@@ -36,7 +36,6 @@ static void sets_behave_like_bit_masks(void **state)
         struct task_set a = set_of_mask(x), b = set_of_mask(y);
 
         assert_int_equal(a.count, __builtin_popcount(x));
-        assert_int_equal(task_set_equal(&a, &b), x == y);
         assert_int_equal(task_set_same(&a, &b), x == y);
         assert_int_equal(task_set_within(&a, &b), (x & y) == x);
         assert_int_equal(task_set_touches(&a, &b), (x & y) != 0);
@@ -70,12 +69,13 @@ static void sets_survive_messages_and_records(void **state)
         assert_true(task_set_to_record(&set, arena, &value.active_tasks, &value.active_tasks_count));
         assert_int_equal(value.active_tasks_count, __builtin_popcount((mask | mask >> 4) & 15));
         assert_true(task_set_of_record(value.active_tasks, value.active_tasks_count, 99, arena, &back));
-        assert_true(task_set_equal(&set, &back));
+        assert_true(task_set_same(&set, &back));
+        for (size_t i = 0; i < back.count; i++)
+            assert_int_equal(back.items[i].epoch, set.items[i].epoch);
 
         assert_true(TASK_SET_TO_FIELD(&set, arena, value.active_tasks));
         assert_true(TASK_SET_OF_FIELD(value.active_tasks, arena, &back));
         assert_true(task_set_same(&set, &back));
-        assert_int_equal(task_set_equal(&set, &back), mask == 0);
         assert_true(task_set_of_record(value.active_tasks, value.active_tasks_count, 99, arena, &back));
         for (size_t i = 0; i < back.count; i++)
             assert_int_equal(back.items[i].epoch, 99);
