@@ -12,7 +12,7 @@
 #define SETTINGS_BYTES_MAX (64u * 1024u)
 #define REASON_BYTES_MAX   1000u
 #define PAUSE_US           1000000 /* between two fetches for one host */
-#define WAIT_US            3000000 /* below the timeouts of connections, whose errors do not name the KDC */
+#define WAIT_US            3000000 /* for one fetch; later logins fail at once, with an error that names the KDC */
 #define CLOSE_WAIT_US      250000
 
 struct kerberos_host {
@@ -169,15 +169,16 @@ static struct kerberos_host *add_kerberos_host(struct kerberos_login *login, con
 static bool await_ticket_fetch(struct kerberos_login *login, struct kerberos_host *host,
                                const bool *cancelled)
 {
-    int64_t now_us = clock_monotonic_us(&real_clock);
+    int64_t now_us = clock_monotonic_us(&real_clock), deadline_us;
 
     if (now_us < host->not_before_us)
         return true;
     host->due_us = min_i64(host->due_us, now_us);
+    deadline_us = host->due_us + WAIT_US;
     host->waiters++;
     pthread_cond_broadcast(&login->changed);
-    while (host->due_us <= now_us && !*cancelled && clock_monotonic_us(&real_clock) < now_us + WAIT_US)
-        monotonic_cond_wait(&login->changed, &login->lock, now_us + WAIT_US);
+    while (host->due_us <= now_us && !*cancelled && clock_monotonic_us(&real_clock) < deadline_us)
+        monotonic_cond_wait(&login->changed, &login->lock, deadline_us);
     host->waiters--;
     host->is_refused = false; /* without the KDC, the old ticket gets another try */
     return host->due_us > now_us;
