@@ -263,7 +263,7 @@ static bool greet(struct doctor *doctor)
     }
     if (encrypts(doctor) && (code == 0 || code == PST_ERR_AUTHENTICATION))
         report_step(doctor, true, "certificate", "it passes the checks that the ssl.* settings require");
-    if (code == PST_ERR_AUTHENTICATION || (code != 0 && strstr(error.text, ": GSSAPI: ") != NULL)) {
+    if (code != 0 && cli_is_login_failure(&error)) {
         report_step(doctor, false, "login", "%s", error.text);
         return false;
     }

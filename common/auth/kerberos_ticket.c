@@ -171,6 +171,9 @@ static enum pst_status classify_kerberos_error(krb5_error_code code, const char 
     case KRB5KDC_ERR_S_PRINCIPAL_UNKNOWN:
         *remedy = "check sasl.kerberos.service.name, and use the host name of the broker's principal";
         return PST_DENIED;
+    case KRB5KRB_AP_ERR_TKT_EXPIRED:
+        *remedy = "run kinit if you use it, and check this machine's clock";
+        return PST_DENIED;
     case KRB5KRB_AP_ERR_SKEW:
     case KRB5KRB_AP_ERR_TKT_NYV:
     case KRB5_KDCREP_SKEW:
@@ -200,7 +203,7 @@ enum pst_status kerberos_ticket_fetch(const struct kerberos_settings *settings, 
 {
     struct kerberos_ticket *ticket = calloc(1, sizeof *ticket);
     struct ticket_fetch fetch = {.settings = settings};
-    enum pst_status status = PST_DENIED;
+    enum pst_status status;
     krb5_error_code code;
 
     if (ticket == NULL)
@@ -218,11 +221,7 @@ enum pst_status kerberos_ticket_fetch(const struct kerberos_settings *settings, 
         *ret = ticket;
         return PST_OK;
     }
-    if (code == 0)
-        buf_printf(reason, "the ticket has expired: %scheck this machine's clock",
-                   settings->use_ticket_cache ? "run kinit, or " : "");
-    else
-        status = explain_ticket_failure(&fetch, code, reason);
+    status = explain_ticket_failure(&fetch, code == 0 ? KRB5KRB_AP_ERR_TKT_EXPIRED : code, reason);
     kerberos_ticket_unref(ticket);
     return status;
 }

@@ -52,7 +52,7 @@ static bool advance_gssapi_context(struct sasl_client *sasl, gss_cred_id_t crede
 
 static bool begin_gssapi_context(struct sasl_client *sasl, krb5_ccache cache)
 {
-    static const char failure[] = "the ticket cannot be used";
+    static const char failure[] = "the ticket cannot be used, so compare this machine's clock with the KDC's";
     gss_cred_id_t credential = GSS_C_NO_CREDENTIAL;
     OM_uint32 minor, major = libgssapi.krb5_import_cred(&minor, cache, NULL, NULL, &credential);
     bool has_begun =

@@ -5,10 +5,9 @@
 
 #include <string.h>
 
-/* Returns whether the client or the broker rejected the other, so that retrying cannot help. */
-static bool is_refusal(pst_err_t code)
+bool cli_is_login_failure(const struct pst_error *error)
 {
-    return code == PST_ERR_TLS || code == PST_ERR_AUTHENTICATION;
+    return error->code == PST_ERR_AUTHENTICATION || strstr(error->text, ": GSSAPI: ") != NULL;
 }
 
 /* Returns the timeout for the first response: the smaller of request.timeout.ms and max.block.ms, if the
@@ -56,7 +55,7 @@ bool cli_connect(struct cli *cli)
     if (pst_client_trouble(cli->client, &client_error) != 0)
         error = client_error;
     cli_error(cli, "%s", error.text);
-    if (is_refusal(error.code))
+    if (error.code == PST_ERR_TLS || cli_is_login_failure(&error))
         fputs("For details, run penstock doctor with the same settings.\n", stderr);
     else
         fprintf(stderr,

@@ -185,7 +185,8 @@ def the_broker_must_prove_its_identity():
     for (target, words), change in itertools.product(((1, "impostor"), (2, "offer cannot be verified")), (damaged, emptied)):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             threading.Thread(target=relay, args=(listener, target, change), daemon=True).start()
-            assert words in topics(GSSAPI, address="localhost:%d" % listener.getsockname()[1], environment=alice, fails=True)
+            text = topics(GSSAPI, address="localhost:%d" % listener.getsockname()[1], environment=alice, fails=True)
+            assert words in text and ("offer" in text) == (target == 2), text
 
 
 def a_ticket_outlasts_a_silent_kdc():
