@@ -166,6 +166,19 @@ static void standbys_stay_balanced_while_members_join(void **state)
     }
 }
 
+static void the_standbys_of_one_member_are_on_many_members(void **state)
+{
+    struct topology *topology = begin("0 <a =a", "a/96", 1);
+    int heirs = 0;
+
+    (void)state;
+    assign_and_verify(topology, members, 12, 1, arena);
+    for (int i = 1; i < 12; i++)
+        heirs += task_set_touches(&members[0].active, &members[i].standby);
+    assert_in_range(heirs, 6, 8);
+    topology_free(topology);
+}
+
 static void an_exhausted_arena_is_reported(void **state)
 {
     struct topology *topology = begin("0 <a =a", "a/9", 2);
@@ -193,6 +206,7 @@ int main(void)
         cmocka_unit_test(a_standby_takes_over_from_a_member_that_leaves),
         cmocka_unit_test(a_former_owner_keeps_the_task_as_a_standby),
         cmocka_unit_test(standbys_stay_balanced_while_members_join),
+        cmocka_unit_test(the_standbys_of_one_member_are_on_many_members),
         cmocka_unit_test(an_exhausted_arena_is_reported),
     };
     int failed;
