@@ -90,7 +90,7 @@ void group_leave(struct shard *shard, struct shard_request *request)
 
     if (leave->group_id.length == 0)
         shard_refuse(shard, request, KAFKA_INVALID_GROUP_ID);
-    else if (group == NULL)
+    else if (group == NULL || group->protocol->leave == NULL)
         classic_leave(shard, NULL, request);
     else
         group->protocol->leave(shard, group, request);

@@ -68,6 +68,7 @@ struct group_protocol {
     void (*join)(struct shard *shard, struct group *group, struct shard_request *request);
     void (*sync)(struct shard *shard, struct group *group, struct shard_request *request);
     void (*heartbeat)(struct shard *shard, struct group *group, struct shard_request *request);
+    /* NULL: each member is reported as unknown. */
     void (*leave)(struct shard *shard, struct group *group, struct shard_request *request);
 
     /* ---- lifecycle ---- */

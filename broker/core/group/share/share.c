@@ -271,7 +271,6 @@ const struct group_protocol share_protocol = {
     .join = group_refuse_classic_join,
     .sync = group_refuse_classic_member,
     .heartbeat = group_refuse_classic_member,
-    .leave = group_refuse_classic_member,
     .loaded = share_group_loaded,
     .topics_deleted = forget_deleted_share_topics,
     .write_tombstones = share_write_tombstones,

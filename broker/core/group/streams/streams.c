@@ -237,7 +237,6 @@ const struct group_protocol streams_protocol = {
     .join = group_refuse_classic_join,
     .sync = group_refuse_classic_member,
     .heartbeat = group_refuse_classic_member,
-    .leave = group_refuse_classic_member,
     .loaded = streams_group_loaded,
     .write_tombstones = streams_write_tombstones,
     .clear = clear_streams_group,
