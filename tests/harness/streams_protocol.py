@@ -94,4 +94,4 @@ def settle(*members):
             assert response["errorCode"] == 0, response
         return (before == [(member.epoch, member.active, member.standby) for member in members]
                 and members[0].client.streams_describe(members[0].group)["groupState"] == "Stable")
-    wait_for(is_stable, "a stable Streams group", 60)
+    wait_for(is_stable, "a stable streams group", 60)

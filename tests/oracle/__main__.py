@@ -10,9 +10,10 @@ from contextlib import ExitStack
 from tests.clients.install import INSTALL
 from tests.harness.penstock import TMP
 from tests.oracle.comparison import Case, compare, load, replay, save, shorten
-from tests.oracle.histories import generate
+from tests.oracle.histories import Generator, generate
 from tests.oracle.running import run_histories
 from tests.oracle.servers import KafkaServer, PenstockServer
+from tests.oracle.streams_histories import StreamsGenerator
 
 SIDE_BY_SIDE = 700
 EXAMPLES = """examples:
@@ -25,6 +26,7 @@ def parse_arguments():
     parser = argparse.ArgumentParser("tests/oracle/run", description=__doc__, epilog=EXAMPLES, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--seed", type=int, default=1, help="the seed of the first history (default: 1)")
     parser.add_argument("--histories", type=int, default=200, help="the number of histories (default: 200)")
+    parser.add_argument("--streams", action="store_true", help="generate histories of streams groups")
     parser.add_argument("--no-restarts", action="store_true", help="leave out the restarts, which take most of a short run's time")
     parser.add_argument("--shrink", type=int, default=0, metavar="PASSES", help="shorten one history for each kind of difference")
     parser.add_argument("--record", metavar="FILE", help="save the histories with Kafka's results")
@@ -67,7 +69,8 @@ def find_differences(options, kafka, penstock):
     if options.replay:
         cases = in_portions(lambda some: replay(penstock, some), load(options.replay))
     else:
-        histories = [(seed, generate(seed, not options.no_restarts)) for seed in range(options.seed, options.seed + options.histories)]
+        kind = StreamsGenerator if options.streams else Generator
+        histories = [(seed, generate(seed, not options.no_restarts, kind)) for seed in range(options.seed, options.seed + options.histories)]
         cases = allow_for_timing(kafka, in_portions(lambda some: compare(kafka, penstock, some), histories))
     if options.record:
         save(options.record, cases)

@@ -98,9 +98,29 @@ def committed_partitions(case, found):
 
 def has_had_members(case, found):
     """Counts the members that got an assignment since the group was last deleted."""
-    steps = earlier(case, found, "delete_group", "sync", "consumer_heartbeat", "share_join", "share_fetch")
+    steps = earlier(case, found, "delete_group", "sync", "consumer_heartbeat", "streams_heartbeat", "share_join", "share_fetch")
     successful = [arguments for arguments, result in steps if result and result.get("errorCode", 0) == 0]
     return bool(successful) and "group" not in successful[-1]
+
+
+def heartbeats_of_member(case, found):
+    """Returns the responses that have accepted this member of a streams group, and None for each restart."""
+    return [result for arguments, result in earlier(case, found, "streams_heartbeat", "restart")
+            if not result or (result["errorCode"] == 0 and all(arguments[name] == found.arguments[name] for name in ("application", "member")))]
+
+
+def partition_counts(case, found):
+    """Returns the last count of each topic."""
+    counts = {}
+    for arguments, result in earlier(case, found, "create_topic", "add_partitions", "streams_heartbeat"):
+        counts |= {topic: one["partitions"] for topic, one in result.get("created", {}).items()}
+        if "topic" in arguments and result["errorCode"] == 0:
+            counts[arguments["topic"]] = arguments.get("count") or arguments["partitions"]
+    return counts
+
+
+def status_codes(response):
+    return {one["statusCode"] for one in response["status"]}
 
 
 def on_share_topic(case, found, step):

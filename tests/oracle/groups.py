@@ -16,6 +16,8 @@ class Member:
     topics: str = ""  # one letter for each
     joins: int = 0
     assigned: list = field(default_factory=list)
+    reported: list = field(default_factory=list)  # the tasks in a stream thread's last heartbeat
+    endpoint_epoch: int = 0
 
 
 def member_of(session, group, name):

@@ -217,8 +217,8 @@ class Generator:
             self.add("fetch_offsets", group=self.group)
 
 
-def generate(seed, with_restarts=True):
-    generator = Generator(seed)
+def generate(seed, with_restarts=True, kind=Generator):
+    generator = kind(seed)
     for topic in sorted(set(generator.topics)):
         generator.create_topic(topic)
     if generator.group == "share":

@@ -4,14 +4,19 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from tests.harness.batches import APPEND_TIME, CONTROL
+from tests.harness.streams_protocol import (
+    INCORRECTLY_PARTITIONED, MISSING_INTERNAL_TOPICS, MISSING_SOURCE_TOPICS, ROLES, SHUTDOWN_APPLICATION, STALE_TOPOLOGY)
 from tests.oracle.evidence import (
-    batch_results, committed_partitions, delivered_offsets, earlier, forgotten_transactions, has_had_members, holders, is_duplicate,
-    log_start, on_share_topic, revived_settings, session_partition, skippable_offsets, topic_of, written_batches)
+    batch_results, committed_partitions, delivered_offsets, earlier, forgotten_transactions, has_had_members, heartbeats_of_member, holders, is_duplicate,
+    log_start, on_share_topic, partition_counts, revived_settings, session_partition, skippable_offsets, status_codes, topic_of, written_batches)
+from tests.oracle.streams import is_equally_good
+from tests.oracle.streams_histories import BAD_TOPOLOGIES
 
 UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG, OUT_OF_ORDER_SEQUENCE, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE = 3, 40, 45, 47, 48
 GROUP_ID_NOT_FOUND, GROUP_SUBSCRIBED_TO_TOPIC, TRANSACTION_ABORTABLE = 69, 86, 120
 MESSAGE_TOO_LARGE, ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, INVALID_TIMESTAMP, INVALID_RECORD_STATE = 10, 22, 25, 32, 121
-UNKNOWN_SERVER_ERROR = -1
+UNKNOWN_SERVER_ERROR, INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY = -1, 42, 130
+FIRST_STREAMS_EPOCH = 2
 KNOWN = []
 
 
@@ -222,3 +227,100 @@ def search_ends_early(case, found):
     start = log_start(case, found, found.arguments["topic"], found.arguments["partition"])
     kafka, ours = case.kafka[found.index], case.ours[found.index]
     return found.arguments["time"] >= 0 and kafka["offset"] == -1 and 0 < start <= ours["offset"] and earlier(case, found, "compact")
+
+
+@known("Which member of a streams group gets a task", "streams_heartbeat", is_lasting=True)
+def choice_of_member(case, found):
+    kafka, ours = case.kafka[found.index], case.ours[found.index]
+    has_same_epochs = all(kafka["group"][name] == ours["group"][name] for name in ("groupEpoch", "assignmentEpoch"))
+    return has_same_epochs and kafka["targets"] != ours["targets"] and is_equally_good(kafka["targets"], ours["targets"])
+
+
+@known("A member of a streams group has an endpoint, and the topics are not ready", "streams_heartbeat", is_lasting=True)
+def endpoints_without_topics(case, found):
+    ours = case.ours[found.index]
+    return (case.kafka[found.index]["errorCode"] == UNKNOWN_SERVER_ERROR and ours["partitionsByUserEndpoint"]
+            and status_codes(ours) & {MISSING_SOURCE_TOPICS, INCORRECTLY_PARTITIONED, MISSING_INTERNAL_TOPICS})
+
+
+@known("A member reports other tasks than it is assigned", "streams_heartbeat")
+def tasks_sent_again(case, found):
+    role = found.path[1:]
+    if role not in ROLES or found.kafka is not None:
+        return False
+    sent = [result[role] for result in heartbeats_of_member(case, found) if result and result[role] is not None]
+    return found.ours == sent[-1] and (found.arguments.get("reports") == "former" or role in found.arguments.get("fields", {}))
+
+
+@known("A member's first heartbeat to a new coordinator", "streams_heartbeat")
+def endpoints_sent_again(case, found):
+    return (found.path, found.kafka) == (".partitionsByUserEndpoint", None) and heartbeats_of_member(case, found)[-1:] == [None]
+
+
+@known("StreamsGroupDescribe, or the end of the initial delay, after the topics have changed", "streams_describe")
+def described_partition_count(case, found):
+    """Kafka also forgets the counts that it derives while it creates the group."""
+    steps = earlier(case, found, "streams_heartbeat", "restart", "create_topic", "delete_topic", "add_partitions")
+    is_current = ["member" in arguments and "created" not in result and result["group"]["groupEpoch"] > FIRST_STREAMS_EPOCH
+                  for arguments, result in steps if "member" not in arguments or result["memberEpoch"] > 0]
+    return found.path.startswith(".topology.") and found.path.endswith(".partitions") and not is_current[-1]
+
+
+@known("ListGroups for the state `NotReady`", "list_group")
+def name_of_state(case, found):
+    return "notready" in found.arguments["states"] and not case.kafka[found.index] and case.ours[found.index][0]["groupState"] == "NotReady"
+
+
+@known("An endpoint's partitions of a topic that has fewer partitions than there are tasks", "streams_heartbeat")
+def partitions_of_endpoint(case, found):
+    def listed(results):
+        return sorted((topic["topic"], index, role, *one["userEndpoint"].values()) for one in results[found.index]["partitionsByUserEndpoint"]
+                      for role in ("activePartitions", "standbyPartitions") for topic in one[role] for index in topic["partitions"])
+
+    if not found.path.startswith(".partitionsByUserEndpoint."):
+        return False
+    counts = partition_counts(case, found)
+    return listed(case.kafka) != listed(case.ours) == [one for one in listed(case.kafka) if one[1] < counts[one[0]]]
+
+
+@known("A member changes its endpoint", "streams_heartbeat")
+def changed_endpoint(case, found):
+    return found.path.startswith(".partitionsByUserEndpoint.") and [
+        any(one["userEndpoint"] == found.arguments.get("fields", {}).get("userEndpoint") for one in results[found.index]["partitionsByUserEndpoint"])
+        for results in (case.kafka, case.ours)] == [False, True]
+
+
+@known("A member with an endpoint converts an empty classic group", "streams_heartbeat", is_lasting=True)
+def endpoint_epoch_of_converted_group(case, found):
+    return (found.path, found.kafka, found.ours, case.kafka[found.index]["memberEpoch"]) == (".endpointInformationEpoch", 1, 0, FIRST_STREAMS_EPOCH)
+
+
+@known("A request to shut down in a group's first heartbeat, or to an empty group", "streams_heartbeat", is_lasting=True)
+def shutdown_without_members(case, found):
+    kafka, ours = status_codes(case.kafka[found.index]), status_codes(case.ours[found.index])
+    requests = [result for arguments, result in earlier(case, found, "streams_heartbeat") if arguments.get("fields", {}).get("shutdownApplication")]
+    if not found.path.startswith(".status") or kafka ^ ours != {SHUTDOWN_APPLICATION}:
+        return False
+    if SHUTDOWN_APPLICATION in ours:
+        return any(result["memberEpoch"] == FIRST_STREAMS_EPOCH for result in requests)
+    return any(result["errorCode"] == UNKNOWN_MEMBER_ID and not result["targets"] for result in requests)
+
+
+def refuses_bad_topology(case, found):
+    sent = found.arguments.get("fields", {}).get("topology") or {}
+    return found.path == ".errorCode" and found.ours == STREAMS_INVALID_TOPOLOGY and sent.get("subtopologies") in BAD_TOPOLOGIES
+
+
+@known("A member joins with an invalid topology", "streams_heartbeat")
+def invalid_topology_with_other_fault(case, found):
+    return refuses_bad_topology(case, found) and found.kafka in (INVALID_REQUEST, GROUP_ID_NOT_FOUND)
+
+
+@known("A member joins with an invalid topology", "streams_heartbeat", is_lasting=True)
+def invalid_stale_topology(case, found):
+    return refuses_bad_topology(case, found) and STALE_TOPOLOGY in status_codes(case.kafka[found.index])
+
+
+@known("Internal topics are missing, and the member's topology epoch is stale", "streams_heartbeat", is_lasting=True)
+def creation_for_stale_member(case, found):
+    return found.path == ".created" and STALE_TOPOLOGY in status_codes(case.kafka[found.index])

@@ -118,11 +118,12 @@ def end_transaction(session, producer, commit, stale=False):
     return {**response, "described": describe_transaction(session, producer)}
 
 
-def commit_in_transaction(session, producer, group, member, topic, partition, offset, stale=False, add=True):
+def commit_in_transaction(session, producer, group, member, topic, partition, offset, stale=False, add=True, behind=0):
+    """`stale` lowers the producer's epoch, and `behind` the member's."""
     state, consumer = producer_of(session, producer), member_of(session, group, member)
     fields = {"groupId": session.prefix + group, **state.identity(stale)}
     added = session.ask("AddOffsetsToTxn", 3, **fields) if state.is_version_1 and add else None
-    response = session.ask("TxnOffsetCommit", 3 if state.is_version_1 else 5, **fields, generationId=consumer.epoch, memberId=consumer.id,
+    response = session.ask("TxnOffsetCommit", 3 if state.is_version_1 else 5, **fields, generationId=consumer.epoch - behind, memberId=consumer.id,
                            topics=[{"name": session.prefix + topic, "partitions": [{"partitionIndex": partition, "committedOffset": offset}]}])
     return {"added": added, **response["topics"][0]["partitions"][0]}
 

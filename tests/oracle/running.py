@@ -2,11 +2,11 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.harness.client import Closed
-from tests.oracle import groups, producing, reading, shares, topics
+from tests.oracle import groups, producing, reading, shares, streams, topics
 from tests.oracle.servers import HOUR_MS
 from tests.oracle.session import Session
 
-STEPS = {step.__name__: step for module in (groups, producing, reading, shares, topics) for step in module.STEPS}
+STEPS = {step.__name__: step for module in (groups, producing, reading, shares, streams, topics) for step in module.STEPS}
 RESTARTS = ["kill", "stop", "kill"]  # the restarts of every history are a slice of these
 
 

@@ -9,6 +9,7 @@ from tests.harness.client import Client
 from tests.harness.messages import ask
 from tests.harness.penstock import TMP, Broker
 from tests.harness.admin import TOPIC, alter
+from tests.harness.streams_protocol import NO_DELAYS
 
 PATIENCE = 120  # seconds
 HOUR_MS = 3600 * 1000
@@ -19,12 +20,12 @@ SETTINGS = [
     "share.coordinator.state.topic.num.partitions=1", "share.coordinator.write.timeout.ms=120000", "group.initial.rebalance.delay.ms=0",
     "group.consumer.assignment.interval.ms=0", "group.share.assignment.interval.ms=0", "group.share.max.share.sessions=20000",
     "log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=2097152", "log.cleaner.min.cleanable.ratio=0",
-    "log.index.size.max.bytes=4096", "log.index.interval.bytes=200", f"log.message.timestamp.after.max.ms={10000 * HOUR_MS}",
+    "log.index.size.max.bytes=4096", "log.index.interval.bytes=200", f"log.message.timestamp.after.max.ms={10000 * HOUR_MS}", *NO_DELAYS,
     *(f"{name}={HOUR_MS}" for name in (
         "log.retention.check.interval.ms", "offsets.retention.check.interval.ms", "transaction.max.timeout.ms", "connections.max.idle.ms",
         "group.max.session.timeout.ms", "group.consumer.session.timeout.ms", "group.consumer.max.session.timeout.ms",
         "group.share.session.timeout.ms", "group.share.max.session.timeout.ms", "group.share.record.lock.duration.ms",
-        "group.share.max.record.lock.duration.ms"))]
+        "group.share.max.record.lock.duration.ms", "group.streams.session.timeout.ms", "group.streams.max.session.timeout.ms"))]
 KAFKA_SETTINGS = [
     "group.coordinator.append.linger.ms=0", "share.coordinator.append.linger.ms=0", "offsets.commit.timeout.ms=120000",
     "log.initial.task.delay.ms=0", "log.flush.start.offset.checkpoint.interval.ms=1000", "broker.heartbeat.interval.ms=500",
@@ -63,6 +64,8 @@ def await_coordinators(client):
 class PenstockServer(Broker):
     threads = 16
     share_wait_ms = 10
+    creation_pause = 3  # seconds; Penstock tries to create the same internal topics only once a second
+    creates_for_stale_topology = False
 
     def __init__(self):
         super().__init__("penstock", SETTINGS)
@@ -84,6 +87,8 @@ class PenstockServer(Broker):
 class KafkaServer(Kafka):
     threads = 128
     share_wait_ms = 300
+    creation_pause = 0
+    creates_for_stale_topology = True
 
     def __init__(self):
         super().__init__(os.path.join(TMP, "kafka"), SETTINGS + KAFKA_SETTINGS, jvm=JVM)

@@ -10,7 +10,7 @@ from tests.oracle.servers import HOUR_MS, PATIENCE
 UNKNOWN_ID = "B" * 21 + "A"
 # These fields hold free text, addresses, durations, or a count of elections.
 IGNORED = {"throttleTimeMs", "errorMessage", "acknowledgeErrorMessage", "batchIndexErrorMessage", "documentation", "nodeEndpoints",
-           "currentLeader", "leaderEpoch", "coordinatorEpoch", "heartbeatIntervalMs", "clientHost"}
+           "currentLeader", "leaderEpoch", "coordinatorEpoch", "heartbeatIntervalMs", "clientHost", "statusDetail"}
 TIMES = {"timestamp", "logAppendTimeMs", "lastTimestamp", "transactionStartTimeMs"}
 NUMBERS = itertools.count()
 
@@ -26,6 +26,8 @@ class Session:
         self.compactions = 0
         self.producers, self.members, self.share_sessions = {}, {}, {}
         self.leader = None  # of the classic group, if it is known
+        self.topology, self.with_endpoints = None, ()  # how members join the streams group
+        self.next_creation = 0  # the monotonic time from which the broker would create internal topics again
         self.expected = None  # the other broker's result of the current step, which says how long to wait
 
     def connection(self, name="main"):

@@ -39,8 +39,8 @@ def metadata(session, topic, version):
 
 
 def configure(session, name, changes):
-    """Applies (setting, operation, value) to a topic or to the share group, and describes those settings."""
-    resource = {"resourceType": GROUP if name == "share" else TOPIC, "resourceName": session.prefix + name}
+    """Applies (setting, operation, value) to a topic or to a group, and describes those settings. A topic's name is one letter."""
+    resource = {"resourceType": TOPIC if len(name) == 1 else GROUP, "resourceName": session.prefix + name}
     configs = [{"name": key, "configOperation": operation, "value": value} for key, operation, value in changes]
     error = session.ask("IncrementalAlterConfigs", 1, resources=[{**resource, "configs": configs}])["responses"][0]["errorCode"]
     if error == 0:

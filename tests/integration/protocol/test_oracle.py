@@ -3,10 +3,12 @@ import os
 
 from tests import ROOT
 from tests.harness.penstock import run
+from tests.harness.streams_protocol import task_list
 from tests.oracle.comparison import Case, load, replay
 from tests.oracle.known import KNOWN
 from tests.oracle.running import STEPS
 from tests.oracle.servers import PenstockServer
+from tests.oracle.streams import is_equally_good
 
 RECORDED = load(os.path.join(ROOT, "tests/vectors/histories.jsonl.xz"))
 
@@ -35,6 +37,17 @@ def the_rules_do_not_hide_faults():
         assert Case(0, [first, step], [result, kafka], [result, ours]).difference, (step, kafka, ours)
 
 
+def a_wrong_task_assignment_is_a_difference():
+    def targets(*members):
+        return {name: {"processId": name, "warmupTasks": [], "activeTasks": task_list({("0", index) for index in active}),
+                       "standbyTasks": task_list({("0", index) for index in standby})} for name, (active, standby) in zip("ab", members)}
+
+    kafka = targets(([0], [1]), ([1], [0]))
+    assert is_equally_good(kafka, targets(([1], [0]), ([0], [1])))
+    for wrong in (([0], [1]), ([0], [1])), (([0], [0]), ([1], [1])), (([0], []), ([1], [0])), (([0, 1], []), ([], [0, 1])):
+        assert not is_equally_good(kafka, targets(*wrong)), wrong
+
+
 def the_responses_are_those_of_kafka():
     broker = PenstockServer().start()
     try:
@@ -47,4 +60,4 @@ def the_responses_are_those_of_kafka():
 
 
 run(the_recording_has_every_kind_of_step, the_manual_lists_every_known_difference, the_rules_do_not_hide_faults,
-    the_responses_are_those_of_kafka)
+    a_wrong_task_assignment_is_a_difference, the_responses_are_those_of_kafka)
