@@ -1,10 +1,9 @@
 """Runs Kafka Streams and Kafka Connect against the daemon, and starts and kills their processes. See README.md."""
-import json, os, signal, subprocess, time, urllib.request
+import json, os, signal, subprocess, tempfile, time, urllib.request
 
 from tests.clients.install import INSTALL, Failure, java, java_client, tail
 from tests.clients.kafka import free_ports
 from tests.harness import penstock
-from tests.harness.batches import batch
 from tests.harness.penstock import wait_for
 
 SECONDS = 180
@@ -40,52 +39,62 @@ class Processes:
             if any(process.poll() is not None for process in self.running):
                 raise Failure("a process has exited: " + tail(self.suite.log))
             return condition()
-        wait_for(check, what, SECONDS)
+        return wait_for(check, what, SECONDS)
 
 
 # ---- Kafka Streams ----
 
-def counts(suite, broker):
-    """Returns the latest count of each digit."""
-    lines = suite.output([os.path.join(penstock.BUILD, "penstock"), "consume", "-b", "127.0.0.1:%d" % broker.port, "-t",
-                          "counts", "-o", "beginning", "-e"]).decode().splitlines()
-    return {digit: int(count) for digit, count in map(str.split, lines)}
+class Counting(Processes):
+    """Instances of java/Counts.java, with their input and their results. The test itself connects to `servers`."""
+    PARTITIONS = 4
+
+    def __init__(self, suite, servers, guarantee, settings=()):
+        super().__init__(suite)
+        self.servers, self.is_exact = servers, guarantee == "exactly_once_v2"
+        self.settings = ["processing.guarantee=" + guarantee, *settings]
+        self.sent = 0  # of each digit
+        self.cli("topics", "create", "numbers", "-p", str(self.PARTITIONS))
+        self.cli("topics", "create", "counts", "-p", "1")
+
+    def cli(self, *words, stdin=b""):
+        return self.suite.output([os.path.join(penstock.BUILD, "penstock"), *words, "-b", self.servers], stdin).decode()
+
+    def add_instance(self, *settings):
+        return self.start(java_client("Counts", self.servers, tempfile.mkdtemp(dir=self.suite.scratch), *self.settings, *settings))
+
+    def send(self):
+        for partition in range(self.PARTITIONS):
+            self.cli("produce", "-t", "numbers", "-p", str(partition), stdin=b"".join(b"%d\n" % i for i in range(1000)))
+            self.sent += 100
+
+    def counts(self):
+        """Returns the latest count of each digit."""
+        lines = self.cli("consume", "-t", "counts", "-o", "beginning", "-e").splitlines()
+        return {digit: int(count) for digit, count in map(str.split, lines)}
+
+    def send_and_wait(self, what):
+        def are_counted():
+            found = self.counts()
+            return len(found) == 10 and min(found.values()) >= self.sent
+
+        self.send()
+        self.wait_for(are_counted, what)
+        if self.is_exact and set(self.counts().values()) != {self.sent}:
+            raise Failure("%s: %s instead of %d each" % (what, self.counts(), self.sent))
 
 
 def count_numbers(suite, guarantee):
     """Another instance restores a killed instance's counts from the changelog. No number is lost, and with
     exactly_once_v2 no number is counted twice."""
     broker = suite.broker(guarantee, ["group.initial.rebalance.delay.ms=500"]).start()
-    client = broker.client()
-    assert client.create_topic("numbers", 4)[0] == 0 and client.create_topic("counts")[0] == 0
-    sent = 0
-
-    def start(name):
-        return instances.start(java_client("Counts", "127.0.0.1:%d" % broker.port, os.path.join(suite.scratch, guarantee + name),
-                                           "processing.guarantee=" + guarantee))
-
-    def send_and_wait(what):
-        nonlocal sent
-        for partition in range(4):
-            assert client.produce("numbers", batch([b"%d" % i for i in range(1000)]), partition)[0] == 0
-        sent += 400  # of each digit
-
-        def are_counted():
-            found = counts(suite, broker)
-            return len(found) == 10 and min(found.values()) >= sent
-        instances.wait_for(are_counted, what)
-        if guarantee == "exactly_once_v2" and set(counts(suite, broker).values()) != {sent}:
-            raise Failure("%s: %s instead of %d each" % (what, counts(suite, broker), sent))
-
-    with Processes(suite) as instances:
-        first, second = start("one"), start("two")
-        send_and_wait("counts of two instances")
-        instances.end(first, signal.SIGKILL)
-        send_and_wait("counts after one was killed")
-        start("three")
-        instances.end(second, signal.SIGTERM)
-        send_and_wait("counts after another has left")
-    client.close()
+    with Counting(suite, "127.0.0.1:%d" % broker.port, guarantee) as counting:
+        first, second = counting.add_instance(), counting.add_instance()
+        counting.send_and_wait("counts of two instances")
+        counting.end(first, signal.SIGKILL)
+        counting.send_and_wait("counts after one was killed")
+        counting.add_instance()
+        counting.end(second, signal.SIGTERM)
+        counting.send_and_wait("counts after another has left")
     broker.stop()
 
 

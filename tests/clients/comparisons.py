@@ -92,9 +92,9 @@ def calls(address, dirs, path=CALLS):
     return found
 
 
-def run_tools(address, dirs, log):
+def run_tools(address, dirs, log, path=CALLS):
     """Returns [line, exit status, normalized output] for each call."""
-    return [[line, status, normalize_output(line, text, dirs)] for line, status, text in run_calls(address, calls(address, dirs), log)]
+    return [[line, status, normalize_output(line, text, dirs)] for line, status, text in run_calls(address, calls(address, dirs, path), log)]
 
 
 def run_calls(address, wanted, log, **variables):
@@ -138,16 +138,17 @@ def normalize_output(line, text, dirs):
     return sorted(lines)
 
 
-def tools(suite):
-    """Kafka's own tools must print the same output for both brokers."""
+def tools(suite, path=CALLS, settings=(), prepare=lambda port: None):
+    """Kafka's own tools must print the same output for both brokers. `prepare` gets each broker before the first call."""
     INSTALL["java"]()
-    kafka, broker = Kafka(os.path.join(suite.scratch, "kafka"), dirs=2), suite.broker()
+    kafka, broker = Kafka(os.path.join(suite.scratch, "kafka"), settings, dirs=2), suite.broker()
     dirs = [broker.dir + "0", broker.dir + "1"]
-    broker.settings = ["log.dirs=" + ",".join(dirs)]
+    broker.settings = ["log.dirs=" + ",".join(dirs), *settings]
     found = {}
 
     def run(name, server, folders):
-        found[name] = run_tools("127.0.0.1:%d" % server.start().port, folders, suite.log)
+        prepare(server.start().port)
+        found[name] = run_tools("127.0.0.1:%d" % server.port, folders, suite.log, path)
 
     def same(expected, got):
         if expected[1:] != got[1:]:

@@ -230,7 +230,7 @@ def install_streams_tests():
     INSTALL["java"]()
     folder = os.path.join(CACHE, "streams")
     libs = os.path.join(folder, "libs")
-    programs = ["streams/%s.java" % name for name in ("ClassicOnly", "KafkaClusterTestKit", "MockFaultHandler", "TestKitNodes")]
+    programs = ["streams/%s.java" % name for name in ("NewProtocolOnly", "KafkaClusterTestKit", "MockFaultHandler", "TestKitNodes")]
     installed("streams", ["streams/pom.xml"] + programs, [
         (["rm", "-rf", libs], None),
         (["mvn", "-B", "-q", "-f", os.path.join(HERE, "streams", "pom.xml"),

@@ -8,31 +8,34 @@ from tests.cluster.combined import controller_settings
 from tests.harness import penstock
 
 FOLDER = Path(CACHE, "streams")
-TEST_CLASS = re.compile(r"/integration/\w+Test\w*\.class$")
+TEST_CLASS = re.compile(r"/integration/\w+Test\w*(\$With\w+Test)?\.class$")  # a nested class repeats the cases with other settings
 STARTS_BROKER = re.compile(rb"EmbeddedKafkaCluster|ScalaIntegrationTestBase")
+SETS_PROTOCOL = re.compile(rb"group\.protocol")
 CLASS_SECONDS = 3600
 TOGETHER = 3  # the tests wait for most of their time
 # README.md gives the reasons.
-CANNOT_RUN = {"KafkaStreamsTelemetryIntegrationTest", "RebalanceProtocolMigrationIntegrationTest"}
+CANNOT_RUN = {"KafkaStreamsTelemetryIntegrationTest"}
+# The cases of this class use both protocols, and have no parameter for that.
+CHANGES_PROTOCOL = "RebalanceProtocolMigrationIntegrationTest"
 # These classes create topics with several replicas. For the others, one node stands in for as many as they ask for.
 NEED_THREE_NODES = {"HighAvailabilityTaskAssignorIntegrationTest", "RocksDBMetricsIntegrationTest", "StandbyTaskEOSIntegrationTest",
                     "StandbyTaskEOSMultiRebalanceIntegrationTest"}
 
 
-def classes_with_broker():
-    """Returns the full name of each test class that starts a broker, by its simple name."""
+def classes_matching(pattern):
+    """Returns the full name of each test class whose file has the pattern, by its simple name."""
     with zipfile.ZipFile(next(FOLDER.glob("libs/kafka-streams-integration-tests-*.jar"))) as jar:
-        paths = [path for path in sorted(jar.namelist()) if TEST_CLASS.search(path) and STARTS_BROKER.search(jar.read(path))]
-    return {Path(path).stem: path.removesuffix(".class").replace("/", ".") for path in paths}
+        paths = [path for path in sorted(jar.namelist()) if TEST_CLASS.search(path) and pattern.search(jar.read(re.sub(r"\$\w+", "", path)))]
+    return {Path(path).stem.replace("$", "-"): path.removesuffix(".class").replace("/", ".") for path in paths}
 
 
-def run_class(suite, name, full_name, passed):
+def run_class(suite, name, full_name, passed, only_new):
     scratch = Path(suite.scratch, name)
     scratch.mkdir()
     log = Path(suite.logs, "%s-%s.log" % (suite.name, name))
     log.write_bytes(b"")
     junit = java("org.junit.platform.console.ConsoleLauncher", "execute", "--disable-ansi-colors", "--select-class", full_name,
-                 "--config", "junit.jupiter.extensions.autodetection.enabled=true",
+                 "--config", "junit.jupiter.extensions.autodetection.enabled=%s" % (only_new and not name.startswith(CHANGES_PROTOCOL)),
                  options=(*QUICK_JVM, "-Xmx1g", "-Djava.io.tmpdir=%s" % scratch, "-Dlog.level=info"),  # some tests read their own log
                  before="%s:%s/streams:%s/libs/*:" % (FOLDER, HERE, FOLDER))
     environment = {"STREAMS_PYTHON": sys.executable, "STREAMS_NODES": "3" if name in NEED_THREE_NODES else "1",
@@ -48,12 +51,13 @@ def run_class(suite, name, full_name, passed):
     shutil.rmtree(scratch)
 
 
-def streams_tests(suite):
+def streams_tests(suite, only_new=False):
+    """`only_new` selects the cases with group.protocol=streams."""
     INSTALL["streams-tests"]()
     controller_settings()  # downloads the jars while there is a network
-    classes = classes_with_broker()
+    classes = classes_matching(SETS_PROTOCOL if only_new else STARTS_BROKER)
     names = os.environ.get("TESTS", "").split() or [name for name in classes if name not in CANNOT_RUN]
     passed = []
     with concurrent.futures.ThreadPoolExecutor(TOGETHER) as pool:
-        list(pool.map(lambda name: suite.test(name, run_class, suite, name, classes[name], passed), names))
+        list(pool.map(lambda name: suite.test(name, run_class, suite, name, classes[name], passed, only_new), names))
     print("%s: %d cases of %d classes passed" % (suite.name, sum(passed), len(names)))

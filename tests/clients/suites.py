@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 from tests import ROOT
 from tests.clients import applications, cleaners, comparisons, decoders, exactly_once, members, old_clients, own_settings, queues, secured, sign_on, turns
+from tests.clients import streams_groups
 from tests.clients.connect_guide import connect_guide
 from tests.clients.generated_clients import generated_python, generated_typescript
 from tests.clients.install import INSTALL, Failure, Skip, command, go, java, java_client, librdkafka, need, node, python, tail
@@ -130,7 +131,10 @@ class Suite:
                 os.remove(log)
 
     def broker(self, name="broker", settings=()):
-        broker = penstock.Broker(name, settings)
+        return self.adopt(penstock.Broker(name, settings), name)
+
+    def adopt(self, broker, name):
+        """Gives a broker that has not started its data directory and its log."""
         broker.dir = os.path.join(self.scratch, name)
         broker.log = os.path.join(self.logs, "%s-%s.log" % (self.name, name))
         open(broker.log, "wb").close()
@@ -521,6 +525,8 @@ KAFKA_SUITES = {
     "apache-kafka": apache_kafka,
     "cleaners": cleaners.cleaners,
     **queues.KAFKA_SUITES,
+    "streams-kafka": streams_groups.interchange,
+    "streams-tool": streams_groups.tool,
 }
 
 SUITES = {
@@ -548,6 +554,7 @@ SUITES = {
     "sign-on": sign_on.sign_on,
     **KAFKA_SUITES,
     "streams": applications.streams,
+    "streams-groups": streams_groups.single_node,
     "connect": applications.connect,
     **old_clients.SUITES,
     **members.SUITES,
@@ -560,6 +567,8 @@ LONG_SUITES = {
     "librdkafka-tests": librdkafka_tests("classic"),
     "librdkafka-tests-848": librdkafka_tests("consumer"),
     "streams-tests": streams_tests,
+    "streams-tests-1071": lambda suite: streams_tests(suite, only_new=True),
+    "streams-cluster": streams_groups.cluster,
     "own-tools": comparisons.own_tools,
     "schema-pairs": decoders.schema_pairs,
     "generated-python": generated_python,
