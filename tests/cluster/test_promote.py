@@ -9,6 +9,7 @@ from tests.cluster import nodes
 from tests.cluster.nodes import Cluster, eventually
 from tests.harness.batches import batch
 from tests.harness.penstock import BUILD, TMP, Broker, run
+from tests.harness.streams_protocol import Member, StreamsClient, subtopology, topology
 
 RECORDS = [b"%d" % number for number in range(100)]
 SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
@@ -51,6 +52,7 @@ def everything_is_there() -> None:
     client.produce("orders", batch([b"more"]))
     assert len(client.read_all("orders")) == len(RECORDS) + 1
     assert security(cluster.brokers[1]) == before
+    eventually(lambda: "streams group" in command(cluster.brokers[1], "groups", "describe", "count"))
 
 
 def features_can_rise() -> None:
@@ -68,6 +70,10 @@ command(standalone, "users", "add", "alice", text="a long password\n")
 command(standalone, "acls", "allow", "alice", "read", "topic", "orders")
 command(standalone, "quotas", "set", "-u", "alice", "producer_byte_rate=1000000")
 command(standalone, "configs", "set", "-t", "orders", "retention.ms=123456789")
+streams = StreamsClient(standalone.port)
+streams.find_coordinator("count")
+assert streams.commit("count", {("orders", 0): 1}) == 0
+assert Member(streams, "count", "m", topology(subtopology("0", ["orders"]))).beat()["errorCode"] == 0
 before = security(standalone)
 assert all("alice" in text for text in before[:3]), before
 standalone.stop()
