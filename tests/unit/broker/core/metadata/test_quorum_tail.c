@@ -280,6 +280,21 @@ static void the_leader_is_found_through_other_controllers(void **state)
     assert_non_null(strstr(f->tail.text, "lost metadata"));
 }
 
+static void a_restarted_broker_stays_with_the_leader(void **state)
+{
+    struct fixture *f = *state;
+
+    begin_response(f, -1);
+    f->part.error_code = KAFKA_INVALID_REQUEST;
+    f->part.current_leader.leader_id = 7;
+    f->part.current_leader.leader_epoch = 5;
+    f->node = (struct fetch_response_node_endpoint){.node_id = 7, .host = STR_LITERAL("ctl"), .port = 9093};
+    f->response.node_endpoints = &f->node;
+    f->response.node_endpoints_count = 1;
+    assert_int_equal(take(f), TAIL_MOVE);
+    assert_int_equal(take(f), TAIL_TRY_NEXT); /* the epoch was not the cause */
+}
+
 int main(void)
 {
 #define ROW(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -291,6 +306,7 @@ int main(void)
         ROW(another_cluster_is_refused_with_what_to_correct),
         ROW(damage_and_gaps_are_not_taken),
         ROW(the_leader_is_found_through_other_controllers),
+        ROW(a_restarted_broker_stays_with_the_leader),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
