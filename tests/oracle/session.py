@@ -27,6 +27,8 @@ class Session:
         self.producers, self.members, self.share_sessions = {}, {}, {}
         self.leader = None  # of the classic group, if it is known
         self.topology, self.with_endpoints = None, ()  # how members join the streams group
+        self.internal_topics = set()  # that the broker has ever created for the streams group
+        self.lacks_internal_topics = False  # according to the last heartbeat
         self.next_creation = 0  # the monotonic time from which the broker would create internal topics again
         self.expected = None  # the other broker's result of the current step, which says how long to wait
 

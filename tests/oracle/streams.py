@@ -29,6 +29,11 @@ def list_group(session, application, types, states):
     return [one for one in listed if one["groupId"] == session.prefix + application]
 
 
+def creates_topics(session, status):
+    is_entitled = STALE_TOPOLOGY not in status or session.server.creates_for_stale_topology
+    return MISSING_INTERNAL_TOPICS in status and is_entitled
+
+
 def await_internal_topics(session, group):
     """Returns the partition count and the settings of each topic that the broker creates after its response."""
     names = {topic["name"] for one in group["topology"]["subtopologies"] for topic in one["stateChangelogTopics"] + one["repartitionSourceTopics"]
@@ -43,6 +48,7 @@ def await_internal_topics(session, group):
         session.name_id(one["topicId"], topic)
         session.topic_ids[topic], session.partition_counts[topic] = one["topicId"], len(one["partitions"])
         created[topic] = {"partitions": len(one["partitions"]), "settings": own_settings(session.connection(), TOPIC, one["name"])}
+    session.internal_topics.update(created)
     return created
 
 
@@ -77,12 +83,14 @@ def streams_heartbeat(session, application, member, epoch=None, stale=False, rep
     elif reports != "nothing":
         state.reported = state.assigned if reports == "assigned" else state.reported
         request |= zip(ROLES, state.reported)
-    if (session.expected or {}).get("created", {}).keys() - session.partition_counts.keys():
+    if session.internal_topics - session.partition_counts.keys():
         time.sleep(max(session.next_creation - time.monotonic(), 0))
     response = session.ask("StreamsGroupHeartbeat", 0, **request | with_prefix(session, fields or {}))
     note_response(state, response)
     group = streams_describe(session, application)
-    if MISSING_INTERNAL_TOPICS in statuses(response) and (STALE_TOPOLOGY not in statuses(response) or session.server.creates_for_stale_topology):
+    if response["memberEpoch"] > 0:
+        session.lacks_internal_topics = MISSING_INTERNAL_TOPICS in statuses(response)
+    if creates_topics(session, statuses(response)):
         response["created"] = await_internal_topics(session, group)
     return {**response, "group": {name: group[name] for name in ("groupState", "groupEpoch", "assignmentEpoch")},
             "targets": {one["memberId"]: {"processId": one["processId"], **one["targetAssignment"]} for one in group["members"]}}

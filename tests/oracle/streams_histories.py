@@ -100,7 +100,7 @@ class StreamsGenerator(Generator):
             self.add("add_partitions", topic=self.pick(*"rcd"), count=3)
             return
         for topic in self.pick("r", "c", "rscd"):
-            self.add("delete_topic", topic=topic, by_id=False)
+            self.add("delete_topic", topic=topic, by_id=False, is_internal=True)
 
     def configure(self):
         key = self.pick(*GROUP_SETTINGS, *["streams.num.standby.replicas"] * 5)

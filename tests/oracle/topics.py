@@ -16,7 +16,10 @@ def create_topic(session, topic, partitions, configs):
     return {**result, "configs": [one for one in result["configs"] or [] if one["name"] in configs]}
 
 
-def delete_topic(session, topic, by_id):
+def delete_topic(session, topic, by_id, is_internal=False):
+    """Spares an internal topic of a streams group until a heartbeat has seen it, because Kafka might not create it again."""
+    if is_internal and session.lacks_internal_topics:
+        return {"errorCode": "not sent"}
     named = {"name": None, "topicId": session.topic_id(topic)} if by_id else {"name": session.prefix + topic}
     result = session.ask("DeleteTopics", 6, timeoutMs=HOUR_MS, topics=[named])["responses"][0]
     if result["errorCode"] == 0:
