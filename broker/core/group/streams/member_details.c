@@ -13,17 +13,24 @@ struct details_block {
     member_tag tags[]; /* the strings follow */
 };
 
-const member_details member_details_blank = {.client_id = {"", 0}, .client_host = {"", 0}, .process_id = {"", 0}, .rebalance_timeout_ms = -1, .topology_epoch = -1};
+const member_details member_details_blank = {.client_id = {"", 0},
+                                             .client_host = {"", 0},
+                                             .process_id = {"", 0},
+                                             .rebalance_timeout_ms = -1,
+                                             .topology_epoch = -1};
 
 static int compare_member_tags(const void *a, const void *b)
 {
     return str_compare(((const member_tag *)a)->key, ((const member_tag *)b)->key);
 }
 
-static enum pst_status update_member_tags(member_details *details, const struct streams_group_heartbeat_request *heartbeat, struct arena *arena)
+static enum pst_status update_member_tags(member_details *details,
+                                          const struct streams_group_heartbeat_request *heartbeat,
+                                          struct arena *arena)
 {
     size_t count = (size_t)heartbeat->client_tags_count;
-    member_tag *tags = count > MEMBER_DETAILS_BYTES_MAX / sizeof *tags ? NULL : arena_array(arena, count, sizeof *tags);
+    member_tag *tags =
+        count > MEMBER_DETAILS_BYTES_MAX / sizeof *tags ? NULL : arena_array(arena, count, sizeof *tags);
 
     if (tags == NULL)
         return PST_FULL;
@@ -38,7 +45,9 @@ static enum pst_status update_member_tags(member_details *details, const struct 
     return PST_OK;
 }
 
-enum pst_status member_details_update(member_details *details, const struct streams_group_heartbeat_request *heartbeat, struct arena *arena)
+enum pst_status member_details_update(member_details *details,
+                                      const struct streams_group_heartbeat_request *heartbeat,
+                                      struct arena *arena)
 {
     if (!str_is_null(heartbeat->rack_id))
         details->rack_id = heartbeat->rack_id;
@@ -52,7 +61,8 @@ enum pst_status member_details_update(member_details *details, const struct stre
         details->user_endpoint = arena_alloc(arena, sizeof *details->user_endpoint);
         if (details->user_endpoint == NULL)
             return PST_FULL;
-        *details->user_endpoint = (member_endpoint){heartbeat->user_endpoint->host, heartbeat->user_endpoint->port};
+        *details->user_endpoint =
+            (member_endpoint){heartbeat->user_endpoint->host, heartbeat->user_endpoint->port};
     }
     return heartbeat->client_tags_count < 0 ? PST_OK : update_member_tags(details, heartbeat, arena);
 }
@@ -72,19 +82,25 @@ static bool member_tags_equal(const member_tag *a, const member_tag *b, int32_t 
 
 bool member_details_equal(const member_details *a, const member_details *b)
 {
-    return str_equal(a->instance_id, b->instance_id) && str_equal(a->rack_id, b->rack_id) && str_equal(a->client_id, b->client_id) && str_equal(a->client_host, b->client_host) &&
-           str_equal(a->process_id, b->process_id) && a->rebalance_timeout_ms == b->rebalance_timeout_ms && a->topology_epoch == b->topology_epoch &&
-           member_endpoints_equal(a->user_endpoint, b->user_endpoint) && a->client_tags_count == b->client_tags_count && member_tags_equal(a->client_tags, b->client_tags, a->client_tags_count);
+    return str_equal(a->instance_id, b->instance_id) && str_equal(a->rack_id, b->rack_id) &&
+           str_equal(a->client_id, b->client_id) && str_equal(a->client_host, b->client_host) &&
+           str_equal(a->process_id, b->process_id) && a->rebalance_timeout_ms == b->rebalance_timeout_ms &&
+           a->topology_epoch == b->topology_epoch &&
+           member_endpoints_equal(a->user_endpoint, b->user_endpoint) &&
+           a->client_tags_count == b->client_tags_count &&
+           member_tags_equal(a->client_tags, b->client_tags, a->client_tags_count);
 }
 
 size_t member_details_bytes(const member_details *details)
 {
-    size_t bytes = sizeof(struct details_block) + details->instance_id.length + details->rack_id.length + details->client_id.length + details->client_host.length + details->process_id.length;
+    size_t bytes = sizeof(struct details_block) + details->instance_id.length + details->rack_id.length +
+                   details->client_id.length + details->client_host.length + details->process_id.length;
 
     if (details->user_endpoint != NULL)
         bytes += details->user_endpoint->host.length;
     for (int32_t i = 0; i < details->client_tags_count; i++)
-        bytes += sizeof(member_tag) + details->client_tags[i].key.length + details->client_tags[i].value.length;
+        bytes +=
+            sizeof(member_tag) + details->client_tags[i].key.length + details->client_tags[i].value.length;
     return bytes;
 }
 

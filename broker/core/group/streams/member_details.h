@@ -17,7 +17,9 @@ extern const member_details member_details_blank;
 
 /* Replaces the fields that the heartbeat has. They borrow from it and from the arena. Fails with PST_INVALID
  * if two tags have the same key, and with PST_FULL if there are too many tags or the arena is exhausted. */
-MUST_CHECK enum pst_status member_details_update(member_details *details, const struct streams_group_heartbeat_request *heartbeat, struct arena *arena);
+MUST_CHECK enum pst_status member_details_update(member_details *details,
+                                                 const struct streams_group_heartbeat_request *heartbeat,
+                                                 struct arena *arena);
 bool member_details_equal(const member_details *a, const member_details *b);
 /* Returns the size of a copy. */
 size_t member_details_bytes(const member_details *details);

@@ -43,7 +43,8 @@ static bool is_streams_group_empty(const struct group *group)
 /* Returns NULL if no subtopology reads the topic. */
 static const struct subtopology *subtopology_reading(const struct streams_group *streams, struct str name)
 {
-    const struct topology_topic *topic = streams->topology == NULL ? NULL : topology_find_topic(streams->topology, name);
+    const struct topology_topic *topic =
+        streams->topology == NULL ? NULL : topology_find_topic(streams->topology, name);
 
     return topic == NULL ? NULL : topic->reader;
 }
@@ -60,7 +61,8 @@ int32_t streams_setting(const struct shard *shard, const struct streams_group *s
 
 /* ---- offsets ---- */
 
-static enum kafka_error check_streams_commit(struct shard *shard, struct group *group, const struct group_caller *caller)
+static enum kafka_error check_streams_commit(struct shard *shard, struct group *group,
+                                             const struct group_caller *caller)
 {
     const struct streams_member *member;
 
@@ -77,7 +79,9 @@ static enum kafka_error check_streams_commit(struct shard *shard, struct group *
 
 /* A commit may race with the heartbeat that bumps the member epoch. So an older epoch may still commit for
  * the active tasks that the member has held ever since that epoch. */
-static enum kafka_error check_task_commit(const struct shard *shard, const struct group *group, const struct group_caller *caller, struct str topic, int32_t partition)
+static enum kafka_error check_task_commit(const struct shard *shard, const struct group *group,
+                                          const struct group_caller *caller, struct str topic,
+                                          int32_t partition)
 {
     const struct streams_member *member = streams_member_find(group->streams, caller->member_id);
     const struct subtopology *reader;
@@ -152,7 +156,8 @@ struct streams_member *streams_member_get(struct shard *shard, struct streams_gr
 
 void streams_start_session(struct shard *shard, struct streams_member *member)
 {
-    shard_timer_start(shard, &member->session, streams_setting(shard, member->streams, GROUP_STREAMS_SESSION_TIMEOUT_MS));
+    shard_timer_start(shard, &member->session,
+                      streams_setting(shard, member->streams, GROUP_STREAMS_SESSION_TIMEOUT_MS));
 }
 
 /* ---- lifecycle ---- */

@@ -29,7 +29,8 @@ static bool has_memory_for_tasks(const struct streams_group *streams)
 }
 
 /* Returns the members' new targets in the order of the group's list, or NULL if the arena is exhausted. */
-static const struct sticky_member *compute_task_targets(const struct streams_group *streams, struct arena *arena)
+static const struct sticky_member *compute_task_targets(const struct streams_group *streams,
+                                                        struct arena *arena)
 {
     struct sticky_member *members = arena_array(arena, streams->member_count, sizeof *members);
     uint32_t count = 0;
@@ -39,13 +40,19 @@ static const struct sticky_member *compute_task_targets(const struct streams_gro
     LIST_FOR_EACH (link, &streams->members) {
         const struct streams_member *member = STREAMS_MEMBER(link);
 
-        members[count++] = (struct sticky_member){.id = member->id, .process_id = member->details->process_id, .previous_active = member->target.of[TASK_ACTIVE], .previous_standby = member->target.of[TASK_STANDBY]};
+        members[count++] = (struct sticky_member){.id = member->id,
+                                                  .process_id = member->details->process_id,
+                                                  .previous_active = member->target.of[TASK_ACTIVE],
+                                                  .previous_standby = member->target.of[TASK_STANDBY]};
     }
-    return sticky_assign(streams->topology, members, count, streams->standby_replicas, arena) == PST_OK ? members : NULL;
+    return sticky_assign(streams->topology, members, count, streams->standby_replicas, arena) == PST_OK
+               ? members
+               : NULL;
 }
 
 /* The assignment epoch is written last, so a crash in between leads to a new computation. */
-static void take_task_targets(struct shard *shard, struct streams_group *streams, const struct sticky_member *computed)
+static void take_task_targets(struct shard *shard, struct streams_group *streams,
+                              const struct sticky_member *computed)
 {
     LIST_FOR_EACH (link, &streams->members) {
         struct streams_member *member = STREAMS_MEMBER(link);
@@ -70,7 +77,8 @@ const char *streams_assign(struct shard *shard, struct streams_group *streams)
         return "the group waits for more members (streams.initial.rebalance.delay.ms)";
     if (streams->epochs.assignment >= streams->epochs.group)
         return NULL;
-    if (group_assignment_delay_ms(shard, streams->group, &streams->epochs, GROUP_STREAMS_ASSIGNMENT_INTERVAL_MS) > 0)
+    if (group_assignment_delay_ms(shard, streams->group, &streams->epochs,
+                                  GROUP_STREAMS_ASSIGNMENT_INTERVAL_MS) > 0)
         return "the last assignment is too recent (streams.assignment.interval.ms)";
     streams->epochs.assignment_ms = shard_now_ms(shard);
     computed = has_memory_for_tasks(streams) ? compute_task_targets(streams, shard->scratch) : NULL;

@@ -1,6 +1,7 @@
 #include "broker/core/group/streams/streams_check.h"
 
-static enum kafka_error heartbeat_error(struct checked_heartbeat *heartbeat, enum kafka_error error, const char *message)
+static enum kafka_error heartbeat_error(struct checked_heartbeat *heartbeat, enum kafka_error error,
+                                        const char *message)
 {
     heartbeat->message = message;
     return error;
@@ -22,10 +23,12 @@ static const char *validate_streams_heartbeat(const struct streams_group_heartbe
     bool has_tasks = body->active_tasks_count >= 0;
 
     if (!str_is_null(body->instance_id))
-        return "streams groups have no static members: remove group.instance.id, or set group.protocol=classic";
+        return "streams groups have no static members: remove group.instance.id, or set "
+               "group.protocol=classic";
     if (body->task_offsets_count >= 0 || body->task_end_offsets_count >= 0 || body->warmup_tasks_count > 0)
         return "streams groups have no task offsets and no warm-up tasks";
-    if (group_id_is_blank(body->member_id) || group_id_is_blank(body->group_id) || group_id_is_blank(body->rack_id))
+    if (group_id_is_blank(body->member_id) || group_id_is_blank(body->group_id) ||
+        group_id_is_blank(body->rack_id))
         return "member, group and rack ids must not be empty";
     if (body->member_epoch < STREAMS_EPOCH_LEFT)
         return "the member epoch is below -1";
@@ -62,9 +65,13 @@ static enum kafka_error read_reported_tasks(struct checked_heartbeat *heartbeat)
 
     if (reported_tasks(heartbeat) == NULL)
         return KAFKA_NONE;
-    if (count_sent_tasks(body->active_tasks, body->active_tasks_count) + count_sent_tasks(body->standby_tasks, body->standby_tasks_count) > TOPOLOGY_TASKS_MAX)
-        return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST, "the member reports more tasks than a topology may have");
-    if (!TASK_SET_OF_FIELD(body->active_tasks, arena, &heartbeat->owned.of[TASK_ACTIVE]) || !TASK_SET_OF_FIELD(body->standby_tasks, arena, &heartbeat->owned.of[TASK_STANDBY]))
+    if (count_sent_tasks(body->active_tasks, body->active_tasks_count) +
+            count_sent_tasks(body->standby_tasks, body->standby_tasks_count) >
+        TOPOLOGY_TASKS_MAX)
+        return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST,
+                               "the member reports more tasks than a topology may have");
+    if (!TASK_SET_OF_FIELD(body->active_tasks, arena, &heartbeat->owned.of[TASK_ACTIVE]) ||
+        !TASK_SET_OF_FIELD(body->standby_tasks, arena, &heartbeat->owned.of[TASK_STANDBY]))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     return KAFKA_NONE;
 }
@@ -76,9 +83,13 @@ static enum kafka_error check_new_streams_group(struct checked_heartbeat *heartb
     const struct group *group = group_find(heartbeat->shard, heartbeat->body->group_id);
 
     if (group != NULL && group->protocol != group_table(heartbeat->shard)->default_protocol)
-        return heartbeat_error(heartbeat, KAFKA_GROUP_ID_NOT_FOUND, "this group is not a streams group: choose another application.id, or delete the group first");
+        return heartbeat_error(
+            heartbeat, KAFKA_GROUP_ID_NOT_FOUND,
+            "this group is not a streams group: choose another application.id, or delete the group first");
     if (group != NULL && !group->protocol->is_empty(group))
-        return heartbeat_error(heartbeat, KAFKA_GROUP_ID_NOT_FOUND, "this group is not a streams group: stop its classic members, and wait until it is empty");
+        return heartbeat_error(
+            heartbeat, KAFKA_GROUP_ID_NOT_FOUND,
+            "this group is not a streams group: stop its classic members, and wait until it is empty");
     if (!streams_memory_allows_group())
         return heartbeat_error(heartbeat, KAFKA_GROUP_MAX_SIZE_REACHED, STREAMS_MEMORY_TEXT);
     return KAFKA_NONE;
@@ -93,10 +104,16 @@ static enum kafka_error check_streams_join(struct checked_heartbeat *heartbeat)
         return error;
     if (streams == NULL)
         return check_new_streams_group(heartbeat);
-    if (heartbeat->member == NULL && streams->member_count >= OPTION_NOW(heartbeat->shard->env->options, group_streams_max_size))
-        return heartbeat_error(heartbeat, KAFKA_GROUP_MAX_SIZE_REACHED, "the streams group is full: raise group.streams.max.size on the brokers");
-    if (streams->topology != NULL && heartbeat->topology->record.epoch >= streams->topology->record.epoch && !topology_equal(heartbeat->topology, streams->topology))
-        return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST, "the topology of a streams group cannot change: choose another application.id, or stop the application and start it with group.protocol=classic, which keeps its offsets");
+    if (heartbeat->member == NULL &&
+        streams->member_count >= OPTION_NOW(heartbeat->shard->env->options, group_streams_max_size))
+        return heartbeat_error(heartbeat, KAFKA_GROUP_MAX_SIZE_REACHED,
+                               "the streams group is full: raise group.streams.max.size on the brokers");
+    if (streams->topology != NULL && heartbeat->topology->record.epoch >= streams->topology->record.epoch &&
+        !topology_equal(heartbeat->topology, streams->topology))
+        return heartbeat_error(
+            heartbeat, KAFKA_INVALID_REQUEST,
+            "the topology of a streams group cannot change: choose another application.id, or stop the "
+            "application and start it with group.protocol=classic, which keeps its offsets");
     return KAFKA_NONE;
 }
 
@@ -112,7 +129,9 @@ static bool is_streams_epoch_valid(const struct checked_heartbeat *heartbeat)
 
     if (epoch >= member->epoch)
         return epoch == member->epoch;
-    return epoch == member->previous_epoch && owned != NULL && task_set_within(&owned->of[TASK_ACTIVE], &member->assigned.of[TASK_ACTIVE]) && task_set_within(&owned->of[TASK_STANDBY], &member->assigned.of[TASK_STANDBY]);
+    return epoch == member->previous_epoch && owned != NULL &&
+           task_set_within(&owned->of[TASK_ACTIVE], &member->assigned.of[TASK_ACTIVE]) &&
+           task_set_within(&owned->of[TASK_STANDBY], &member->assigned.of[TASK_STANDBY]);
 }
 
 static enum kafka_error check_streams_member(struct checked_heartbeat *heartbeat)
@@ -134,7 +153,8 @@ static enum kafka_error check_streams_member(struct checked_heartbeat *heartbeat
 
 /* ---- both ---- */
 
-static bool topology_has_tasks(const struct topology *topology, const struct streams_group_heartbeat_request_task_ids *tasks, int32_t count)
+static bool topology_has_tasks(const struct topology *topology,
+                               const struct streams_group_heartbeat_request_task_ids *tasks, int32_t count)
 {
     for (int32_t i = 0; i < count; i++) {
         const struct subtopology *subtopology = topology_find_subtopology(topology, tasks[i].subtopology_id);
@@ -160,14 +180,18 @@ static enum kafka_error check_against_topology(struct checked_heartbeat *heartbe
     streams_group_configure(heartbeat->shard, heartbeat->streams);
     if (topology->status == TOPOLOGY_INVALID)
         return heartbeat_error(heartbeat, KAFKA_STREAMS_INVALID_TOPOLOGY, topology->detail);
-    if (topology->status == TOPOLOGY_READY && (!topology_has_tasks(topology, body->active_tasks, body->active_tasks_count) || !topology_has_tasks(topology, body->standby_tasks, body->standby_tasks_count)))
-        return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST, "the member reports a task that the topology does not have");
+    if (topology->status == TOPOLOGY_READY &&
+        (!topology_has_tasks(topology, body->active_tasks, body->active_tasks_count) ||
+         !topology_has_tasks(topology, body->standby_tasks, body->standby_tasks_count)))
+        return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST,
+                               "the member reports a task that the topology does not have");
     return KAFKA_NONE;
 }
 
 static enum kafka_error check_member_details(struct checked_heartbeat *heartbeat)
 {
-    const member_details *before = heartbeat->member == NULL ? &member_details_blank : heartbeat->member->details;
+    const member_details *before =
+        heartbeat->member == NULL ? &member_details_blank : heartbeat->member->details;
     member_details *details = &heartbeat->details;
     enum pst_status status;
     size_t bytes;
@@ -183,8 +207,11 @@ static enum kafka_error check_member_details(struct checked_heartbeat *heartbeat
     heartbeat->details_changed = true;
     bytes = member_details_bytes(details);
     if (status != PST_OK || bytes + heartbeat->body->member_id.length > MEMBER_DETAILS_BYTES_MAX)
-        return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST, "the member's ids, endpoint and client tags need more than 16 KiB: shorten them");
-    if ((heartbeat->member == NULL || bytes > member_details_bytes(before)) && !streams_memory_allows_growth())
+        return heartbeat_error(
+            heartbeat, KAFKA_INVALID_REQUEST,
+            "the member's ids, endpoint and client tags need more than 16 KiB: shorten them");
+    if ((heartbeat->member == NULL || bytes > member_details_bytes(before)) &&
+        !streams_memory_allows_growth())
         return heartbeat_error(heartbeat, KAFKA_GROUP_MAX_SIZE_REACHED, STREAMS_MEMORY_TEXT);
     return KAFKA_NONE;
 }
@@ -200,7 +227,8 @@ enum kafka_error streams_check_heartbeat(struct checked_heartbeat *heartbeat)
     heartbeat->streams = streams_group_find(heartbeat->shard, body->group_id);
     if (heartbeat->streams != NULL)
         heartbeat->member = streams_member_find(heartbeat->streams, body->member_id);
-    error = body->member_epoch == STREAMS_EPOCH_JOIN ? check_streams_join(heartbeat) : check_streams_member(heartbeat);
+    error = body->member_epoch == STREAMS_EPOCH_JOIN ? check_streams_join(heartbeat)
+                                                     : check_streams_member(heartbeat);
     if (error != KAFKA_NONE || body->member_epoch == STREAMS_EPOCH_LEFT)
         return error;
     error = check_against_topology(heartbeat);

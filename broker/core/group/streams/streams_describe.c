@@ -10,17 +10,27 @@ typedef struct streams_group_heartbeat_response_topic_partition input_topic;
 
 /* ---- StreamsGroupDescribe; the helpers return false if the arena is exhausted ---- */
 
-static bool describe_member_tasks(const struct member_tasks *tasks, struct arena *arena, struct streams_group_describe_response_assignment *ret)
+static bool describe_member_tasks(const struct member_tasks *tasks, struct arena *arena,
+                                  struct streams_group_describe_response_assignment *ret)
 {
-    return TASK_SET_TO_FIELD(&tasks->of[TASK_ACTIVE], arena, ret->active_tasks) && TASK_SET_TO_FIELD(&tasks->of[TASK_STANDBY], arena, ret->standby_tasks);
+    return TASK_SET_TO_FIELD(&tasks->of[TASK_ACTIVE], arena, ret->active_tasks) &&
+           TASK_SET_TO_FIELD(&tasks->of[TASK_STANDBY], arena, ret->standby_tasks);
 }
 
-static bool describe_streams_member(const struct streams_member *member, struct arena *arena, described_member *ret)
+static bool describe_streams_member(const struct streams_member *member, struct arena *arena,
+                                    described_member *ret)
 {
     const member_details *details = member->details;
 
-    *ret = (described_member){.member_id = member->id, .member_epoch = member->epoch, .instance_id = details->instance_id, .rack_id = details->rack_id, .client_id = details->client_id,
-        .client_host = details->client_host, .topology_epoch = details->topology_epoch, .process_id = details->process_id, .client_tags_count = details->client_tags_count};
+    *ret = (described_member){.member_id = member->id,
+                              .member_epoch = member->epoch,
+                              .instance_id = details->instance_id,
+                              .rack_id = details->rack_id,
+                              .client_id = details->client_id,
+                              .client_host = details->client_host,
+                              .topology_epoch = details->topology_epoch,
+                              .process_id = details->process_id,
+                              .client_tags_count = details->client_tags_count};
     ret->client_tags = arena_array(arena, (size_t)details->client_tags_count, sizeof *ret->client_tags);
     if (ret->client_tags == NULL)
         return false;
@@ -35,16 +45,19 @@ static bool describe_streams_member(const struct streams_member *member, struct 
         ret->user_endpoint->host = details->user_endpoint->host;
         ret->user_endpoint->port = details->user_endpoint->port;
     }
-    return describe_member_tasks(&member->assigned, arena, &ret->assignment) && describe_member_tasks(&member->target, arena, &ret->target_assignment);
+    return describe_member_tasks(&member->assigned, arena, &ret->assignment) &&
+           describe_member_tasks(&member->target, arena, &ret->target_assignment);
 }
 
-static bool describe_streams_state(const struct streams_group *streams, struct arena *arena, described_group *ret)
+static bool describe_streams_state(const struct streams_group *streams, struct arena *arena,
+                                   described_group *ret)
 {
     ret->group_state = str_of(streams_protocol.state(streams->group));
     ret->group_epoch = streams->epochs.group;
     ret->assignment_epoch = streams->epochs.assignment;
     /* Kafka's admin client fails on a null topology. */
-    ret->topology = streams->topology == NULL ? arena_alloc_zero(arena, sizeof *ret->topology) : topology_describe(streams->topology, arena);
+    ret->topology = streams->topology == NULL ? arena_alloc_zero(arena, sizeof *ret->topology)
+                                              : topology_describe(streams->topology, arena);
     ret->members = arena_array(arena, streams->member_count, sizeof *ret->members);
     if (ret->topology == NULL || ret->members == NULL)
         return false;
@@ -91,7 +104,8 @@ static struct topology_topics subtopology_inputs(const struct topology *topology
 }
 
 /* An input may have fewer partitions than its subtopology has tasks. */
-static input_topic input_of_tasks(const struct topology_topic *topic, const struct streams_group_heartbeat_response_task_ids *tasks)
+static input_topic input_of_tasks(const struct topology_topic *topic,
+                                  const struct streams_group_heartbeat_response_task_ids *tasks)
 {
     int32_t count = 0;
 
@@ -101,7 +115,8 @@ static input_topic input_of_tasks(const struct topology_topic *topic, const stru
 }
 
 /* Returns NULL if the arena is exhausted. */
-static input_topic *list_task_inputs(const struct topology *topology, const struct task_set *set, struct arena *arena, int32_t *ret_count)
+static input_topic *list_task_inputs(const struct topology *topology, const struct task_set *set,
+                                     struct arena *arena, int32_t *ret_count)
 {
     struct streams_group_heartbeat_response_task_ids *tasks;
     int32_t tasks_count = 0;
@@ -125,9 +140,11 @@ static input_topic *list_task_inputs(const struct topology *topology, const stru
     return topics;
 }
 
-bool streams_list_endpoints(const struct streams_group *streams, struct arena *arena, struct streams_group_heartbeat_response *response)
+bool streams_list_endpoints(const struct streams_group *streams, struct arena *arena,
+                            struct streams_group_heartbeat_response *response)
 {
-    struct streams_group_heartbeat_response_endpoint_to_partitions *to = arena_array(arena, streams->member_count, sizeof *to);
+    struct streams_group_heartbeat_response_endpoint_to_partitions *to =
+        arena_array(arena, streams->member_count, sizeof *to);
 
     if (to == NULL)
         return false;
@@ -139,8 +156,10 @@ bool streams_list_endpoints(const struct streams_group *streams, struct arena *a
             continue;
         to->user_endpoint.host = member->details->user_endpoint->host;
         to->user_endpoint.port = member->details->user_endpoint->port;
-        to->active_partitions = list_task_inputs(streams->topology, &member->assigned.of[TASK_ACTIVE], arena, &to->active_partitions_count);
-        to->standby_partitions = list_task_inputs(streams->topology, &member->assigned.of[TASK_STANDBY], arena, &to->standby_partitions_count);
+        to->active_partitions = list_task_inputs(streams->topology, &member->assigned.of[TASK_ACTIVE], arena,
+                                                 &to->active_partitions_count);
+        to->standby_partitions = list_task_inputs(streams->topology, &member->assigned.of[TASK_STANDBY],
+                                                  arena, &to->standby_partitions_count);
         if (to->active_partitions == NULL || to->standby_partitions == NULL)
             return false;
         to++;
@@ -150,7 +169,8 @@ bool streams_list_endpoints(const struct streams_group *streams, struct arena *a
 }
 
 /* The tasks are sorted, and have one subtopology. */
-static void append_task_inputs(const struct topology *topology, const struct metadata_image *image, const struct streams_task *tasks, size_t count, struct buf *to)
+static void append_task_inputs(const struct topology *topology, const struct metadata_image *image,
+                               const struct streams_task *tasks, size_t count, struct buf *to)
 {
     struct topology_topics inputs = subtopology_inputs(topology, tasks->subtopology);
 
@@ -165,7 +185,8 @@ static void append_task_inputs(const struct topology *topology, const struct met
     }
 }
 
-void streams_list_assigned(const struct group *group, const struct metadata_image *image, struct arena *arena, struct buf *to)
+void streams_list_assigned(const struct group *group, const struct metadata_image *image, struct arena *arena,
+                           struct buf *to)
 {
     (void)arena;
     LIST_FOR_EACH (link, &group->streams->members) {

@@ -17,7 +17,8 @@ struct task_holder {
 
 bool member_tasks_same(const struct member_tasks *a, const struct member_tasks *b)
 {
-    return task_set_same(&a->of[TASK_ACTIVE], &b->of[TASK_ACTIVE]) && task_set_same(&a->of[TASK_STANDBY], &b->of[TASK_STANDBY]);
+    return task_set_same(&a->of[TASK_ACTIVE], &b->of[TASK_ACTIVE]) &&
+           task_set_same(&a->of[TASK_STANDBY], &b->of[TASK_STANDBY]);
 }
 
 size_t member_tasks_count(const struct member_tasks *tasks)
@@ -82,26 +83,31 @@ static size_t count_held_tasks(const struct streams_member *member)
 
 static void count_member_bytes(struct streams_member *member)
 {
-    size_t tasks = member_tasks_bytes(&member->assigned) + member_tasks_bytes(&member->revoking) + member_tasks_bytes(&member->target);
-    size_t indexes = member->id.length + count_held_tasks(member) * (sizeof(struct task_holder) + sizeof(void *));
+    size_t tasks = member_tasks_bytes(&member->assigned) + member_tasks_bytes(&member->revoking) +
+                   member_tasks_bytes(&member->target);
+    size_t indexes =
+        member->id.length + count_held_tasks(member) * (sizeof(struct task_holder) + sizeof(void *));
 
-    count_streams_bytes(&member->counted_bytes, sizeof *member + member->id.length + member_details_bytes(member->details) + tasks + indexes);
+    count_streams_bytes(&member->counted_bytes, sizeof *member + member->id.length +
+                                                    member_details_bytes(member->details) + tasks + indexes);
 }
 
 /* ---- the holders of each task ----
- * The index depends on the topology's task numbers. It is dropped when they may have changed, and built when a
- * member next wants a task. So a replay needs none, and its order does not matter. */
+ * The index depends on the topology's task numbers. It is dropped when they may have changed, and built when
+ * a member next wants a task. So a replay needs none, and its order does not matter. */
 
 static void hold_tasks(struct streams_member *member, const struct task_set *set, enum task_role role)
 {
     struct streams_group *streams = member->streams;
 
     for (size_t i = 0; i < set->count; i++) {
-        int32_t number = topology_task_number(streams->topology, set->items[i].subtopology, set->items[i].partition);
+        int32_t number =
+            topology_task_number(streams->topology, set->items[i].subtopology, set->items[i].partition);
 
         if (number < 0)
             continue;
-        member->held[member->held_count] = (struct task_holder){streams->holders[number], member, number, role};
+        member->held[member->held_count] =
+            (struct task_holder){streams->holders[number], member, number, role};
         streams->holders[number] = &member->held[member->held_count++];
     }
 }
@@ -155,7 +161,8 @@ static bool build_task_holders(struct shard *shard, struct streams_group *stream
     return true;
 }
 
-bool streams_member_may_take(struct shard *shard, const struct streams_member *member, const struct streams_task *task, enum task_role role)
+bool streams_member_may_take(struct shard *shard, const struct streams_member *member,
+                             const struct streams_task *task, enum task_role role)
 {
     struct streams_group *streams = member->streams;
     int32_t number = topology_task_number(streams->topology, task->subtopology, task->partition);
@@ -197,7 +204,8 @@ struct streams_member *streams_member_add(struct shard *shard, struct streams_gr
 
     if (member != NULL)
         member->details = member_details_copy(&member_details_blank);
-    if (member == NULL || member->details == NULL || group_set_text(&member->id, id) != PST_OK || hashmap_put(streams->by_id, id, member) != PST_OK) {
+    if (member == NULL || member->details == NULL || group_set_text(&member->id, id) != PST_OK ||
+        hashmap_put(streams->by_id, id, member) != PST_OK) {
         free_streams_member(member);
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
         return NULL;
@@ -225,7 +233,8 @@ void streams_member_remove(struct shard *shard, struct streams_member *member)
     store_member_text(shard, &streams->shutdown_by, str_null());
 }
 
-void streams_member_set_details(struct shard *shard, struct streams_member *member, const member_details *details)
+void streams_member_set_details(struct shard *shard, struct streams_member *member,
+                                const member_details *details)
 {
     member_details *copy = member_details_copy(details);
 
@@ -238,7 +247,8 @@ void streams_member_set_details(struct shard *shard, struct streams_member *memb
     count_member_bytes(member);
 }
 
-void streams_member_set_target(struct shard *shard, struct streams_member *member, const struct member_tasks *target)
+void streams_member_set_target(struct shard *shard, struct streams_member *member,
+                               const struct member_tasks *target)
 {
     struct member_tasks copy = copy_member_tasks(shard, target);
 
@@ -247,7 +257,8 @@ void streams_member_set_target(struct shard *shard, struct streams_member *membe
     count_member_bytes(member);
 }
 
-void streams_member_set_tasks(struct shard *shard, struct streams_member *member, const struct member_tasks *assigned, const struct member_tasks *revoking)
+void streams_member_set_tasks(struct shard *shard, struct streams_member *member,
+                              const struct member_tasks *assigned, const struct member_tasks *revoking)
 {
     struct member_tasks assigned_copy = copy_member_tasks(shard, assigned);
     struct member_tasks revoking_copy = copy_member_tasks(shard, revoking);
@@ -269,7 +280,10 @@ void streams_group_set_topology(struct streams_group *streams, struct topology *
     topology_free(streams->topology);
     streams->topology = topology;
     streams->epochs.hashed_offset = -1;
-    count_streams_bytes(&streams->counted_bytes, topology == NULL ? 0 : sizeof *streams + streams->group->id_length + arena_used_bytes(topology->memory));
+    count_streams_bytes(&streams->counted_bytes, topology == NULL
+                                                     ? 0
+                                                     : sizeof *streams + streams->group->id_length +
+                                                           arena_used_bytes(topology->memory));
 }
 
 void streams_group_configure(const struct shard *shard, struct streams_group *streams)

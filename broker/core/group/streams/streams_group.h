@@ -12,8 +12,8 @@
 #include "broker/core/group/streams/task_set.h"
 #include "broker/core/group/streams/topology.h"
 
-#define STREAMS_EPOCH_LEFT (-1)
-#define STREAMS_EPOCH_JOIN 0
+#define STREAMS_EPOCH_LEFT  (-1)
+#define STREAMS_EPOCH_JOIN  0
 #define STREAMS_EPOCH_FIRST 1 /* of a new group, and of its empty assignment */
 
 enum task_role { TASK_ACTIVE, TASK_STANDBY, TASK_ROLES };
@@ -92,12 +92,16 @@ struct streams_member *streams_member_add(struct shard *shard, struct streams_gr
 void streams_member_remove(struct shard *shard, struct streams_member *member);
 
 /* These store copies. The arguments may borrow from what they replace. */
-void streams_member_set_details(struct shard *shard, struct streams_member *member, const member_details *details);
-void streams_member_set_target(struct shard *shard, struct streams_member *member, const struct member_tasks *target);
-void streams_member_set_tasks(struct shard *shard, struct streams_member *member, const struct member_tasks *assigned, const struct member_tasks *revoking);
+void streams_member_set_details(struct shard *shard, struct streams_member *member,
+                                const member_details *details);
+void streams_member_set_target(struct shard *shard, struct streams_member *member,
+                               const struct member_tasks *target);
+void streams_member_set_tasks(struct shard *shard, struct streams_member *member,
+                              const struct member_tasks *assigned, const struct member_tasks *revoking);
 
 /* Returns true if the topology has the task, and none of its holders keeps the member from taking it. */
-bool streams_member_may_take(struct shard *shard, const struct streams_member *member, const struct streams_task *task, enum task_role role);
+bool streams_member_may_take(struct shard *shard, const struct streams_member *member,
+                             const struct streams_task *task, enum task_role role);
 
 /* Ignores epochs. */
 bool member_tasks_same(const struct member_tasks *a, const struct member_tasks *b);

@@ -6,12 +6,12 @@
 #include "msg/create_topics.h"
 
 /* enum topology_status has the codes in between. */
-#define STATUS_STALE_TOPOLOGY 0
+#define STATUS_STALE_TOPOLOGY       0
 #define STATUS_SHUTDOWN_APPLICATION 4
-#define STATUS_ASSIGNMENT_DELAYED 5
-#define STATUSES_MAX 4
+#define STATUS_ASSIGNMENT_DELAYED   5
+#define STATUSES_MAX                4
 
-#define SHOWN_ID_BYTES_MAX 255
+#define SHOWN_ID_BYTES_MAX          255
 
 typedef struct streams_group_heartbeat_response heartbeat_response;
 
@@ -23,24 +23,31 @@ static void add_streams_status(heartbeat_response *response, int code, const cha
     response->status[response->status_count++].status_detail = str_of(detail == NULL ? "" : detail);
 }
 
-static void add_streams_statuses(const struct checked_heartbeat *heartbeat, const char *delay, heartbeat_response *response)
+static void add_streams_statuses(const struct checked_heartbeat *heartbeat, const char *delay,
+                                 heartbeat_response *response)
 {
     const struct topology *topology = heartbeat->streams->topology;
     int32_t epoch = heartbeat->member->details->topology_epoch;
     struct arena *arena = heartbeat->shard->scratch;
 
     if (epoch < topology->record.epoch)
-        add_streams_status(response, STATUS_STALE_TOPOLOGY, arena_printf(arena, "the member has topology epoch %d, but the group has %d", epoch, topology->record.epoch));
+        add_streams_status(response, STATUS_STALE_TOPOLOGY,
+                           arena_printf(arena, "the member has topology epoch %d, but the group has %d",
+                                        epoch, topology->record.epoch));
     if (delay != NULL)
         add_streams_status(response, STATUS_ASSIGNMENT_DELAYED, delay);
     if (topology->status != TOPOLOGY_READY)
         add_streams_status(response, topology->status, topology->detail);
     if (!str_is_null(heartbeat->streams->shutdown_by))
-        add_streams_status(response, STATUS_SHUTDOWN_APPLICATION, arena_printf(arena, "member %.*s has failed, and has asked the whole application to shut down", SHOWN_ID_BYTES_MAX, heartbeat->streams->shutdown_by.at));
+        add_streams_status(
+            response, STATUS_SHUTDOWN_APPLICATION,
+            arena_printf(arena, "member %.*s has failed, and has asked the whole application to shut down",
+                         SHOWN_ID_BYTES_MAX, heartbeat->streams->shutdown_by.at));
 }
 
 /* A member that reports other tasks than its assignment may have missed the response that had them. */
-static bool add_assigned_tasks(const struct checked_heartbeat *heartbeat, bool are_new, heartbeat_response *response)
+static bool add_assigned_tasks(const struct checked_heartbeat *heartbeat, bool are_new,
+                               heartbeat_response *response)
 {
     const struct member_tasks *assigned = &heartbeat->member->assigned, *owned = reported_tasks(heartbeat);
     struct arena *arena = heartbeat->shard->scratch;
@@ -48,19 +55,22 @@ static bool add_assigned_tasks(const struct checked_heartbeat *heartbeat, bool a
     if (!are_new && (owned == NULL || member_tasks_same(owned, assigned)))
         return true;
     response->warmup_tasks_count = 0;
-    return TASK_SET_TO_FIELD(&assigned->of[TASK_ACTIVE], arena, response->active_tasks) && TASK_SET_TO_FIELD(&assigned->of[TASK_STANDBY], arena, response->standby_tasks);
+    return TASK_SET_TO_FIELD(&assigned->of[TASK_ACTIVE], arena, response->active_tasks) &&
+           TASK_SET_TO_FIELD(&assigned->of[TASK_STANDBY], arena, response->standby_tasks);
 }
 
 static bool add_member_endpoints(const struct checked_heartbeat *heartbeat, heartbeat_response *response)
 {
     response->endpoint_information_epoch = heartbeat->streams->endpoint_epoch;
-    if (heartbeat->body->endpoint_information_epoch == heartbeat->streams->endpoint_epoch && !heartbeat->member->needs_endpoints)
+    if (heartbeat->body->endpoint_information_epoch == heartbeat->streams->endpoint_epoch &&
+        !heartbeat->member->needs_endpoints)
         return true;
     heartbeat->member->needs_endpoints = false;
     return streams_list_endpoints(heartbeat->streams, heartbeat->shard->scratch, response);
 }
 
-static bool add_missing_topics(const struct checked_heartbeat *heartbeat, struct streams_heartbeat_result *result)
+static bool add_missing_topics(const struct checked_heartbeat *heartbeat,
+                               struct streams_heartbeat_result *result)
 {
     struct create_topics_request create = {0};
 
@@ -74,7 +84,8 @@ static bool add_missing_topics(const struct checked_heartbeat *heartbeat, struct
 }
 
 /* `delay` is the result of streams_assign. */
-static void respond_to_streams_member(const struct checked_heartbeat *heartbeat, const char *delay, bool has_new_tasks)
+static void respond_to_streams_member(const struct checked_heartbeat *heartbeat, const char *delay,
+                                      bool has_new_tasks)
 {
     struct streams_group_heartbeat_response_status statuses[STATUSES_MAX];
     struct streams_heartbeat_result result = {0};
@@ -84,11 +95,13 @@ static void respond_to_streams_member(const struct checked_heartbeat *heartbeat,
     message_init(&streams_group_heartbeat_response_schema, response);
     response->member_id = heartbeat->member->id;
     response->member_epoch = heartbeat->member->epoch;
-    response->heartbeat_interval_ms = streams_setting(shard, heartbeat->streams, GROUP_STREAMS_HEARTBEAT_INTERVAL_MS);
+    response->heartbeat_interval_ms =
+        streams_setting(shard, heartbeat->streams, GROUP_STREAMS_HEARTBEAT_INTERVAL_MS);
     response->status = statuses;
     response->status_count = 0;
     add_streams_statuses(heartbeat, delay, response);
-    if (add_assigned_tasks(heartbeat, has_new_tasks, response) && add_member_endpoints(heartbeat, response) && add_missing_topics(heartbeat, &result))
+    if (add_assigned_tasks(heartbeat, has_new_tasks, response) && add_member_endpoints(heartbeat, response) &&
+        add_missing_topics(heartbeat, &result))
         shard_respond(shard, heartbeat->request, &result);
     else
         shard_refuse(shard, heartbeat->request, KAFKA_UNKNOWN_SERVER_ERROR);
@@ -100,7 +113,8 @@ static void refuse_streams_member(const struct checked_heartbeat *heartbeat, enu
 
     message_init(&streams_group_heartbeat_response_schema, &result.response);
     result.response.error_code = error;
-    result.response.error_message = str_of(heartbeat->message != NULL ? heartbeat->message : kafka_error_text(error));
+    result.response.error_message =
+        str_of(heartbeat->message != NULL ? heartbeat->message : kafka_error_text(error));
     shard_respond(heartbeat->shard, heartbeat->request, &result);
 }
 
@@ -112,10 +126,13 @@ static void note_shutdown_request(const struct checked_heartbeat *heartbeat)
     struct streams_group *streams = heartbeat->streams;
     struct audit_text group, member;
 
-    if (!heartbeat->body->shutdown_application || streams == NULL || streams->member_count == 0 || !str_is_null(streams->shutdown_by))
+    if (!heartbeat->body->shutdown_application || streams == NULL || streams->member_count == 0 ||
+        !str_is_null(streams->shutdown_by))
         return;
     store_member_text(heartbeat->shard, &streams->shutdown_by, heartbeat->body->member_id);
-    LOG_INFO("group.streams.shutdown", "group=\"%s\" member=\"%s\"", audit_escape(heartbeat->body->group_id, &group), audit_escape(heartbeat->body->member_id, &member));
+    LOG_INFO("group.streams.shutdown", "group=\"%s\" member=\"%s\"",
+             audit_escape(heartbeat->body->group_id, &group),
+             audit_escape(heartbeat->body->member_id, &member));
 }
 
 /* Creates the group, or converts an empty classic one. Returns NULL if the shard has failed. */
@@ -132,7 +149,9 @@ static struct streams_group *begin_streams_group(struct shard *shard, struct str
 static bool admit_streams_member(struct checked_heartbeat *heartbeat)
 {
     struct shard *shard = heartbeat->shard;
-    struct streams_group *streams = heartbeat->streams != NULL ? heartbeat->streams : begin_streams_group(shard, heartbeat->body->group_id);
+    struct streams_group *streams = heartbeat->streams != NULL
+                                        ? heartbeat->streams
+                                        : begin_streams_group(shard, heartbeat->body->group_id);
     int32_t delay_ms;
 
     if (streams == NULL)
@@ -207,7 +226,8 @@ static void keep_streams_member(const struct checked_heartbeat *heartbeat)
     if (member != NULL)
         streams_start_session(heartbeat->shard, member);
     note_shutdown_request(heartbeat);
-    if (member != NULL && heartbeat->body->member_epoch > 0 && !heartbeat->details_changed && member->state != STREAMS_UNREVOKED)
+    if (member != NULL && heartbeat->body->member_epoch > 0 && !heartbeat->details_changed &&
+        member->state != STREAMS_UNREVOKED)
         respond_to_streams_member(heartbeat, NULL, false);
     else
         shard_refuse(heartbeat->shard, heartbeat->request, KAFKA_COORDINATOR_NOT_AVAILABLE);

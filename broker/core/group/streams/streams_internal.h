@@ -6,7 +6,9 @@
 #include "broker/core/group/streams/streams.h"
 #include "broker/core/group/streams/streams_group.h"
 
-#define STREAMS_MEMORY_TEXT "the coordinator has no more memory for streams groups: delete unused ones, or give the broker more memory"
+#define STREAMS_MEMORY_TEXT                                                                                  \
+    "the coordinator has no more memory for streams groups: delete unused ones, or give the broker more "    \
+    "memory"
 
 /* ---- streams.c ---- */
 
@@ -26,8 +28,8 @@ void streams_expel(struct shard *shard, struct streams_member *member);
 
 /* Bumps the group epoch if `changed` is true, or the topics or the number of standbys have changed. */
 void streams_update_epoch(struct shard *shard, struct streams_group *streams, bool changed);
-/* Computes the target assignment if it is behind the group epoch. Returns NULL, or a static text that says why
- * the assignment is delayed. */
+/* Computes the target assignment if it is behind the group epoch. Returns NULL, or a static text that says
+ * why the assignment is delayed. */
 const char *streams_assign(struct shard *shard, struct streams_group *streams);
 
 /* ---- streams_reconcile.c ---- */
@@ -39,9 +41,11 @@ bool streams_reconcile(struct shard *shard, struct streams_member *member, const
 /* ---- streams_describe.c ---- */
 
 /* Lists the input partitions of each member that has an endpoint. Returns false if the arena is exhausted. */
-MUST_CHECK bool streams_list_endpoints(const struct streams_group *streams, struct arena *arena, struct streams_group_heartbeat_response *response);
+MUST_CHECK bool streams_list_endpoints(const struct streams_group *streams, struct arena *arena,
+                                       struct streams_group_heartbeat_response *response);
 /* See list_assigned of struct group_protocol. */
-void streams_list_assigned(const struct group *group, const struct metadata_image *image, struct arena *arena, struct buf *to);
+void streams_list_assigned(const struct group *group, const struct metadata_image *image, struct arena *arena,
+                           struct buf *to);
 
 /* ---- streams_records.c ---- */
 

@@ -15,12 +15,14 @@ static bool may_own_some(const struct member_tasks *owned, const struct member_t
 {
     if (owned == NULL)
         return member_tasks_count(tasks) > 0;
-    return task_set_touches(&owned->of[TASK_ACTIVE], &tasks->of[TASK_ACTIVE]) || task_set_touches(&owned->of[TASK_STANDBY], &tasks->of[TASK_STANDBY]);
+    return task_set_touches(&owned->of[TASK_ACTIVE], &tasks->of[TASK_ACTIVE]) ||
+           task_set_touches(&owned->of[TASK_STANDBY], &tasks->of[TASK_STANDBY]);
 }
 
 /* Divides the assigned tasks into those that stay and those to revoke. Returns false if the arena is
  * exhausted. */
-static bool divide_tasks(const struct streams_member *member, enum task_role role, struct arena *arena, struct task_step *step)
+static bool divide_tasks(const struct streams_member *member, enum task_role role, struct arena *arena,
+                         struct task_step *step)
 {
     const struct task_set *assigned = &member->assigned.of[role], *target = &member->target.of[role];
     struct task_set *keep = &step->assigned.of[role], *revoke = &step->revoking.of[role];
@@ -31,14 +33,16 @@ static bool divide_tasks(const struct streams_member *member, enum task_role rol
         return false;
     for (size_t i = 0; i < assigned->count; i++) {
         const struct streams_task *task = &assigned->items[i];
-        struct task_set *to = task_set_find(target, task->subtopology, task->partition) != NULL ? keep : revoke;
+        struct task_set *to =
+            task_set_find(target, task->subtopology, task->partition) != NULL ? keep : revoke;
 
         to->items[to->count++] = *task;
     }
     return true;
 }
 
-static void add_free_tasks(struct shard *shard, const struct streams_member *member, enum task_role role, struct task_step *step)
+static void add_free_tasks(struct shard *shard, const struct streams_member *member, enum task_role role,
+                           struct task_step *step)
 {
     const struct task_set *target = &member->target.of[role];
     struct task_set *to = &step->assigned.of[role];
@@ -62,7 +66,8 @@ static bool take_task_step(struct shard *shard, struct streams_member *member, c
 {
     bool changed = !member_tasks_same(&member->assigned, &step->assigned);
 
-    if (!changed && member->state == step->state && member->epoch == step->epoch && member->previous_epoch == member->epoch)
+    if (!changed && member->state == step->state && member->epoch == step->epoch &&
+        member->previous_epoch == member->epoch)
         return false;
     member->state = step->state;
     member->previous_epoch = member->epoch;
@@ -81,9 +86,11 @@ bool streams_reconcile(struct shard *shard, struct streams_member *member, const
 {
     struct task_step step = {.state = STREAMS_STABLE, .epoch = member->streams->epochs.assignment};
 
-    if ((member->state == STREAMS_STABLE && member->epoch == step.epoch) || may_own_some(owned, &member->revoking))
+    if ((member->state == STREAMS_STABLE && member->epoch == step.epoch) ||
+        may_own_some(owned, &member->revoking))
         return false;
-    if (!divide_tasks(member, TASK_ACTIVE, shard->scratch, &step) || !divide_tasks(member, TASK_STANDBY, shard->scratch, &step)) {
+    if (!divide_tasks(member, TASK_ACTIVE, shard->scratch, &step) ||
+        !divide_tasks(member, TASK_STANDBY, shard->scratch, &step)) {
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
         return false;
     }
