@@ -212,6 +212,7 @@ static void streams_group_loaded(struct shard *shard, struct group *group)
     LIST_FOR_EACH (link, &streams->members) {
         struct streams_member *member = STREAMS_MEMBER(link);
 
+        streams->target_task_count += member_tasks_count(&member->target);
         member->needs_endpoints = true;
         streams_start_session(shard, member);
         if (member->state == STREAMS_UNREVOKED)

@@ -17,15 +17,24 @@ void streams_update_epoch(struct shard *shard, struct streams_group *streams, bo
         streams_write_group(shard, streams);
 }
 
-/* A group that runs is always assigned again, so that it survives the loss of a member. */
-static bool has_memory_for_tasks(const struct streams_group *streams)
+/* A group that runs always gets as many tasks as before, so that it survives the loss of a member. */
+static bool has_memory_for_tasks(const struct streams_group *streams, const struct sticky_member *computed)
 {
-    if (streams_memory_allows_growth())
-        return true;
-    LIST_FOR_EACH (link, &streams->members)
-        if (member_tasks_count(&STREAMS_MEMBER(link)->target) > 0)
-            return true;
-    return false;
+    int64_t old_bytes = 0, new_bytes = 0;
+    size_t count = 0;
+
+    LIST_FOR_EACH (link, &streams->members) {
+        struct member_tasks target = {{computed->active, computed->standby}};
+
+        computed++;
+        count += member_tasks_count(&target);
+        new_bytes += (int64_t)streams_target_bytes(&target);
+        old_bytes += (int64_t)streams_target_bytes(&STREAMS_MEMBER(link)->target);
+    }
+    if (old_bytes == 0)
+        return count == 0 || streams_memory_allows(streams, STREAMS_NEW_WORK, new_bytes);
+    return count <= streams->target_task_count ||
+           streams_memory_allows(streams, STREAMS_MORE_TASKS, new_bytes - old_bytes);
 }
 
 /* Returns the members' new targets in the order of the group's list, or NULL if the arena is exhausted. */
@@ -54,11 +63,13 @@ static const struct sticky_member *compute_task_targets(const struct streams_gro
 static void take_task_targets(struct shard *shard, struct streams_group *streams,
                               const struct sticky_member *computed)
 {
+    streams->target_task_count = 0;
     LIST_FOR_EACH (link, &streams->members) {
         struct streams_member *member = STREAMS_MEMBER(link);
         struct member_tasks target = {{computed->active, computed->standby}};
 
         computed++;
+        streams->target_task_count += member_tasks_count(&target);
         if (member_tasks_same(&member->target, &target))
             continue;
         shard_end_operation_if_large(shard);
@@ -81,8 +92,8 @@ const char *streams_assign(struct shard *shard, struct streams_group *streams)
                                   GROUP_STREAMS_ASSIGNMENT_INTERVAL_MS) > 0)
         return "the last assignment is too recent (streams.assignment.interval.ms)";
     streams->epochs.assignment_ms = shard_now_ms(shard);
-    computed = has_memory_for_tasks(streams) ? compute_task_targets(streams, shard->scratch) : NULL;
-    if (computed == NULL)
+    computed = compute_task_targets(streams, shard->scratch);
+    if (computed == NULL || !has_memory_for_tasks(streams, computed))
         return STREAMS_MEMORY_TEXT;
     take_task_targets(shard, streams, computed);
     return NULL;

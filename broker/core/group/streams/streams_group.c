@@ -1,6 +1,7 @@
 #include "broker/core/group/streams/streams_group.h"
 
 #include "broker/core/metadata/image/image.h"
+#include "common/minmax.h"
 #include "common/os/memory_budget.h"
 
 #include <stdatomic.h>
@@ -44,25 +45,27 @@ static void free_member_tasks(struct member_tasks *tasks)
 
 /* ---- memory ---- */
 
+#define EIGHTHS_PER_GROUP 3 /* of the limit for state; so one group never keeps another from starting */
+
 static _Atomic int64_t all_streams_bytes;
 
-static void count_streams_bytes(size_t *counted_bytes, size_t bytes)
+static void count_streams_bytes(struct streams_group *streams, size_t *counted_bytes, size_t bytes)
 {
     int64_t change = (int64_t)bytes - (int64_t)*counted_bytes;
 
     *counted_bytes = bytes;
+    streams->total_bytes += change;
     atomic_fetch_add(&all_streams_bytes, change);
     memory_state_add(change);
 }
 
-bool streams_memory_allows_group(void)
+bool streams_memory_allows(const struct streams_group *streams, enum streams_growth growth, int64_t bytes)
 {
-    return atomic_load(&all_streams_bytes) < memory_state_limit() / 2;
-}
+    static const int eighths[] = {[STREAMS_NEW_GROUP] = 4, [STREAMS_NEW_WORK] = 6, [STREAMS_MORE_TASKS] = 7};
+    int64_t eighth = memory_state_limit() / 8;
 
-bool streams_memory_allows_growth(void)
-{
-    return atomic_load(&all_streams_bytes) < memory_state_limit() / 4 * 3;
+    return atomic_load(&all_streams_bytes) + bytes < eighths[growth] * eighth &&
+           (streams == NULL ? 0 : streams->total_bytes) + bytes < EIGHTHS_PER_GROUP * eighth;
 }
 
 static size_t member_tasks_bytes(const struct member_tasks *tasks)
@@ -81,15 +84,26 @@ static size_t count_held_tasks(const struct streams_member *member)
     return member_tasks_count(&member->assigned) + member_tasks_count(&member->revoking);
 }
 
+static size_t held_tasks_bytes(const struct member_tasks *tasks)
+{
+    return member_tasks_bytes(tasks) +
+           member_tasks_count(tasks) * (sizeof(struct task_holder) + sizeof(void *));
+}
+
+size_t streams_target_bytes(const struct member_tasks *target)
+{
+    return member_tasks_bytes(target) + held_tasks_bytes(target);
+}
+
+/* The tasks of the target count before the member takes them, because that step cannot be refused. */
 static void count_member_bytes(struct streams_member *member)
 {
-    size_t tasks = member_tasks_bytes(&member->assigned) + member_tasks_bytes(&member->revoking) +
-                   member_tasks_bytes(&member->target);
-    size_t indexes =
-        member->id.length + count_held_tasks(member) * (sizeof(struct task_holder) + sizeof(void *));
+    size_t held = held_tasks_bytes(&member->assigned) + held_tasks_bytes(&member->revoking);
+    size_t tasks = member_tasks_bytes(&member->target) + max_size(held, held_tasks_bytes(&member->target));
 
-    count_streams_bytes(&member->counted_bytes, sizeof *member + member->id.length +
-                                                    member_details_bytes(member->details) + tasks + indexes);
+    count_streams_bytes(member->streams, &member->counted_bytes,
+                        sizeof *member + 2 * member->id.length + member_details_bytes(member->details) +
+                            tasks);
 }
 
 /* ---- the holders of each task ----
@@ -189,7 +203,6 @@ static void free_streams_member(struct streams_member *member)
 {
     if (member == NULL)
         return;
-    count_streams_bytes(&member->counted_bytes, 0);
     free((char *)member->id.at);
     free(member->details);
     free_member_tasks(&member->assigned);
@@ -226,6 +239,7 @@ void streams_member_remove(struct shard *shard, struct streams_member *member)
     unindex_held_tasks(member);
     hashmap_remove(streams->by_id, member->id);
     list_remove(&member->link);
+    count_streams_bytes(streams, &member->counted_bytes, 0);
     free_streams_member(member);
     if (--streams->member_count > 0)
         return;
@@ -280,10 +294,10 @@ void streams_group_set_topology(struct streams_group *streams, struct topology *
     topology_free(streams->topology);
     streams->topology = topology;
     streams->epochs.hashed_offset = -1;
-    count_streams_bytes(&streams->counted_bytes, topology == NULL
-                                                     ? 0
-                                                     : sizeof *streams + streams->group->id_length +
-                                                           arena_used_bytes(topology->memory));
+    count_streams_bytes(streams, &streams->counted_bytes,
+                        topology == NULL ? 0
+                                         : sizeof *streams + streams->group->id_length +
+                                               arena_used_bytes(topology->memory));
 }
 
 void streams_group_configure(const struct shard *shard, struct streams_group *streams)

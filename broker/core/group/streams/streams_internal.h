@@ -7,7 +7,8 @@
 #include "broker/core/group/streams/streams_group.h"
 
 #define STREAMS_MEMORY_TEXT                                                                                  \
-    "the coordinator has no more memory for streams groups: delete unused ones, or give the broker more "    \
+    "the coordinator has no more memory for this streams group: make it smaller, delete unused ones, or "    \
+    "give the broker more "                                                                                  \
     "memory"
 
 /* ---- streams.c ---- */

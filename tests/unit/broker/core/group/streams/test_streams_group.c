@@ -383,6 +383,42 @@ static void without_memory_nothing_starts_but_a_running_group_recovers(void **st
     assert_int_equal(a->active, ALL_TASKS);
 }
 
+static void tasks_that_exceed_the_memory_are_not_assigned(void **state)
+{
+    (void)state;
+    streams_settle(a, 1);
+    memory_budget_set(1 << 20);
+    topic_set(&fixture, "in", 2000);
+    topic_set(&fixture, "mid", 2000);
+    topic_set(&fixture, "log", 2000);
+    assert_beat(a);
+    assert_int_equal(a->statuses, DELAYED);
+    assert_int_equal(a->active, ALL_TASKS);
+    assert_int_equal(stream_leave(a), KAFKA_NONE);
+    assert_beat(b);
+    assert_int_equal(b->statuses, DELAYED);
+    assert_true(memory_state_used() < memory_state_limit() / 2);
+    memory_budget_set(MEMORY_BUDGET_BYTES_MAX);
+}
+
+static void one_group_leaves_memory_for_another(void **state)
+{
+    struct streams_group_heartbeat_request request;
+    char id[] = "A";
+
+    (void)state;
+    memory_budget_set(1 << 20);
+    do {
+        id[0]++;
+        *a = (struct stream_thread){.fixture = &fixture, .id = id};
+    } while (send_tags("x", "y", 8000) == KAFKA_NONE && id[0] < 'Z');
+    assert_in_range(id[0], 'C', 'Y');
+    request = *stream_request(b);
+    request.group_id = str_of("other");
+    assert_int_equal(stream_send(b, &request), KAFKA_NONE);
+    memory_budget_set(MEMORY_BUDGET_BYTES_MAX);
+}
+
 /* ---- offsets ---- */
 
 #define IN_TXN 3 /* a version of TxnOffsetCommit */
@@ -507,6 +543,8 @@ int main(void)
         TEST(wrong_epochs_are_fenced),
         TEST(a_member_with_an_older_topology_is_told_so),
         TEST(a_full_group_takes_only_its_own_members_back),
+        TEST(one_group_leaves_memory_for_another),
+        TEST(tasks_that_exceed_the_memory_are_not_assigned),
         TEST(tags_are_a_bounded_set),
         TEST(without_memory_nothing_starts_but_a_running_group_recovers),
         TEST(an_older_epoch_commits_only_for_tasks_held_since_then),
