@@ -187,7 +187,7 @@ static enum kafka_error check_consistency(const struct broker_config_context *co
     if (status == PST_OK)
         status = prepare(context, for_all, configs, count, &next, reason);
     if (status == PST_OK)
-        order = options_find_contradiction(&next);
+        order = options_find_contradiction(&next, context->file_options);
     if (order != NULL)
         option_order_explain(order, &next, reason);
     else if (status == PST_OK && !for_all)

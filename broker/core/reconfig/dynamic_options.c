@@ -62,10 +62,10 @@ static void copy_row(struct broker_options *to, const struct broker_options *fro
 }
 
 /* Settings can contradict each other when the file or another layer was changed later.  Both then get their
- * values from the file, which has no contradictions. */
+ * values from the file. */
 static void settle_contradictions(struct broker_options *next, const struct broker_options *file)
 {
-    const struct option_order *order = options_find_contradiction(next);
+    const struct option_order *order = options_find_contradiction(next, file);
     const struct option_order *settled = NULL;
     struct buf text;
 
@@ -78,7 +78,7 @@ static void settle_contradictions(struct broker_options *next, const struct brok
         copy_row(next, file, options_find(order->lesser));
         copy_row(next, file, options_find(order->greater));
         settled = order;
-        order = options_find_contradiction(next);
+        order = options_find_contradiction(next, file);
     }
 }
 

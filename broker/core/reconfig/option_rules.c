@@ -3,6 +3,7 @@
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/controller_options.h"
+#include "broker/core/options/kafka_keys.h"
 #include "broker/core/options/listener_rules.h"
 #include "broker/core/peers/peers.h"
 #include "broker/core/reconfig/initial_users.h"
@@ -61,10 +62,17 @@ static bool holds(const struct option_order *order, const struct broker_options 
     return order->apart ? lesser < greater : lesser <= greater;
 }
 
-const struct option_order *options_find_contradiction(const struct broker_options *options)
+static bool has_same_number(const char *key, const struct broker_options *a, const struct broker_options *b)
+{
+    return options_number(a, options_find(key)) == options_number(b, options_find(key));
+}
+
+const struct option_order *options_find_contradiction(const struct broker_options *options,
+                                                      const struct broker_options *file)
 {
     for (size_t i = 0; i < ORDER_COUNT; i++) {
-        if (!holds(&orders[i], options))
+        if (!holds(&orders[i], options) && !(has_same_number(orders[i].lesser, options, file) &&
+                                             has_same_number(orders[i].greater, options, file)))
             return &orders[i];
     }
     return NULL;
@@ -318,10 +326,13 @@ enum pst_status options_check(const struct broker_options *options, struct buf *
     enum pst_status status = PST_OK;
 
     for (size_t i = 0; i < ORDER_COUNT; i++) {
+        bool is_error = !kafka_key_was_ignored(orders[i].lesser);
+
         if (holds(&orders[i], options))
             continue;
-        status = PST_INVALID;
-        buf_append_text(messages, "error: ");
+        if (is_error)
+            status = PST_INVALID;
+        buf_append_text(messages, is_error ? "error: " : "warning: ");
         option_order_explain(&orders[i], options, messages);
         buf_put_u8(messages, '\n');
     }

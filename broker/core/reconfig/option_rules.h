@@ -26,8 +26,10 @@ struct option_order {
     bool apart; /* the two must not be equal either */
 };
 
-/* Returns the first violated constraint, or NULL. */
-const struct option_order *options_find_contradiction(const struct broker_options *options);
+/* Returns the first violated constraint, or NULL. Skips a pair of values that `file` has too, because
+ * options_check has accepted it. */
+const struct option_order *options_find_contradiction(const struct broker_options *options,
+                                                      const struct broker_options *file);
 /* Appends a message such as "a (5) must not be above b (3)". */
 void option_order_explain(const struct option_order *order, const struct broker_options *options,
                           struct buf *out);

@@ -83,6 +83,15 @@ static bool add_missing_topics(const struct checked_heartbeat *heartbeat,
     return true;
 }
 
+/* The broker starts even if its options give an interval that would end every session. */
+static int32_t streams_heartbeat_interval_ms(const struct shard *shard, const struct streams_group *streams)
+{
+    int32_t interval_ms = streams_setting(shard, streams, GROUP_STREAMS_HEARTBEAT_INTERVAL_MS);
+    int32_t session_ms = streams_setting(shard, streams, GROUP_STREAMS_SESSION_TIMEOUT_MS);
+
+    return interval_ms < session_ms ? interval_ms : session_ms / 3;
+}
+
 /* `delay` is the result of streams_assign. */
 static void respond_to_streams_member(const struct checked_heartbeat *heartbeat, const char *delay,
                                       bool has_new_tasks)
@@ -95,8 +104,7 @@ static void respond_to_streams_member(const struct checked_heartbeat *heartbeat,
     message_init(&streams_group_heartbeat_response_schema, response);
     response->member_id = heartbeat->member->id;
     response->member_epoch = heartbeat->member->epoch;
-    response->heartbeat_interval_ms =
-        streams_setting(shard, heartbeat->streams, GROUP_STREAMS_HEARTBEAT_INTERVAL_MS);
+    response->heartbeat_interval_ms = streams_heartbeat_interval_ms(shard, heartbeat->streams);
     response->status = statuses;
     response->status_count = 0;
     add_streams_statuses(heartbeat, delay, response);

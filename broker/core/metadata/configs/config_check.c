@@ -356,6 +356,8 @@ static bool heartbeat_fits(enum config_id heartbeat, enum config_id session,
                            const struct metadata_configs *own, const struct broker_options *options,
                            struct buf *reason)
 {
+    if (config_own_value(heartbeat, own).length == 0 && config_own_value(session, own).length == 0)
+        return true;
     if (config_number(session, own, options) > config_number(heartbeat, own, options))
         return true;
     buf_printf(reason, "%s must be greater than %s", config_rows[session].name, config_rows[heartbeat].name);
