@@ -267,7 +267,7 @@ static void a_cause_is_logged_once_a_minute(void **state)
     for (unsigned i = 0; i < 10; i++) {
         struct party party;
 
-        if (i == 8)
+        if (i == 0 || i == 8) /* an earlier test has logged this cause too */
             manual_clock_advance_ms(&clock_here, 61000);
         party_begin(&party);
         assert_int_equal(send(party.client, "F", 1, 0), 1);
@@ -275,7 +275,7 @@ static void a_cause_is_logged_once_a_minute(void **state)
         party_end(&party);
     }
     logger_set_fd(-1);
-    assert_int_equal(lines_in(fds[0]), 4); /* twice from each thread */
+    assert_int_equal(lines_in(fds[0]), 2); /* the threads share what they have logged */
     close(fds[0]);
     close(fds[1]);
 }
