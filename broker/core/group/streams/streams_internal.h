@@ -8,8 +8,7 @@
 
 #define STREAMS_MEMORY_TEXT                                                                                  \
     "the coordinator has no more memory for this streams group: make it smaller, delete unused ones, or "    \
-    "give the broker more "                                                                                  \
-    "memory"
+    "give the broker more memory"
 
 /* ---- streams.c ---- */
 
