@@ -96,19 +96,19 @@ def an_id_is_shared_only_with_equal_message_positions() -> None:
     assert api.do("POST", "/subjects/one-event", descriptor)["id"] == text != api.register("one-event", **descriptor)
 
 
-def a_lookup_gets_an_id_with_its_own_message_positions() -> None:
+def a_lookup_keeps_the_latest_version() -> None:
+    """A producer with use.latest.version writes the positions of its descriptor, whichever form is the latest."""
     file = proto(EVENT % "message Lost { int64 lost = 1; }")
-    text, = {api.register(subject, **file) for subject in ("looked-up", "frozen", "evolved", "event.proto")}
+    text, = {api.register(subject, **file) for subject in ("as-text", "event.proto")}
     descriptor = api.get("/schemas/ids/%d?format=serialized" % text)
-    own = Schemas(broker, headers={"User-Agent": "Java/17"}).do("POST", "/subjects/looked-up", descriptor)
-    assert own["version"] == 2 and api.do("POST", "/subjects/looked-up", descriptor)["id"] == own["id"]
-    assert api.do("POST", "/subjects/looked-up", file)["id"] == api.do("POST", "/subjects/event.proto", descriptor)["id"] == text
+    api.register("looked-value", **descriptor)
+    answers = [api.request("POST", "/subjects/looked-value", file)[1], api.request("POST", "/subjects/as-text", descriptor)[1]]
+    latest = api.get("/subjects/looked-value/versions/latest")["id"]
     create(broker.client(), "looked")
-    assert broker.client().produce("looked", batch([framed(own["id"], b"\4\0\2\10\5")]))[0] == 0
-    assert cli("consume", "looked", "-o", "beginning", "-e", "-s", "value=protobuf").split() == ['{"paid":5}']
-    api.do("PUT", "/mode/frozen", {"mode": "READONLY"})
-    api.register("evolved", **proto(EVENT % "message Lost { int64 lost = 1; } int32 more = 2;"))
-    assert all("follow a map" in api.request("POST", "/subjects/" + subject, descriptor)[1] for subject in ("frozen", "evolved"))
+    assert broker.client().produce("looked", batch([framed(latest, b"\4\0\2\10\5")]))[0] == 0
+    assert (read := cli("consume", "looked", "-o", "beginning", "-e", "-s", "value=protobuf").split()) == ['{"paid":5}'], read
+    assert all("follow a map" in answer for answer in answers) and api.get("/subjects/as-text/versions") == [1]
+    assert api.do("POST", "/subjects/event.proto", descriptor)["id"] == text
 
 
 def avro_in_one_piece_finds_the_version_with_references() -> None:
@@ -202,6 +202,5 @@ api = Schemas(broker)
 run(the_ids_and_guids_of_the_last_release_stay_valid, guids_are_confluents, an_id_of_a_context_never_gives_another_schema,
     an_id_is_shared_only_with_equal_message_positions, avro_in_one_piece_finds_the_version_with_references, contracts_are_parsed_amended_and_removed,
     the_schemas_of_connectors_work_and_evolve, an_imported_message_may_change_its_package, errors_name_their_place, patterns_are_ecmascripts,
-    requests_are_served_or_refused_but_not_misread,
-    a_lookup_gets_an_id_with_its_own_message_positions)
+    requests_are_served_or_refused_but_not_misread, a_lookup_keeps_the_latest_version)
 broker.stop()

@@ -10,7 +10,6 @@ struct candidate {
     struct schema_version sent;
     struct schema_identity identity;
     struct str normal;  /* null before candidate_parse */
-    bool is_looked_up;  /* so the response has the whole version */
     bool amends_latest; /* the request has no schema, so `sent` borrows that of the state's latest version */
 
     /* private */

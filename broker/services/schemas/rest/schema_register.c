@@ -15,7 +15,7 @@
 
 static bool put_registered_version(struct schema_call *call, const struct schema_version *version)
 {
-    if (call->candidate->is_looked_up || schema_sends_new_fields(call, version))
+    if (schema_sends_new_fields(call, version))
         return schema_put_version(call, version);
     buf_printf(call->response, "{\"id\":%d}", version->id);
     return true;
@@ -263,19 +263,9 @@ bool schema_register(struct schema_call *call)
     return put_registered_version(call, found);
 }
 
-/* The subject's latest schema must stay the same file, and the user must be able to register it anyway. */
-static bool may_add_form_of(struct schema_call *call, const struct schema_version *stored)
-{
-    const struct schema_version *sent = &call->candidate->sent;
-
-    return stored == version_list_latest(schemas_of_subject(call->state, call->subject), false) &&
-           sent->id <= 0 && sent->number <= 0 && schema_mode_in_effect(call) == MODE_READWRITE &&
-           schema_may(call, ACL_WRITE, call->subject);
-}
-
-/* A client gets the stored form of a Protobuf file, unless its records could then be read as another message.
- * In that case its own form needs an id. No record has the id of an import, whose subject is its file name.
- */
+/* A client that only looks up cannot add its own form of a Protobuf file. It gets the stored one, unless its
+ * records could then be read as another message. No record has the id of an import, whose subject is its
+ * file name. */
 bool schema_look_up(struct schema_call *call)
 {
     bool with_deleted = schema_flag(call, "deleted");
@@ -292,9 +282,6 @@ bool schema_look_up(struct schema_call *call)
         return schema_fail(call, SR_NO_SCHEMA, "Schema not found");
     if (str_ends_with(call->subject, ".proto"))
         return schema_put_version(call, found);
-    call->candidate->is_looked_up = true;
-    if (may_add_form_of(call, found))
-        return add_candidate_version(call);
     return schema_fail(
         call, SR_NO_SCHEMA,
         "Schema not found: version %d has this file, but numbers the messages that follow a map differently. "
