@@ -146,7 +146,8 @@ def an_upgrade_keeps_the_names_the_claims_and_the_secrets():
     print("upgrading from", old)
     for before, after in (old, CHART), (parent_of(old, Path(TMP, "old-parent")), PARENT), (PARENT, PARENT):
         installed = lasting_parts(install(before))
-        assert lasting_parts(parse_objects(render("", *UPGRADE, chart=after))) == installed
+        upgraded = lasting_parts(parse_objects(render("", *UPGRADE, chart=after)))
+        assert installed.items() <= upgraded.items() and upgraded.keys() - installed.keys() <= {("ConfigMap", "kafka-penstock-installed-name")}
 
 
 def an_upgrade_cannot_leave_the_volumes_behind():
@@ -174,6 +175,9 @@ def a_dependency_has_its_own_names_unless_it_has_data():
     assert service("penstock.useReleaseName=true") == service("", "--is-upgrade") == plain
     api.objects = []
     assert service("", *UPGRADE) == own, "an upgrade adds the dependency"
+    for flags, (name, _) in (ONLINE, own), ((), plain):
+        guard = parse_objects(render("penstock.secured=false", *flags, chart=PARENT))["ConfigMap", "kafka-penstock-installed-name"]
+        assert guard["immutable"] and guard["data"] == {"name": name}, "a move from Helm to Argo CD would rename the volumes"
     api.objects = [{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-kafka-0", "labels": {"app": "kafka"}}}]
     assert service("", *ONLINE) == plain, "the release is installed again"
     api.objects.append({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "kafka"}})
