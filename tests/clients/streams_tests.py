@@ -51,7 +51,8 @@ def run_class(suite, name, full_name, passed, only_new):
     shutil.rmtree(scratch)
 
 
-def streams_tests(suite, only_new=False):
+def streams_tests(suite):
+    only_new = os.environ.get("PROTOCOL") == "streams"
     """`only_new` selects the cases with group.protocol=streams."""
     INSTALL["streams-tests"]()
     controller_settings()  # downloads the jars while there is a network

@@ -567,7 +567,6 @@ LONG_SUITES = {
     "librdkafka-tests": librdkafka_tests("classic"),
     "librdkafka-tests-848": librdkafka_tests("consumer"),
     "streams-tests": streams_tests,
-    "streams-tests-1071": lambda suite: streams_tests(suite, only_new=True),
     "streams-cluster": streams_groups.cluster,
     "own-tools": comparisons.own_tools,
     "schema-pairs": decoders.schema_pairs,
