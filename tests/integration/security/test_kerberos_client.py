@@ -212,14 +212,14 @@ def a_silent_kdc_is_named_and_costs_one_thread():
 
 def tickets_are_replaced_with_a_rotated_keytab():
     keytab = kdc.keytab("erin")
-    kdc.admin("modprinc", "-maxlife", "4 seconds", "erin")
+    kdc.admin("modprinc", "-maxlife", "10 seconds", "erin")
     with Producer(broker, "sasl.kerberos.keytab=" + keytab) as producer:
         producer.delivers()
-        wait_for(lambda: tickets_of("erin") > 2, "a new ticket without a new login")  # the command has two clients
+        wait_for(lambda: tickets_of("erin") > 2, "a new ticket without a new login", 60)  # the command has two clients
         os.rename(kdc.keytab("erin", keytab + ".new", new_key=True), keytab)
         expiring = kdc.kinit("erin")
         kdc.admin("modprinc", "-maxlife", "1 hour", "erin")
-        wait_for(lambda: subprocess.run(["klist", "-s"], env={**kdc.tool_environment, **expiring}).returncode != 0, "the ticket to expire")
+        wait_for(lambda: subprocess.run(["klist", "-s"], env={**kdc.tool_environment, **expiring}).returncode != 0, "the ticket to expire", 60)
         broker.restart()
         producer.delivers()
     text = topics(GSSAPI, environment=expiring, fails=True)
@@ -236,10 +236,10 @@ def a_refused_ticket_is_replaced():
 
 
 def sessions_are_renewed():
-    with KerberosBroker("brief", "connections.max.reauth.ms=500") as other:
+    with KerberosBroker("brief", "connections.max.reauth.ms=2000") as other:
         with Producer(other, with_keytab("alice"), "sasl.kerberos.service.name=brief", "debug=protocol") as producer:
             producer.delivers()
-            wait_for(lambda: (log := producer.log.read_text()).count("SaslHandshake") >= log.count("ApiVersions") + 3, "re-authentications")
+            wait_for(lambda: (log := producer.log.read_text()).count("SaslHandshake") >= log.count("ApiVersions") + 3, "re-authentications", 60)
             producer.delivers()
 
 

@@ -99,6 +99,14 @@ def rules_map_principals():
         assert "anonymous" in refusal(broker, Initiator(kdc.kinit("WELLKNOWN/OTHER"), SERVICE))
 
 
+def a_trusted_realm_needs_a_rule():
+    with Kdc("OTHER.TEST") as other, running(new_broker()) as broker:
+        for realm in (kdc, other):
+            realm.admin("addprinc", "-pw", "shared", f"krbtgt/{REALM}@OTHER.TEST")
+        namesake = {**other.kinit("alice"), "KRB5_CONFIG": f"{other.config}:{kdc.config}"}
+        assert 'user="alice@OTHER.TEST" reason="no rule' in refusal(broker, Initiator(namesake, f"{SERVICE}@{REALM}"))
+
+
 def raw_tokens_follow_the_first_handshake_version():
     def send_raw(token):
         client.send_raw(struct.pack(">i", len(token)) + token)
@@ -186,6 +194,13 @@ def submit(broker, token, source=None):
     return client
 
 
+def outcome(client):
+    try:
+        return client.receive_response("SaslAuthenticate", 2)["errorCode"]
+    except (Closed, ConnectionResetError):
+        return CLOSED
+
+
 def reset(client):
     client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     client.close()
@@ -199,13 +214,15 @@ def a_hanging_keytab_delays_nothing_else():
         reset(blocked)
         flood = [submit(broker, bytes(500000)) for _ in range(9)]
         broker.wait_for_event("too many logins are waiting")
-        other_host = [submit(broker, token, "127.0.0.2") for token in (bytes(500000), ticket)]
+        # Two addresses share their limit in one process of 256, so one of these may be turned away.
+        other_hosts = [submit(broker, bytes(500000), f"127.0.0.{number}") for number in range(2, 6)]
+        waiting = submit(broker, ticket)
         for client in flood:
             reset(client)
         assert is_super_user(session)
         assert send(handshake(broker.client(), mechanism="PLAIN"), b"\0carol\0c")["errorCode"] == 0
         os.close(lease)
-        assert [client.receive_response("SaslAuthenticate", 2)["errorCode"] for client in other_host] == [58, 0]
+        assert 58 in [outcome(client) for client in other_hosts] and outcome(waiting) == 0
         accepted(broker, alice)
         assert send(handshake(broker.client()), bytes(500000))["errorCode"] == 58
 
@@ -278,4 +295,5 @@ with Kdc() as kdc:
     run(the_ticket_alone_decides_the_user, rules_map_principals, raw_tokens_follow_the_first_handshake_version, reauthentication_keeps_the_user,
         the_log_names_wrong_times_and_replays, only_kerberos_tickets_for_this_service_count, keytabs_change_without_a_restart,
         a_hanging_keytab_delays_nothing_else, wrong_settings_are_refused_before_the_start, javas_options_name_the_files, http_stays_closed,
-        unused_kerberos_settings_load_nothing, a_hanging_step_neither_keeps_its_connection_nor_delays_the_stop, the_manuals_example_works)
+        unused_kerberos_settings_load_nothing, a_hanging_step_neither_keeps_its_connection_nor_delays_the_stop, the_manuals_example_works,
+        a_trusted_realm_needs_a_rule)
