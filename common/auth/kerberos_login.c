@@ -67,14 +67,17 @@ static void destroy_kerberos_login(struct kerberos_login *login)
 static void replace_host_ticket(struct kerberos_login *login, struct kerberos_host *host)
 {
     struct kerberos_ticket *ticket = NULL;
-    enum pst_status status;
+    enum pst_status status = PST_IO;
     int64_t now_us, left_us;
     struct buf reason;
 
     buf_init(&reason, REASON_BYTES_MAX);
     login->is_fetching = true;
     pthread_mutex_unlock(&login->lock);
-    status = kerberos_ticket_fetch(&login->settings, host->name, &ticket, &reason);
+    if (libgssapi_enter()) {
+        status = kerberos_ticket_fetch(&login->settings, host->name, &ticket, &reason);
+        libgssapi_leave();
+    }
     pthread_mutex_lock(&login->lock);
     login->is_fetching = false;
     if (status == PST_OK) {
@@ -285,7 +288,7 @@ enum pst_status kerberos_login_new(const struct kerberos_settings *settings, str
     return PST_OK;
 }
 
-/* A fetch gets some time to end, because the program's exit tears the library down. */
+/* A fetch gets some time to end, so that usually no thread outlives the login. */
 void kerberos_login_free(struct kerberos_login *login)
 {
     int64_t deadline_us = clock_monotonic_us(&real_clock) + CLOSE_WAIT_US;

@@ -236,11 +236,12 @@ void kerberos_ticket_unref(struct kerberos_ticket *ticket)
 {
     if (ticket == NULL || atomic_fetch_sub(&ticket->holders, 1) > 1)
         return;
-    if (ticket->context != NULL) {
+    if (ticket->context != NULL && libgssapi_enter()) {
         libkrb5.free_unparsed_name(ticket->context, ticket->client);
         libkrb5.free_unparsed_name(ticket->context, ticket->server);
         libkrb5.free_creds(ticket->context, ticket->credentials);
         libkrb5.free_context(ticket->context);
+        libgssapi_leave();
     }
     free(ticket);
 }

@@ -2,12 +2,19 @@
 
 #include "common/shared_library.h"
 
+#include <limits.h>
 #include <pthread.h>
+#include <stdatomic.h>
+#include <time.h>
+
+#define EXIT_WAIT_MS 500
+#define AFTER_EXIT   (INT_MIN / 2)
 
 struct libgssapi libgssapi;
 struct libkrb5 libkrb5;
 
 static struct shared_library library;
+static atomic_int gssapi_callers; /* negative after the exit; not a lock, which a fork could copy as held */
 
 static gss_OID find_gssapi_oid(const char *name)
 {
@@ -44,6 +51,30 @@ enum pst_status libgssapi_load(struct buf *reason)
                "Kerberos needs MIT's libgssapi: install the package libgssapi-krb5-2 or krb5-libs (%s)",
                library.problem);
     return PST_UNSUPPORTED;
+}
+
+bool libgssapi_enter(void)
+{
+    return atomic_fetch_add(&gssapi_callers, 1) >= 0;
+}
+
+void libgssapi_leave(void)
+{
+    atomic_fetch_sub(&gssapi_callers, 1);
+}
+
+/* Runs after the program's exit handlers, which may still flush a producer, and before the destructors of the
+ * libraries that were loaded later. */
+__attribute__((destructor)) static void await_gssapi_callers(void)
+{
+    for (int waited_ms = 0; waited_ms < EXIT_WAIT_MS; waited_ms++) {
+        int none = 0;
+
+        if (atomic_compare_exchange_strong(&gssapi_callers, &none, AFTER_EXIT))
+            return;
+        nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    }
+    atomic_store(&gssapi_callers, AFTER_EXIT);
 }
 
 /* The library's messages quote names that the peer has chosen. */

@@ -45,6 +45,12 @@ extern struct libkrb5 libkrb5;
  * cause and the remedy to `reason`. */
 MUST_CHECK enum pst_status libgssapi_load(struct buf *reason);
 
+/* The program's exit tears the libraries down, and they abort if a thread still uses them. So a client puts
+ * its calls between these two, which may nest. The exit waits half a second at most for such calls. After
+ * that, libgssapi_enter returns false, and the caller must use neither the libraries nor libgssapi_leave. */
+MUST_CHECK bool libgssapi_enter(void);
+void libgssapi_leave(void);
+
 /* Appends the library's description of a failure, without control characters. Call it on the thread that
  * got the status, because the library keeps the details for each thread. */
 void libgssapi_describe(OM_uint32 major, OM_uint32 minor, struct buf *out);

@@ -108,7 +108,7 @@ static bool choose_security_layer(struct sasl_client *sasl)
     return check_gssapi_call(sasl, major, minor, "the response cannot be signed");
 }
 
-static enum pst_status prepare_gssapi_message(struct sasl_client *sasl)
+static enum pst_status make_gssapi_message(struct sasl_client *sasl)
 {
     static const char unproven[] = "the broker has not proved its identity, so it may be an impostor";
 
@@ -119,6 +119,17 @@ static enum pst_status prepare_gssapi_message(struct sasl_client *sasl)
     if (sasl->step == STEP_VERIFY_BROKER)
         return advance_gssapi_context(sasl, GSS_C_NO_CREDENTIAL, unproven) ? PST_OK : PST_DENIED;
     return choose_security_layer(sasl) ? PST_OK : PST_DENIED;
+}
+
+static enum pst_status prepare_gssapi_message(struct sasl_client *sasl)
+{
+    enum pst_status status;
+
+    if (!libgssapi_enter())
+        return PST_IO;
+    status = make_gssapi_message(sasl);
+    libgssapi_leave();
+    return status;
 }
 
 static enum pst_status gssapi_client_step(struct sasl_client *sasl, struct str challenge, struct buf *out)
@@ -142,8 +153,10 @@ static void end_gssapi_client(struct sasl_client *sasl)
     /* A broker refuses a ticket with an error, or by closing the connection. */
     if (sasl->mechanism_accepted && sasl->step == STEP_VERIFY_BROKER)
         kerberos_login_refused(sasl->credentials->kerberos, sasl->host);
-    if (sasl->gssapi != GSS_C_NO_CONTEXT)
+    if (sasl->gssapi != GSS_C_NO_CONTEXT && libgssapi_enter()) {
         libgssapi.delete_sec_context(&ignored, &sasl->gssapi, GSS_C_NO_BUFFER);
+        libgssapi_leave();
+    }
     kerberos_ticket_unref(sasl->ticket);
 }
 

@@ -28,6 +28,7 @@ THREADS = {
     "broker/services/relay/relay.c": "owns the relay's tasks, and waits for mail",
 }
 SLEEPS = {
+    "common/auth/libgssapi.c": "the exit waits for calls into the library, also in a forked child, where a lock may stay held",
     "protocol/link/reactor.c": "nothing announces free memory",
     "protocol/ops/apply/target_change.c": "a pause before a request is repeated",
     "broker/core/log/read.c": "nothing announces free memory or descriptors",
