@@ -53,7 +53,6 @@ def run_class(suite, name, full_name, passed, only_new):
 
 def streams_tests(suite):
     only_new = os.environ.get("PROTOCOL") == "streams"
-    """`only_new` selects the cases with group.protocol=streams."""
     INSTALL["streams-tests"]()
     controller_settings()  # downloads the jars while there is a network
     classes = classes_matching(SETS_PROTOCOL if only_new else STARTS_BROKER)
