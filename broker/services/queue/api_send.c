@@ -277,7 +277,7 @@ static bool read_sent_jobs(struct send_call *sending, struct json_reader *reader
 
     json_enter(reader, '[');
     while (json_more(reader, ']')) {
-        struct sent_job *sent = arena_alloc(arena, sizeof *sent);
+        struct sent_job *sent = arena_alloc_zero(arena, sizeof *sent);
 
         if (sent == NULL || !queue_job_read(reader, arena, &sent->job)) {
             api_no_memory(sending->call);
