@@ -12,7 +12,7 @@ from tests.cluster import disks
 from tests.cluster.nodes import Broker, Cluster, eventually
 from tests.cluster.routes import TXN, Producer, Routes, await_committed, committed_offset
 from tests.harness.penstock import run
-from tests.harness.transactions import read_committed
+from tests.harness.transactions import fetch, read_committed
 
 PARTITIONS, TRANSACTIONS = 4, 8
 ONE_REPLICA = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
@@ -109,7 +109,10 @@ def the_next_transaction_of_an_epoch_does_not_adopt_aborted_records() -> None:
     cluster.brokers[2].kill()
     (segment,) = disks.segments(os.path.join(cluster.brokers[2].dir, "adopted-0"))
     os.truncate(segment, disks.batch_positions(segment)[1])
-    cluster.brokers[2].start().wait_for_event(" txn.forgotten topic=adopted ")
+    client = cluster.brokers[2].start().client()
+    # Either the leader or the coordinator, which fences the producer, writes the marker first.
+    eventually(lambda: fetch(client, "adopted", 0)["lastStableOffset"] > 0, 90)
+    assert read_committed(client, "adopted") == []
 
 
 with Cluster() as cluster:
