@@ -206,18 +206,31 @@ static void refuse_node_id(struct observer *observer)
     observer->settings.on_fault(observer->settings.arg, text);
 }
 
+static bool knows_other_leader(const struct observer *observer)
+{
+    const struct quorum_tail *tail = &observer->tail;
+
+    return tail->leader_host[0] != '\0' &&
+           (observer->port != tail->leader_port || strcmp(observer->host, tail->leader_host) != 0);
+}
+
 static void note_voters(struct peer_request *request, link_err_t error, const char *text, const void *message)
 {
     struct observer *observer = CONTAINER_OF(request, struct observer, request);
     const struct describe_quorum_response *response = message;
     const struct describe_quorum_response_partition_data *part = NULL;
+    bool is_follower;
 
     if (error == LINK_ERR_CLOSED)
         return;
     if (error == LINK_ERR_NONE && response->topics_count == 1 && response->topics[0].partitions_count == 1)
         part = &response->topics[0].partitions[0];
-    if ((error != LINK_ERR_NONE && error != LINK_ERR_UNSUPPORTED) ||
-        (part != NULL && part->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER)) {
+    is_follower = part != NULL && part->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (is_follower && knows_other_leader(observer)) {
+        move_to_leader(observer);
+        return;
+    }
+    if (is_follower || (error != LINK_ERR_NONE && error != LINK_ERR_UNSUPPORTED)) {
         quorum_tail_forget_leader(&observer->tail);
         try_next_controller(observer, part == NULL ? text : kafka_error_text(part->error_code));
         return;
@@ -379,6 +392,9 @@ static void note_records(struct peer_request *request, link_err_t error, const c
     case TAIL_CONTINUE:
         observer->has_read = true;
         note_leading(observer);
+        fetch_metadata_records(observer);
+        return;
+    case TAIL_REPEAT:
         fetch_metadata_records(observer);
         return;
     case TAIL_MOVE:

@@ -229,10 +229,9 @@ enum tail_advice quorum_tail_take(struct quorum_tail *tail, const struct fetch_r
         return fault(tail, "lacks the metadata log", tail->end_offset);
     part = &response->responses[0].partitions[0];
     note_leader(tail, response, part);
-    /* After a restart, the request's leader epoch is below that of the local copy, which Kafka calls invalid.
-     */
+    /* After a restart, the request's epoch is below the local copy's, which Kafka calls invalid. */
     if (part->error_code == KAFKA_INVALID_REQUEST && tail->leader_epoch > requested_epoch)
-        return take_error(tail, KAFKA_FENCED_LEADER_EPOCH);
+        return TAIL_REPEAT;
     if (part->error_code != KAFKA_NONE)
         return take_error(tail, part->error_code);
     if (part->snapshot_id.end_offset >= 0) {

@@ -61,6 +61,7 @@ void quorum_tail_fill_request(const struct quorum_tail *tail, int32_t node_id, c
 
 enum tail_advice {
     TAIL_CONTINUE, /* fetch from the same controller again */
+    TAIL_REPEAT,   /* ask the same controller, which may not be the leader, with the new epoch */
     TAIL_MOVE,     /* fetch from the leader, whose address is known */
     TAIL_TRY_NEXT, /* try another controller; `text` says why */
     TAIL_SNAPSHOT, /* fetch *ret_snapshot */

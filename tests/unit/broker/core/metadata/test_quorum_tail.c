@@ -280,7 +280,7 @@ static void the_leader_is_found_through_other_controllers(void **state)
     assert_non_null(strstr(f->tail.text, "lost metadata"));
 }
 
-static void a_restarted_broker_stays_with_the_leader(void **state)
+static void a_restarted_broker_stays_with_its_controller(void **state)
 {
     struct fixture *f = *state;
 
@@ -291,7 +291,7 @@ static void a_restarted_broker_stays_with_the_leader(void **state)
     f->node = (struct fetch_response_node_endpoint){.node_id = 7, .host = STR_LITERAL("ctl"), .port = 9093};
     f->response.node_endpoints = &f->node;
     f->response.node_endpoints_count = 1;
-    assert_int_equal(take(f), TAIL_MOVE);
+    assert_int_equal(take(f), TAIL_REPEAT);
     assert_int_equal(take(f), TAIL_TRY_NEXT); /* the epoch was not the cause */
 }
 
@@ -306,7 +306,7 @@ int main(void)
         ROW(another_cluster_is_refused_with_what_to_correct),
         ROW(damage_and_gaps_are_not_taken),
         ROW(the_leader_is_found_through_other_controllers),
-        ROW(a_restarted_broker_stays_with_the_leader),
+        ROW(a_restarted_broker_stays_with_its_controller),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
