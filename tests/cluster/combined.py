@@ -112,10 +112,12 @@ def describe_quorum(routes: Routes) -> dict:
 
 def has_whole_quorum(routes: Routes, identities: dict[int, str]) -> bool:
     """Asserts that the voters are exactly these node ids with these directory ids, and that all have caught up."""
-    before = describe_quorum(routes)["highWatermark"]
     voters = describe_quorum(routes)["currentVoters"]
     found = {voter["replicaId"]: voter["replicaDirectoryId"] for voter in voters}
     assert found == identities, "the voters are %s, not %s" % (found, identities)
+    # The record that adds a voter can be above the high watermark, and the new voter takes part only once it has fetched it.
+    before = max(voter["logEndOffset"] for voter in voters)
+    voters = describe_quorum(routes)["currentVoters"]
     assert before > 0 and all(voter["logEndOffset"] >= before for voter in voters), "a voter is behind: %s" % voters
     return True
 
