@@ -114,7 +114,7 @@ def test_an_upgraded_copy_does_not_hide_the_original():
     broker.start().stop()
     broker.lose_disk()
     report = broker.in_bucket("progress/*/*")[-1]
-    os.rename(report, "%s-%d-1" % (report.rsplit("-", 2)[0], broker.look("show").lines[-1]["metadataTime"] + 1))
+    os.rename(report, "%s-%d-1" % (report.rsplit("-", 2)[0], int(time.time() * 1000) + 1))
     assert "legacy-1-0" in broker.restore(code=1).errors
     assert not broker.restore("--head", "legacy-1-0").lines[-1]["isOneMoment"]
 
