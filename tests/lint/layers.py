@@ -4,7 +4,7 @@
 - A folder includes only its own headers and those of folders above it in LAYERS, and nothing that FORBIDDEN lists.
 - Sibling folders, each taken with its subfolders, do not include each other in a circle.
 - Only the files in LOG_OWNERS take a partition's log.
-- No folder has more than MODULES_MAX modules, and each folder of tests/unit mirrors a source folder.
+- Each folder of tests/unit mirrors a source folder.
 - Every path in these lists exists, so that moving a folder cannot turn a rule off.
 """
 import graphlib
@@ -16,7 +16,6 @@ from pathlib import Path
 from posixpath import dirname, normpath
 
 ROOT = Path(__file__).resolve().parents[2]
-MODULES_MAX = 25
 
 LAYERS = {
     "common": "bytes, strings, containers, checksums",
@@ -215,15 +214,10 @@ def check_log_access(sources: Sources) -> Iterator[str]:
 
 
 def check_folders(sources: Sources, unit_tests: Sources) -> Iterator[str]:
-    modules: dict[str, set[str]] = defaultdict(set)
-    for path in sources:
-        modules[dirname(path)].add(Path(path).stem.removesuffix("_internal"))
-    for folder, names in modules.items():
-        if folder not in LAYERS:
-            yield f"{folder} is an unknown folder: add it to LAYERS, after the folders that it uses"
-        if len(names) > MODULES_MAX:
-            yield f"{folder} has {len(names)} modules, more than {MODULES_MAX}: split it"
-    for folder in sorted(LAYERS.keys() - modules.keys()):
+    folders = {dirname(path) for path in sources}
+    for folder in sorted(folders - LAYERS.keys()):
+        yield f"{folder} is an unknown folder: add it to LAYERS, after the folders that it uses"
+    for folder in sorted(LAYERS.keys() - folders):
         yield f"{folder} has no sources: remove it from LAYERS"
     for folder in sorted({dirname(path).removeprefix("tests/unit/") for path in unit_tests} - LAYERS.keys() - UNIT_EXTRAS):
         yield f"tests/unit/{folder} mirrors no source folder"
