@@ -218,7 +218,7 @@ def measure(options, conditions, brokers):
     series, certificates = Series(options.quick, options.passes, options.minutes), os.path.join(conditions.folder, "certificates")
     load = Load(conditions, os.path.join(options.build, "penstock"), certificates)
     brokers += [SecuredPenstock(name, os.path.join(folder, "penstockd"), conditions, certificates)
-                for name, folder in (("auto", options.build), ("previous", build_commit(PREVIOUS_RELEASE)))]
+                for name, folder in (("auto", options.build), ("previous", build_commit(PREVIOUS_RELEASE, optimized=True)))]
     if not options.no_kafka:
         brokers.append(SecuredKafka(conditions, certificates))
     for broker in brokers:

@@ -119,7 +119,7 @@ def main() -> int:
     add_arguments(parser, ROOT, passes=11, kafka=False)
     parser.add_argument("--against", default=WITHOUT_VERIFYING, metavar="COMMIT")
     options = parser.parse_args()
-    program, other = (os.path.join(folder, "penstockd") for folder in (options.build, build_commit(options.against)))
+    program, other = (os.path.join(folder, "penstockd") for folder in (options.build, build_commit(options.against, optimized=True)))
     series, count = Series(options.quick, options.passes, options.minutes), 10000 if options.quick else 200000
     with Conditions(tune=not options.quick) as conditions, contextlib.ExitStack() as stack:
         penstock.TMP, penstock.BUILD = conditions.folder, options.build

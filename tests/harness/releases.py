@@ -1,19 +1,38 @@
-"""The daemons of earlier commits."""
+"""The programs of earlier commits, built from git below build/."""
+import fcntl
 import os
 import subprocess
 
 from tests import ROOT
 
-PREVIOUS_RELEASE = "c1aefc54"
+PREVIOUS_RELEASE = "21c9f605"
+PROGRAMS = ("penstockd", "penstock", "libpenstock.so")
 
 
-def build_commit(commit: str) -> str:
-    """Builds the daemon of a commit below build/, and returns its folder."""
-    tree = os.path.join(ROOT, "build", "commit-" + commit)
-    if not os.path.exists(os.path.join(tree, "Makefile")):
-        archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
-        os.makedirs(tree, exist_ok=True)
-        subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
-    subprocess.run(["make", "-s", "-j2", "-C", tree, "CONFIG=release", "BUILD=build/release", "build/release/penstockd"],
-                   stdout=subprocess.DEVNULL, check=True)
-    return os.path.join(tree, "build", "release")
+def has_commit(commit: str) -> bool:
+    """A shallow clone and a source archive lack the earlier commits."""
+    return subprocess.run(["git", "cat-file", "-e", commit], cwd=ROOT, capture_output=True).returncode == 0
+
+
+def commit_tree(commit: str) -> str:
+    return os.path.join(ROOT, "build", "commit-" + commit)
+
+
+def build_commit(commit: str, programs: tuple[str, ...] = ("penstockd",), optimized: bool = False) -> str:
+    """Builds these programs of a commit, and returns their folder. Only a benchmark needs `optimized`, which takes three times as long.
+
+    Tests that run at the same time share one build."""
+    tree = commit_tree(commit)
+    config, flags = ("release", "") if optimized else ("debug", "-O0 -g1")
+    os.makedirs(tree, exist_ok=True)
+    with open(os.path.join(tree, "lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not os.path.exists(os.path.join(tree, "unpacked")):
+            archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
+            subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
+            open(os.path.join(tree, "unpacked"), "w").close()
+        # If make runs this test, its variables must not reach the other commit's make.
+        environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "MFLAGS", "CC", "LDFLAGS", "WERROR")}
+        subprocess.run(["make", "-s", "-j%d" % len(os.sched_getaffinity(0)), "-C", tree, "CONFIG=" + config, "BUILD=build/" + config, "CFLAGS=" + flags,
+                        *("build/%s/%s" % (config, program) for program in programs)], stdout=subprocess.DEVNULL, env=environment, check=True)
+    return os.path.join(tree, "build", config)
