@@ -168,6 +168,26 @@ static void marks_survive_seeks_and_rebalances_without_skipping(void **state)
     end(&run);
 }
 
+static void an_explicit_commit_finishes_only_the_records_before_its_offset(void **state)
+{
+    struct run run = begin(state, 6, MARKS, SELDOM_COMMITS);
+    struct pst_commit commit = {.topic = run.topic, .offset = 2, .leader_epoch = -1};
+    struct pst_message messages[6];
+
+    join(&run);
+    take(&run, messages, 0, 5);
+    MUST(pst_consumer_mark(run.consumer, &messages[3], &error));
+    MUST(pst_consumer_commit(run.consumer, &commit, 1, STAGE_WAIT_MS, &error));
+    assert_int_equal(commit_now(&run), 2);
+    MUST(pst_consumer_mark(run.consumer, &messages[2], &error));
+    assert_int_equal(commit_now(&run), 4);
+    commit.offset = 5;
+    MUST(pst_consumer_commit_async(run.consumer, &commit, 1, NULL, NULL, &error));
+    MUST(pst_consumer_close(run.consumer, STAGE_WAIT_MS, &error));
+    assert_int_equal(committed(&run), 5);
+    end(&run);
+}
+
 #define WORKERS 4
 #define JOBS    500
 
@@ -366,6 +386,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         TEST(commits_stop_at_the_first_unmarked_record),
         TEST(marks_survive_seeks_and_rebalances_without_skipping),
+        TEST(an_explicit_commit_finishes_only_the_records_before_its_offset),
         TEST(workers_mark_while_the_consumer_polls),
         TEST(a_forgotten_mark_is_reported),
         TEST(the_background_never_commits_the_record_in_hand),
