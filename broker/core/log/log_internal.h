@@ -272,6 +272,9 @@ void log_set_has_reports(struct log *log, bool has_reports);
 bool log_check_file(struct log *log, struct segment *segment);
 /* Says why there is no good batch at `position`, as a static string. Blocks. */
 const char *log_unreadable_reason(const struct segment *segment, int64_t position);
+/* Marks the offsets from `offset` to the end of segment `index` as lost. Nobody knows how many transactions
+ * were aborted there, so a log with transactions expects one. */
+MUST_CHECK enum pst_status log_expect_gap(struct log *log, unsigned index, int64_t offset, bool has_txns);
 /* Adds an empty last segment during recovery. */
 MUST_CHECK enum pst_status log_begin_empty(struct log *log, int64_t offset);
 

@@ -40,12 +40,6 @@ MUST_CHECK enum pst_status log_apply_manifest(struct log *log, struct log_openin
 /* Recovery calls this next, for the segments that were sealed after the manifest was saved. One that has
  * become empty is marked as damaged, and the recovery point in *opening is raised to its end. */
 void log_find_emptied(struct log *log, struct log_opening *opening);
-/* Recovery calls this next. On a standalone broker, the only segment that is missing, or the last one that
- * has been emptied, is marked as damaged if other files prove that it had records. A new segment then begins
- * after the last offset that is known. snapshot_offset is that of the newest producer snapshot, or 0. Fails
- * like log_apply_manifest. */
-MUST_CHECK enum pst_status log_find_lost_active(struct log *log, struct log_opening *opening,
-                                                int64_t snapshot_offset, int64_t *sealed_end);
 /* Recovery calls this once it knows the log's offsets. From `sealed_end` on, or everywhere if that is -1, a
  * gap between two segments becomes a missing segment, unless compaction may have made it. Fails like
  * log_apply_manifest. */
@@ -54,8 +48,6 @@ MUST_CHECK enum pst_status log_find_gaps(struct log *log, const struct log_openi
 /* Finds the first segment from *offset on whose file is missing or too short, and sets its offsets. Any
  * thread. */
 bool log_find_incomplete(struct log *log, int64_t *offset, int64_t *ret_end_offset);
-/* Whether the manifest named segments beyond the last file when the log was opened. Any thread. */
-bool log_lost_last_segments(const struct log *log);
 
 /* Marks the segments as damaged whose files another process has removed or shortened. The caller holds no
  * lock. */

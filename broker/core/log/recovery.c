@@ -7,6 +7,7 @@
 #include "broker/core/log/files/segment_gap.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/producer_history.h"
 #include "broker/core/log/remote_start.h"
 #include "broker/core/log/swap.h"

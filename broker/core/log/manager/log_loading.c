@@ -5,6 +5,7 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/former_dirs.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "broker/core/log/repair/lost_start.h"

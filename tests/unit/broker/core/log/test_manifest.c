@@ -1,5 +1,6 @@
 /* A log notices segments that are missing, shortened or unreadable, and takes nothing else for damage. */
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/lost_end.h"
 
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/log_dir.h"
