@@ -276,6 +276,19 @@ static void what_an_election_has_cut_off_stays_until_it_is_forgotten(void **stat
     assert_string_equal(tiering.writer->kept, "");
 }
 
+/* The log is longer than its backup again, so only the end of the epoch shows that records were lost. */
+static void a_truncated_log_that_has_grown_past_its_old_end_keeps_the_old_manifest(void **state)
+{
+    (void)state;
+    tiering_fill(3);
+    tiering_tick(1);
+    tiering_cut(2);
+    tiering_fill(3);
+    tiering_tick(2);
+    assert_int_equal(node_logged("backup.copy.kept"), 1);
+    assert_string_not_equal(tiering.writer->kept, "");
+}
+
 static void a_stray_counts_again_if_it_fits_and_nothing_replaces_it(void **state)
 {
     struct tier_object twin;
@@ -585,6 +598,7 @@ int main(void)
         TIERING_CASE(a_higher_flag_raises_the_start_only_over_missing_objects),
         TIERING_CASE(the_flag_of_another_generation_hides_no_loss),
         TIERING_CASE(what_an_election_has_cut_off_stays_until_it_is_forgotten),
+        TIERING_CASE(a_truncated_log_that_has_grown_past_its_old_end_keeps_the_old_manifest),
         TIERING_CASE(a_stray_counts_again_if_it_fits_and_nothing_replaces_it),
         TIERING_CASE(the_stray_of_an_earlier_release_stays_with_its_flag),
         TIERING_CASE(turning_tiering_on_again_calls_off_the_deletion),
