@@ -1,7 +1,7 @@
 """Starts a broker for a test.
 
 Nothing here hides an error: tests/run runs the tests, and they fail by raising an exception."""
-import base64, http.client, json, mmap, os, re, signal, socket, subprocess, sys, tempfile, time
+import atexit, base64, http.client, json, mmap, os, re, signal, socket, subprocess, sys, tempfile, time
 from pathlib import Path
 
 from tests.harness.assertions import explain_assertions
@@ -93,6 +93,7 @@ class Broker:
             self.log_offset, self.known_http_port = out.tell(), None
             self.process = subprocess.Popen(self.command(port or self.fixed_port), stdout=out, stderr=out, stdin=subprocess.DEVNULL,
                                             env=self.environment, **popen_options)
+        atexit.register(self.process.kill)  # a test that fails outside tests/run would leave the daemon running
         return self
 
     def wait_until_ready(self):
