@@ -1,11 +1,17 @@
-/* The input is the key or name of a backup's object, and also the content of one without its CRC. What
- * decodes is encoded to as many bytes again, and a list to the same bytes. */
+/* The input is the key or name of a backup's object, and also the content of one without its CRC. A list
+ * that decodes is encoded to the same bytes again. Only earlier releases wrote reports and snapshots, so
+ * their decoded form is checked against the size of the input. */
 #include "broker/services/backup/backup_format.h"
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "tests/fuzz/fuzz.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
+
+#define FRAME_BYTES         6  /* the format, the kind and the CRC */
+#define REPORT_ENTRY_BYTES  37 /* a topic id, a partition, two numbers and a flag */
+#define SNAPSHOT_HEAD_BYTES 5  /* a flag and a length */
 
 static void check_list(struct str bytes)
 {
@@ -23,26 +29,18 @@ static void check_list(struct str bytes)
 static void check_report(struct str bytes)
 {
     struct backup_report report;
-    struct buf again;
 
-    if (backup_report_decode(bytes, &report) == PST_OK) {
-        backup_report_encode(&report, &again);
-        BUG_ON(again.length != bytes.length);
-        buf_free(&again);
-    }
+    if (backup_report_decode(bytes, &report) == PST_OK)
+        BUG_ON(FRAME_BYTES + report.count * REPORT_ENTRY_BYTES != bytes.length);
     free(report.entries);
 }
 
 static void check_snapshot(struct str bytes)
 {
     struct backup_snapshot snapshot;
-    struct buf again;
 
-    if (backup_snapshot_decode(bytes, &snapshot) != PST_OK)
-        return;
-    backup_snapshot_encode(&snapshot, &again);
-    BUG_ON(again.length != bytes.length);
-    buf_free(&again);
+    if (backup_snapshot_decode(bytes, &snapshot) == PST_OK)
+        BUG_ON(FRAME_BYTES + SNAPSHOT_HEAD_BYTES + snapshot.content.length != bytes.length);
 }
 
 /* A restore downloads an object under the key that it formats from the parts. */
@@ -68,8 +66,8 @@ static void check_restore_name(struct str name)
 
     if (!backup_restore_parse(name, &restore))
         return;
-    key = backup_restore_key("c", &restore);
-    BUG_ON(!str_equal(tier_key_last_part(str_of(key.text)), name));
+    key = tier_key_of("%010" PRId64 "-%010" PRId64, restore.generation, restore.first_epoch);
+    BUG_ON(!str_equal_text(name, key.text));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

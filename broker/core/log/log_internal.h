@@ -132,7 +132,7 @@ struct log {
     _Atomic bool gap_sealing;
     _Atomic int64_t unsealed_gap_end; /* where that gap ends; 0 once the seal has succeeded */
     _Atomic int64_t size_bytes;
-    _Atomic int64_t ttl_ms;         /* config.ttl_ms, likewise */
+    _Atomic int64_t ttl_ms;         /* a copy of config.ttl_ms that needs no lock */
     _Atomic int64_t unexpired_from; /* with a TTL: the first record that is young enough; see log_fetch.c */
     _Atomic int64_t unexpired_until_us; /* when that has to be searched again */
     _Atomic int64_t kept_from;          /* see log_keep_from */

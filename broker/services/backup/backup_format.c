@@ -87,12 +87,6 @@ bool backup_object_parse(struct str name, struct backup_object *ret)
     return str_equal_text(name, canonical.text);
 }
 
-struct tier_key backup_restore_key(const char *cluster_id, const struct past_restore *restore)
-{
-    return tier_key_of("%s/restores/%010" PRId64 "-%010" PRId64, cluster_id, restore->generation,
-                       restore->first_epoch);
-}
-
 /* Like str_next_part, but it refuses a part that has spaces around it or no separator after it. */
 static bool take_key_part(struct str *rest, char separator, struct str *ret)
 {
@@ -219,14 +213,6 @@ static struct str read_backup_bytes(struct wire_reader *reader)
 
 /* ---- metadata ---- */
 
-void backup_snapshot_encode(const struct backup_snapshot *snapshot, struct buf *to)
-{
-    begin_backup_content(to, BACKUP_SNAPSHOT);
-    buf_put_u8(to, snapshot->has_authorizer);
-    put_backup_bytes(to, snapshot->content);
-    end_backup_content(to);
-}
-
 enum pst_status backup_snapshot_decode(struct str bytes, struct backup_snapshot *ret)
 {
     struct wire_reader reader = open_backup_content(bytes, BACKUP_SNAPSHOT);
@@ -237,21 +223,6 @@ enum pst_status backup_snapshot_decode(struct str bytes, struct backup_snapshot 
 }
 
 /* ---- reports ---- */
-
-void backup_report_encode(const struct backup_report *report, struct buf *to)
-{
-    begin_backup_content(to, BACKUP_REPORT);
-    for (size_t i = 0; i < report->count; i++) {
-        const struct backup_progress *entry = &report->entries[i];
-
-        buf_append(to, entry->topic_id.bytes, sizeof entry->topic_id.bytes);
-        buf_put_be32(to, (uint32_t)entry->partition);
-        put_backup_number(to, entry->end_offset);
-        put_backup_number(to, entry->complete_ms);
-        buf_put_u8(to, entry->is_final);
-    }
-    end_backup_content(to);
-}
 
 static struct backup_progress read_report_entry(struct wire_reader *reader)
 {
@@ -416,10 +387,4 @@ int64_t copy_list_bytes(const struct copy_list *list)
     for (size_t i = 0; i < list->part_count; i++)
         bytes += list->parts[i].object.size_bytes;
     return bytes;
-}
-
-void stored_copy_free(struct stored_copy *copy)
-{
-    copy_list_free(&copy->list);
-    buf_free(&copy->bytes);
 }

@@ -58,7 +58,6 @@ struct past_restore {
     int64_t first_epoch; /* its leader epochs begin here, and all earlier ones are lower */
 };
 
-struct tier_key backup_restore_key(const char *cluster_id, const struct past_restore *restore);
 /* Takes the last part of a key. Returns false for another form. */
 bool backup_restore_parse(struct str name, struct past_restore *ret);
 
@@ -89,7 +88,6 @@ struct backup_snapshot {
     struct str content; /* a KRaft snapshot */
 };
 
-void backup_snapshot_encode(const struct backup_snapshot *snapshot, struct buf *to);
 MUST_CHECK enum pst_status backup_snapshot_decode(struct str bytes, struct backup_snapshot *ret);
 
 #define BACKUP_NEVER_COMPLETE 0 /* as complete_ms: the partition's first backup has not finished */
@@ -109,7 +107,6 @@ struct backup_report {
     size_t capacity;
 };
 
-void backup_report_encode(const struct backup_report *report, struct buf *to);
 MUST_CHECK enum pst_status backup_report_decode(struct str bytes, struct backup_report *ret);
 
 /* A run is one start of a broker. It numbers its packs and manifests with one counter, from 1 on. */
@@ -163,14 +160,5 @@ struct stored_snapshot {
     int64_t last_timeline; /* of its generation; only backup_read_snapshot sets it */
     struct buf bytes;      /* the owner frees it */
 };
-
-struct stored_copy {
-    struct tier_key prefix;
-    struct backup_version version;
-    struct copy_list list;
-    struct buf bytes; /* private */
-};
-
-void stored_copy_free(struct stored_copy *copy);
 
 #endif
