@@ -4,6 +4,7 @@
 #include "common/bug.h"
 #include "common/bytes.h"
 #include "common/minmax.h"
+#include "common/os/clock.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -45,6 +46,7 @@ struct log_dir {
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
     struct set_aside_totals set_aside;
+    struct loss_list *losses;
     pthread_mutex_t syncs_lock;
     struct histogram syncs;     /* since log_dir_report_syncs; syncs_lock */
     struct histogram all_syncs; /* syncs_lock */
@@ -186,6 +188,10 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
         goto fail;
     }
     dir->has_meta = status == PST_OK;
+    status = PST_NOMEM;
+    dir->losses = loss_list_load(files, path, clock_wall_ms(&real_clock));
+    if (dir->losses == NULL)
+        goto fail;
     detect_file_system(dir);
     *ret = dir;
     return PST_OK;
@@ -221,6 +227,7 @@ void log_dir_close(struct log_dir *dir)
         dir->files->close(dir->lock_fd);
     }
     pthread_mutex_destroy(&dir->syncs_lock);
+    loss_list_free(dir->losses);
     free(dir->reason);
     free(dir->path);
     free(dir);
@@ -465,6 +472,49 @@ _Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir)
 struct set_aside_totals *log_dir_set_aside(struct log_dir *dir)
 {
     return &dir->set_aside;
+}
+
+static enum pst_status fail_unless_written(struct log_dir *dir, enum pst_status status)
+{
+    if (status == PST_OK || status == PST_NOSPACE || status == PST_NOMEM)
+        return status;
+    log_dir_fail(dir, LOSS_LIST_FILE " cannot be written");
+    return PST_OFFLINE;
+}
+
+enum pst_status log_dir_save_losses(struct log_dir *dir)
+{
+    return log_dir_is_offline(dir) ? PST_OFFLINE : fail_unless_written(dir, loss_list_save(dir->losses));
+}
+
+enum pst_status log_dir_note_loss(struct log_dir *dir, const char *partition, enum loss_cause cause,
+                                  int64_t first_offset, int64_t end_offset, int64_t now_ms)
+{
+    struct loss loss = {
+        .time_ms = now_ms, .cause = cause, .first_offset = first_offset, .end_offset = end_offset};
+    const char *slash = strrchr(partition, '/');
+
+    if (dir == NULL)
+        return PST_OK;
+    snprintf(loss.partition, sizeof loss.partition, "%s", slash != NULL ? slash + 1 : partition);
+    if (dir->losses == NULL || loss_list_add(dir->losses, &loss))
+        LOG_ERROR("log.loss", "dir=%s partition=%s first_offset=%" PRId64 " end_offset=%" PRId64 " cause=%s",
+                  dir->path, loss.partition, first_offset, end_offset, loss_cause_name(cause));
+    return log_dir_save_losses(dir);
+}
+
+enum pst_status log_dir_dismiss_losses(struct log_dir *dir, const int64_t *ids, size_t id_count,
+                                       unsigned *ret_count)
+{
+    *ret_count = 0;
+    if (log_dir_is_offline(dir))
+        return PST_OFFLINE;
+    return fail_unless_written(dir, loss_list_dismiss(dir->losses, ids, id_count, ret_count));
+}
+
+struct loss_list *log_dir_losses(const struct log_dir *dir)
+{
+    return dir->losses;
 }
 
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us)

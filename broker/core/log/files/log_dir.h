@@ -5,6 +5,7 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_LOG_DIR_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_LOG_DIR_H
 
+#include "broker/core/log/files/loss_list.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "common/meter/histogram.h"
 #include "common/os/file_ops.h"
@@ -110,6 +111,28 @@ _Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir); /* returns NULL for N
 
 /* Returns the sizes of the records that are set aside here (set_aside.h). Valid as long as `dir`. */
 struct set_aside_totals *log_dir_set_aside(struct log_dir *dir);
+
+/* Reports that a partition has lost the offsets [first_offset, end_offset); -1 stands for an unknown bound.
+ * The loss is logged, and stays in the status until the operator dismisses it. `partition` is "topic-N", or a
+ * path that ends in it, and now_ms is the wall-clock time.
+ *
+ * Call this before the step that removes the evidence, such as making a gap durable. After a crash in
+ * between, the next start reports the same loss, which is listed once. A loss that is reported again after
+ * its dismissal is listed again, so do not report what every start would find.
+ *
+ * The loss is durable if the result is PST_OK. Otherwise it is listed in memory. PST_OFFLINE means that the
+ * directory has failed. After PST_NOSPACE or PST_NOMEM, the log manager keeps trying to write it; a full disk
+ * causes that only on a copy-on-write file system, or before the list's file exists.
+ *
+ * `dir` may be NULL. Any thread that may wait for two syncs, with any locks held, also during recovery. */
+enum pst_status log_dir_note_loss(struct log_dir *dir, const char *partition, enum loss_cause cause,
+                                  int64_t first_offset, int64_t end_offset, int64_t now_ms);
+/* Writes the list of losses if its file is missing or out of date. The results are the same. Blocks. */
+enum pst_status log_dir_save_losses(struct log_dir *dir);
+/* loss_list_dismiss, with the same results. Blocks. */
+MUST_CHECK enum pst_status log_dir_dismiss_losses(struct log_dir *dir, const int64_t *ids, size_t id_count,
+                                                  unsigned *ret_count);
+struct loss_list *log_dir_losses(const struct log_dir *dir); /* NULL for a placeholder */
 
 /* Records how long a sync of records took. Any thread. */
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us);

@@ -147,6 +147,7 @@ void log_manager_begin(struct log_manager *manager)
         if (!log_dir_is_offline(dir) &&
             clean_shutdown_remove(manager->env.files, log_dir_path(dir)) != PST_OK)
             log_dir_fail(dir, "the clean-shutdown file cannot be removed");
+        log_dir_save_losses(dir); /* takes the list's blocks before the disk can fill up */
     }
 }
 
