@@ -343,10 +343,13 @@ $(EXAMPLE_BIN): $(BUILD)/%: client/%.c $(CLIENT_SO)
 	$(call say,LINK)
 	$(Q)$(CC) -Iclient/include $(WARNINGS) $(MODE) $(CFLAGS) -o $@ $^ $(ALL_LDFLAGS) -Wl,-rpath,'$$ORIGIN/..'
 
-.PHONY: examples quick-bins unit-bins fuzz-bins
+.PHONY: examples test-programs package-programs quick-bins unit-bins fuzz-bins
 examples: $(EXAMPLE_BIN) ## build the library's examples in client/examples
 QUICK_BIN := $(filter-out $(addprefix %/,$(filter test_%,$(file <tests/slow.txt))),$(UNIT_BIN))
-quick-bins: $(CORE)/penstockd examples $(QUICK_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(BUILD)/store-driver
+# The integration tests start these programs, and the tests of the packages install those.
+test-programs: all $(CORE)/penstockd examples $(BUILD)/penstockd-faults $(BUILD)/store-driver
+package-programs: $(STATIC) $(IMAGE_PROGRAMS)
+quick-bins: test-programs $(QUICK_BIN) $(FUZZ_BIN)
 unit-bins: quick-bins $(UNIT_BIN)
 fuzz-bins: $(FUZZ_BIN)
 
@@ -372,13 +375,19 @@ check: ## build and run the quick tests: unit tests, protocol vectors, integrati
 	+$(Q)$(build_on_all_cpus) all quick-bins lint-quick
 	$(Q)tests/run --jobs $(JOBS) --build $(BUILD) --speed quick $(if $(PROGRESS),--progress)
 
-check-slow: all unit-bins $(STATIC) $(IMAGE_PROGRAMS) ## run the tests in tests/slow.txt: simulations, long scenarios, packages and the image
+.PHONY: test
+test: JOBS = $(shell echo $$((2 * $$(nproc))))
+test: ## build and run the tests that cover your changes, slow ones too; SINCE=COMMIT compares with a commit, and DIR=FOLDER tests a folder
+	+$(Q)python3 -m tests.changed --build $(BUILD) --make '$(build_on_all_cpus)' $(if $(SINCE),--since '$(SINCE)') $(if $(DIR),--dir '$(DIR)') \
+	    --jobs $(JOBS) $(if $(PROGRESS),--progress)
+
+check-slow: unit-bins package-programs ## run the tests in tests/slow.txt: simulations, long scenarios, packages and the image
 	tests/run --jobs $(JOBS) --build $(BUILD) --speed slow
 
 check-unit: unit-bins ## run only the unit tests
 	tests/run --jobs $(JOBS) --build $(BUILD) --only unit
 
-check-integration: all unit-bins $(STATIC) $(IMAGE_PROGRAMS) ## run only the integration tests
+check-integration: unit-bins package-programs ## run only the integration tests
 	tests/run --jobs $(JOBS) --build $(BUILD) --only integration
 
 # These tests of the storage read metrics or use another service.
@@ -446,8 +455,11 @@ fuzz: ## fuzz every parser for FUZZ_SECONDS (60) each, with clang's libFuzzer
 	$(MAKE) CONFIG=fuzz CC="$(if $(findstring clang,$(CC)),$(CC),clang)" fuzz-bins
 	tests/fuzz/run --build build/fuzz --seconds $(FUZZ_SECONDS)
 
-.PHONY: lint-quick
-lint-quick: conf/penstock.properties.check
+.PHONY: lint-layout lint-quick
+lint-quick: lint-layout conf/penstock.properties.check
+# These checks need no build.
+lint-layout:
+	tests/lint/areas.py
 	tests/lint/layers.py
 	tests/lint/modules.py
 	tests/lint/names.py

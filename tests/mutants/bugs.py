@@ -258,8 +258,29 @@ NODE_BUGS = {
         "&& pending_ack_must_wait(&wanted)", "&& append->budget != NULL && pending_ack_must_wait(&wanted)"),
 }
 
+RULE_BUGS = {
+    "a new segment's name is not synced": Bug(
+        "tests/unit/sim/test_crash_log.c", "broker/core/log/roll.c", "log->dir_dirty = true;", "log->dir_dirty |= false;"),
+    "a synced append does not wait for the ISR": Bug(
+        "tests/unit/sim/node/test_leader.c", "broker/core/partition/partition_acks.c", "else if (ack->replicated &&", "else if (false &&"),
+    "a log that has grown past a truncation replaces its backup": Bug(
+        "tests/unit/sim/node/test_tier_deletion.c", "broker/services/backup/log_entry.c", " && epoch_end >= end", ""),
+    "a send that fails still cancels the delayed job": Bug(
+        "tests/integration/http/test_queue_jobs.py", "broker/services/queue/api_send.c",
+        "step != SEND_MARKS && sent->record->error", "step == SEND_READY_JOBS && sent->record->error"),
+    "the ACL cache ignores the host": Bug(
+        "tests/unit/broker/core/acl/test_acl_authorizer.c", "broker/core/acl/acl_cache.c", "key->principal->host", "key->principal->name"),
+    "a produce response is matched without its topic id": Bug(
+        "tests/integration/library/test_producer_responses.c", "client/producer/producer_send.c",
+        "if (by_id ? !uuid_equal(&queue->topic_state->topic->id, id)", "if (by_id ? id == NULL"),
+    "an explicit commit finishes the record at its offset": Bug(
+        "tests/integration/library/test_client_progress.c", "client/consumer/consumer_marks.c",
+        "commits[i].offset - 1, GENERATION_ANY", "commits[i].offset, GENERATION_ANY"),
+}
+
 BUGS = {
     **{"node: " + name: bug for name, bug in NODE_BUGS.items()},
+    **{"rule: " + name: bug for name, bug in RULE_BUGS.items()},
     **{"sim: " + name: Bug("tests/unit/sim/%s.c" % test, *change) for name, (test, *change) in SIMULATION_BUGS.items()},
     **{"cluster: " + name: bug for name, bug in CLUSTER_BUGS.items()},
 }

@@ -10,10 +10,11 @@ import threading
 from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.mutants.areas import AREAS, find_tests, mutants_of, sources_of, tests_of
+from tests.areas import AREAS, find_tests
 from tests.mutants.cases import cases_of, digest, file_of_cases
 from tests.mutants.likeness import likeliest_first
 from tests.mutants.operators import with_mutants
+from tests.mutants.targets import mutants_of, sources_of, tests_of, usable
 from tests.mutants.tree import PROGRAMS, ROOT, Tree, files_below, program_of
 
 VERDICTS = CAUGHT, SURVIVED, NOT_REACHED = "caught", "survived", "not reached"
@@ -142,12 +143,12 @@ def print_table(counts):
 
 
 def run_sample(options):
-    names = options.names or list(AREAS)
+    names = options.names or [area for area in AREAS if sources_of(area)]
     for name in names:
         if os.path.isabs(name) or not sources_of(name):
             sys.exit("%s is unknown: name a C file or a folder by its path in the repository, or one of %s" % (name, ", ".join(AREAS)))
     found = {name: mutants_of(name) for name in names}
-    tests = {name: find_tests(options.tests) if options.tests else tests_of(name) for name in names}
+    tests = {name: usable(find_tests(options.tests)) if options.tests else tests_of(name) for name in names}
     chosen = [(name, mutant) for name in names
               for mutant in sorted(draw(name, [mutant for mutant in found[name] if options.match in str(mutant)], options.seed, options.count))]
     counts = {name: Counter() for name in names}

@@ -4,9 +4,9 @@ import subprocess
 from unittest.mock import Mock
 
 from tests import ROOT
+from tests.areas import tests_of
 from tests.harness.penstock import TMP, run
-from tests.mutants.areas import AREAS, find_sources, find_tests, sources_of
-from tests.mutants.bugs import BUGS
+from tests.mutants.bugs import BUGS, Chaos
 from tests.mutants.cases import Case
 from tests.mutants.listed import text_with
 from tests.mutants.operators import find_mutants, with_mutants
@@ -52,21 +52,15 @@ def the_budget_leaves_out_no_test():
     assert len(set(Experiment.cases_for(experiment, mutant, "abc", lambda: True))) == 15
 
 
-def every_service_and_the_library_have_an_area():
-    wanted = set(find_sources(["broker/services/*/**/*.c", "client"])) - set(find_sources(["client/cli", "client/examples"]))
-    assert wanted and not wanted.difference(*map(sources_of, AREAS)), "add the folder to tests/mutants/areas.py"
-
-
-def every_pattern_of_an_area_matches():
-    for area in AREAS.values():
-        assert not [pattern for pattern in area.sources.split() if not find_sources([pattern])]
-        assert not [pattern for pattern in area.tests.split() if not find_tests([pattern])]
-
-
 def the_listed_bugs_fit_the_code():
     for bug in BUGS.values():
         text_with(bug)
 
 
-run(each_mutant_acts_only_when_it_is_switched_on, a_broken_or_flaky_test_catches_nothing, every_service_and_the_library_have_an_area,
-    the_budget_leaves_out_no_test, every_pattern_of_an_area_matches, the_listed_bugs_fit_the_code)
+def make_test_selects_the_test_that_catches_each_listed_bug():
+    missed = [name for name, bug in BUGS.items() if not isinstance(bug.test, Chaos) and bug.test not in tests_of([bug.source])]
+    assert not missed, "add their tests to tests/areas.py"
+
+
+run(each_mutant_acts_only_when_it_is_switched_on, a_broken_or_flaky_test_catches_nothing, the_budget_leaves_out_no_test,
+    the_listed_bugs_fit_the_code, make_test_selects_the_test_that_catches_each_listed_bug)

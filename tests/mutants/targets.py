@@ -1,0 +1,35 @@
+"""The code that is mutated, and the tests that run against it."""
+import re
+from pathlib import Path
+
+from tests import areas
+from tests.areas import AREAS, ROOT, files_matching
+from tests.mutants.operators import find_mutants
+
+# The area "acl" also has the mutants in request handlers that change one of these calls.
+HANDLERS = "broker/core/api"
+ACL_CALL = re.compile(r"\b(call_may|call_authorize\w*|call_sort_topics|may_see_group_members|acls_lock_out|acls_may_be_stale)\(")
+# These need root or a network namespace, or measure time or memory under load.
+LEFT_OUT = """test_charged_work test_crash_metadata test_full_disk test_kill test_many_headers test_many_links test_mapped_bounds test_mapped_file_systems
+    test_memory_limit test_open_files test_settings_room test_stall test_stalled_disk test_turns test_power_loss test_s3 test_s3_credentials""".split()
+
+
+def usable(tests):
+    return [test for test in tests if Path(test).stem not in LEFT_OUT and not test.startswith("tests/integration/releases/")]
+
+
+def sources_of(name):
+    """`name` is an area, or the path of a file or folder."""
+    return [path for path in files_matching(AREAS[name].sources.split() if name in AREAS else [name])
+            if path.endswith(".c") and not path.startswith(("tests/", "client/examples/")) and path != "protocol/msgc.c"]
+
+
+def mutants_of(name):
+    found = [mutant for source in sources_of(name) for mutant in find_mutants(source, (ROOT / source).read_text())]
+    if name == "acl":
+        found += [mutant for mutant in mutants_of(HANDLERS) if ACL_CALL.search(mutant.change)]
+    return found
+
+
+def tests_of(name):
+    return usable(areas.tests_of(sources_of(name), [name] if name in AREAS else None))
