@@ -1,0 +1,119 @@
+"""Compares what earlier releases did in a case with what this build did, and checks the differences against differences.toml."""
+import fnmatch
+import sys
+import tomllib
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from tests.harness.releases import PREVIOUS_RELEASE, has_commit
+
+OLDER_RELEASE, THIS_BUILD, RIGHT = "c1aefc54", "this build", "the right result"
+ALL_RELEASES = (OLDER_RELEASE, PREVIOUS_RELEASE, THIS_BUILD)
+LAST_RELEASES = (PREVIOUS_RELEASE, THIS_BUILD)
+LIST = Path(__file__).with_name("differences.toml")
+
+Results = dict[str, dict[str, Any]]  # by the name of the case
+
+
+def skip(reason: str) -> None:
+    print(reason)
+    sys.exit(77)
+
+
+def in_parallel(function: Callable[[Any], Any], items: Iterable[Any]) -> dict[Any, Any]:
+    items = list(items)
+    with ThreadPoolExecutor(len(items)) as pool:
+        return dict(zip(items, pool.map(function, items), strict=True))
+
+
+def observe(function: Callable[[str], Results], releases: tuple[str, ...]) -> dict[str, Results]:
+    """Calls the function for each release."""
+    if not all(has_commit(release) for release in releases if release != THIS_BUILD):
+        skip("needs the history of the repository")
+    return in_parallel(function, releases)
+
+
+@dataclass
+class Varying:
+    """A value that differs from run to run, such as a time or an id. Only its type is compared, and it may be null in any run."""
+    value: Any
+
+
+def mark_varying(value: Any, fields: set[str], varies: bool = False) -> Any:
+    """Marks the values of these fields, at any depth."""
+    if isinstance(value, dict):
+        return {name: mark_varying(each, fields, varies or name in fields) for name, each in value.items()}
+    if varies:
+        return Varying(value)
+    return [mark_varying(each, fields) for each in value] if isinstance(value, list) else value
+
+
+def type_of(value: Any) -> type:
+    return float if type(value) is int else type(value)
+
+
+def is_equal(old: Any, new: Any) -> bool:
+    if isinstance(old, Varying) and isinstance(new, Varying):
+        return None in (old.value, new.value) or type_of(old.value) is type_of(new.value)
+    return old == new and type_of(old) is type_of(new)
+
+
+def differences(old: Any, new: Any, path: str = "") -> Iterator[tuple[str, Any, Any]]:
+    """Yields the path and both values of each part that is gone or has changed. An object may gain fields, but a list may not grow."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        for name in old:
+            yield from differences(old[name], new.get(name, "(missing)"), "%s/%s" % (path, name))
+    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        for index, pair in enumerate(zip(old, new, strict=True)):
+            yield from differences(*pair, "%s/%d" % (path, index))
+    elif not is_equal(old, new):
+        yield path[1:], old, new
+
+
+def is_within(path: str, part: str) -> bool:
+    return fnmatch.fnmatchcase(path + "/", part + "/*")
+
+
+def has_path(value: Any, path: str) -> bool:
+    if isinstance(value, list):
+        value = {str(index): each for index, each in enumerate(value)}
+    return not path or isinstance(value, dict) and any(
+        (path + "/").startswith(name + "/") and has_path(each, path[len(name) + 1:]) for name, each in value.items())
+
+
+def problems(entries: dict[str, list[dict]], results: dict[str, Results], right: Results) -> Iterator[str]:
+    """An entry claims that each of its parts differs in each of its cases from each of its releases."""
+    claims = {(kind, case, release, part) for kind, rows in entries.items() for row in rows
+              for case in row["cases"] for release in row["releases"] for part in row["parts"]}
+    unused, found = set(claims), results[THIS_BUILD]
+    for release, cases in (results | {RIGHT: right}).items():
+        for case, expected in cases.items():
+            for path, old, new in differences(expected, found.get(case, {})):
+                matching = {claim for claim in claims if claim[1] == case and is_within(path, claim[3]) and
+                            (claim[0] == "regression" if release == RIGHT else claim[2] == release)}
+                unused -= matching
+                if not matching:
+                    yield "%s: %s\n    %-18s%.400r\n    %-18s%.400r" % (case, path, release, old, THIS_BUILD, new)
+                elif any(claim[0] == "intended" for claim in matching) and not has_path(right.get(case, {}), path):
+                    yield "%s: %s is listed, so the case must state its right result; this build has %.400r" % (case, path, new)
+    for kind, case, release, part in sorted(unused):
+        yield "%s: %s no longer differs from %s; correct or remove the [[%s]] entry" % (case, part, release, kind)
+
+
+def compare(subject: str, results: dict[str, Results], right: Results) -> None:
+    """`right` has, for some cases, the parts of the result that this build must give whatever the earlier releases did."""
+    entries = tomllib.loads(LIST.read_text())
+    assert entries.keys() <= {"intended", "regression"}, entries.keys()
+    for row in sum(entries.values(), []):
+        assert row.keys() == {"test", "cases", "releases", "parts", "wrong"} and all(row.values()), row
+        assert LIST.with_name("test_release_%s.py" % row["test"]).exists(), row
+    own = {kind: [row for row in rows if row["test"] == subject] for kind, rows in entries.items()}
+    for row in own.get("regression", []):
+        print("known regression:", row["wrong"])
+    found = list(problems(own, results, right))
+    if found:
+        sys.exit("\n".join([*found, "Restore the earlier behavior. If it was wrong, add the difference to tests/integration/releases/differences.toml."]))
+    print("%d cases compared with %s" % (len(results[THIS_BUILD]), " and ".join(release for release in results if release != THIS_BUILD)))
