@@ -381,8 +381,9 @@ test: ## build and run the tests that cover your changes, slow ones too; SINCE=C
 	+$(Q)python3 -m tests.changed --build $(BUILD) --make '$(build_on_all_cpus)' $(if $(SINCE),--since '$(SINCE)') $(if $(DIR),--dir '$(DIR)') \
 	    --jobs $(JOBS) $(if $(PROGRESS),--progress)
 
+SPEED := slow
 check-slow: unit-bins package-programs ## run the tests in tests/slow.txt: simulations, long scenarios, packages and the image
-	tests/run --jobs $(JOBS) --build $(BUILD) --speed slow
+	tests/run --jobs $(JOBS) --build $(BUILD) --speed $(SPEED)
 
 check-unit: unit-bins ## run only the unit tests
 	tests/run --jobs $(JOBS) --build $(BUILD) --only unit
@@ -482,14 +483,20 @@ conf: $(BUILD)/penstockd $(BUILD)/penstock ## regenerate conf/penstock.propertie
 site: ## build the manual as a site with navigation and search, in build/site/html
 	$(Q)conf/site/build.sh build/site $(SOURCE_URL)
 
-lint: lint-quick generated ## check layers, module cycles and self-contained headers; run clang-format, cppcheck, shellcheck, ruff, mypy, ESLint and tsc
-	tests/lint/headers.sh "$(CC)" "$(GEN)"
+.PHONY: lint-style lint-code
+lint: lint-style lint-code ## check layers, module cycles and self-contained headers; run clang-format, cppcheck, shellcheck, ruff, mypy, ESLint and tsc
+
+# These checks need no compiler, and take about a minute.
+lint-style: lint-layout
 	tests/lint/format.sh
 	tests/lint/unused_tests.py
-	tests/lint/cppcheck.sh "$(GEN)"
 	tests/lint/harness.py
 	tests/lint/scripts.sh $(BUILD)
 	tests/lint/javascript.sh $(BUILD)
+
+lint-code: conf/penstock.properties.check generated
+	tests/lint/headers.sh "$(CC)" "$(GEN)"
+	tests/lint/cppcheck.sh "$(GEN)"
 
 format: ## format all C sources with clang-format
 	git ls-files '*.c' '*.h' | xargs clang-format -i
