@@ -8,6 +8,7 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/producer_state.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/remote_checkpoint.h"
 #include "broker/tools/file_tree.h"
 #include "broker/tools/mirror.h"

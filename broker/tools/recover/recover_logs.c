@@ -5,6 +5,7 @@
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/recover/salvage.h"
 #include "common/minmax.h"

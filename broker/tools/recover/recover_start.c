@@ -3,6 +3,7 @@
 
 #include "broker/core/log/damage.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/metadata/metadata.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
