@@ -160,10 +160,12 @@ static enum pst_status request_token(struct endpoint *endpoint, struct buf *reas
     buf_init(&body, HTTP_RESPONSE_BYTES_MAX);
     buf_init(&why, HEADERS_BYTES_MAX);
     status = http_client_send(&post, &response, &body, &why);
-    if (status == PST_OK)
+    if (status == PST_OK) {
         status = handle_token_response(endpoint, response.code, &body, reason);
-    else
+        buf_append_text(reason, status == PST_OK ? "" : response.proxy_note);
+    } else {
         buf_printf(reason, "%s: %.*s", endpoint->url.authority, STR_FORMAT(buf_view(&why)));
+    }
     if (body.at != NULL)
         OPENSSL_cleanse(body.at, body.capacity);
     buf_free(&body);

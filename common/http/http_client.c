@@ -388,9 +388,11 @@ enum pst_status http_client_send(const struct http_client_request *request,
         .reason = reason};
     enum pst_status status = PST_TIMEOUT;
     struct buf note;
+    bool is_proxied;
 
     buf_init(&note, HTTP_RESPONSE_BYTES_MAX);
-    if (setting != NULL && open_through_proxy(&connection, request, setting, &note))
+    is_proxied = setting != NULL && open_through_proxy(&connection, request, setting, &note);
+    if (is_proxied)
         status = PST_OK;
     else if (setting != NULL && is_http_request_cancelled(&connection))
         buf_append_text(reason, "the request was cancelled");
@@ -400,6 +402,9 @@ enum pst_status http_client_send(const struct http_client_request *request,
         status = exchange_http_request(&connection, request, response, ret);
         transport_close(&connection.transport);
     }
+    response->proxy_note[0] = '\0';
+    if (is_proxied)
+        snprintf(response->proxy_note, sizeof response->proxy_note, " (%.*s)", STR_FORMAT(buf_view(&note)));
     if (status != PST_OK && note.length > 0)
         buf_printf(reason, " (%.*s)", STR_FORMAT(buf_view(&note)));
     buf_free(&note);

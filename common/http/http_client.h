@@ -9,6 +9,7 @@
 
 #define HTTP_RESPONSE_BYTES_MAX (1u << 20) /* with its headers */
 #define HTTP_LOCATION_BYTES_MAX 4096u
+#define HTTP_PROXY_NOTE_BYTES   320u
 
 struct http_url {
     bool encrypted;  /* https */
@@ -42,6 +43,9 @@ struct http_client_request {
 struct http_client_response {
     int code;                               /* the HTTP status */
     char location[HTTP_LOCATION_BYTES_MAX]; /* "" if the header is missing or too long */
+    /* A server may refuse the address of a proxy, so an error message should end with this text.
+     * http_client_send sets it to " (via PROXY; ...)", or to "" after a direct connection. */
+    char proxy_note[HTTP_PROXY_NOTE_BYTES];
 };
 
 /* Sends the request and puts the response's body into `ret`. Does not follow redirects. On PST_IO,

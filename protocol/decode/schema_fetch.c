@@ -92,6 +92,8 @@ static int get_from_url(struct registry_session *session, struct str base, const
                                   &response, body, reason);
     if (status != PST_OK && reason->length == 0)
         buf_append_text(reason, pst_status_text(status));
+    if (status == PST_OK && response.code == 403)
+        buf_append_text(reason, response.proxy_note);
     if (headers.at != NULL)
         explicit_bzero(headers.at, headers.length);
     buf_free(&headers);
@@ -123,6 +125,8 @@ static int get_from_registry(void *arg, const char *path, struct buf *body, stru
     }
     if (status == 0)
         buf_printf(reason, "the registry cannot be reached: %.*s", STR_FORMAT(buf_view(&problem)));
+    else if (status == 403)
+        buf_append_str(reason, buf_view(&problem));
     buf_free(&problem);
     return status;
 }

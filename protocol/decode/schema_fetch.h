@@ -76,7 +76,7 @@ void schema_fetch(const struct registry_settings *settings, struct schema *schem
 #define SCHEMA_RESPONSE_TOO_LONG (-1)
 
 /* Gets the body of a path below the registry's URL. Returns the HTTP status, SCHEMA_RESPONSE_TOO_LONG, or 0
- * after appending to `reason`. */
+ * after appending to `reason`. With 403 it appends the proxy_note of http_client.h. */
 typedef int (*schema_get_fn)(void *arg, const char *path, struct buf *body, struct buf *reason);
 /* The part of schema_fetch that needs no network. */
 void schema_load(schema_get_fn get, void *arg, struct schema *schema);

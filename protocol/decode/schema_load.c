@@ -48,6 +48,8 @@ static bool give_up_loading(struct schema_loader *loader, enum schema_kind kind,
 
 static bool explain_registry_status(struct schema_loader *loader, int status)
 {
+    char proxy_note[SCHEMA_PROBLEM_BYTES];
+
     if (status == 0)
         return give_up_loading(loader, SCHEMA_UNREACHABLE, "");
     if (status == SCHEMA_RESPONSE_TOO_LONG)
@@ -56,7 +58,9 @@ static bool explain_registry_status(struct schema_loader *loader, int status)
         return give_up_loading(loader, SCHEMA_UNKNOWN, "the registry does not have it");
     if (status == 404)
         return give_up_loading(loader, SCHEMA_UNUSABLE, "the registry lacks a schema that it refers to");
-    buf_printf(&loader->reason, "the registry responded with HTTP status %d", status);
+    snprintf(proxy_note, sizeof proxy_note, "%.*s", STR_FORMAT(buf_view(&loader->reason)));
+    buf_reset(&loader->reason);
+    buf_printf(&loader->reason, "the registry responded with HTTP status %d%s", status, proxy_note);
     if (loader->path_count > 0)
         buf_printf(&loader->reason, " for the reference %.*s",
                    (int)strcspn(loader->paths[loader->path_count - 1], "?"),

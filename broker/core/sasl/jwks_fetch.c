@@ -100,8 +100,8 @@ enum pst_status jwks_fetch(const char *url, const struct tls_store *trust, int c
         if (is_redirect(&response) && redirects < REDIRECTS_MAX) {
             status = follow_redirect(&at, response.location, reason);
         } else {
-            buf_printf(reason, "%s responds with status %d%s", at.authority, response.code,
-                       is_redirect(&response) ? ": too many redirects" : "");
+            buf_printf(reason, "%s responds with status %d%s%s", at.authority, response.code,
+                       is_redirect(&response) ? ": too many redirects" : "", response.proxy_note);
             status = PST_IO;
         }
     }

@@ -90,7 +90,7 @@ static struct registry_reply send_to_registry_once(const struct registry_client 
 {
     struct registry_reply reply = {0};
     struct buf body, reason;
-    struct str document;
+    struct str document, proxy_note;
 
     buf_init(&body, REGISTRY_BODY_BYTES_MAX);
     buf_init(&reason, 4096);
@@ -103,8 +103,12 @@ static struct registry_reply send_to_registry_once(const struct registry_client 
         return reply;
     if (!str_is_null(document))
         reply.json = registry_require_memory(json_tree_parse(document, JSON_ALL_LEVELS, client->arena));
+    proxy_note = reply.problem;
     reply.problem = registry_text(
         reply.json, "message", "the response is not a schema registry's; Penstock's URL ends with /registry");
+    if (proxy_note.length > 0)
+        reply.problem = str_of(registry_require_memory(
+            arena_printf(client->arena, "%.*s%.*s", STR_FORMAT(reply.problem), STR_FORMAT(proxy_note))));
     if (reply.status == 200 && reply.json == NULL)
         reply.status = 0;
     return reply;

@@ -33,7 +33,7 @@ def frozen(port):
 class RegistryAndProxy(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         body = pathlib.Path(ROOT, "tests/vectors/security/oauth-jwks.json").read_bytes() if self.path == "/keys" else b"[]"
-        self.send_response(200)
+        self.send_response(403 if self.path.startswith("/private") else 200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -102,6 +102,9 @@ def https_goes_through_the_proxy_unless_no_proxy_covers_the_host():
     assert "407" in refusal and "https_proxy" in refusal and "wrong" not in refusal, refusal
     refusal = list_schemas("two.test", https_proxy="ann:p@ss@" + address, status=1)
     assert "certificate" in refusal and "no_proxy" in refusal, refusal
+    private = "https://registry.test:%d/private" % port
+    assert "via " + address in penstock("schemas", "list", "--registry", private, https_proxy="ann:p@ss@" + address, status=1)
+    assert "via " not in penstock("schemas", "list", "--registry", private, status=1)
     assert "https_proxy must be" in list_schemas("outside.test", https_proxy="socks5://" + address, status=1)
 
 
