@@ -17,8 +17,9 @@ static const char usage[] =
     "\n"
     "Prints the value of each record, followed by a newline, or with -J each record "
     "as a JSON object.  With -G\n"
-    "it joins a consumer group and continues from the group's committed offsets.  It commits a record\n"
-    "once the reader of its output has taken it, and exits with 1 if a printed record is not committed.\n"
+    "it joins a consumer group and continues from the group's committed offsets.  A printed record counts "
+    "as\n"
+    "delivered, unless the reader of the output dies before taking it.\n"
     "A TOPIC that starts with ^ is a regular expression, which must match a topic's whole name.\n";
 
 static const char examples[] =
@@ -62,6 +63,34 @@ bool consume_add_range(struct consume *consume, int64_t first, int64_t last)
     }
     consume->ranges[consume->range_count++] = (struct partition_range){first, last};
     return true;
+}
+
+bool consume_must_stop(struct consume *consume)
+{
+    if (interrupt_signal() != 0 || consume->has_failed)
+        return true;
+    if (consume->timeout_ms == 0 || cli_now_us() - consume->started_us < consume->timeout_ms * 1000)
+        return false;
+    consume->has_failed = !consume_is_endless(consume);
+    if (consume->has_failed)
+        cli_error(&consume->cli, "the time of --timeout is over, and the end was not reached");
+    return true;
+}
+
+/* The limit is long enough for a broker to restart. */
+void consume_note_response(struct consume *consume, pst_err_t code, const struct pst_error *error)
+{
+    int64_t limit_us = 2 * cli_setting_number(&consume->cli, "request.timeout.ms") * 1000;
+
+    if (code == 0 || consume->silent_since_us == 0) {
+        consume->silent_since_us = code == 0 ? 0 : cli_now_us();
+    } else if ((consume->exit_at_end || consume->until != UNTIL_STOPPED) && consume->timeout_ms == 0 &&
+               cli_now_us() - consume->silent_since_us >= limit_us) {
+        cli_error(&consume->cli,
+                  "giving up after %lld s without a response; --timeout sets another limit: %s",
+                  (long long)((cli_now_us() - consume->silent_since_us) / 1000000), error->text);
+        consume->has_failed = true;
+    }
 }
 
 static bool take_consumed_topic(void *consume, const char *value)
@@ -121,8 +150,10 @@ static const struct cli_flag flags[] = {
     {'e', "exit", NULL, CLI_SWITCH(struct consume, exit_at_end), NULL,
      "exit when the end of every partition is reached"},
     {0, "commit-unread", NULL, CLI_SWITCH(struct consume, commits_unread), NULL,
-     "with -G and -e or -c: commit the records that are still in the pipe and exit; they are lost if the "
-     "reader then fails"},
+     "with -G: what is still in the pipe when the command exits stays committed, even if the reader then "
+     "dies"},
+    {0, "timeout", "DURATION", CLI_DURATION(struct consume, timeout_ms, 1, INT64_MAX / 2000), NULL,
+     "stop after this time; the exit status is 1 if -e, -c or the end of -o was not reached by then"},
     {'f', "format", "FORMAT", CLI_TEXT(struct consume, printer.format), NULL,
      "%t topic, %p partition, %o offset, %T timestamp, %k key, %s or %v value, %K and %S their lengths (-1: "
      "null), "
@@ -155,19 +186,20 @@ static int configure_consume(struct consume *consume)
 {
     struct cli *cli = &consume->cli;
     int code = consume->group != NULL ? consume_configure_group(consume) : consume_read_start(consume);
-    bool has_group_id = pst_config_get(cli->config, "group.id")[0] != '\0';
 
     if (code != CLI_OK)
         return code;
+    cli->uses_group =
+        consume->group != NULL || (consume->from == FROM_OFFSET && consume->from_value == PST_OFFSET_STORED);
+    consume->commits = cli_commits(cli);
     if (consume->group == NULL)
-        cli_warn_of_unused_settings(
-            cli, has_group_id ? CLI_MEMBER_SETTINGS : CLI_MEMBER_SETTINGS "," CLI_COMMIT_SETTINGS,
-            "without -G");
-    consume->commits =
-        has_group_id && strcasecmp(pst_config_get(cli->config, "enable.auto.commit"), "true") == 0;
-    if (consume->commits_unread && !cli->syntax->is_kafka_tool &&
-        (!consume->commits || consume_is_endless(consume)))
-        cli_error(cli, "--commit-unread has no effect, unless the command commits and has -e or -c");
+        cli_warn_of_unused_settings(cli, CLI_MEMBER_SETTINGS, "without -G");
+    if (!cli->uses_group && !consume->commits &&
+        (pst_config_get(cli->config, "group.id")[0] == '\0' ||
+         strcasecmp(pst_config_get(cli->config, "enable.auto.commit"), "true") == 0))
+        cli_warn_of_unused_settings(cli, CLI_COMMIT_SETTINGS, "without -G");
+    if (consume->commits_unread && !cli->syntax->is_kafka_tool && !consume->commits)
+        cli_error(cli, "--commit-unread has no effect, unless the command commits");
     /* If retention deletes unread records, continue at the log start instead of skipping to the end. */
     if (consume->group == NULL && !cli_has_setting(cli, "auto.offset.reset") &&
         !cli_set(cli, "auto.offset.reset", "earliest"))
@@ -246,6 +278,7 @@ int consume_run_and_free(struct consume *consume, int code)
 {
     struct consumed_partition *part;
 
+    consume->started_us = cli_now_us();
     if (code == CLI_OK)
         code = prepare_consume(consume);
     if (code == CLI_OK)
@@ -254,6 +287,8 @@ int consume_run_and_free(struct consume *consume, int code)
         code = CLI_FAILED;
     deserializers_close(&consume->deserializers);
     pst_consumer_free(consume->consumer);
+    consume->consumer = NULL;
+    consume_rewind_later(consume);
     for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
         free(part);
     hashmap_free(consume->parts);

@@ -8,8 +8,7 @@
 #include "client/cli/records/deserializers.h"
 #include "client/cli/records/printer.h"
 
-#define CONSUME_POLL_MS        200
-#define CONSUME_SLOW_READER_US 5000000 /* then a command with an end says that it waits for its reader */
+#define CONSUME_POLL_MS 200
 
 /* A topic or a pattern from the command line. */
 struct consumed_name {
@@ -22,15 +21,17 @@ struct consumed_name {
 struct consumed_partition {
     int32_t partition;
     bool assigned, ended;
+    bool existed; /* when the command started */
     int64_t stop; /* first offset not to print; INT64_MAX: no limit */
 
     /* only if the command commits */
     uint32_t generation; /* changes when the reading starts anew, so that older output is not committed */
     int64_t first, next; /* the offsets that this generation has printed; -1: none */
-    int64_t taken;       /* the offset after the last record that the reader took; -1: none */
-    int64_t last_ms;     /* the timestamp of the last printed record */
+    int64_t delivered;   /* the offset after the last record that counts as delivered; -1: none */
+    int64_t last_ms;     /* the timestamp of that record */
     bool resumes;        /* it was revoked, and may not be committed up to `next`; see consume_skip_printed */
     int64_t resumed_at;  /* the first offset that was polled since; -1: none */
+    int64_t unread; /* the first offset that was committed but that a dead reader did not take; -1: none */
 
     char topic[];
 };
@@ -59,16 +60,22 @@ struct consume {
     int64_t count;       /* 0: no limit */
     int64_t idle_ms;     /* the reading ends after this time without a record; 0: never */
     bool exit_at_end;
-    bool commits_unread; /* at its end, the command commits the records that are left in the pipe */
+    int64_t timeout_ms;  /* the limit for the whole command; 0: none */
+    bool commits_unread; /* what is left in the pipe at the end stays committed even if the reader dies */
 
     struct pst_consumer *consumer;
     bool commits;
     bool has_joined;                        /* the group has made an assignment, which may be empty */
     bool has_read;                          /* a poll has returned a record, or the end of a partition */
     bool is_skipping;                       /* the last poll returned only records that were printed before */
-    bool has_failed;                        /* in a callback, which has printed the error */
+    bool has_rewound;                       /* the reader died before the consumer was closed */
+    bool is_paused;                         /* all partitions are; see consume_pause */
+    bool knows_topics;                      /* the partitions that existed at the start */
+    bool has_failed;                        /* the error has been printed */
     int64_t topic_check_us, spare_check_us; /* when each is due */
-    size_t partition_total;                 /* of the topics, at the last check */
+    int64_t started_us;
+    int64_t silent_since_us; /* the brokers have not responded since then; 0: they respond */
+    size_t partition_total;  /* of the topics, at the last check */
     struct output_tracker tracker;
     struct hashmap *parts;
     size_t assigned_count, ended_count;
@@ -77,7 +84,7 @@ struct consume {
     uint64_t printed_bytes;
 };
 
-/* Returns whether only a signal ends the command. */
+/* Returns whether only a signal or --timeout ends the command. */
 static inline bool consume_is_endless(const struct consume *consume)
 {
     return !consume->exit_at_end && consume->until == UNTIL_STOPPED && consume->count == 0 &&
@@ -91,6 +98,12 @@ int consume_run_and_free(struct consume *consume, int code);
 /* Adds a topic, or a pattern that starts with ^.  `text` is borrowed. */
 bool consume_add_name(struct consume *consume, const char *text);
 bool consume_add_range(struct consume *consume, int64_t first, int64_t last);
+/* Returns whether a signal, a failure or --timeout ends the command.  The last is a failure too, unless the
+ * command is endless. */
+bool consume_must_stop(struct consume *consume);
+/* Notes the result of a request that the command repeats.  With -e or an end in -o, brokers that stay away
+ * are a failure. */
+void consume_note_response(struct consume *consume, pst_err_t code, const struct pst_error *error);
 
 /* consume_read.c: polling and printing. */
 
@@ -118,25 +131,48 @@ int consume_read_start(struct consume *consume);
  * started. */
 bool consume_assign(struct consume *consume, struct pst_assignment *partitions, size_t count, bool are_new);
 
-/* consume_group.c: membership and commits. */
+/* consume_group.c: membership. */
 
 int consume_configure_group(struct consume *consume);
 bool consume_subscribe(struct consume *consume);
-/* Remembers the record that was just printed. */
-void consume_track(struct consume *consume, struct consumed_partition *part,
-                   const struct pst_message *message);
-/* A partition that comes back after a rebalance starts at its committed offset, so it would repeat the
- * records that were in the pipe.  Returns how many of these polled records to leave out.  `count` is 0 at the
- * partition's end. Sets is_skipping if the caller must ignore the whole poll. */
-size_t consume_skip_printed(struct consume *consume, struct consumed_partition *part,
-                            const struct pst_message *messages, size_t count);
-/* Lets the library commit the records that the reader has taken since the last call.  Returns their number.
- */
-size_t consume_mark_taken(struct consume *consume);
+/* Pauses or resumes all partitions of a member, also those that it gets later.  A paused member can poll, and
+ * so takes part in rebalances and stays in its group while it has no room for records. */
+void consume_pause(struct consume *consume, bool is_paused);
+/* Returns the group's offset for the partition, or with -1 for any partition of the topic.  Returns -1 if it
+ * has none. */
+int64_t consume_find_committed(const struct pst_group_offsets *found, const char *topic, int32_t partition);
 /* Returns true, and says so, if the group has given every partition to other members. */
 bool consume_is_spare(struct consume *consume);
 /* Commits and leaves the group.  Fails unless every printed record is committed. */
 bool consume_close(struct consume *consume);
+
+/* consume_delivery.c: which printed records are committed. */
+
+/* Remembers the record that was just printed. */
+void consume_track(struct consume *consume, struct consumed_partition *part,
+                   const struct pst_message *message);
+/* The reading of the partition starts anew, so its earlier output must not be committed any more. */
+void consume_forget_printed(struct consumed_partition *part);
+/* Lets the library commit the records that the reader has taken since the last call.  Returns their number.
+ */
+size_t consume_mark_taken(struct consume *consume);
+/* Call before the last commit of the partitions that are no longer `assigned`, or with `is_end` before that
+ * of all.  If the reader is alive, their records in the pipe count as delivered, and those that are not
+ * written yet are dropped. */
+void consume_mark_written(struct consume *consume, bool is_end);
+/* If the commit before a rebalance fails, a partition that comes back would repeat its last records.  Returns
+ * how many of these polled records to leave out.  `count` is 0 at the partition's end.  Sets is_skipping if
+ * the caller must ignore the whole poll. */
+size_t consume_skip_printed(struct consume *consume, struct consumed_partition *part,
+                            const struct pst_message *messages, size_t count);
+
+/* consume_rewind.c: records that were committed, and whose reader then died. */
+
+/* Call before the consumer is closed.  If the reader has died, seeks back in the assigned partitions. */
+void consume_rewind_assigned(struct consume *consume);
+/* Call last, after the consumer is freed.  Rewinds the other partitions if the reader has died.  If it lives
+ * and has not taken all records, leaves a process behind that does so when it dies. */
+void consume_rewind_later(struct consume *consume);
 
 /* consume_share.c: the whole command for --share. */
 

@@ -1,5 +1,4 @@
-/* penstock consume as a member of a group.  It commits a record only when the reader of standard output has
- * taken it. */
+/* penstock consume as a member of a group. */
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/print.h"
@@ -9,7 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define REVOKE_WAIT_MS    1000 /* for the reader; the whole group waits meanwhile */
 #define SPARE_CHECK_US    1000000
 #define PATTERN_BYTES_MAX (1u << 20)
 
@@ -24,101 +22,80 @@ static void report_rebalance(const struct consume *consume, const char *event,
     fputs(count == 0 ? " nothing\n" : "\n", stderr);
 }
 
-static void forget_printed(struct consumed_partition *part)
+static void pause_part(const struct consume *consume, const struct consumed_partition *part)
 {
-    part->generation++;
-    part->first = part->next = part->taken = -1;
-    part->resumes = false;
+    if (consume->is_paused)
+        pst_consumer_pause(consume->consumer, part->topic, part->partition, NULL);
+    else
+        pst_consumer_resume(consume->consumer, part->topic, part->partition, NULL);
 }
 
-void consume_track(struct consume *consume, struct consumed_partition *part,
-                   const struct pst_message *message)
+void consume_pause(struct consume *consume, bool is_paused)
 {
-    if (message->offset < part->next) /* the log was truncated, or the topic was created again */
-        forget_printed(part);
-    output_tracker_note(&consume->tracker, (struct output_tracker_record){.owner = part,
-                                                                          .offset = message->offset,
-                                                                          .generation = part->generation});
-    if (part->first < 0)
-        part->first = message->offset;
-    part->next = message->offset + 1;
-    part->last_ms = message->timestamp_ms;
+    const struct consumed_partition *part;
+
+    if (consume->group == NULL || consume->is_paused == is_paused)
+        return;
+    consume->is_paused = is_paused;
+    for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
+        if (part->assigned)
+            pause_part(consume, part);
 }
 
-static void mark_part_taken(const struct consume *consume, const struct consumed_partition *part)
+int64_t consume_find_committed(const struct pst_group_offsets *found, const char *topic, int32_t partition)
 {
-    const struct pst_message last = {
-        .topic = part->topic, .partition = part->partition, .leader_epoch = -1, .offset = part->taken - 1};
+    size_t low = 0, high = found->count;
 
-    if (part->assigned && !part->resumes && part->taken > 0)
-        pst_consumer_mark_through(consume->consumer, &last, NULL);
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        int order = strcmp(found->offsets[middle].topic, topic);
+
+        if (order == 0 && (partition < 0 || found->offsets[middle].partition == partition))
+            return found->offsets[middle].offset;
+        if (order < 0 || (order == 0 && found->offsets[middle].partition < partition))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return -1;
 }
 
-size_t consume_mark_taken(struct consume *consume)
+/* A partition without a committed offset starts at its end.  But all records of a partition that was created
+ * after the command started are new.  A partition may also have been added between two runs.  That looks the
+ * same as a new group in which another member has committed first, so it only causes a warning. */
+static void start_added_partitions(struct consume *consume, const struct pst_partition_name *partitions,
+                                   size_t count)
 {
-    size_t count;
-    const struct output_tracker_record *taken = output_tracker_taken(&consume->tracker, &count);
+    const struct pst_group_offsets *found;
 
-    for (size_t i = 0; i < count; i++) {
-        struct consumed_partition *part = taken[i].owner;
+    if (count == 0 || !consume->knows_topics ||
+        strcmp(pst_config_get(consume->cli.config, "auto.offset.reset"), "latest") != 0 ||
+        pst_group_offsets(consume->cli.client, consume->group, NULL, 0, CLI_CONNECT_MS, &found, NULL) != 0)
+        return;
+    for (const struct pst_partition_name *it = partitions; it < partitions + count; it++) {
+        int64_t low, high;
 
-        if ((i + 1 < count && taken[i + 1].owner == part) || taken[i].generation != part->generation)
+        if (consume_find_committed(found, it->topic, it->partition) >= 0)
             continue;
-        part->taken = taken[i].offset + 1;
-        mark_part_taken(consume, part);
+        if (!consume_part(consume, it->topic, it->partition)->existed && consume->commits)
+            pst_consumer_seek(consume->consumer, it->topic, it->partition, PST_OFFSET_BEGINNING, NULL);
+        else if (consume_find_committed(found, it->topic, -1) >= 0 &&
+                 pst_watermarks(consume->cli.client, it->topic, it->partition, CLI_CONNECT_MS, &low, &high,
+                                NULL) == 0 &&
+                 low < high)
+            cli_error(
+                &consume->cli,
+                "%s %d: the group has no offset for this partition, so offsets %lld to %lld are skipped; "
+                "-o beginning reads such partitions from their start",
+                it->topic, it->partition, (long long)low, (long long)high - 1);
     }
-    return count;
+    pst_result_free(found);
 }
 
-/* Nothing is marked until the last printed record is found again.  If it is not, the log has changed, and the
- * reading starts over. */
-size_t consume_skip_printed(struct consume *consume, struct consumed_partition *part,
-                            const struct pst_message *messages, size_t count)
+static void take_consumed_parts(struct consume *consume, const struct pst_partition_name *partitions,
+                                size_t count)
 {
-    size_t at = 0;
-
-    if (!part->resumes)
-        return 0;
-    if (part->resumed_at < 0 &&
-        (count == 0 || messages[0].offset < part->first || messages[0].offset >= part->next)) {
-        forget_printed(part);
-        return 0;
-    }
-    if (part->resumed_at < 0)
-        part->resumed_at = messages[0].offset;
-    while (at < count && messages[at].offset < part->next - 1)
-        at++;
-    if (at < count && messages[at].offset == part->next - 1 && messages[at].timestamp_ms == part->last_ms) {
-        part->resumes = false;
-        mark_part_taken(consume, part);
-        consume->is_skipping = at + 1 == count;
-        return at + 1;
-    }
-    if (at < count || count == 0) {
-        pst_consumer_seek(consume->consumer, part->topic, part->partition, part->resumed_at, NULL);
-        forget_printed(part);
-    }
-    consume->is_skipping = true;
-    return count;
-}
-
-static void rebalanced(struct pst_consumer *consumer, enum pst_rebalance event,
-                       const struct pst_partition_name *partitions, size_t count, void *arg)
-{
-    struct consume *consume = arg;
-    bool assigned = event == PST_REBALANCE_ASSIGNED;
-
-    (void)consumer;
-    report_rebalance(consume,
-                     assigned                      ? "assigned"
-                     : event == PST_REBALANCE_LOST ? "lost"
-                                                   : "revoked",
-                     partitions, count);
-    consume->has_joined |= assigned;
-    if (event == PST_REBALANCE_REVOKED && output_tracker_pending(&consume->tracker) > 0) {
-        output_tracker_drain(&consume->tracker, REVOKE_WAIT_MS);
-        consume_mark_taken(consume);
-    }
+    consume->has_joined = true;
     for (size_t i = 0; i < count; i++) {
         struct consumed_partition *part = consume_part(consume, partitions[i].topic, partitions[i].partition);
 
@@ -126,13 +103,48 @@ static void rebalanced(struct pst_consumer *consumer, enum pst_rebalance event,
             consume->has_failed = true;
             return;
         }
-        /* The commit that follows may fail.  After a loss, however, an operator may have rewound the group.
-         */
-        part->resumes |= part->taken < part->next || (event == PST_REBALANCE_REVOKED && part->next >= 0);
         part->resumed_at = -1;
-        if (assigned && !part->resumes)
-            forget_printed(part);
-        consume_set_part(consume, part, assigned, false);
+        if (!part->resumes)
+            consume_forget_printed(part);
+        consume_set_part(consume, part, true, false);
+        pause_part(consume, part);
+    }
+    start_added_partitions(consume, partitions, count);
+}
+
+/* The commit that follows may fail, so a partition that comes back resumes after its printed records.  After
+ * a loss, however, an operator may have rewound the group, and only records in the pipe are a reason to
+ * resume. */
+static void leave_consumed_parts(struct consume *consume, const struct pst_partition_name *partitions,
+                                 size_t count, bool are_lost)
+{
+    struct consumed_partition *part; /* NULL only if take_consumed_parts has failed */
+
+    for (size_t i = 0; i < count; i++) {
+        if ((part = consume_part(consume, partitions[i].topic, partitions[i].partition)) == NULL)
+            return;
+        consume_set_part(consume, part, false, false);
+        part->resumes |= are_lost && part->delivered < part->next;
+    }
+    consume_mark_written(consume, false);
+    for (size_t i = 0; i < count && !are_lost; i++) {
+        part = consume_part(consume, partitions[i].topic, partitions[i].partition);
+        part->resumes |= part->next >= 0;
+    }
+}
+
+static void rebalanced(struct pst_consumer *consumer, enum pst_rebalance event,
+                       const struct pst_partition_name *partitions, size_t count, void *arg)
+{
+    struct consume *consume = arg;
+
+    (void)consumer;
+    if (event == PST_REBALANCE_ASSIGNED) {
+        report_rebalance(consume, "assigned", partitions, count);
+        take_consumed_parts(consume, partitions, count);
+    } else {
+        report_rebalance(consume, event == PST_REBALANCE_LOST ? "lost" : "revoked", partitions, count);
+        leave_consumed_parts(consume, partitions, count, event == PST_REBALANCE_LOST);
     }
 }
 
@@ -238,7 +250,7 @@ static bool was_topic_deleted(const struct consume *consume, const char *topic)
     return deleted;
 }
 
-/* The commit before a partition was taken away may have failed, or may have left out unread records. */
+/* The commit before a partition was taken away may have failed. */
 static bool check_former_partitions(struct consume *consume)
 {
     const struct consumed_partition *part;
@@ -263,19 +275,17 @@ static bool check_former_partitions(struct consume *consume)
 
 bool consume_close(struct consume *consume)
 {
-    bool committed = check_former_partitions(consume);
+    bool is_hurried = interrupt_signal() != 0 || consume->printed == 0 || consume->has_failed, committed;
     struct pst_error error;
 
-    consume_mark_taken(consume);
-    if (pst_consumer_close(consume->consumer,
-                           interrupt_signal() != 0 || consume->printed == 0 ? CLI_CONNECT_MS : CLI_TIMEOUT_MS,
-                           &error) != 0) {
+    consume_mark_written(consume, true);
+    committed = check_former_partitions(consume);
+    consume_rewind_assigned(consume);
+    if (pst_consumer_close(consume->consumer, is_hurried ? CLI_CONNECT_MS : CLI_TIMEOUT_MS, &error) != 0) {
         cli_error(&consume->cli,
                   "the offsets may not be committed, so the next run may repeat records: %s (%s)", error.text,
                   pst_err_name(error.code));
         return false;
     }
-    if (output_tracker_pending(&consume->tracker) > 0 && !consume->tracker.failed)
-        cli_error(&consume->cli, "the reader has not taken the last records, so they were not committed");
-    return committed && output_tracker_pending(&consume->tracker) == 0;
+    return committed && !consume->tracker.failed;
 }

@@ -1,17 +1,14 @@
 /* penstock consume: polls records and prints them, as fast as the reader of standard output takes them. */
 #include "client/cli/consume/consume.h"
-#include "client/cli/consume/pipe_readers.h"
 #include "client/cli/core/interrupt.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <string.h>
 
-#define POLL_RECORDS   512
-#define WRITE_BYTES    (64u << 10) /* it collects this much output only while more records are ready */
-#define LAST_WAIT_MS   1000        /* for the reader, after a signal or an error */
-#define FIRST_READ_US  30000000
-#define PARENT_READ_US 2000000
+#define POLL_RECORDS 512
+#define WRITE_BYTES  (64u << 10) /* it collects this much output only while more records are ready */
+#define LAST_WAIT_MS 1000        /* for the reader to take another record; see await_output_reader */
 
 /* An open transaction holds back all later records, so the partition may look shorter than it is. */
 static void report_open_transaction(const struct consume *consume, const struct consumed_partition *part)
@@ -99,7 +96,7 @@ static bool poll_and_print(struct consume *consume, int64_t timeout_ms, size_t r
     size_t count = 0, skipped;
     pst_err_t code;
 
-    if (consume->count > 0 && consume->count - consume->printed < (int64_t)room)
+    if (consume->count > consume->printed && consume->count - consume->printed < (int64_t)room)
         room = (size_t)(consume->count - consume->printed);
     code = pst_consumer_poll_batch(consume->consumer, timeout_ms, messages, room, &count, &error);
     if (code == PST_ERR_TIMED_OUT)
@@ -114,6 +111,7 @@ static bool poll_and_print(struct consume *consume, int64_t timeout_ms, size_t r
         return outlasts_poll_error(consume, code);
     }
     consume->has_read = true;
+    consume->silent_since_us = 0;
     part = consume_part(consume, messages[0].topic, messages[0].partition);
     if (part == NULL)
         return false;
@@ -134,32 +132,30 @@ static bool is_done(struct consume *consume)
     return consume->ended_count == consume->assigned_count;
 }
 
-/* While the output is full, it polls one record whenever the reader has taken some.  So the member stays in
- * its group with a slow reader, and leaves it after max.poll.interval.ms with one that hangs. */
+/* The command waits for a full output for as long as its reader lives. */
 static bool read_all(struct consume *consume)
 {
     struct output_tracker *tracker = &consume->tracker;
     int64_t active_us = cli_now_us();
-    size_t room = POLL_RECORDS;
+    bool is_full = false;
 
-    while (!is_done(consume)) {
+    while ((is_full || !is_done(consume)) && !consume_must_stop(consume)) {
         int64_t before = consume->printed, now_us;
         bool was_writing = tracker->out.length > 0;
 
         consume->is_skipping = false;
-        if (room > 0 && !poll_and_print(consume, was_writing ? 0 : CONSUME_POLL_MS, room))
+        consume_pause(consume, is_full);
+        if ((!is_full || consume->is_paused) &&
+            !poll_and_print(consume, was_writing ? 0 : CONSUME_POLL_MS, POLL_RECORDS))
             return false;
         if (consume->is_skipping)
             continue;
-        if (consume->printed == before || consume->commits || room < POLL_RECORDS ||
-            tracker->out.length >= WRITE_BYTES) {
-            bool is_written = output_tracker_write(tracker, CONSUME_POLL_MS);
-            size_t taken = consume_mark_taken(consume);
-
-            room = is_written ? POLL_RECORDS : taken > 0;
+        if (consume->printed == before || consume->commits || is_full || tracker->out.length >= WRITE_BYTES) {
+            is_full = !output_tracker_write(tracker, CONSUME_POLL_MS);
+            consume_mark_taken(consume);
         }
         now_us = cli_now_us();
-        if (tracker->failed || consume->has_failed ||
+        if (tracker->failed || (consume->printed == before && !output_tracker_has_reader(tracker)) ||
             (now_us >= consume->topic_check_us && !consume_check_topics(consume)))
             return false;
         cli_progress_show(&consume->progress, (uint64_t)consume->printed, consume->printed_bytes,
@@ -169,69 +165,22 @@ static bool read_all(struct consume *consume)
         else if (consume->idle_ms > 0 && now_us - active_us >= consume->idle_ms * 1000)
             break;
     }
-    return true;
+    return !consume->has_failed;
 }
 
-/* Takes part in rebalances.  A record that the poll returns is never marked, so the next run gets it. */
-static void poll_without_printing(struct consume *consume)
-{
-    struct consumed_partition *part;
-    struct pst_message unused;
-
-    while (pst_consumer_poll(consume->consumer, 0, &unused, NULL) == 0 &&
-           (part = consume_part(consume, unused.topic, unused.partition)) != NULL) {
-        if (consume_skip_printed(consume, part, &unused, 1) == 0)
-            pst_consumer_pause(consume->consumer, part->topic, part->partition, NULL);
-    }
-}
-
-/* A parent that keeps the pipe to itself and does not read is taken to wait for the exit.  A slow worker in a
- * pipeline is no ancestor.  A parent that is merely slow says so with max.poll.interval.ms. */
-static bool is_read_after_exit(const struct consume *consume)
-{
-    return !output_tracker_was_read(&consume->tracker) &&
-           !cli_has_setting(&consume->cli, "max.poll.interval.ms") && pipe_readers_are_ancestors();
-}
-
-/* A reader that has never read gets less time, because it may be a waiting parent that /proc does not show.
- */
-static int64_t reader_limit_us(const struct consume *consume)
-{
-    return output_tracker_was_read(&consume->tracker) ||
-                   cli_has_setting(&consume->cli, "max.poll.interval.ms")
-               ? cli_setting_number(&consume->cli, "max.poll.interval.ms") * 1000
-               : FIRST_READ_US;
-}
-
-/* Waits until the reader has taken the last records, has exited, or has hung for too long. */
+/* Stays while the reader is busy taking the last records, so that the exit status can tell whether it has
+ * died. What a reader takes later is delivered all the same. */
 static void await_output_reader(struct consume *consume)
 {
     struct output_tracker *tracker = &consume->tracker;
-    int64_t active_us = cli_now_us();
-    bool has_warned = false, knows_reader = consume->commits_unread;
+    struct pst_message none;
 
-    while (interrupt_signal() == 0 && !tracker->failed &&
-           cli_now_us() - active_us < reader_limit_us(consume) &&
-           !output_tracker_drain(tracker, consume->commits_unread ? LAST_WAIT_MS : CONSUME_POLL_MS)) {
-        if (!knows_reader && cli_now_us() - active_us >= PARENT_READ_US) {
-            consume->commits_unread = is_read_after_exit(consume);
-            knows_reader = true;
-        }
-        if (consume->commits_unread && tracker->out.length == 0 && interrupt_signal() == 0)
-            output_tracker_assume_taken(tracker);
-        if (consume_mark_taken(consume) > 0)
-            active_us = cli_now_us();
-        poll_without_printing(consume);
-        if (!has_warned && cli_now_us() - active_us >= CONSUME_SLOW_READER_US) {
-            cli_error(&consume->cli,
-                      "waiting up to %lld s for the output to be read, so that it can be committed%s",
-                      (long long)(reader_limit_us(consume) / 1000000),
-                      tracker->out.length > 0
-                          ? ""
-                          : "; if your program reads only after the exit, add --commit-unread");
-            has_warned = true;
-        }
-    }
+    consume_pause(consume, true);
+    while (!output_tracker_drain(tracker, LAST_WAIT_MS) && !tracker->failed &&
+           consume_mark_taken(consume) > 0 && interrupt_signal() == 0 && !consume->has_failed &&
+           !consume->commits_unread && consume->timeout_ms == 0)
+        if (consume->is_paused)
+            pst_consumer_poll(consume->consumer, 0, &none, NULL);
 }
 
 int consume_read(struct consume *consume)
@@ -239,17 +188,17 @@ int consume_read(struct consume *consume)
     struct output_tracker *tracker = &consume->tracker;
     bool ok;
 
-    if (consume->commits && !consume_is_endless(consume))
+    if (consume->commits && (!consume_is_endless(consume) || consume->timeout_ms > 0))
         output_tracker_grow_pipe(tracker);
     ok = read_all(consume);
-    if (ok && consume->commits)
-        await_output_reader(consume);
-    if (consume->commits && !output_tracker_drain(tracker, LAST_WAIT_MS) && output_tracker_discard(tracker) &&
-        interrupt_signal() == 0)
-        ok = false;
-    if (consume->commits && !output_tracker_write(tracker, LAST_WAIT_MS) && !tracker->failed)
-        cli_error(&consume->cli, "the output is full; waiting to write the rest of the last record");
+    if (consume->commits) {
+        consume->printed -= (int64_t)output_tracker_discard(tracker, NULL);
+        if (!output_tracker_write(tracker, LAST_WAIT_MS) && !tracker->failed)
+            cli_error(&consume->cli, "the output is full; waiting to write the rest of the last record");
+    }
     while (!output_tracker_write(tracker, CONSUME_POLL_MS) && !tracker->failed)
         continue;
+    if (consume->commits)
+        await_output_reader(consume);
     return ok && !tracker->failed ? CLI_OK : CLI_FAILED;
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #define SHARE_RECORDS_MAX 512
+#define SLOW_READER_US    5000000 /* then a command with an end says that it waits for its reader */
 #define RENEW_MS          1000
 /* It takes more records at a time while the reader needs less than this for them, and otherwise fewer. So a
  * slow reader does not hold records that other members could work on. */
@@ -62,13 +63,17 @@ static int configure_share_reader(struct share_reader *reader)
 }
 
 /* Returns true if the group has finished every record of the topics. */
-static bool is_share_queue_empty(const struct consume *consume)
+static bool is_share_queue_empty(struct consume *consume)
 {
     const struct pst_share_offsets *found;
     bool has_any = false, is_empty = true;
+    struct pst_error error;
+    pst_err_t code =
+        pst_share_group_offsets(consume->cli.client, consume->share, CLI_CONNECT_MS, &found, &error);
 
-    if (pst_share_group_offsets(consume->cli.client, consume->share, CLI_TIMEOUT_MS, &found, NULL) != 0)
-        return false; /* the next poll reports an error that lasts */
+    consume_note_response(consume, code, &error);
+    if (code != 0)
+        return false;
     for (size_t i = 0; i < found->count; i++) {
         for (size_t k = 0; k < consume->name_count; k++) {
             if (strcmp(found->offsets[i].topic, consume->texts[k]) != 0)
@@ -116,7 +121,7 @@ static bool pass_share_records(struct share_reader *reader)
 {
     struct consume *consume = reader->consume;
     struct output_tracker *tracker = &consume->tracker;
-    int64_t warning_us = cli_now_us() + CONSUME_SLOW_READER_US;
+    int64_t warning_us = cli_now_us() + SLOW_READER_US;
 
     reader->acknowledged = 0;
     reader->may_renew = true;
@@ -129,9 +134,9 @@ static bool pass_share_records(struct share_reader *reader)
         output_tracker_drain(tracker, RENEW_MS);
         if (acknowledge_taken_records(reader) == 0 || tracker->failed)
             return !tracker->failed;
-        if (interrupt_signal() != 0)
-            output_tracker_discard(tracker);
-        if (interrupt_signal() != 0 && output_tracker_write(tracker, 0)) {
+        if (consume_must_stop(consume))
+            output_tracker_discard(tracker, NULL);
+        if (consume_must_stop(consume) && output_tracker_write(tracker, 0)) {
             cli_error(&consume->cli, "the reader has not taken the last records, so they were released");
             return false;
         }
@@ -148,7 +153,7 @@ static int read_share_records(struct share_reader *reader)
     struct consume *consume = reader->consume;
     size_t room = 1;
 
-    while (interrupt_signal() == 0 && (consume->count == 0 || consume->printed < consume->count)) {
+    while ((consume->count == 0 || consume->printed < consume->count) && !consume_must_stop(consume)) {
         struct pst_error error;
         int64_t began_us;
         pst_err_t code;
@@ -168,6 +173,7 @@ static int read_share_records(struct share_reader *reader)
             return CLI_FAILED;
         }
         began_us = cli_now_us();
+        consume->silent_since_us = 0;
         if (!pass_share_records(reader))
             return CLI_FAILED;
         if (cli_now_us() - began_us >= QUICK_READER_US)
@@ -202,5 +208,5 @@ int consume_share(struct consume *consume)
         code = CLI_FAILED;
     }
     pst_share_consumer_free(reader.consumer);
-    return reader.has_failed ? CLI_FAILED : code;
+    return reader.has_failed || consume->has_failed ? CLI_FAILED : code;
 }

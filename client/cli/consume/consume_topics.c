@@ -34,7 +34,7 @@ struct consumed_partition *consume_part(struct consume *consume, const char *top
     }
     part->partition = partition;
     part->stop = INT64_MAX;
-    part->first = part->next = part->taken = -1;
+    part->first = part->next = part->delivered = part->unread = -1;
     memcpy(part->topic, topic, length);
     return part;
 }
@@ -209,6 +209,19 @@ static bool list_unread_partitions(struct consume *consume, const struct pst_top
     return true;
 }
 
+static bool note_existing_partitions(struct consume *consume, const struct pst_topic_info *topic)
+{
+    consume->knows_topics &= topic->code == 0 || topic->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    for (int32_t partition = 0; partition < (int32_t)topic->partition_count; partition++) {
+        struct consumed_partition *part = consume_part(consume, topic->name, partition);
+
+        if (part == NULL)
+            return false;
+        part->existed = true;
+    }
+    return true;
+}
+
 static bool take_found_partitions(struct consume *consume, const struct pst_topics *found, bool is_first)
 {
     /* With an end in time, only the records that exist at the start are read. */
@@ -217,13 +230,17 @@ static bool take_found_partitions(struct consume *consume, const struct pst_topi
     bool ok = true;
 
     consume->partition_total = 0;
+    consume->knows_topics |= is_first;
     for (size_t i = 0; ok && i < found->count; i++) {
         const struct pst_topic_info *topic = &found->topics[i];
 
         if (!consume_wants_topic(consume, topic->name, topic->internal))
             continue;
         consume->partition_total += topic->partition_count;
-        ok = !assigns || list_unread_partitions(consume, topic, &list);
+        if (assigns)
+            ok = list_unread_partitions(consume, topic, &list);
+        else if (is_first && consume->group != NULL)
+            ok = note_existing_partitions(consume, topic);
     }
     if (ok && assigns && is_first && list.count == 0 && consume->partition_total > 0) {
         cli_error(&consume->cli, "no matching topic has the partitions that -p names");
@@ -240,10 +257,12 @@ bool consume_check_topics(struct consume *consume)
     bool is_first = consume->topic_check_us == 0, ok = !is_first || joins_a_group(consume);
     const struct pst_topics *found;
     struct pst_error error;
+    pst_err_t code = pst_describe_topics(consume->cli.client, consume->texts,
+                                         consume->has_pattern ? 0 : consume->name_count,
+                                         is_first ? CLI_TIMEOUT_MS : RECHECK_TIMEOUT_MS, &found, &error);
 
-    if (pst_describe_topics(consume->cli.client, consume->texts,
-                            consume->has_pattern ? 0 : consume->name_count,
-                            is_first ? CLI_TIMEOUT_MS : RECHECK_TIMEOUT_MS, &found, &error) == 0) {
+    consume_note_response(consume, code, &error);
+    if (code == 0) {
         ok =
             check_consumed_names(consume, found, is_first) && take_found_partitions(consume, found, is_first);
         pst_result_free(found);

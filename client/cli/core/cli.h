@@ -60,6 +60,7 @@ struct cli {
     int verbosity;             /* how often -v was given */
     bool help;                 /* -h */
     bool broker_named;         /* -b */
+    bool uses_group;           /* the command line asks to read as the group; see cli_commits */
     char address_source[256];  /* the flag, variable or file that gave bootstrap.servers */
     /* the command's own flags that were given, one bit per row of syntax->flags */
     uint64_t given;
@@ -106,6 +107,9 @@ bool cli_load_settings(struct cli *cli, const char *path);
 bool cli_load_profile(struct cli *cli, const char *name);
 /* Returns whether -X, -F or a profile has set this key. */
 bool cli_has_setting(const struct cli *cli, const char *key);
+/* Returns whether the command's consumer commits offsets.  A group.id from a file or a profile may be that of
+ * an application, so it counts only if `uses_group` is set. */
+bool cli_commits(const struct cli *cli);
 /* Returns the value of a numeric client setting. */
 int64_t cli_setting_number(const struct cli *cli, const char *key);
 /* Warns of each key in this list that -X has set.  Files are exempt, because several commands share them.

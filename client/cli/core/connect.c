@@ -28,6 +28,7 @@ pst_err_t cli_new_client(struct cli *cli, struct pst_error *error)
 {
     cli->events = event_log_new(cli);
     if (cli->events == NULL ||
+        (!cli_commits(cli) && pst_config_set(cli->config, "enable.auto.commit", "false", NULL) != 0) ||
         (cli->verbosity > 1 && pst_config_set(cli->config, "debug", "protocol", NULL) != 0)) {
         *error = (struct pst_error){PST_ERR_NO_MEMORY, "out of memory"};
         return error->code;

@@ -86,6 +86,12 @@ static void print_failed_commit(struct event_log *log, const struct pst_event *e
     cli_error(log->cli, "%s (%s)", event->text, pst_err_name(event->code));
 }
 
+/* The library reports a record that has stayed unmarked for max.poll.interval.ms as a failed commit. */
+static bool is_about_slow_record(const struct pst_event *event)
+{
+    return event->type == PST_EVENT_COMMIT_FAILED && event->topic != NULL && event->new_offset < 0;
+}
+
 /* Prints the events that -q hides. */
 static void print_notable_event(struct event_log *log, const struct pst_event *event)
 {
@@ -96,6 +102,9 @@ static void print_notable_event(struct event_log *log, const struct pst_event *e
         note_broker_return(log, event);
     else if (event->address != NULL && (event->type == PST_EVENT_DISCONNECTED || is_login))
         note_broker_failure(log, event);
+    else if (is_about_slow_record(event))
+        cli_error(log->cli, "%s %d: still waiting for the reader or the command to take offset %lld",
+                  event->topic, event->partition, (long long)event->offset);
     else if (is_reset && log->resets_to_start && event->new_offset > event->offset)
         cli_error(log->cli, "%s %d: offsets %lld to %lld were skipped, because the log now starts at %lld",
                   event->topic, event->partition, (long long)event->offset, (long long)event->new_offset - 1,
@@ -111,7 +120,7 @@ void event_log_write(const struct pst_event *event, void *arg)
     if (log->traces)
         cli_error(log->cli, "%.3f %s: %s", (double)(cli_now_us() - log->started_us) / 1e6,
                   pst_event_name(event->type), event->text);
-    else if (event->type == PST_EVENT_COMMIT_FAILED)
+    else if (event->type == PST_EVENT_COMMIT_FAILED && !is_about_slow_record(event))
         print_failed_commit(log, event);
     else if (!log->cli->quiet)
         print_notable_event(log, event);

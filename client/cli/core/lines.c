@@ -131,8 +131,12 @@ enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_l
             return result;
     }
     if (found == NULL && lines->number == 0 && lines->delimiter.at == NULL && has_cr_line_ends(lines)) {
-        lines->ends_with_cr = true;
-        found = memchr(lines->unread, '\r', lines->unread_bytes);
+        lines->ends_with_cr = lines->cr_advice == NULL;
+        if (lines->ends_with_cr)
+            found = memchr(lines->unread, '\r', lines->unread_bytes);
+        else if (!lines->cli->quiet)
+            cli_error(lines->cli, "%s has CR but no LF, so it is one record; if CR ends its lines, %s",
+                      lines->name, lines->cr_advice);
     }
     *ret_line = lines->unread;
     *ret_length = found == NULL ? lines->unread_bytes : (size_t)(found - lines->unread);

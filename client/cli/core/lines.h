@@ -12,9 +12,12 @@ struct lines {
     FILE *file;            /* read through its descriptor, so stdio must not have read from it */
     const char *name;      /* the file's name in error messages */
     /* If null, the input is text that may come from Windows: CR LF ends a line as LF does, a byte
-     * order mark is skipped, and UTF-16 is rejected. In text without any LF, CR ends a line. Otherwise the
-     * bytes are not changed. */
+     * order mark is skipped, and UTF-16 is rejected. Otherwise the bytes are not changed. */
     struct str delimiter;
+    /* If this is NULL, CR ends the lines of a text without any LF.  A record may contain CR, as an HL7
+     * message does, so a reader of records sets this.  Such a text is then one line, and a warning gives this
+     * advice. */
+    const char *cr_advice;
     /* Called before each wait for input; may be NULL.  Returns true to be called again in a few milliseconds.
      */
     bool (*before_wait)(void *arg);

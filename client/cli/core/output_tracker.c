@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -32,9 +33,13 @@ void output_tracker_open(struct output_tracker *tracker, const struct cli *cli)
 void output_tracker_grow_pipe(struct output_tracker *tracker)
 {
     int bytes = (int)(2 * DEFAULT_PIPE_PAGES * sysconf(_SC_PAGESIZE));
+    socklen_t size = sizeof bytes;
 
     if (tracker->pipe_bytes == bytes / 2 && fcntl(STDOUT_FILENO, F_SETPIPE_SZ, bytes) == bytes)
         tracker->pipe_bytes = bytes;
+    /* The kernel doubles the size that it is given. */
+    if (tracker->is_socket && getsockopt(STDOUT_FILENO, SOL_SOCKET, SO_SNDBUF, &bytes, &size) == 0)
+        setsockopt(STDOUT_FILENO, SOL_SOCKET, SO_SNDBUF, &bytes, size);
 }
 
 void output_tracker_close(struct output_tracker *tracker)
@@ -43,15 +48,16 @@ void output_tracker_close(struct output_tracker *tracker)
     free(tracker->records);
 }
 
-/* The size of a socket's queue is known only while the reader is connected, and includes the kernel's
- * overhead. */
+/* The size of a socket's queue includes the kernel's overhead.  If the reader closes its socket with unread
+ * bytes, the kernel drops them and reports an error, which a failed write may have cleared since. */
 static void note_taken(struct output_tracker *tracker)
 {
     struct pollfd reader = {.fd = STDOUT_FILENO};
     int held = 0;
 
     if (tracker->taken == tracker->written ||
-        (tracker->is_socket && (ioctl(STDOUT_FILENO, TIOCOUTQ, &held) != 0 || poll(&reader, 1, 0) != 0)) ||
+        (tracker->is_socket && (tracker->failed || ioctl(STDOUT_FILENO, TIOCOUTQ, &held) != 0 ||
+                                poll(&reader, 1, 0) < 0 || (reader.revents & POLLERR) != 0)) ||
         (tracker->pipe_bytes > 0 && ioctl(STDOUT_FILENO, FIONREAD, &held) != 0))
         return;
     if (tracker->written - held > tracker->taken)
@@ -139,13 +145,16 @@ bool output_tracker_write(struct output_tracker *tracker, int timeout_ms)
     bool is_paced = output_tracker_pending(tracker) > 0 && (tracker->pipe_bytes > 0 || tracker->is_socket);
     int64_t end = tracker->start + (int64_t)tracker->out.length;
     int64_t deadline_us = cli_now_us() + (int64_t)timeout_ms * 1000;
-    bool must_wait = is_paced;
+    /* A socket is writable for poll(2) only while three quarters of its buffer are free. */
+    bool must_wait = is_paced && !tracker->is_socket;
 
     if (tracker->out.status != PST_OK)
         fail_output(tracker, ENOMEM);
     while (!tracker->failed && tracker->written < end && (!must_wait || await_writable_output(deadline_us))) {
-        ssize_t count = write(STDOUT_FILENO, tracker->out.at + (tracker->written - tracker->start),
-                              (size_t)((is_paced ? end_of_next_write(tracker) : end) - tracker->written));
+        const uint8_t *from = tracker->out.at + (tracker->written - tracker->start);
+        size_t size = (size_t)((is_paced ? end_of_next_write(tracker) : end) - tracker->written);
+        ssize_t count = is_paced && tracker->is_socket ? send(STDOUT_FILENO, from, size, MSG_DONTWAIT)
+                                                       : write(STDOUT_FILENO, from, size);
 
         if (count >= 0)
             tracker->written += count;
@@ -158,40 +167,59 @@ bool output_tracker_write(struct output_tracker *tracker, int timeout_ms)
     return !tracker->failed && tracker->written == end;
 }
 
+static void await_reader_exit(struct output_tracker *tracker, int timeout_ms)
+{
+    bool has_exited = poll(&(struct pollfd){.fd = STDOUT_FILENO}, 1, timeout_ms) > 0;
+
+    note_taken(tracker);
+    tracker->failed |= has_exited && (tracker->taken < tracker->written || tracker->out.length > 0);
+}
+
 bool output_tracker_drain(struct output_tracker *tracker, int timeout_ms)
 {
     int64_t deadline_us = cli_now_us() + (int64_t)timeout_ms * 1000;
-    struct pollfd reader = {.fd = STDOUT_FILENO};
 
     if (!output_tracker_write(tracker, timeout_ms))
         return false;
     note_taken(tracker);
-    while (tracker->taken < tracker->written && !tracker->failed && cli_now_us() < deadline_us) {
-        bool has_exited = poll(&reader, 1, DRAIN_STEP_MS) > 0;
-
-        note_taken(tracker);
-        tracker->failed = has_exited && tracker->taken < tracker->written;
-    }
+    while (tracker->taken < tracker->written && !tracker->failed && cli_now_us() < deadline_us)
+        await_reader_exit(tracker, DRAIN_STEP_MS);
     return tracker->taken == tracker->written;
 }
 
-void output_tracker_assume_taken(struct output_tracker *tracker)
+bool output_tracker_has_reader(struct output_tracker *tracker)
 {
-    if (!tracker->failed)
-        tracker->taken = tracker->written;
+    if (output_tracker_pending(tracker) > 0)
+        await_reader_exit(tracker, 0);
+    return !tracker->failed;
 }
 
-bool output_tracker_discard(struct output_tracker *tracker)
+size_t output_tracker_discard(struct output_tracker *tracker, bool (*is_unwanted)(const void *owner))
 {
-    size_t kept = find_record_beyond(tracker, tracker->written);
+    size_t kept = find_record_beyond(tracker, tracker->written), count = tracker->count;
+    int64_t from, to;
 
     if (kept == tracker->first || tracker->records[kept - 1].end < tracker->written)
         kept++; /* a part of this one may be written */
-    if (kept >= tracker->count)
-        return false;
+    if (kept >= count)
+        return 0;
+    from = to = tracker->records[kept - 1].end;
+    for (size_t i = kept; i < count; i++) {
+        struct output_tracker_record record = tracker->records[i];
+        int64_t size = record.end - from;
+
+        if (is_unwanted != NULL && !is_unwanted(record.owner)) {
+            memmove(tracker->out.at + (to - tracker->start), tracker->out.at + (from - tracker->start),
+                    (size_t)size);
+            record.end = to += size;
+            tracker->records[kept++] = record;
+        }
+        from += size;
+    }
     tracker->count = kept;
-    tracker->out.length = (size_t)(tracker->records[kept - 1].end - tracker->start);
-    return true;
+    tracker->out.length = (size_t)(to - tracker->start);
+    drop_written_output(tracker);
+    return count - kept;
 }
 
 const struct output_tracker_record *output_tracker_taken(struct output_tracker *tracker, size_t *ret_count)

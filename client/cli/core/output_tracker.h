@@ -1,9 +1,8 @@
-/* Writes the standard output of a consumer, and finds out which records its reader has taken, so that only
- * those are committed.  Main thread.
+/* Writes the standard output of a consumer, and finds out which records its reader has taken.  Main thread.
  *
  * A pipe buffers some thousand records.  The kernel reports how many bytes are left in it, even after the
- * reader has exited (`| head -3`).  For a socket the kernel reports this only while the reader is connected,
- * so some records that were read may count as unread.  A file or a terminal takes a record when it is
+ * reader has exited (`| head -3`).  For a socket the kernel reports this only roughly, so if the reader exits
+ * early, some records that were read may count as unread.  A file or a terminal takes a record when it is
  * written. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_OUTPUT_TRACKER_H
 #define PENSTOCK_CLIENT_CLI_CORE_OUTPUT_TRACKER_H
@@ -14,8 +13,9 @@
 struct output_tracker_record {
     int64_t end; /* bytes of output up to the end of this record; the other fields are the caller's */
     void *owner;
-    int64_t offset;
+    int64_t offset, timestamp_ms;
     uint32_t generation;
+    bool is_committed; /* before the reader has taken it */
 };
 
 struct output_tracker {
@@ -34,8 +34,9 @@ struct output_tracker {
 };
 
 void output_tracker_open(struct output_tracker *tracker, const struct cli *cli);
-/* Writes of whole records may leave each page of a pipe half empty.  This doubles a pipe of the default size
- * if the kernel allows that, so that it holds as much as a reader expects who waits for the exit. */
+/* Writes of whole records may leave each page of a pipe half empty.  This doubles a pipe of the default size,
+ * or a socket's buffer, if the kernel allows that, so that it holds as much as a reader expects who waits for
+ * the exit. */
 void output_tracker_grow_pipe(struct output_tracker *tracker);
 /* Also accepts a tracker that is all zeros. */
 void output_tracker_close(struct output_tracker *tracker);
@@ -46,10 +47,11 @@ void output_tracker_note(struct output_tracker *tracker, struct output_tracker_r
 bool output_tracker_write(struct output_tracker *tracker, int timeout_ms);
 /* Writes, and waits for up to timeout_ms until the reader has taken everything.  Returns whether it has. */
 bool output_tracker_drain(struct output_tracker *tracker, int timeout_ms);
-/* Counts the written records as taken, unless the output has failed. */
-void output_tracker_assume_taken(struct output_tracker *tracker);
-/* Forgets the noted records of which no byte is written yet.  Returns whether there were any. */
-bool output_tracker_discard(struct output_tracker *tracker);
+/* Returns false, and sets `failed`, if the reader has exited and has left some output.  Does not wait. */
+bool output_tracker_has_reader(struct output_tracker *tracker);
+/* Forgets those noted records of which no byte is written yet, and for whose owner `is_unwanted` is true or
+ * NULL.  Returns their number. */
+size_t output_tracker_discard(struct output_tracker *tracker, bool (*is_unwanted)(const void *owner));
 /* Returns the records that the reader has taken since the last call, oldest first.  They are valid until the
  * next record is noted. */
 const struct output_tracker_record *output_tracker_taken(struct output_tracker *tracker, size_t *ret_count);
@@ -58,6 +60,13 @@ const struct output_tracker_record *output_tracker_taken(struct output_tracker *
 static inline size_t output_tracker_pending(const struct output_tracker *tracker)
 {
     return tracker->count - tracker->first;
+}
+
+/* Returns one of those records; 0 is the oldest. */
+static inline struct output_tracker_record *output_tracker_pending_at(const struct output_tracker *tracker,
+                                                                      size_t index)
+{
+    return &tracker->records[tracker->first + index];
 }
 
 static inline bool output_tracker_was_read(const struct output_tracker *tracker)

@@ -311,14 +311,18 @@ static bool send_parts(struct produce *produce, const struct lines *from, struct
     return encode_and_send(produce, from, &record);
 }
 
+static bool is_blank_line(struct str line)
+{
+    while (line.length > 0 && isspace((unsigned char)line.at[line.length - 1]))
+        line.length--;
+    return line.length == 0;
+}
+
 /* With -Z, an empty line is a null value. */
 static bool is_blank_json_line(const struct produce *produce, struct str line)
 {
-    if (produce->null_empty && line.length == 0)
-        return false;
-    while (line.length > 0 && isspace((unsigned char)line.at[line.length - 1]))
-        line.length--;
-    return line.length == 0 && serializer_encodes(&produce->serializers.parts[RECORD_VALUE]);
+    return !(produce->null_empty && line.length == 0) && is_blank_line(line) &&
+           serializer_encodes(&produce->serializers.parts[RECORD_VALUE]);
 }
 
 static bool send_line(struct produce *produce, const struct lines *lines, struct str line)
@@ -338,6 +342,8 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
         return send_parts(produce, lines, str_of_bytes(line.at, (size_t)(found - line.at)),
                           str_of_bytes(found + delimiter.length,
                                        line.length - (size_t)(found - line.at) - delimiter.length));
+    if (produce->key == NULL && is_blank_line(line)) /* it has neither a key nor a value */
+        return true;
     if (produce->key == NULL && !produce->keyless_reported && !produce->cli.quiet)
         cli_error(&produce->cli, "%s, line %llu: no key delimiter; such lines are sent without a key",
                   lines->name, (unsigned long long)lines->number);
@@ -537,6 +543,14 @@ static FILE *open_without_waiting(const char *name)
     return file;
 }
 
+/* Kafka's tool ends a line at CR too.  So may JSON, which has no CR in its strings. */
+static const char *advise_on_cr(const struct produce *produce)
+{
+    if (produce->cli.syntax->is_kafka_tool || produce->cli.json)
+        return NULL;
+    return produce->input_format != NULL ? "end the format with \\r" : "add -D '\\r'";
+}
+
 static bool send_file(struct produce *produce, const char *name)
 {
     bool is_input = strcmp(name, "-") == 0, sent;
@@ -544,6 +558,7 @@ static bool send_file(struct produce *produce, const char *name)
                           .file = is_input ? stdin : open_without_waiting(name),
                           .name = is_input ? "standard input" : name,
                           .delimiter = produce->delimiter,
+                          .cr_advice = advise_on_cr(produce),
                           .before_wait = print_delivered_offsets,
                           .arg = produce};
 

@@ -1,71 +1,14 @@
 """`produce` and `consume` in pipelines: signals, slow readers, refusals, formats, and the habits of kcat and rpk."""
-import contextlib, fcntl, json, os, select, signal, struct, subprocess, termios
+import json, os, signal, subprocess
 
 from tests import ROOT
-from tests.harness.penstock import BUILD, TMP, Broker, reserve_port, run, wait_for
+from tests.harness.penstock import TMP, Broker, reserve_port, run, wait_for
+from tests.integration.cli.pipelines import (PROGRAM, QUICK, QUICK_BROKER, SECONDS, await_message, command, committed, content, fill,
+                                             members, next_line, numbers, penstock, running, unread)
 
-PROGRAM = os.path.abspath(os.path.join(BUILD, "penstock"))
-SECONDS = 60
-QUICK = "-X auto.commit.interval.ms=50 -X heartbeat.interval.ms=100 -X metadata.max.age.ms=200"
-broker = Broker("records", ["group.initial.rebalance.delay.ms=0", "share.coordinator.state.topic.num.partitions=1",
-                            "group.share.assignment.interval.ms=0", "allow.everyone.if.no.acl.found=true",
-                            "group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=100",
+broker = Broker("records", [*QUICK_BROKER, "allow.everyone.if.no.acl.found=true",
                             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]).start()
 os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
-
-
-def command(line):
-    return ["bash", "-c", 'exec "$0" ' + line, PROGRAM]
-
-
-def penstock(line, data=b"", status=0, says=None):
-    """Returns standard output. Standard error must contain `says`, or be empty."""
-    done = subprocess.run(command(line), input=data, capture_output=True, timeout=SECONDS, cwd=TMP)
-    assert done.returncode == status and (says.encode() in done.stderr if says else not done.stderr), done
-    return done.stdout
-
-
-@contextlib.contextmanager
-def running(line, hangup=signal.SIG_DFL):
-    """The pipes are unbuffered, so the test takes exactly the lines that it reads."""
-    with subprocess.Popen(command(line), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0,
-                          preexec_fn=lambda: signal.signal(signal.SIGHUP, hangup)) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
-
-
-def next_line(pipe):
-    assert select.select([pipe], [], [], SECONDS)[0], "no output"
-    return pipe.readline()
-
-
-def await_message(process, text):
-    while text.encode() not in (line := next_line(process.stderr)):
-        assert line, "the command has ended without saying: " + text
-
-
-def unread(pipe):
-    return struct.unpack("i", fcntl.ioctl(pipe, termios.FIONREAD, b"    "))[0]
-
-
-def numbers(*bounds):
-    return b"".join(b"%d\n" % number for number in range(*bounds))
-
-
-def fill(topic, count=0, partitions=1):
-    penstock("topics create %s -p %d" % (topic, partitions))
-    for partition in range(partitions if count else 0):
-        penstock("produce -t %s -p %d" % (topic, partition), numbers(count))
-
-
-def content(topic, flags=""):
-    return penstock("consume %s -o beginning -e %s" % (topic, flags))
-
-
-def committed(group):
-    return [json.loads(line)["committed"] for line in penstock("groups describe -J " + group).splitlines()]
 
 
 # ---- produce ----
@@ -115,6 +58,21 @@ def formats_read_files_as_editors_save_them():
     penstock(r"produce edited -f '%k\n%s\n'", b"e", 1, "ends within")
     penstock(r"produce edited -f '%s\n'", b"\n")
     assert content("edited", "-K = -D ,") == b"a=1,b=2,c=3,d=4,=,"
+
+
+def only_lf_ends_a_record():
+    fill("segments")
+    penstock("produce segments", b"MSH|1\rPID|2\rOBX|3", says="-D '\\r'")
+    penstock(r"produce segments -D '\r'", b"a\rb\r")
+    penstock("produce segments -J", b'{"payload":"c"}\r{"payload":"d"}\r')
+    assert content("segments", "-D ,") == b"MSH|1\rPID|2\rOBX|3,a,b,c,d,"
+
+
+def a_keyed_file_may_have_blank_lines():
+    penstock("topics create keyed -c cleanup.policy=compact")
+    penstock("produce keyed -K :", b"ann:tea\n \r\nbob:\n\n")
+    penstock("produce keyed -K : -k all -Z", b"\n")
+    assert content("keyed", "-Z -K = -D ,") == b"ann=tea,bob=,all=NULL,"
 
 
 def offsets_are_printed_as_records_are_delivered():
@@ -241,44 +199,57 @@ def stored_leaves_the_start_to_the_setting():
     assert penstock("consume stored -o stored -X group.id=stored -e") == numbers(3, 5) and committed("stored") == [5]
 
 
-def records_in_the_pipe_are_not_committed():
-    fill("jobs", 40000)  # more than the pipe holds
-    for group, flags, number in ("killed", "", signal.SIGKILL), ("hung-up", "", signal.SIGHUP), \
-            ("finished", "-c 9 -X max.poll.interval.ms=300000", signal.SIGTERM):
-        with running("consume -G %s jobs -o beginning %s %s" % (group, QUICK, flags)) as process:
-            for count in 1, 2:
-                next_line(process.stdout)
-                wait_for(lambda: (committed(group)[0] or 0) >= count, "a commit", SECONDS)
-            process.send_signal(number)
-            assert process.wait(SECONDS) == (1 if number == signal.SIGTERM else -number)
-            assert committed(group) == [2] and process.stdout.read().endswith(b"\n")
+def looking_at_a_topic_commits_nothing():
+    fill("looked", 100)
+    penstock("consume -G billing looked -o beginning -c 10")
+    with open(os.path.join(TMP, "app.properties"), "w") as f:
+        f.write("bootstrap.servers=%s\ngroup.id=billing\n" % os.environ["PENSTOCK_BROKER"])
+    os.environ["XDG_CONFIG_HOME"] = TMP
+    penstock("profiles save app -F app.properties")
+    for line in "consume looked -o -3 -e", "find looked nothing -q", "perf consume -t looked -q":
+        for source in " -F app.properties", " --profile app":
+            assert subprocess.run(command(line + source), cwd=TMP, capture_output=True, timeout=SECONDS).returncode in (0, 1)
+            assert committed("billing") == [10], line
+    assert penstock("consume looked -F app.properties -o stored -c 2") == numbers(10, 12) and committed("billing") == [12]
+    assert penstock("consume looked -X group.id=billing -o 20 -c 1") == b"20\n" and committed("billing") == [21]
 
 
-def a_parent_may_wait_before_it_reads():
-    data = (b"x" * 2099 + b"\n") * 31  # almost all that a pipe holds
-    penstock("produce -q -t waited", data)
-    line = "consume waited -o beginning -G "
-    with running(line + "parent -e") as child, running(line + "grandparent -c 31 & wait $!") as grandchild:
-        for group, process in ("parent", child), ("grandparent", grandchild):
-            assert process.wait(SECONDS) == 0 and committed(group) == [31] and process.communicate() == (data, b"")
+def a_group_reads_an_added_partition_from_its_start():
+    fill("widens", 1)
+    with running("consume -G widens widens " + QUICK) as process:
+        wait_for(lambda: members("widens") == [1] and committed("widens") == [1], "the first commit", SECONDS)
+        process.send_signal(signal.SIGSTOP)
+        penstock("topics partitions widens 2")
+        penstock("produce widens -p 1", b"early\n")
+        process.send_signal(signal.SIGCONT)
+        assert next_line(process.stdout) == b"early\n"
+        process.terminate()
+        assert process.wait(SECONDS) == 0
+    penstock("topics partitions widens 3")
+    penstock("produce widens -p 2", b"a\nb\n")
+    penstock("consume -G widens widens -e", says="widens 2: the group has no offset for this partition, so offsets 0 to 1 are skipped")
 
 
-def other_late_readers_are_awaited():
-    fill("late", 3)
-    penstock("configs set -G late-queue share.auto.offset.reset=earliest")
-    line = "consume late -q -o beginning -e -G "
-    with running(line + "late | { read -r < /proc/$$/fd/0; cat; }; exit $PIPESTATUS") as told, \
-            running(line + "never -X max.poll.interval.ms=6000") as never, running("consume late -e --share late-queue") as queue:
-        for group, start in ("asked", "consume late -o beginning -e --commit-unread -G "), \
-                ("tool", "kafka-console-consumer --bootstrap-server $PENSTOCK_BROKER --topic late --from-beginning --max-messages 3 --group "):
-            with running(start + group) as process:
-                assert process.wait(SECONDS) == 0 and committed(group) == [3] and process.stdout.read() == numbers(3)
-        await_message(told, "up to 30 s")
-        assert told.communicate(b"go\n")[0] == numbers(3) and told.wait(SECONDS) == 0 and committed("late") == [3]
-        assert never.wait(SECONDS) == 1 and content("late", "-G never") == numbers(3)
-        await_message(queue, "waiting for the output")
-        queue.terminate()
-        assert queue.wait(SECONDS) == 1 and penstock("consume late -e --share late-queue") == numbers(3)
+def a_time_limit_ends_the_command():
+    fill("timed", 2)
+    penstock("configs set -G timed share.auto.offset.reset=earliest")
+    assert penstock("consume timed -o beginning -e --timeout 1m") == numbers(2)
+    assert penstock("consume timed --timeout 200ms") == b""
+    for flags in "-o beginning", "-G timely", "--share timed":
+        penstock("consume timed -c 3 --timeout 300ms " + flags, status=1, says="--timeout")
+
+
+def a_command_with_an_end_gives_up_on_a_dead_broker():
+    mortal = Broker("mortal").start()
+    address = " -b 127.0.0.1:%d" % mortal.port
+    try:
+        penstock("produce -q -t short" + address, numbers(1))
+        with running("consume short -o 0:2 -X request.timeout.ms=1000 -X metadata.max.age.ms=200" + address) as process:
+            next_line(process.stdout)
+            mortal.kill()
+            assert process.wait(SECONDS) == 1 and b"giving up" in process.stderr.read()
+    finally:
+        mortal.kill()
 
 
 def a_rebalance_does_not_repeat_the_records_in_the_pipe():
@@ -351,17 +322,6 @@ def a_commit_fails_during_a_rebalance():
             assert content(name, "-G " + name) == b""
 
 
-def records_read_after_their_partition_has_moved_are_not_committed():
-    fill("moves", 1)
-    line = "consume -G moves moves -o beginning %s -X client.id=" % QUICK  # the first member by name gets the partition
-    with running(line + "b") as process:
-        wait_for(lambda: unread(process.stdout) > 0, "the record", SECONDS)
-        with running(line + "a -X enable.auto.commit=false") as other:
-            assert next_line(other.stdout) == next_line(process.stdout) == b"0\n"
-            process.terminate()
-            assert process.wait(SECONDS) == 1 and b"taken away" in process.stderr.read()
-
-
 def a_deleted_topic_needs_no_commit():
     fill("brief", 1)
     with running("consume -G brief '^brief.*' -o beginning " + QUICK) as process:
@@ -388,12 +348,12 @@ try:
         a_file_is_not_mistaken_for_a_topic, keys_and_tombstones_are_read_as_by_kcat_and_rpk, produce_reads_the_formats_that_consume_prints,
         nothing_is_ignored_without_a_word, a_kcat_file_names_the_broker, a_trace_shows_connections_and_requests,
         topics_partitions_and_ranges_add_up, added_partitions_and_topics_are_read, stored_leaves_the_start_to_the_setting,
-        records_in_the_pipe_are_not_committed, a_rebalance_does_not_repeat_the_records_in_the_pipe, a_member_without_partitions_exits,
+        looking_at_a_topic_commits_nothing, a_rebalance_does_not_repeat_the_records_in_the_pipe, a_member_without_partitions_exits,
         a_forbidden_topic_is_reported_and_read_once_it_is_allowed, a_refused_commit_is_a_failure,
         a_signal_ends_the_wait_for_a_named_pipe, closed_input_and_output_are_errors, formats_read_files_as_editors_save_them,
-        a_parent_may_wait_before_it_reads,
-    other_late_readers_are_awaited, a_commit_fails_during_a_rebalance, a_refused_acknowledgement_is_a_failure,
-        records_read_after_their_partition_has_moved_are_not_committed, a_deleted_topic_needs_no_commit)
+        a_group_reads_an_added_partition_from_its_start, a_time_limit_ends_the_command, only_lf_ends_a_record,
+        a_keyed_file_may_have_blank_lines, a_commit_fails_during_a_rebalance, a_refused_acknowledgement_is_a_failure,
+        a_command_with_an_end_gives_up_on_a_dead_broker, a_deleted_topic_needs_no_commit)
     broker.stop()
 finally:
     broker.kill()

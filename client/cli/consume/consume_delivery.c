@@ -1,0 +1,123 @@
+/* penstock consume: decides which printed records to commit.  Output counts as delivered, unless its reader
+ * dies before taking it.
+ *
+ * While the command has a partition, it commits only what the reader has taken, so that a kill loses nothing.
+ * When it gives the partition up, at a rebalance or at its end, it also commits what is in the pipe of a
+ * living reader.  It cannot wait for that reader, who may be waiting for the command's exit. consume_rewind.c
+ * undoes such a commit if the reader dies after all. */
+#include "client/cli/consume/consume.h"
+
+void consume_forget_printed(struct consumed_partition *part)
+{
+    part->generation++;
+    part->first = part->next = part->delivered = -1;
+    part->resumes = false;
+}
+
+void consume_track(struct consume *consume, struct consumed_partition *part,
+                   const struct pst_message *message)
+{
+    if (message->offset < part->next) /* the log was truncated, or the topic was created again */
+        consume_forget_printed(part);
+    output_tracker_note(&consume->tracker,
+                        (struct output_tracker_record){.owner = part,
+                                                       .offset = message->offset,
+                                                       .timestamp_ms = message->timestamp_ms,
+                                                       .generation = part->generation});
+    if (part->first < 0)
+        part->first = message->offset;
+    part->next = message->offset + 1;
+}
+
+static void mark_delivered(const struct consume *consume, const struct consumed_partition *part)
+{
+    const struct pst_message last = {.topic = part->topic,
+                                     .partition = part->partition,
+                                     .leader_epoch = -1,
+                                     .offset = part->delivered - 1};
+
+    if (consume->consumer != NULL && !part->resumes && part->delivered > 0)
+        pst_consumer_mark_through(consume->consumer, &last, NULL);
+}
+
+size_t consume_mark_taken(struct consume *consume)
+{
+    size_t count;
+    const struct output_tracker_record *taken = output_tracker_taken(&consume->tracker, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        struct consumed_partition *part = taken[i].owner;
+
+        if ((i + 1 < count && taken[i + 1].owner == part) || taken[i].generation != part->generation ||
+            taken[i].is_committed)
+            continue;
+        part->delivered = taken[i].offset + 1;
+        part->last_ms = taken[i].timestamp_ms;
+        mark_delivered(consume, part);
+    }
+    return count;
+}
+
+static bool is_revoked(const void *part)
+{
+    return !((const struct consumed_partition *)part)->assigned;
+}
+
+void consume_mark_written(struct consume *consume, bool is_end)
+{
+    struct output_tracker *tracker = &consume->tracker;
+    struct consumed_partition *part;
+
+    consume_mark_taken(consume);
+    if (output_tracker_pending(tracker) == 0 || !output_tracker_has_reader(tracker))
+        return;
+    consume->printed -= (int64_t)output_tracker_discard(tracker, is_end ? NULL : is_revoked);
+    for (size_t i = 0; i < output_tracker_pending(tracker); i++) {
+        struct output_tracker_record *record = output_tracker_pending_at(tracker, i);
+
+        part = record->owner;
+        if ((!is_end && part->assigned) || record->generation != part->generation)
+            continue;
+        record->is_committed = true;
+        part->delivered = record->offset + 1;
+        part->last_ms = record->timestamp_ms;
+    }
+    for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;) {
+        if (!is_end && part->assigned)
+            continue;
+        part->next = part->delivered;
+        mark_delivered(consume, part);
+    }
+}
+
+/* Nothing is marked until the last printed record is found again.  If it is not, the log has changed, and the
+ * reading starts over. */
+size_t consume_skip_printed(struct consume *consume, struct consumed_partition *part,
+                            const struct pst_message *messages, size_t count)
+{
+    size_t at = 0;
+
+    if (!part->resumes)
+        return 0;
+    if (part->resumed_at < 0 &&
+        (count == 0 || messages[0].offset < part->first || messages[0].offset >= part->next)) {
+        consume_forget_printed(part);
+        return 0;
+    }
+    if (part->resumed_at < 0)
+        part->resumed_at = messages[0].offset;
+    while (at < count && messages[at].offset < part->next - 1)
+        at++;
+    if (at < count && messages[at].offset == part->next - 1 && messages[at].timestamp_ms == part->last_ms) {
+        part->resumes = false;
+        mark_delivered(consume, part);
+        consume->is_skipping = at + 1 == count;
+        return at + 1;
+    }
+    if (at < count || count == 0) {
+        pst_consumer_seek(consume->consumer, part->topic, part->partition, part->resumed_at, NULL);
+        consume_forget_printed(part);
+    }
+    consume->is_skipping = true;
+    return count;
+}

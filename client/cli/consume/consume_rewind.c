@@ -1,0 +1,165 @@
+/* penstock consume: sets the group back if the reader dies before it has taken records that are committed.
+ * consume_delivery.c explains why there are such records. */
+#include "client/cli/consume/consume.h"
+#include "protocol/error_codes.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define MEMBERS_RETRY_MS  200
+#define INHERITED_FDS_MAX 1024 /* for a kernel without close_range */
+
+/* Sets `unread` in the partitions.  Returns whether any has such records. */
+static bool find_unread_records(struct consume *consume)
+{
+    bool has_any = false;
+
+    consume_mark_taken(consume);
+    for (size_t i = output_tracker_pending(&consume->tracker); i-- > 0;) {
+        const struct output_tracker_record *record = output_tracker_pending_at(&consume->tracker, i);
+
+        if (record->is_committed)
+            ((struct consumed_partition *)record->owner)->unread = record->offset;
+        has_any |= record->is_committed;
+    }
+    return has_any;
+}
+
+void consume_rewind_assigned(struct consume *consume)
+{
+    struct consumed_partition *part;
+
+    if (!consume->tracker.failed || !find_unread_records(consume))
+        return;
+    for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
+        if (part->unread >= 0 &&
+            pst_consumer_seek(consume->consumer, part->topic, part->partition, part->unread, NULL) == 0)
+            part->unread = -1;
+    consume->has_rewound = true;
+}
+
+static void report_unread_records(const struct consume *consume, const struct consumed_partition *part,
+                                  const char *obstacle)
+{
+    const char *group = pst_config_get(consume->cli.config, "group.id");
+
+    cli_error(
+        &consume->cli,
+        "%s %d: the reader has exited without the committed records from offset %lld on, and %s; to get "
+        "them again, stop the group and run: penstock groups reset-offsets %s -t %s:%d --to-offset %lld "
+        "--execute",
+        part->topic, part->partition, (long long)part->unread, obstacle, group, part->topic, part->partition,
+        (long long)part->unread);
+}
+
+/* Returns UNKNOWN_MEMBER_ID, and prints nothing, if the group has members.  `left` has the offsets as the
+ * command left them, or is NULL.  An offset that has changed since then belongs to a later run or to an
+ * operator. */
+static pst_err_t rewind_partition(struct consume *consume, struct consumed_partition *part,
+                                  const struct pst_group_offsets *left)
+{
+    const char *group = pst_config_get(consume->cli.config, "group.id");
+    const struct pst_partition_name name = {part->topic, part->partition};
+    struct pst_commit commit = {part->topic, part->partition, part->unread, -1, NULL, {0}};
+    const struct pst_group_offsets *found;
+    pst_err_t code = pst_group_offsets(consume->cli.client, group, &name, 1, CLI_TIMEOUT_MS, &found, NULL);
+    int64_t committed;
+
+    if (code != 0)
+        return code;
+    committed = consume_find_committed(found, part->topic, part->partition);
+    pst_result_free(found);
+    if (committed <= part->unread)
+        return 0;
+    if (left != NULL && committed != consume_find_committed(left, part->topic, part->partition)) {
+        report_unread_records(consume, part, "the group has moved on");
+        return 0;
+    }
+    code = pst_alter_group_offsets(consume->cli.client, group, &commit, 1, CLI_TIMEOUT_MS, NULL);
+    return code != 0 ? code : commit.outcome.code;
+}
+
+/* Only a group without members can be set back.  It waits until `until_us` for members to leave. */
+static void rewind_group(struct consume *consume, const struct pst_group_offsets *left, int64_t until_us)
+{
+    struct consumed_partition *part;
+
+    for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;) {
+        pst_err_t code = 0;
+
+        while (part->unread >= 0 &&
+               (code = rewind_partition(consume, part, left)) == KAFKA_UNKNOWN_MEMBER_ID &&
+               cli_now_us() < until_us)
+            poll(NULL, 0, MEMBERS_RETRY_MS);
+        if (code != 0)
+            report_unread_records(consume, part,
+                                  code == KAFKA_UNKNOWN_MEMBER_ID ? "the group has other members"
+                                                                  : pst_err_text(code));
+    }
+}
+
+/* The caller of the command may wait for the end of any pipe or for any lock that the process has inherited.
+ */
+static void keep_only_output(void)
+{
+    int null = open("/dev/null", O_RDWR);
+    struct stat info;
+
+    if (null >= 0) {
+        dup2(null, STDIN_FILENO);
+        if (fstat(STDERR_FILENO, &info) != 0 || S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode))
+            dup2(null, STDERR_FILENO);
+    }
+    if (syscall(SYS_close_range, STDERR_FILENO + 1, ~0u, 0) != 0)
+        for (int fd = STDERR_FILENO + 1; fd < INHERITED_FDS_MAX; fd++)
+            close(fd);
+}
+
+/* The signal that ends a whole pipeline must not end this process first.  It ends when its reader does. */
+static _Noreturn void watch_reader(struct consume *consume)
+{
+    const struct pst_group_offsets *left = NULL;
+
+    signal(SIGINT, SIG_IGN);
+    signal(SIGTERM, SIG_IGN);
+    signal(SIGHUP, SIG_IGN);
+    keep_only_output();
+    if (pst_client_new(consume->cli.config, &consume->cli.client, NULL) != 0)
+        _exit(CLI_FAILED);
+    pst_group_offsets(consume->cli.client, pst_config_get(consume->cli.config, "group.id"), NULL, 0,
+                      CLI_CONNECT_MS, &left, NULL);
+    while (!output_tracker_drain(&consume->tracker, CONSUME_POLL_MS) && !consume->tracker.failed)
+        continue;
+    if (find_unread_records(consume))
+        rewind_group(consume, left, cli_now_us() + CLI_TIMEOUT_MS * 1000);
+    _exit(CLI_OK);
+}
+
+void consume_rewind_later(struct consume *consume)
+{
+    struct consumed_partition *part;
+    pid_t watcher;
+
+    if (consume->has_rewound) {
+        rewind_group(consume, NULL, 0);
+        return;
+    }
+    if (!consume->commits || consume->commits_unread || !find_unread_records(consume))
+        return;
+    for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
+        part->unread = -1;         /* the reader may yet take them */
+    cli_disconnect(&consume->cli); /* which ends the other threads */
+    pst_config_on_event(consume->cli.config, NULL, NULL);
+    watcher = fork();
+    if (watcher == 0)
+        watch_reader(consume);
+    if (watcher < 0)
+        cli_error(&consume->cli,
+                  "the records in the pipe are lost if their reader dies, because fork has failed: %s",
+                  strerror(errno));
+}
