@@ -43,9 +43,11 @@ class Varying:
 
 
 def mark_varying(value: Any, fields: set[str], varies: bool = False) -> Any:
-    """Marks the values of these fields, at any depth."""
+    """Marks the values of the fields that match these patterns, at any depth. A varying list of objects becomes one object with all their fields."""
+    if varies and isinstance(value, list) and value and all(isinstance(each, dict) for each in value):
+        value = {name: field for each in value for name, field in each.items()}
     if isinstance(value, dict):
-        return {name: mark_varying(each, fields, varies or name in fields) for name, each in value.items()}
+        return {name: mark_varying(each, fields, varies or any(fnmatch.fnmatchcase(name, field) for field in fields)) for name, each in value.items()}
     if varies:
         return Varying(value)
     return [mark_varying(each, fields) for each in value] if isinstance(value, list) else value

@@ -4,41 +4,58 @@ A reader waits for an event, such as the exit of consume, so a case does not dep
 import contextlib
 import fcntl
 import os
-import select
 import socket
 import subprocess
 import sys
+import tempfile
 import termios
+import time
+from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.penstock import wait_for
-from tests.integration.releases.comparison import ALL_RELEASES, compare, in_parallel, observe
+from tests.integration.releases.comparison import ALL_RELEASES, OLDER_RELEASE, THIS_BUILD, compare, in_parallel, observe
 from tests.integration.releases.installation import PATIENCE, Installation
 
 CONSUME = "penstock consume -G $NAME $NAME -o beginning"
 SHORT_INTERVAL = " -X max.poll.interval.ms=20000"  # instead of five minutes
-LONGEST_PAUSE = 60  # seconds; 21c9f605 gives a reader up after 30
+PAUSE = 35  # seconds; 21c9f605 gives a reader up after 30
 JOBS = [b"job-%03d" % number for number in range(200)]
 
 
-class Worker:
-    """The next command of a pipeline. It takes `first` lines, and the rest only after resume()."""
+class Pipeline:
+    """consume | worker. The worker takes `first` lines. After resume(), it runs the command `then`."""
 
-    def __init__(self, site, name, consume, first):
-        self.path = site.home / (name + ".handled")
+    def __init__(self, site, name, flags, first, then="cat"):
+        self.handled = Path(tempfile.mkdtemp(dir=site.home), "handled")
         gate, self.gate = os.pipe()
-        script = 'for _ in $(seq %d); do read -r line; echo "$line"; done; read -r _ <&%d; exec cat' % (first, gate)
-        with self.path.open("wb") as out:
-            self.process = subprocess.Popen(["bash", "-c", script], stdin=consume.stdout, stdout=out, pass_fds=[gate])
+        script = 'for _ in $(seq %d); do read -r line; echo "$line"; done; read -r _ <&%d; exec %s' % (first, gate, then)
+        with self.handled.open("wb") as out:
+            self.worker = subprocess.Popen(["bash", "-c", script], stdin=subprocess.PIPE, stdout=out, pass_fds=[gate])
         os.close(gate)
-        consume.stdout.close()
+        self.consume = site.spawn(CONSUME + flags, name, stdout=self.worker.stdin)
+
+    def unread_bytes(self):
+        return int.from_bytes(fcntl.ioctl(self.worker.stdin, termios.FIONREAD, bytes(4)), sys.byteorder)
+
+    def await_jobs(self, taken):
+        wanted = sum(len(job) + 1 for job in JOBS[taken:])
+        wait_for(lambda: len(self.lines()) == taken and self.unread_bytes() == wanted, "the jobs in the pipe", PATIENCE)
+        return self
 
     def resume(self):
         os.close(self.gate)
+        self.worker.stdin.close()
 
     def lines(self):
-        return self.path.read_bytes().splitlines()
+        return self.handled.read_bytes().splitlines()
+
+    def finish(self):
+        """Returns the exit status of consume."""
+        status = status_of(self.consume)
+        assert self.worker.wait(PATIENCE) == 0
+        return status
 
 
 def fill(site, name, jobs=JOBS, partitions=1):
@@ -46,10 +63,6 @@ def fill(site, name, jobs=JOBS, partitions=1):
     create(client, name, partitions=partitions)
     for partition in range(partitions):
         assert client.produce(name, batch(jobs[partition::partitions]), partition)[0] == 0
-
-
-def await_output(stream):
-    assert select.select([stream], [], [], PATIENCE)[0], "consume printed nothing"
 
 
 def status_of(process):
@@ -68,25 +81,32 @@ def outcome(site, name, status, handled, jobs=JOBS):
     return {"status": status, "lost": len(set(jobs) - set(handled)), "repeated": len(handled) - len(set(handled))}
 
 
-def pipeline(site, name, first, flags):
+def after_a_pause(site, name, flags, first):
+    """The releases exit by themselves during the pause, while this build may wait for a living reader."""
     fill(site, name)
-    consume = site.spawn(CONSUME + " -e" + flags, name)
-    await_output(consume.stdout)
-    worker = Worker(site, name, consume, first)
-    with contextlib.suppress(subprocess.TimeoutExpired):  # consume may wait for a living reader
-        consume.wait(LONGEST_PAUSE)
-    worker.resume()
-    status = status_of(consume)
-    assert worker.process.wait(PATIENCE) == 0
-    return outcome(site, name, status, worker.lines())
+    pipeline = Pipeline(site, name, " -e" + flags, first).await_jobs(first)
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        pipeline.consume.wait(PAUSE if site.release == THIS_BUILD else PATIENCE)
+    pipeline.resume()
+    return outcome(site, name, pipeline.finish(), pipeline.lines())
 
 
 def a_reader_that_starts_late(site, name):
-    return pipeline(site, name, 0, "")
+    return after_a_pause(site, name, "", 0)
 
 
 def a_reader_that_pauses(site, name):
-    return pipeline(site, name, 1, SHORT_INTERVAL)
+    return after_a_pause(site, name, SHORT_INTERVAL, 1)
+
+
+def a_reader_that_dies(site, name):
+    fill(site, name)
+    pipeline = Pipeline(site, name, " -e", 1, "true").await_jobs(1)
+    if site.release == OLDER_RELEASE:  # which does not wait for its reader
+        status_of(pipeline.consume)
+    pipeline.resume()
+    result = outcome(site, name, pipeline.finish(), pipeline.lines())
+    return {"status": result["status"], "lost": result["lost"]}
 
 
 def a_parent_that_reads_after_the_exit(site, name):
@@ -133,34 +153,28 @@ def a_reader_that_is_gone(site, name):
 
 
 def two_members(site, name, flags):
-    """The second member joins while all jobs are in the pipe of the first. Each partition then gets one more job, which marks its end."""
+    """The second member joins while all jobs are in the pipe of the first. Both partitions get further jobs until it has printed one."""
     fill(site, name, partitions=2)
-    first = site.spawn(CONSUME + flags, name)
-    wait_for(lambda: unread_bytes(first.stdout) == len(b"\n".join(JOBS)) + 1, "a pipe with all jobs", PATIENCE)
-    slow = Worker(site, name, first, 1)
-    second = site.spawn(CONSUME + flags, name)
-    output = second.stdout.fileno()
+    slow = Pipeline(site, name, flags, 1).await_jobs(1)
+    second = Pipeline(site, name, flags, 0)
     client, ends = site.client(), []
-    for _ in range(LONGEST_PAUSE):  # the first member may keep its partitions until its reader goes on
+    for _ in range(PAUSE if site.release == THIS_BUILD else PATIENCE):  # a member may keep its partitions until its reader goes on
         for partition in range(2):
             ends.append(b"end-%d" % len(ends))
             assert client.produce(name, batch(ends[-1:]), partition)[0] == 0
-        if select.select([output], [], [], 1)[0]:
+        if second.unread_bytes() > 0:
             break
-    quick = Worker(site, name + "-second", second, 0)
-    for worker in slow, quick:
-        worker.resume()
-    wait_for(lambda: set(ends) <= set(slow.lines() + quick.lines()), "the last jobs", PATIENCE)
-    for member in first, second:
-        member.terminate()
-    statuses = [status_of(member) for member in (first, second)]
-    assert slow.process.wait(PATIENCE) == quick.process.wait(PATIENCE) == 0
-    result = outcome(site, name, statuses, slow.lines() + quick.lines(), JOBS + ends)
-    return result | {"repeated": result["repeated"] > 0}
-
-
-def unread_bytes(pipe):
-    return int.from_bytes(fcntl.ioctl(pipe, termios.FIONREAD, bytes(4)), sys.byteorder)
+        time.sleep(1)
+    for member in slow, second:
+        member.resume()
+    wait_for(lambda: set(ends) <= set(slow.lines() + second.lines()), "the last jobs", PATIENCE)
+    wait_for(lambda: time.sleep(0.2) or sum(site.committed(name)) == len(JOBS + ends), "their commits", PATIENCE)
+    for member in slow, second:
+        member.consume.terminate()
+    result = outcome(site, name, [slow.finish(), second.finish()], slow.lines() + second.lines(), JOBS + ends)
+    print(site.release, name, result)
+    # The status of a member that has caused repeats depends on timing.
+    return {"lost": result["lost"], "repeats or fails": result["repeated"] > 0 or result["status"] != [0, 0]}
 
 
 def a_second_member(site, name):
@@ -172,10 +186,11 @@ def a_second_member_with_kip_848(site, name):
 
 
 ONCE = {"status": 0, "lost": 0, "repeated": 0}
-SHARED = {"status": [0, 0], "lost": 0, "repeated": False}
+SHARED = {"lost": 0, "repeats or fails": False}
 CASES = {a_reader_that_starts_late: ONCE, a_reader_that_pauses: ONCE, a_parent_that_reads_after_the_exit: ONCE,
          a_parent_that_reads_one_line_and_waits: ONCE, a_socket: ONCE, a_socket_that_is_read_after_the_exit: ONCE,
-         a_reader_that_is_gone: {"failed": True, "committed": 0}, a_second_member: SHARED, a_second_member_with_kip_848: SHARED}
+         a_reader_that_dies: {"status": 1, "lost": 0}, a_reader_that_is_gone: {"failed": True, "committed": 0},
+         a_second_member: SHARED, a_second_member_with_kip_848: SHARED}
 
 
 def by_name(results):
