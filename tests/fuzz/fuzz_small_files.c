@@ -9,6 +9,7 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/producer_state.h"
 #include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/files/summary_file.h"
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "tests/fuzz/fuzz.h"
@@ -157,6 +158,30 @@ static void check_manifest(struct str text)
     buf_free(&sealed);
 }
 
+/* Likewise gives each entry its CRC. */
+static void check_summaries(struct str text)
+{
+    struct summary_entry entry;
+    struct buf sealed, encoded;
+    struct str rest;
+
+    buf_init(&sealed, SNAPSHOT_BYTES_MAX);
+    buf_init(&encoded, SNAPSHOT_BYTES_MAX);
+    for (size_t at = 0; at + SUMMARY_ENTRY_BYTES <= text.length; at += SUMMARY_ENTRY_BYTES) {
+        char crc[4];
+
+        store_be32(crc, crc32c(0, text.at + at, SUMMARY_ENTRY_BYTES - sizeof crc));
+        buf_append_str(&sealed, str_of_bytes(text.at + at, SUMMARY_ENTRY_BYTES - sizeof crc));
+        buf_append_str(&sealed, str_of_bytes(crc, sizeof crc));
+    }
+    for (rest = buf_view(&sealed); summary_entry_next(&rest, &entry) == SUMMARY_READ;)
+        summary_entry_encode(&entry, &encoded);
+    for (rest = buf_view(&encoded); rest.length > 0;)
+        BUG_ON(summary_entry_next(&rest, &entry) != SUMMARY_READ);
+    buf_free(&encoded);
+    buf_free(&sealed);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const checks[])(struct str) = {
@@ -167,5 +192,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         dir = fuzz_temp_dir();
     if (size > 0)
         checks[data[0] % (sizeof checks / sizeof checks[0])](str_of_bytes(data + 1, size - 1));
+    check_summaries(str_of_bytes(data, size));
     return 0;
 }

@@ -61,6 +61,11 @@ static bool is_preallocated(const struct log *log)
            info.st_size >= log->config.segment_bytes && info.st_size > log_active(log)->size_bytes;
 }
 
+bool sim_window_is_closing(const struct log *log)
+{
+    return log != NULL && (log->window_closing || log->trimming);
+}
+
 void sim_window_note_crash(const struct log *log)
 {
     crashes++;
@@ -68,7 +73,7 @@ void sim_window_note_crash(const struct log *log)
         return;
     crashes_in[STATE_MAPPED] += log_is_mapped(log) && log->recovery_point < log->end_offset;
     crashes_in[STATE_ALLOCATED] += !log->env.map_appends && is_preallocated(log);
-    crashes_in[STATE_CLOSING] += log->window_closing || log->trimming;
+    crashes_in[STATE_CLOSING] += sim_window_is_closing(log);
 }
 
 void sim_window_expect_coverage(void)

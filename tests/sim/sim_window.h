@@ -19,5 +19,8 @@ void sim_window_step(struct log_fixture *fixture, struct dice *dice);
 void sim_window_note_crash(const struct log *log);
 /* Prints the counts, and fails the test if too few crashes met one of the states. */
 void sim_window_expect_coverage(void);
+/* Whether the active segment is being trimmed. That state is short, so a simulation with few crashes has to
+ * aim at it. `log` may be NULL. */
+bool sim_window_is_closing(const struct log *log);
 
 #endif

@@ -8,6 +8,7 @@
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/remote_start.h"
 #include "broker/core/log/sizing/window_budget.h"
+#include "broker/core/log/summary.h"
 #include "common/array.h"
 #include "common/minmax.h"
 #include "common/os/assertions.h"
@@ -703,6 +704,8 @@ static enum pst_status settle_files(struct log *log)
         status = segment_trim(log_active(log));
     if (status == PST_OK && log_active(log)->indexes_loaded)
         status = segment_write_indexes(log_active(log));
+    if (status == PST_OK)
+        status = log_save_summaries(log);
     if (status == PST_OK && log->end_offset > 0)
         status = log_write_snapshot(log, log->end_offset);
     if (status == PST_OK) /* remove the snapshots that earlier shutdowns left in the active segment */

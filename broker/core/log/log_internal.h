@@ -60,6 +60,7 @@ struct manifest_state {
     _Atomic bool is_stale; /* the file may lack something */
     bool exists;           /* files_lock */
     uint32_t crc;          /* of the file; files_lock */
+    bool has_bad_summary;  /* the file of summaries has to be written anew; files_lock */
     bool lost_end;         /* see log_lost_last_segments; constant */
 };
 
@@ -234,9 +235,6 @@ void log_discard_file(struct log *log, int64_t base_offset, const char *suffix);
 /* Writes the producer state as the snapshot for `offset`. The caller holds append_lock or is the only user
  * of the log. */
 MUST_CHECK enum pst_status log_write_snapshot(struct log *log, int64_t offset);
-/* Loads the indexes of a sealed segment, or rebuilds them from its file, which must be open. The caller
- * holds files_lock. */
-MUST_CHECK enum pst_status log_load_indexes(struct log *log, struct segment *segment);
 /* Appends to the segment's transaction index. The next flush makes a new file's name durable. Returns
  * PST_INVALID if the transaction does not come after the last entry. The caller holds append_lock. */
 MUST_CHECK enum pst_status log_note_aborted(struct log *log, struct segment *segment,
@@ -260,8 +258,8 @@ void log_job_ended(struct log *log);
  * after a failure. */
 MUST_CHECK enum pst_status log_find_aborted(struct log *log, int64_t offset, int64_t end_offset,
                                             struct txn_index_found *found);
-/* Returns the segment's largest timestamp in ms, or the file's modification time if it has none. Blocks. */
-int64_t log_largest_timestamp(struct log *log, const struct segment *segment);
+/* Returns log_claimed_timestamp, or the file's modification time if there is none. Blocks. */
+int64_t log_largest_timestamp(struct log *log, struct segment *segment);
 
 /* Records that reads fail from `offset` up to last_offset, and asks for a repair unless `offset` is -1.
  * Returns false if the segment is no longer in the log. The caller does not hold state_lock. */

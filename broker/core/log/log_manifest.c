@@ -5,12 +5,12 @@
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/files/segment_gap.h"
-#include "broker/core/log/files/segment_reader.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/text_line.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/remote_start.h"
+#include "broker/core/log/summary.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -127,6 +127,8 @@ static enum pst_status try_to_save(struct log *log, const struct segment *replac
         return PST_IO;
     atomic_store(&log->manifest.is_stale, false);
     read_new_ends(log);
+    if (log_save_summaries(log) != PST_OK)
+        return PST_IO;
     pthread_mutex_lock(&log->state_lock);
     manifest.entries = malloc(log->segment_count * sizeof *manifest.entries);
     if (manifest.entries != NULL)
@@ -309,21 +311,6 @@ static enum pst_status remove_stale_segment(struct log *log, unsigned index)
     return status;
 }
 
-static bool has_intact_batch_at(struct segment *segment, int64_t position)
-{
-    struct record_batch_info batch;
-    struct segment_reader reader;
-    const uint8_t *bytes;
-    bool is_intact;
-
-    segment_reader_init(&reader, RECORD_BATCH_HEADER_BYTES);
-    segment_reader_start(&reader, segment, position, segment->size_bytes);
-    is_intact = segment_reader_next(&reader, &batch, &bytes) == PST_OK;
-    segment_reader_free(&reader);
-    segment_close_files(segment);
-    return is_intact;
-}
-
 /* Whether the segments [index, after) follow each other without a gap, up to end_offset. */
 static bool cover_offsets(const struct log *log, unsigned index, unsigned after, int64_t end_offset)
 {
@@ -349,7 +336,7 @@ static unsigned first_stale(const struct log *log, unsigned index, unsigned afte
         return after;
     if (segment->size_bytes == entry->size_bytes && end.crc == entry->last_crc)
         return index + 1;
-    if (!has_intact_batch_at(segment, position))
+    if (!segment_has_intact_batch(segment, position))
         return after;
     if (segment->size_bytes == entry->size_bytes && end.offset == entry->end_offset)
         return index;
@@ -471,25 +458,27 @@ static void expect_bytes(struct log *log, struct segment *segment, const struct 
                          int64_t file_bytes)
 {
     atomic_store(&segment->size_bytes, entry->size_bytes > 0 ? entry->size_bytes : UNKNOWN_SEGMENT_BYTES);
-    segment->indexes_loaded = false;
+    segment_forget_contents(segment);
     segment->txns_damaged = false; /* the repair rebuilds the index, once it has the markers */
     segment->aborted_expected = (unsigned)entry->aborted_count;
     note_incomplete(log, segment, file_bytes);
 }
 
 /* Handles a file that has all its bytes. A copy of a running broker's directory may have the file from before
- * its seal. */
+ * its seal, with padding. A file is also longer than its entry if a compaction has replaced it. */
 static enum pst_status settle_whole(struct segment *segment, const struct manifest_entry *entry)
 {
+    int64_t padding = segment->size_bytes > entry->size_bytes ? segment_find_padding(segment) : -1;
     enum pst_status status = PST_OK;
 
-    if (segment->size_bytes > entry->size_bytes && segment_ends_in_zeros(segment, entry->size_bytes)) {
-        atomic_store(&segment->size_bytes, entry->size_bytes);
+    if (padding >= entry->size_bytes) {
+        atomic_store(&segment->size_bytes, padding);
         status = segment_trim(segment);
     }
     if (status == PST_OK && txn_index_count(segment->txns) < entry->aborted_count) {
         segment->txns_damaged = true;
         status = txn_index_clear(segment->txns);
+        txn_index_set_checked(segment->txns, false);
     }
     segment_close_files(segment);
     return status;
@@ -594,7 +583,7 @@ static enum pst_status apply_loaded(struct log *log, const struct manifest *mani
     return status;
 }
 
-enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening, int64_t *ret_sealed_end)
+static enum pst_status load_and_apply(struct log *log, struct log_opening *opening, int64_t *ret_sealed_end)
 {
     struct manifest manifest;
     enum pst_status status = manifest_load(log->path, &manifest);
@@ -619,6 +608,13 @@ enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
     status = apply_loaded(log, &manifest, opening, ret_sealed_end);
     free(manifest.entries);
     return status;
+}
+
+enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening, int64_t *ret_sealed_end)
+{
+    enum pst_status status = load_and_apply(log, opening, ret_sealed_end);
+
+    return status == PST_OK ? log_apply_summaries(log, opening->clean) : status;
 }
 
 /* ---- gaps that the manifest does not cover ---- */

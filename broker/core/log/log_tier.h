@@ -28,7 +28,7 @@ struct log_upload {
  * the result. Errors:
  * - PST_NOT_FOUND: the segment is not yet sealed, synced and below the last stable offset
  * - PST_CORRUPT: it, or a segment with markers of its transactions, waits for a repair
- * - PST_OFFLINE, PST_IO, PST_NOMEM, PST_FULL */
+ * - PST_OFFLINE, PST_IO, PST_NOMEM, PST_NOSPACE, PST_FULL */
 MUST_CHECK enum pst_status log_next_upload(struct log *log, int64_t offset, int32_t uploader_epoch,
                                            struct log_upload *ret);
 /* Reads the segment once, checks each batch, and builds the tail. A chunk exceeds chunk_bytes only if it has

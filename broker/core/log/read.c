@@ -1,10 +1,10 @@
 /* Reads a log: finds slices by offset, and offsets by time. */
 #include "broker/core/log/damage.h"
-#include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/old_format.h"
 #include "broker/core/log/log_fetch.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/summary.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -349,82 +349,6 @@ enum pst_status log_read(struct log *log, int64_t offset, int64_t end_offset, ui
 
 /* ---- loading segments and indexes ---- */
 
-/* Rebuilds the indexes of `segment`, which is open, into `to`. */
-static enum pst_status rebuild_indexes(struct log *log, const struct segment *segment, struct segment *to)
-{
-    struct record_batch_info batch;
-    int64_t position = 0;
-    int64_t interval;
-    enum pst_status status;
-
-    pthread_mutex_lock(&log->append_lock);
-    interval = log->config.index_interval_bytes;
-    pthread_mutex_unlock(&log->append_lock);
-    segment_clear_indexes(to);
-    while ((status = segment_read_header(segment, position, segment->size_bytes, true, &batch)) == PST_OK) {
-        segment_note_append(to, batch.last_offset, position, batch.size_bytes, batch.max_timestamp_ms,
-                            interval);
-        position += batch.size_bytes;
-    }
-    /* Batches before the damage can be found; reads of the rest report the damage. */
-    if (status == PST_CORRUPT || status == PST_IO)
-        return PST_OK;
-    if (status != PST_EOF)
-        return status;
-    status = segment_write_indexes(to);
-    to->indexes_saved = status == PST_OK;
-    if (status == PST_IO || status == PST_OK)
-        return status;
-    /* The disk is full or the directory was removed. The indexes stay in memory, so the segment is
-     * readable. */
-    LOG_WARN("log.index.unsaved", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));
-    return PST_OK;
-}
-
-/* Moves the index arrays into `segment`, unless another thread has loaded them. The caller holds
- * state_lock. */
-static void take_indexes(struct log *log, struct segment *segment, struct segment *from)
-{
-    if (segment->indexes_loaded)
-        return;
-    free(segment->offsets);
-    free(segment->times);
-    segment->offsets = from->offsets;
-    segment->offset_count = from->offset_count;
-    segment->offset_capacity = from->offset_capacity;
-    segment->times = from->times;
-    segment->time_count = from->time_count;
-    segment->time_capacity = from->time_capacity;
-    segment->max_timestamp_ms = from->max_timestamp_ms;
-    segment->max_timestamp_offset = from->max_timestamp_offset;
-    segment->indexes_loaded = true;
-    segment->indexes_saved = from->indexes_saved;
-    segment->used = ++log->index_uses;
-    log_bound_indexes(log);
-    from->offsets = NULL;
-    from->times = NULL;
-}
-
-enum pst_status log_load_indexes(struct log *log, struct segment *segment)
-{
-    struct listed_segment listed = {.base_offset = segment->base_offset, .size_bytes = segment->size_bytes};
-    struct segment *shadow = NULL;
-    enum pst_status status = segment_new_listed(log->env.files, log->path, &listed, 0, &shadow);
-
-    if (status != PST_OK)
-        return status;
-    status = segment_load_indexes(shadow);
-    if (status == PST_CORRUPT)
-        status = rebuild_indexes(log, segment, shadow);
-    if (status == PST_OK) {
-        pthread_mutex_lock(&log->state_lock);
-        take_indexes(log, segment, shadow);
-        pthread_mutex_unlock(&log->state_lock);
-    }
-    segment_unref(shadow);
-    return status;
-}
-
 /* Opens the segment for `offset`, loads its indexes and returns it with a reference. Blocks. Returns
  * PST_CORRUPT if its file is missing, PST_NOMEM if memory or descriptors are short for now, or
  * PST_OFFLINE. */
@@ -591,7 +515,7 @@ static bool is_before_time(struct log *log, int64_t offset, int64_t timestamp_ms
     segment_ref(segment);
     sealed = segment->sealed;
     pthread_mutex_unlock(&log->state_lock);
-    newest_ms = sealed ? segment_stored_timestamp(segment) : NO_TIMESTAMP;
+    newest_ms = sealed ? log_claimed_timestamp(log, segment) : NO_TIMESTAMP;
     segment_unref(segment);
     return newest_ms != NO_TIMESTAMP && newest_ms < timestamp_ms;
 }

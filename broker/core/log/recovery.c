@@ -299,7 +299,9 @@ static enum pst_status restore_txn_index(struct scan *scan, unsigned index, cons
 
     if (status == PST_OK && files->unlink(temporary) != 0 && errno != ENOENT)
         status = pst_status_of_errno(errno);
-    if (status == PST_OK)
+    /* After the previous segment's rebuild the producers are known. Without snapshots, loading them again
+     * would read all earlier segments. */
+    if (status == PST_OK && (index == 0 || !scan->log->segments[index - 1]->txns_damaged))
         status = load_producers(scan, index);
     scan->replay_from = segment->base_offset;
     if (status == PST_OK)
@@ -333,6 +335,7 @@ static enum pst_status restore_txn_indexes(struct scan *scan, unsigned end)
         status = path == NULL || temporary == NULL ? PST_NOMEM : restore_txn_index(scan, i, path, temporary);
         free(path);
         free(temporary);
+        segment_close_files(log->segments[i]); /* there may be thousands of segments */
         if (status == PST_OK)
             LOG_WARN("log.txnindex.rebuilt", "file=%s aborted=%u", segment->path,
                      txn_index_count(segment->txns));

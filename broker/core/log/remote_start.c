@@ -17,6 +17,7 @@ void log_advance_start(struct log *log, int64_t offset)
         atomic_store(&log->start_offset, offset);
     if (log->high_watermark >= 0 && log->high_watermark < offset)
         atomic_store(&log->high_watermark, offset);
+    atomic_store(&log->manifest.is_stale, true); /* it has the start if the checkpoint is damaged */
     /* The file is saved with the next epoch, or when the log is closed. */
     epoch_cache_truncate_from_start(log->epochs, offset);
     pthread_mutex_unlock(&log->state_lock);

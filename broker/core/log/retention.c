@@ -5,6 +5,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/remote_start.h"
+#include "broker/core/log/summary.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -13,7 +14,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define KEPT_ROLL_BYTES (1 << 20) /* a smaller segment is not closed for the sake of its waiting records */
+#define KEPT_ROLL_BYTES        (1 << 20) /* a smaller segment is not closed for the sake of its waiting records */
+/* After reading this much of segments without a summary, retention deletes them before it reads on. */
+#define CHECKED_BYTES_PER_PASS (INT64_C(1) << 30)
 
 /* Returns the file's modification time, or INT64_MAX if it is unknown. */
 static int64_t written_ms(const struct segment *segment)
@@ -30,21 +33,11 @@ bool segment_claims_future(const struct segment *segment, int64_t newest_ms, int
     return newest_ms > now_ms && written_ms(segment) < now_ms - age_ms;
 }
 
-int64_t log_largest_timestamp(struct log *log, const struct segment *segment)
+int64_t log_largest_timestamp(struct log *log, struct segment *segment)
 {
-    int64_t timestamp_ms = NO_TIMESTAMP;
-    bool loaded;
+    int64_t timestamp_ms = log_claimed_timestamp(log, segment);
 
-    pthread_mutex_lock(&log->state_lock);
-    loaded = segment->indexes_loaded;
-    if (loaded)
-        timestamp_ms = segment->max_timestamp_ms;
-    pthread_mutex_unlock(&log->state_lock);
-    if (!loaded)
-        timestamp_ms = segment_stored_timestamp(segment);
-    if (timestamp_ms >= 0)
-        return timestamp_ms;
-    return written_ms(segment); /* if the time is unknown, the segment does not expire */
+    return timestamp_ms >= 0 ? timestamp_ms : written_ms(segment); /* an unknown time never expires */
 }
 
 int64_t log_newest_time(struct log *log)
@@ -93,11 +86,35 @@ static bool has_expired(const struct segment *segment, int64_t newest_ms, int64_
     return newest_ms <= now_ms && now_ms - newest_ms > retention_ms;
 }
 
-/* Returns the base offset of the first segment that has not expired by time, or the log end if all have. A
- * closed segment whose records are lost has no time, and expires with the next one. Local retention loses
- * nothing, so it ignores timestamps in the future. Reads the disk. */
-static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t now_ms, bool is_local)
+/* One search for the segments that have expired by time. */
+struct expiry_search {
+    int64_t retention_ms;
+    bool is_local;      /* local retention loses nothing, so it ignores timestamps in the future */
+    bool is_estimate;   /* no record is deleted, so the time indexes are trusted */
+    int64_t read_bytes; /* of the segments that had no summary */
+};
+
+/* Returns the time from which the segment's age counts. A time that would delete the segment, or keep it
+ * without end, is checked first; if that is not possible now, the result is the present. */
+static int64_t expiry_time(struct log *log, struct segment *segment, struct expiry_search *search,
+                           int64_t now_ms)
 {
+    int64_t newest_ms = log_largest_timestamp(log, segment);
+
+    if (!search->is_estimate && (newest_ms > now_ms || now_ms - newest_ms > search->retention_ms)) {
+        if (search->read_bytes >= CHECKED_BYTES_PER_PASS ||
+            !log_check_timestamp(log, segment, &search->read_bytes))
+            return now_ms;
+        newest_ms = log_largest_timestamp(log, segment);
+    }
+    return search->is_local && newest_ms > now_ms ? written_ms(segment) : newest_ms;
+}
+
+/* Returns the base offset of the first segment that has not expired by time, or the log end if all have. A
+ * closed segment whose records are lost has no time, and expires with the next one. Reads the disk. */
+static int64_t first_unexpired(struct log *log, struct expiry_search *search)
+{
+    int64_t now_ms = clock_wall_ms(log->env.clock);
     int64_t offset = -1; /* of the first segment that is not known to have expired */
 
     for (unsigned index = 0;; index++) {
@@ -107,13 +124,11 @@ static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t no
 
         if (segment == NULL)
             return offset < 0 ? log->end_offset : offset;
-        newest_ms = log_largest_timestamp(log, segment);
-        if (is_local && newest_ms > now_ms)
-            newest_ms = written_ms(segment);
+        newest_ms = expiry_time(log, segment, search, now_ms);
         pthread_mutex_lock(&log->state_lock);
         is_lost = segment->size_bytes == 0 || (segment->incomplete && newest_ms == INT64_MAX);
         pthread_mutex_unlock(&log->state_lock);
-        expired = !(active && is_lost) && has_expired(segment, newest_ms, retention_ms, now_ms);
+        expired = !(active && is_lost) && has_expired(segment, newest_ms, search->retention_ms, now_ms);
         if (offset < 0)
             offset = segment->base_offset;
         segment_unref(segment);
@@ -181,6 +196,7 @@ int64_t log_kept_bytes(const struct log *log, int64_t *ret_end_offset)
 
 int64_t log_expired_bytes(struct log *log, const struct log_config *config)
 {
+    struct expiry_search search = {.retention_ms = config->retention_ms, .is_estimate = true};
     int64_t high_watermark = log_offsets(log).high_watermark;
     int64_t unexpired_from = 0;
     int64_t bytes = 0;
@@ -189,7 +205,7 @@ int64_t log_expired_bytes(struct log *log, const struct log_config *config)
     if (log_is_offline(log) || log->deleted)
         return 0;
     if (config->delete_expired && config->retention_ms >= 0)
-        unexpired_from = first_unexpired(log, config->retention_ms, clock_wall_ms(log->env.clock), false);
+        unexpired_from = first_unexpired(log, &search);
     pthread_mutex_lock(&log->append_lock);
     count = count_expired(log, config, unexpired_from, high_watermark);
     for (unsigned i = 0; i < count; i++)
@@ -270,10 +286,10 @@ static int64_t sync_moved_records(struct log *log, int64_t unexpired_from, int64
     return count > 0 && log_flush(log) == PST_OK ? end_offset : -1;
 }
 
-/* Deletes records from the whole log. */
-static unsigned apply_total_retention(struct log *log)
+/* Deletes records from the whole log. Sets *ret_has_more if more segments may have expired. */
+static unsigned apply_total_retention(struct log *log, bool *ret_has_more)
 {
-    int64_t now_ms = clock_wall_ms(log->env.clock);
+    struct expiry_search search = {0};
     int64_t unexpired_from = 0;
     int64_t high_watermark = deletable_end(log);
     struct deleted_run runs[LOG_DELETION_COUNT] = {{0}};
@@ -286,8 +302,10 @@ static unsigned apply_total_retention(struct log *log)
     pthread_mutex_lock(&log->append_lock);
     config = log->config;
     pthread_mutex_unlock(&log->append_lock);
+    search.retention_ms = config.retention_ms;
     if (config.delete_expired && !config.cleanup_paused && config.retention_ms >= 0)
-        unexpired_from = first_unexpired(log, config.retention_ms, now_ms, false);
+        unexpired_from = first_unexpired(log, &search);
+    *ret_has_more = search.read_bytes >= CHECKED_BYTES_PER_PASS;
     if (config.schedules)
         end_offset = sync_moved_records(log, unexpired_from, high_watermark);
     pthread_mutex_lock(&log->files_lock);
@@ -320,6 +338,9 @@ static unsigned apply_total_retention(struct log *log)
 static int64_t locally_expired_end(struct log *log)
 {
     struct log_config config = log_config_of(log);
+    /* The store keeps these records, so a wrong timestamp loses nothing. */
+    struct expiry_search search = {
+        .retention_ms = config.local_retention_ms, .is_local = true, .is_estimate = true};
     int64_t unexpired_from = 0;
     int64_t end = -1;
     unsigned count;
@@ -327,7 +348,7 @@ static int64_t locally_expired_end(struct log *log)
     if (!config.is_tiered)
         return -1;
     if (config.local_retention_ms >= 0)
-        unexpired_from = first_unexpired(log, config.local_retention_ms, clock_wall_ms(log->env.clock), true);
+        unexpired_from = first_unexpired(log, &search);
     config.delete_expired = true;
     config.cleanup_paused = false; /* the store keeps these records, and the disk is not sized for them */
     config.retention_bytes = config.local_retention_bytes;
@@ -383,11 +404,13 @@ static unsigned apply_local_retention(struct log *log)
 
 unsigned log_retain(struct log *log)
 {
-    unsigned count;
+    bool has_more = true;
+    unsigned count = 0;
 
     if (log_is_offline(log) || log->deleted)
         return 0;
-    count = apply_total_retention(log);
+    while (has_more)
+        count += apply_total_retention(log, &has_more);
     count += apply_local_retention(log);
     log_expire_producers(log);
     return count;

@@ -1,9 +1,11 @@
 #include "broker/core/log/swap.h"
 
 #include "broker/core/log/files/listing.h"
+#include "broker/core/log/files/manifest.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
@@ -202,6 +204,22 @@ static enum pst_status remove_unfinished(struct swap_recovery *recovery, const c
     return remove_file(recovery, path);
 }
 
+/* No CRC covers the offsets in a batch header, but the manifest that was saved for the swap names the first
+ * segment that stays. Returns its base offset, or INT64_MAX if there is no such manifest. */
+static int64_t listed_end_of_swap(const char *dir_path, int64_t base_offset)
+{
+    int64_t end_offset = INT64_MAX;
+    struct manifest manifest;
+
+    if (manifest_load(dir_path, &manifest) != PST_OK)
+        return INT64_MAX;
+    for (unsigned i = 0; i + 1 < manifest.count; i++)
+        if (manifest.entries[i].base_offset == base_offset && manifest.entries[i].end_offset == 0)
+            end_offset = manifest.entries[i + 1].base_offset;
+    free(manifest.entries);
+    return end_offset;
+}
+
 /* Removes a "….swap" file if its segment was incomplete, which a remaining "….cleaned" file shows.
  * Otherwise records the offsets that it replaces. */
 static enum pst_status examine_swap_file(struct swap_recovery *recovery, const char *path,
@@ -229,6 +247,7 @@ static enum pst_status examine_swap_file(struct swap_recovery *recovery, const c
         next_offset = batch.last_offset + 1;
     }
     segment_unref(segment);
+    next_offset = min_i64(next_offset, listed_end_of_swap(recovery->dir_path, leftover->base_offset));
     if (leftover->base_offset < recovery->replaced_from)
         recovery->replaced_from = leftover->base_offset;
     if (next_offset > recovery->replaced_before)

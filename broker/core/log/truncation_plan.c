@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/producer_history.h"
+#include "broker/core/log/summary.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -57,7 +58,9 @@ static enum pst_status copy_entries(const struct segment *from, int64_t offset, 
         to->max_timestamp_ms = (int64_t)load_be64(last->timestamp.bytes);
         to->max_timestamp_offset = to->base_offset + load_be32(last->relative_offset.bytes);
     }
-    to->indexes_loaded = true;
+    to->indexes_checked = from->indexes_checked;
+    to->timestamp_source = from->indexes_checked ? TIMESTAMP_CHECKED : TIMESTAMP_CLAIMED;
+    txn_index_set_checked(to->txns, txn_index_is_checked(from->txns));
     return PST_OK;
 }
 

@@ -2,6 +2,7 @@
 
 #include "broker/core/log/damage.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/summary.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -349,6 +350,9 @@ enum pst_status log_scrub_step(struct log *log, struct log_scrub *scrub, int64_t
         return status;
     if (status == PST_CORRUPT)
         scrub->damaged_count++;
+    else if (verifier.position >= verifier.size_bytes &&
+             log_check_segment(log, scrub->segment, &scrub->read_bytes) == PST_OFFLINE)
+        return PST_OFFLINE;
     /* The repair checks the rest of a damaged segment. */
     if (status == PST_CORRUPT || verifier.position >= verifier.size_bytes)
         scrub->offset = verifier.end_offset;

@@ -5,6 +5,7 @@
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/files/producer_state.h"
 #include "broker/core/log/files/segment_reader.h"
+#include "broker/core/log/files/summary_file.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_tier.h"
@@ -33,6 +34,7 @@ struct planned_segment {
     size_t first_part;
     int64_t next_base; /* or LAST_SEGMENT */
     struct manifest_entry entry;
+    struct summary_entry summary; /* without an end offset if there is none */
 };
 
 struct log_download {
@@ -255,9 +257,12 @@ static enum pst_status index_downloaded(struct segment *segment, int64_t next_ba
     segment_clear_indexes(segment);
     segment_reader_init(&reader, READ_BUFFER_BYTES);
     segment_reader_start(&reader, segment, 0, segment->size_bytes);
-    while ((status = segment_reader_next(&reader, &batch, &bytes)) == PST_OK && batch.base_offset < next_base)
+    while ((status = segment_reader_next(&reader, &batch, &bytes)) == PST_OK &&
+           batch.base_offset < next_base) {
         segment_note_append(segment, batch.last_offset, reader.position - batch.size_bytes, batch.size_bytes,
                             batch.max_timestamp_ms, INDEXED_EVERY_BYTES);
+        segment->end = (struct segment_end){batch.last_offset + 1, batch.crc, true};
+    }
     if (status == PST_OK)
         segment->size_bytes = reader.position - batch.size_bytes;
     segment_reader_free(&reader);
@@ -277,6 +282,7 @@ static enum pst_status seal_downloaded(struct planned_segment *planned, struct s
             status = txn_index_append(segment->txns, &aborted[i]);
     planned->entry.size_bytes = segment->size_bytes;
     planned->entry.aborted_count = txn_index_count(segment->txns);
+    planned->summary = summary_entry_of(segment);
     return status;
 }
 
@@ -307,11 +313,28 @@ static enum pst_status download_planned_segment(void *arg, size_t index, struct 
 
 /* ---- a log's other files ---- */
 
+static enum pst_status write_log_summaries(const struct planned_segment *segments, unsigned count,
+                                           const char *folder)
+{
+    enum pst_status status = PST_OK;
+    struct buf entries;
+
+    buf_init(&entries, SUMMARY_FILE_BYTES_MAX);
+    for (unsigned i = 0; i < count; i++)
+        if (segments[i].summary.end_offset > 0)
+            summary_entry_encode(&segments[i].summary, &entries);
+    if (entries.length > 0)
+        status = summary_file_write(&posix_files, folder, 0, &entries);
+    buf_free(&entries);
+    return status;
+}
+
 static enum pst_status write_log_manifest(const struct log_download *download,
                                           const struct planned_segment *last, const char *folder)
 {
     const struct partition_history *history = last->history;
     struct manifest manifest = {.remote_start = history->start, .count = 1};
+    enum pst_status status;
     struct buf text;
 
     manifest.start_offset = history_is_downloaded(history, download->downloads_all)
@@ -328,7 +351,8 @@ static enum pst_status write_log_manifest(const struct log_download *download,
         manifest.entries[i] = last[manifest.count - 1 - i].entry;
     manifest_encode(&manifest, &text);
     free(manifest.entries);
-    return text_file_save(&posix_files, folder, MANIFEST_FILE, &text);
+    status = text_file_save(&posix_files, folder, MANIFEST_FILE, &text);
+    return status == PST_OK ? write_log_summaries(last, manifest.count, folder) : status;
 }
 
 static enum pst_status write_downloaded_state(void *arg, size_t index, struct store_error *error)

@@ -429,7 +429,7 @@ static void before_step(void *arg)
 {
     struct follower *run = arg;
 
-    if (run->one_in > 0 && dice_hit(&run->dice, run->one_in))
+    if (run->one_in > 0 && dice_hit(&run->dice, sim_window_is_closing(run->fixture.log) ? 2 : run->one_in))
         crash(run);
 }
 

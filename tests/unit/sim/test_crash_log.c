@@ -6,6 +6,7 @@
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/log/log_internal.h"
+#include "common/minmax.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
 #include "tests/sim/sim_window.h"
@@ -235,6 +236,26 @@ static void check_epochs(const struct run *run, struct log *log)
     }
 }
 
+/* No crash leaves a summary that the batches or the index files contradict. */
+static void check_summaries(const struct log *log)
+{
+    for (unsigned i = 0; i + 1 < log->segment_count; i++) {
+        struct segment *segment = log->segments[i];
+        struct record_batch_info batch;
+        int64_t newest_ms = NO_TIMESTAMP;
+
+        if (!segment_has_summary(segment))
+            continue;
+        for (int64_t at = 0; segment_read_header(segment, at, segment->size_bytes, true, &batch) == PST_OK;
+             at += batch.size_bytes)
+            newest_ms = max_i64(newest_ms, batch.max_timestamp_ms);
+        assert_int_equal(segment->summary.max_timestamp_ms, newest_ms);
+        /* A compaction that keeps all batches may index other ones, and the indexes are then rebuilt. */
+        assert_true(log->config.compact || !segment_has_index(segment) ||
+                    segment_load_indexes(segment) == PST_OK);
+    }
+}
+
 static struct log_opening opening_of(const struct run *run, const char *path)
 {
     return (struct log_opening){.path = path,
@@ -266,6 +287,7 @@ static void recover(struct run *run, enum crash_kind kind)
     assert_false(log_has_damage(log) || log->manifest.lost_end);
     assert_true(log_offsets(log).start <=
                 (run->fixture.log != NULL ? log_offsets(run->fixture.log).start : run->start));
+    check_summaries(log);
     last = check_records(run, log);
     check_transactions(run, log);
     check_last_stable(run, log);

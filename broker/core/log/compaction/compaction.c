@@ -5,6 +5,7 @@
 #include "broker/core/log/files/segment_reader.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/retention.h"
+#include "broker/core/log/summary.h"
 #include "broker/core/log/swap.h"
 #include "common/os/logger.h"
 #include "protocol/record_stream.h"
@@ -524,7 +525,9 @@ enum pst_status log_compact(struct log *log, const struct log_dirty_range *range
     segment_reader_init(&round.reader, settings->io_buffer_bytes);
     buf_init(&round.out, (size_t)INT32_MAX + settings->io_buffer_bytes);
     round.txns = cleaned_txns_new();
-    status = round.txns == NULL ? PST_NOMEM : map_keys(&round);
+    status = round.txns == NULL ? PST_NOMEM : log_check_range(log, 0, range->end);
+    if (status == PST_OK)
+        status = map_keys(&round);
     atomic_store(&log->cleaning_end, log->end_offset); /* a transaction's marker may lie beyond round.end */
     if (status == PST_OK)
         status = make_filter(&round);

@@ -4,6 +4,7 @@
 #include "broker/core/log/files/text_line.h"
 #include "common/array.h"
 #include "common/buf.h"
+#include "common/crc32c.h"
 #include "common/json/json_reader.h"
 
 #include <errno.h>
@@ -14,6 +15,7 @@
 /* A topic name has at most 249 characters, a partition 10, an offset 19. */
 #define LINE_BYTES_MAX (249u + 1u + 10u + 1u + 19u + 1u)
 #define FILE_BYTES_MAX ((size_t)CHECKPOINT_COUNT_MAX * LINE_BYTES_MAX)
+#define CRC_ENTRY_NAME "#crc32c"
 
 struct stored_entry {
     size_t topic_at; /* position in `names` */
@@ -163,6 +165,8 @@ static enum pst_status parse_line(struct offset_checkpoint *checkpoint, struct s
         *ret_reason = "an entry is not \"<topic> <partition> <offset>\"";
         return PST_CORRUPT;
     }
+    if (str_equal_text(topic, CRC_ENTRY_NAME)) /* an earlier `penstock recover` has put an entry before it */
+        return PST_OK;
     return offset_checkpoint_add(checkpoint, topic, (int32_t)partition, offset);
 }
 
@@ -191,6 +195,24 @@ static enum pst_status parse_checkpoint_entries(struct offset_checkpoint *checkp
     return PST_OK;
 }
 
+/* Takes the entry with the CRC from the `*count` entries in *rest, if there is one. Returns false if the CRC
+ * does not match. An earlier `penstock recover` keeps the entry when it removes another one, so the CRC
+ * counts only together with the number of entries. */
+static bool take_crc_entry(struct str *rest, int64_t *count)
+{
+    struct str after = *rest;
+    struct str line, name;
+    int64_t covered, crc;
+
+    if (*count == 0 || !text_line_next(&after, &line) || !text_word_next(&line, &name) ||
+        !str_equal_text(name, CRC_ENTRY_NAME) || !text_number_next(&line, 0, INT32_MAX, &covered) ||
+        !text_number_next(&line, 0, INT64_MAX, &crc))
+        return true;
+    *rest = after;
+    --*count;
+    return covered != *count || crc == crc32c(0, after.at, after.length);
+}
+
 enum pst_status offset_checkpoint_parse(struct str text, struct offset_checkpoint **ret,
                                         const char **ret_reason)
 {
@@ -203,8 +225,10 @@ enum pst_status offset_checkpoint_parse(struct str text, struct offset_checkpoin
         return PST_NOMEM;
     if (!text_line_number(&text, 0, 0, &version))
         reason = "the first line is not version 0";
-    else if (!text_line_number(&text, 0, CHECKPOINT_COUNT_MAX, &count))
+    else if (!text_line_number(&text, 0, CHECKPOINT_COUNT_MAX + 1, &count))
         reason = "the second line is not a count";
+    else if (!take_crc_entry(&text, &count))
+        reason = "the entries do not match their CRC";
     else
         status = parse_checkpoint_entries(checkpoint, text, count, &reason);
     if (status != PST_OK) {
@@ -240,16 +264,25 @@ enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoin
                                        const struct file_ops *files, const char *dir_path,
                                        const char *file_name)
 {
-    struct buf text;
+    struct buf entries, text;
 
-    buf_init(&text, FILE_BYTES_MAX);
-    buf_printf(&text, "0\n%u\n", checkpoint->count);
+    buf_init(&entries, FILE_BYTES_MAX);
     for (unsigned i = 0; i < checkpoint->count; i++) {
         struct offset_checkpoint_entry entry = offset_checkpoint_entry(checkpoint, i);
 
-        buf_printf(&text, "%.*s %" PRId32 " %" PRId64 "\n", STR_FORMAT(entry.topic), entry.partition,
+        buf_printf(&entries, "%.*s %" PRId32 " %" PRId64 "\n", STR_FORMAT(entry.topic), entry.partition,
                    entry.offset);
     }
+    if (entries.status != PST_OK)
+        return text_file_save(files, dir_path, file_name, &entries);
+    buf_init(&text, FILE_BYTES_MAX);
+    buf_printf(&text, "0\n%u\n", checkpoint->count == 0 ? 0 : checkpoint->count + 1);
+    if (checkpoint->count > 0) {
+        buf_printf(&text, CRC_ENTRY_NAME " %u %" PRIu32 "\n", checkpoint->count,
+                   crc32c(0, entries.at, entries.length));
+        buf_append_str(&text, buf_view(&entries));
+    }
+    buf_free(&entries);
     return text_file_save(files, dir_path, file_name, &text);
 }
 

@@ -4,6 +4,10 @@
  * <partition> <offset>" per partition. It is written to X.tmp, synced and renamed, so a crash leaves the
  * old or the new file.
  *
+ * The format has no checksum, so the first entry is "#crc32c <number of other entries> <their CRC-32C>". No
+ * topic can have that name. Apache Kafka and earlier releases ignore the entry like that of any unknown
+ * partition, and drop it when they save the file. A file without it is trusted.
+ *
  * Threads: one thread owns a checkpoint at a time. Loading and saving block. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_CHECKPOINT_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_CHECKPOINT_H
@@ -35,8 +39,8 @@ struct offset_checkpoint_entry {
 struct offset_checkpoint *offset_checkpoint_new(void); /* returns NULL if out of memory */
 void offset_checkpoint_free(struct offset_checkpoint *checkpoint);
 
-/* Returns PST_CORRUPT, with a static string in *ret_reason, if the text is malformed. *ret is then
- * unchanged. */
+/* Returns PST_CORRUPT, with a static string in *ret_reason, if the text is malformed or has another CRC. *ret
+ * is then unchanged. */
 MUST_CHECK enum pst_status offset_checkpoint_parse(struct str text, struct offset_checkpoint **ret,
                                                    const char **ret_reason);
 /* Loads dir_path/file_name. Returns PST_NOT_FOUND if the file is missing or empty. *ret_reason is set for

@@ -21,7 +21,7 @@ static bool parse_segment_name(const char *name, int64_t *ret_base_offset, const
     return str_parse_i64(str_of_bytes(name, SEGMENT_NAME_LENGTH), ret_base_offset);
 }
 
-/* Sorts by base offset, and a segment before the entry for its transaction index. */
+/* Sorts by base offset, and a segment before the entries for its indexes. */
 static int by_offset(const void *a, const void *b)
 {
     const struct listed_segment *left = a;
@@ -29,7 +29,7 @@ static int by_offset(const void *a, const void *b)
 
     if (left->base_offset != right->base_offset)
         return left->base_offset < right->base_offset ? -1 : 1;
-    return left->has_txns - right->has_txns;
+    return right->lacks_index - left->lacks_index;
 }
 
 const char *listing_unfinished_ending(const char *name)
@@ -37,7 +37,7 @@ const char *listing_unfinished_ending(const char *name)
     static const char *const endings[] = {DELETED_FILE_SUFFIX, CLEANED_FILE_SUFFIX, SWAP_FILE_SUFFIX, ".tmp"};
     size_t length = strlen(name);
 
-    if (strcmp(name, MANIFEST_FILE) == 0)
+    if (strcmp(name, MANIFEST_FILE) == 0 || strcmp(name, SUMMARY_FILE) == 0)
         return "";
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
         size_t ending_length = strlen(endings[i]);
@@ -64,9 +64,10 @@ static enum pst_status note_name(struct segment_listing *listing, size_t *capaci
         listing->last_snapshot_offset = max_i64(listing->last_snapshot_offset, entry.base_offset);
     }
     entry.has_txns = strcmp(suffix, ".txnindex") == 0;
-    if (!entry.has_txns && strcmp(suffix, ".log") != 0)
+    entry.lacks_index = strcmp(suffix, ".log") == 0; /* until join_indexes has found it */
+    if (!entry.has_txns && !entry.lacks_index && strcmp(suffix, ".index") != 0)
         return PST_OK;
-    if (!entry.has_txns) {
+    if (entry.lacks_index) {
         if (fstatat(dir_fd, name, &info, 0) != 0)
             return pst_status_of_errno(errno);
         entry.size_bytes = info.st_size;
@@ -77,8 +78,8 @@ static enum pst_status note_name(struct segment_listing *listing, size_t *capaci
     return PST_OK;
 }
 
-/* Merges each transaction index entry into the segment before it. */
-static void join_txns(struct segment_listing *listing)
+/* Merges the entry for each index into the segment before it. */
+static void join_indexes(struct segment_listing *listing)
 {
     unsigned kept = 0;
 
@@ -86,11 +87,14 @@ static void join_txns(struct segment_listing *listing)
         qsort(listing->segments, listing->count, sizeof *listing->segments, by_offset);
     for (unsigned i = 0; i < listing->count; i++) {
         const struct listed_segment *entry = &listing->segments[i];
+        bool has_segment = kept > 0 && listing->segments[kept - 1].base_offset == entry->base_offset;
 
-        if (!entry->has_txns)
+        if (entry->lacks_index)
             listing->segments[kept++] = *entry;
-        else if (kept > 0 && listing->segments[kept - 1].base_offset == entry->base_offset)
+        else if (has_segment && entry->has_txns)
             listing->segments[kept - 1].has_txns = true;
+        else if (has_segment)
+            listing->segments[kept - 1].lacks_index = false;
     }
     listing->count = kept;
 }
@@ -113,7 +117,7 @@ enum pst_status listing_read(const char *dir_path, struct segment_listing *ret)
         ret->segments = NULL;
         return status;
     }
-    join_txns(ret);
+    join_indexes(ret);
     return PST_OK;
 }
 

@@ -8,11 +8,13 @@
 #include <stdint.h>
 
 #define REMOTE_CHECKPOINT_FILE "remote-log-checkpoint"
+#define SUMMARY_FILE           ".summaries.deleted"
 
 struct listed_segment {
     int64_t base_offset;
     int64_t size_bytes;
-    bool has_txns; /* the segment has a .txnindex */
+    bool has_txns;    /* the segment has a .txnindex */
+    bool lacks_index; /* it has no .index */
 };
 
 struct segment_listing {

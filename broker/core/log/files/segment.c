@@ -4,6 +4,7 @@
 #include "broker/core/log/files/log_types.h"
 #include "common/array.h"
 #include "common/bug.h"
+#include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -36,6 +37,7 @@ static void segment_free(struct segment *segment)
 {
     open_files_close(segment->files, &segment->fd);
     txn_index_close(segment->txns);
+    txn_index_close(segment->former_txns);
     free(segment->offsets);
     free(segment->times);
     free(segment->path);
@@ -102,18 +104,30 @@ static enum pst_status open_txns(struct segment *segment, bool exists, bool is_n
 {
     char *path = path_beside(segment, ".txnindex", segment->ending);
     enum pst_status status = PST_NOMEM;
+    struct txn_index *txns = NULL;
 
     if (path != NULL)
-        status = exists ? txn_index_open(segment->files, path, &segment->txns)
-                        : txn_index_new(segment->files, path, &segment->txns);
+        status =
+            exists ? txn_index_open(segment->files, path, &txns) : txn_index_new(segment->files, path, &txns);
     if (status == PST_CORRUPT) {
         segment->txns_damaged = !is_new;
         if (is_new) /* a stale file under the new segment's name */
             segment->files->unlink(path);
-        status = txn_index_new(segment->files, path, &segment->txns);
+        status = txn_index_new(segment->files, path, &txns);
     }
     free(path);
+    if (status == PST_OK && segment->size_bytes > 0) /* its file may have been lost */
+        txn_index_set_checked(txns, false);
+    segment->txns = txns;
     return status;
+}
+
+/* All is known about an empty segment. */
+static void set_first_size(struct segment *segment, int64_t size_bytes)
+{
+    atomic_init(&segment->size_bytes, size_bytes);
+    if (size_bytes == 0)
+        segment_clear_indexes(segment);
 }
 
 static enum pst_status open_named(const struct file_ops *files, const char *dir_path, int64_t base_offset,
@@ -131,8 +145,7 @@ static enum pst_status open_named(const struct file_ops *files, const char *dir_
         return status;
     }
     segment->file_used = open_files_clock();
-    atomic_init(&segment->size_bytes, info.st_size);
-    segment->indexes_loaded = info.st_size == 0;
+    set_first_size(segment, info.st_size);
     status = open_txns(segment, true, (flags & O_CREAT) != 0);
     if (status != PST_OK) {
         segment_free(segment);
@@ -150,8 +163,8 @@ enum pst_status segment_new_listed(const struct file_ops *files, const char *dir
 
     if (segment == NULL)
         return PST_NOMEM;
-    atomic_init(&segment->size_bytes, listed->size_bytes);
-    segment->indexes_loaded = listed->size_bytes == 0;
+    set_first_size(segment, listed->size_bytes);
+    segment->lacked_index = listed->lacks_index;
     status = open_txns(segment, listed->has_txns, false);
     if (status != PST_OK) {
         segment_free(segment);
@@ -174,7 +187,8 @@ enum pst_status segment_ready(const struct segment *segment)
 
 bool segment_is_open(const struct segment *segment)
 {
-    return segment->fd >= 0 || txn_index_is_open(segment->txns);
+    return segment->fd >= 0 || txn_index_is_open(segment->txns) ||
+           (segment->former_txns != NULL && txn_index_is_open(segment->former_txns));
 }
 
 void segment_keep_files(struct segment *segment)
@@ -190,6 +204,7 @@ void segment_take_files(struct segment *segment, int to[SEGMENT_OPEN_FILES])
 {
     to[0] = open_files_take(&segment->fd);
     to[1] = txn_index_take_file(segment->txns);
+    to[2] = segment->former_txns != NULL ? txn_index_take_file(segment->former_txns) : FILE_CLOSED;
 }
 
 void segment_close_files(struct segment *segment)
@@ -454,7 +469,7 @@ bool segment_has_index(const struct segment *segment)
     return has;
 }
 
-static void remove_indexes(const struct segment *segment)
+void segment_remove_indexes(const struct segment *segment)
 {
     for (unsigned i = 0; i < 2; i++) {
         char *path = path_beside(segment, i == 0 ? ".index" : ".timeindex", segment->ending);
@@ -463,6 +478,16 @@ static void remove_indexes(const struct segment *segment)
             segment->files->unlink(path);
         free(path);
     }
+}
+
+static struct segment_summary summary_of_indexes(const struct segment *segment)
+{
+    return (struct segment_summary){
+        .size_bytes = segment->size_bytes,
+        .max_timestamp_ms = segment->max_timestamp_ms,
+        .offsets_crc = crc32c(0, segment->offsets, segment->offset_count * sizeof *segment->offsets),
+        .times_crc = crc32c(0, segment->times, segment->time_count * sizeof *segment->times),
+        .saved_end = -1};
 }
 
 enum pst_status segment_write_indexes(struct segment *segment)
@@ -477,7 +502,9 @@ enum pst_status segment_write_indexes(struct segment *segment)
         status =
             write_index(segment, ".timeindex", segment->times, segment->time_count * sizeof *segment->times);
     if (status != PST_OK)
-        remove_indexes(segment);
+        segment_remove_indexes(segment);
+    else if (segment->indexes_checked)
+        segment->summary = summary_of_indexes(segment);
     return status;
 }
 
@@ -489,8 +516,53 @@ void segment_clear_indexes(struct segment *segment)
     segment->max_timestamp_ms = NO_TIMESTAMP;
     segment->max_timestamp_offset = segment->base_offset;
     segment->first_timestamp_ms = NO_TIMESTAMP;
+    segment->timestamp_source = TIMESTAMP_CHECKED;
     segment->indexes_loaded = true;
+    segment->indexes_checked = true;
     segment->indexes_saved = false;
+}
+
+void segment_forget_contents(struct segment *segment)
+{
+    segment->indexes_loaded = false;
+    segment->indexes_checked = false;
+    segment->timestamp_source = TIMESTAMP_UNREAD;
+    txn_index_set_checked(segment->txns, false);
+}
+
+static void free_indexes(struct segment *segment)
+{
+    free(segment->offsets);
+    free(segment->times);
+    segment->offsets = NULL;
+    segment->times = NULL;
+    segment->offset_count = segment->time_count = 0;
+    segment->offset_capacity = segment->time_capacity = 0;
+    segment->indexes_loaded = false;
+}
+
+void segment_move_indexes(struct segment *to, struct segment *from)
+{
+    free_indexes(to);
+    to->offsets = from->offsets;
+    to->offset_count = from->offset_count;
+    to->offset_capacity = from->offset_capacity;
+    to->times = from->times;
+    to->time_count = from->time_count;
+    to->time_capacity = from->time_capacity;
+    to->indexes_loaded = true;
+    to->indexes_checked = from->indexes_checked;
+    to->indexes_saved = from->indexes_saved;
+    from->offsets = NULL;
+    from->times = NULL;
+    free_indexes(from);
+}
+
+void segment_move_txns(struct segment *to, struct segment *from)
+{
+    txn_index_close_with(to->txns, to->former_txns);
+    to->former_txns = atomic_exchange(&to->txns, from->txns);
+    from->txns = NULL;
 }
 
 /* The largest index file; segment.index.bytes is an int32. */
@@ -547,35 +619,46 @@ static bool indexes_are_sane(const struct segment *segment)
     return true;
 }
 
+static bool indexes_match_summary(const struct segment *segment)
+{
+    struct segment_summary found = summary_of_indexes(segment);
+
+    return found.offsets_crc == segment->summary.offsets_crc && found.times_crc == segment->summary.times_crc;
+}
+
 enum pst_status segment_load_indexes(struct segment *segment)
 {
+    bool has_summary = segment_has_summary(segment);
     void *offsets = NULL;
     void *times = NULL;
     enum pst_status status;
 
-    segment_clear_indexes(segment);
-    segment->indexes_loaded = false;
+    free_indexes(segment);
     status = read_index(segment, ".index", sizeof *segment->offsets, &offsets, &segment->offset_count);
     if (status == PST_OK)
         status = read_index(segment, ".timeindex", sizeof *segment->times, &times, &segment->time_count);
-    free(segment->offsets);
-    free(segment->times);
     segment->offsets = offsets;
     segment->times = times;
     segment->offset_capacity = segment->offset_count;
     segment->time_capacity = segment->time_count;
-    if (status != PST_OK || !indexes_are_sane(segment)) {
-        segment_clear_indexes(segment);
-        segment->indexes_loaded = false;
+    if (status != PST_OK || !indexes_are_sane(segment) || (has_summary && !indexes_match_summary(segment))) {
+        free_indexes(segment);
         return status != PST_OK ? status : PST_CORRUPT;
     }
+    segment->bytes_since_index = 0;
+    segment->max_timestamp_ms = NO_TIMESTAMP;
+    segment->max_timestamp_offset = segment->base_offset;
     if (segment->time_count > 0) {
         const struct time_index_entry *last = &segment->times[segment->time_count - 1];
 
         segment->max_timestamp_ms = (int64_t)load_be64(last->timestamp.bytes);
         segment->max_timestamp_offset = segment->base_offset + load_be32(last->relative_offset.bytes);
     }
+    if (has_summary) /* the index lacks its last entry if memory was short */
+        segment->max_timestamp_ms = segment->summary.max_timestamp_ms;
+    segment->timestamp_source = has_summary ? TIMESTAMP_CHECKED : TIMESTAMP_CLAIMED;
     segment->indexes_loaded = true;
+    segment->indexes_checked = has_summary;
     segment->indexes_saved = true;
     return PST_OK;
 }
@@ -583,13 +666,7 @@ enum pst_status segment_load_indexes(struct segment *segment)
 void segment_unload_indexes(struct segment *segment)
 {
     BUG_ON(!segment->indexes_saved);
-    free(segment->offsets);
-    free(segment->times);
-    segment->offsets = NULL;
-    segment->times = NULL;
-    segment->offset_count = segment->time_count = 0;
-    segment->offset_capacity = segment->time_capacity = 0;
-    segment->indexes_loaded = false;
+    free_indexes(segment);
 }
 
 int64_t segment_stored_timestamp(const struct segment *segment)

@@ -47,6 +47,22 @@ struct segment_end {
     bool is_read; /* from the file or the manifest, even if without success */
 };
 
+/* Facts about a segment that come from verified batches (broker/core/log/summary.h). */
+struct segment_summary {
+    int64_t size_bytes; /* the facts hold while the segment has this size; 0: there are none */
+    int64_t max_timestamp_ms;
+    uint32_t offsets_crc; /* of the index files */
+    uint32_t times_crc;
+    int64_t saved_end; /* the end offset with which the summary was saved; -1: it is not saved */
+};
+
+/* Where a segment's max_timestamp_ms comes from. */
+enum timestamp_source {
+    TIMESTAMP_UNREAD,
+    TIMESTAMP_CLAIMED, /* from a time index that nothing vouches for */
+    TIMESTAMP_CHECKED, /* from the summary or the batches */
+};
+
 struct segment {
     _Atomic unsigned references;
     const struct file_ops *files;
@@ -57,7 +73,8 @@ struct segment {
     const char *ending;         /* static suffix of all its file names: "", ".cleaned" or ".swap" */
     _Atomic int64_t size_bytes; /* the published size */
     _Atomic bool trim_unsynced; /* a power loss may bring back zeros beyond the end */
-    int64_t max_timestamp_ms;
+    int64_t max_timestamp_ms;   /* stays when the indexes are unloaded; state_lock */
+    enum timestamp_source timestamp_source;
     int64_t max_timestamp_offset; /* last offset of the batch with max_timestamp_ms */
     int64_t first_timestamp_ms;   /* of the first batch; -1 if the segment is empty */
     int64_t created_ms;
@@ -67,17 +84,22 @@ struct segment {
     bool incomplete;        /* the file is missing, or shorter than size_bytes; state_lock */
     bool replaced;          /* replaced or deleted, so its file names are no longer its own; files_lock */
     struct segment_end end; /* for the manifest; files_lock */
+    struct segment_summary summary; /* files_lock */
+    _Atomic bool hides_batches;     /* damage has kept the segment from getting a summary */
+    bool lacked_index;              /* the offset index was missing when the log was opened */
 
-    bool indexes_loaded; /* a sealed segment loads its indexes on first use */
-    bool indexes_saved;  /* the index files are current, so the memory may be freed */
-    uint64_t used;       /* the log's index_uses when these indexes were last used */
+    bool indexes_checked; /* the indexes were built from verified batches, or match the summary */
+    bool indexes_loaded;  /* a sealed segment loads its indexes on first use */
+    bool indexes_saved;   /* the index files are current, so the memory may be freed */
+    uint64_t used;        /* the log's index_uses when these indexes were last used */
     struct offset_index_entry *offsets;
     uint32_t offset_count;
     size_t offset_capacity;
     struct time_index_entry *times;
     uint32_t time_count;
     size_t time_capacity;
-    struct txn_index *txns;    /* opened with the segment */
+    _Atomic(struct txn_index *) txns; /* opened with the segment; replaced under files_lock and state_lock */
+    struct txn_index *former_txns;    /* replaced, but holders of a reference may still read it; or NULL */
     bool txns_damaged;         /* `txns` is empty because its file is damaged; log_recover rebuilds it */
     unsigned aborted_expected; /* of an incomplete segment: the entries that `txns` should have */
     struct segment_damage damage;
@@ -90,6 +112,12 @@ static inline unsigned segment_aborted_count(const struct segment *segment)
     unsigned count = txn_index_count(segment->txns);
 
     return count > segment->aborted_expected ? count : segment->aborted_expected;
+}
+
+/* The caller holds files_lock. */
+static inline bool segment_has_summary(const struct segment *segment)
+{
+    return segment->summary.size_bytes > 0 && segment->summary.size_bytes == segment->size_bytes;
 }
 
 #define SEGMENT_NAME_LENGTH 20
@@ -125,7 +153,7 @@ bool segment_is_open(const struct segment *segment);
 void segment_keep_files(struct segment *segment);
 /* Takes the descriptors, which the caller closes with open_files_finish. The files must be synced, and the
  * log's list must hold the only reference. The caller holds state_lock. */
-#define SEGMENT_OPEN_FILES 2u
+#define SEGMENT_OPEN_FILES 3u
 void segment_take_files(struct segment *segment, int to[SEGMENT_OPEN_FILES]);
 /* Takes and closes the descriptors of a segment that no other thread uses. */
 void segment_close_files(struct segment *segment);
@@ -162,18 +190,28 @@ MUST_CHECK enum pst_status segment_trim_unsynced(struct segment *segment, int64_
 /* Whether only preallocated zeros follow `position`. Blocks. */
 bool segment_ends_in_zeros(const struct segment *segment, int64_t position);
 /* Writes both indexes, with a final time entry and no padding. A failure removes both files, because an
- * index from an earlier shutdown would pass for complete. Blocks. */
+ * index from an earlier shutdown would pass for complete. Checked indexes give the segment its summary.
+ * Blocks. */
 MUST_CHECK enum pst_status segment_write_indexes(struct segment *segment);
 /* Whether the offset index file exists, as it does after a seal. */
 bool segment_has_index(const struct segment *segment);
-/* Loads both indexes. Returns PST_CORRUPT if they are missing, malformed or unsorted; the caller then
- * rebuilds them. Blocks. */
+/* Unlinks the offset index and the time index. Blocks. */
+void segment_remove_indexes(const struct segment *segment);
+/* Loads both indexes. Returns PST_CORRUPT if they are missing, malformed or unsorted, or differ from the
+ * summary; the caller then rebuilds them. Blocks. */
 MUST_CHECK enum pst_status segment_load_indexes(struct segment *segment);
 /* Returns the timestamp of the last entry in the .timeindex file, or NO_TIMESTAMP. Blocks. */
 int64_t segment_stored_timestamp(const struct segment *segment);
 /* Frees the memory of saved indexes. The caller holds state_lock. */
 void segment_unload_indexes(struct segment *segment);
+/* Empties the indexes. The caller then adds each batch that it has verified. */
 void segment_clear_indexes(struct segment *segment);
+/* Gives `to` the offset and time indexes of another object for the same file. The caller holds state_lock. */
+void segment_move_indexes(struct segment *to, struct segment *from);
+/* Likewise for the transaction index. `from` may only be released afterwards. */
+void segment_move_txns(struct segment *to, struct segment *from);
+/* Forgets what was known about a segment whose file turns out to have lost bytes. */
+void segment_forget_contents(struct segment *segment);
 
 /* segment_read_header reads the header of the batch at `position`. Without `wait`, it returns PST_AGAIN if
  * the page is not cached or the file is closed. Returns PST_EOF at `end`, and PST_CORRUPT if no whole

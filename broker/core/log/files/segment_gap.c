@@ -1,5 +1,6 @@
 #include "broker/core/log/files/segment_gap.h"
 
+#include "broker/core/log/files/segment_reader.h"
 #include "common/minmax.h"
 #include "protocol/record_batch.h"
 #include "protocol/txn_marker.h"
@@ -89,6 +90,47 @@ char *segment_kept_path(const char *dir_path, int64_t base_offset)
     return path;
 }
 
+bool segment_has_kept_file(const char *dir_path, const struct segment *segment)
+{
+    char *path = segment_file_path(dir_path, segment->base_offset, DAMAGED_FILE_SUFFIX);
+    bool exists = path != NULL && access(path, F_OK) == 0;
+
+    free(path);
+    return exists;
+}
+
+bool segment_has_intact_batch(struct segment *segment, int64_t position)
+{
+    struct record_batch_info batch;
+    struct segment_reader reader;
+    const uint8_t *bytes;
+    bool is_intact;
+
+    segment_reader_init(&reader, RECORD_BATCH_HEADER_BYTES);
+    segment_reader_start(&reader, segment, position, segment->size_bytes);
+    is_intact = segment_reader_next(&reader, &batch, &bytes) == PST_OK;
+    segment_reader_free(&reader);
+    segment_close_files(segment);
+    return is_intact;
+}
+
+/* A batch can itself end in zeros, so only the headers tell where the padding begins. */
+int64_t segment_find_padding(struct segment *segment)
+{
+    struct record_batch_info batch;
+    int64_t last = 0;
+    int64_t end = 0;
+
+    while (segment_read_header(segment, end, segment->size_bytes, true, &batch) == PST_OK) {
+        last = end;
+        end += batch.size_bytes;
+    }
+    return end < segment->size_bytes && segment_ends_in_zeros(segment, end) &&
+                   segment_has_intact_batch(segment, last)
+               ? end
+               : -1;
+}
+
 /* Reads the headers that begin within `length_bytes` from `position`. Returns the offset after the segment's
  * last batch, or -1 if the walk does not get there. */
 static int64_t walk_headers(struct segment *segment, int64_t position, int64_t length_bytes,
@@ -129,11 +171,8 @@ void segment_add_signs(const char *dir_path, struct segment *segment, bool is_be
  * index of its records. */
 static bool has_accepted_loss(const char *dir_path, const struct segment *segment)
 {
-    char *path = segment_file_path(dir_path, segment->base_offset, DAMAGED_FILE_SUFFIX);
-    bool has_kept_file = path != NULL && access(path, F_OK) == 0;
-
-    free(path);
-    return has_kept_file || (segment->size_bytes == 0 && segment_stored_timestamp(segment) == NO_TIMESTAMP);
+    return segment_has_kept_file(dir_path, segment) ||
+           (segment->size_bytes == 0 && segment_stored_timestamp(segment) == NO_TIMESTAMP);
 }
 
 bool segment_was_emptied(const char *dir_path, struct segment *segment)

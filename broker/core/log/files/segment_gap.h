@@ -14,6 +14,14 @@
 
 /* Returns a malloc'ed, unused path with that suffix for the segment's file, or NULL. */
 char *segment_kept_path(const char *dir_path, int64_t base_offset);
+/* Whether the segment has such a file. */
+bool segment_has_kept_file(const char *dir_path, const struct segment *segment);
+
+/* Returns the position of the zeros after the segment's last batch, or -1 if it does not end in an intact
+ * batch and zeros. Reads all headers. */
+int64_t segment_find_padding(struct segment *segment);
+/* Whether the batch at `position` is whole and has its CRC. */
+bool segment_has_intact_batch(struct segment *segment, int64_t position);
 
 /* Reads the header of a sealed segment's last batch, whose position goes to *ret_position unless that is
  * NULL. It opens the file anew, so other threads may use the segment. */

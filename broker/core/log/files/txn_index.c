@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/open_files.h"
 #include "common/array.h"
+#include "common/crc32c.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,6 +24,9 @@ struct txn_index {
     size_t reserved_bytes;
     /* stored by the appender after the bytes (release); loaded by any thread (acquire) */
     _Atomic unsigned count;
+    _Atomic uint32_t crc;
+    _Atomic bool is_checked;
+    struct txn_index *closed_too;
 };
 
 /* A marker comes after the first record. This rejects the zeros of a page that never reached the disk. */
@@ -94,8 +98,17 @@ static enum pst_status walk(const struct txn_index *index, unsigned from, unsign
 
 /* ---- opening ---- */
 
+static uint32_t crc_with_txn(uint32_t crc, const struct aborted_txn *txn)
+{
+    struct txn_index_entry entry;
+
+    txn_entry_write(&entry, txn);
+    return crc32c(crc, &entry, sizeof entry);
+}
+
 struct order_check {
     int64_t last_offset;
+    uint32_t crc;
     bool broken;
 };
 
@@ -105,12 +118,13 @@ static bool check_order(void *arg, const struct aborted_txn *txn)
 
     check->broken = txn->last_offset <= check->last_offset;
     check->last_offset = txn->last_offset;
+    check->crc = crc_with_txn(check->crc, txn);
     return !check->broken;
 }
 
 static enum pst_status load_txn_index(struct txn_index *index)
 {
-    struct order_check check = {-1, false};
+    struct order_check check = {.last_offset = -1};
     enum pst_status status;
     struct stat info;
     unsigned count;
@@ -126,6 +140,8 @@ static enum pst_status load_txn_index(struct txn_index *index)
     if (check.broken)
         return PST_CORRUPT;
     index->last_offset = check.last_offset;
+    index->crc = check.crc;
+    index->is_checked = count == 0;
     atomic_store_explicit(&index->count, count, memory_order_release);
     return PST_OK;
 }
@@ -138,6 +154,7 @@ enum pst_status txn_index_new(const struct file_ops *files, const char *path, st
         return PST_NOMEM;
     index->files = files;
     index->last_offset = -1;
+    atomic_init(&index->is_checked, true);
     atomic_init(&index->fd, FILE_CLOSED);
     index->path = strdup(path);
     if (index->path == NULL) {
@@ -172,8 +189,14 @@ void txn_index_close(struct txn_index *index)
     if (index == NULL)
         return;
     open_files_close(index->files, &index->fd);
+    txn_index_close(index->closed_too);
     free(index->path);
     free(index);
+}
+
+void txn_index_close_with(struct txn_index *index, struct txn_index *other)
+{
+    index->closed_too = other;
 }
 
 bool txn_index_is_open(const struct txn_index *index)
@@ -242,6 +265,7 @@ enum pst_status txn_index_append(struct txn_index *index, const struct aborted_t
     if (status != PST_OK)
         return status;
     index->last_offset = txn->last_offset;
+    index->crc = crc32c(index->crc, &entry, sizeof entry);
     atomic_store_explicit(&index->count, count + 1, memory_order_release);
     return PST_OK;
 }
@@ -286,6 +310,7 @@ enum pst_status txn_index_copy(const struct txn_index *from, int64_t end_offset,
     if (status == PST_OK)
         status = txn_index_flush(copying.to);
     if (status == PST_OK) {
+        copying.to->is_checked = from->is_checked;
         *ret = copying.to;
         return PST_OK;
     }
@@ -297,6 +322,29 @@ enum pst_status txn_index_copy(const struct txn_index *from, int64_t end_offset,
 unsigned txn_index_count(const struct txn_index *index)
 {
     return atomic_load_explicit(&index->count, memory_order_acquire);
+}
+
+uint32_t txn_index_crc(const struct txn_index *index)
+{
+    return index->crc;
+}
+
+bool txn_index_is_checked(const struct txn_index *index)
+{
+    return index->is_checked;
+}
+
+void txn_index_set_checked(struct txn_index *index, bool is_checked)
+{
+    index->is_checked = is_checked;
+}
+
+bool txn_index_has_changed(const struct txn_index *index)
+{
+    struct order_check check = {.last_offset = -1};
+    enum pst_status status = walk(index, 0, txn_index_count(index), check_order, &check);
+
+    return status == PST_OK ? check.crc != index->crc : status != PST_NOMEM;
 }
 
 /* ---- searching ---- */
@@ -372,10 +420,10 @@ enum pst_status txn_index_find(const struct txn_index *index, int64_t offset, in
 
 enum pst_status txn_index_clear(struct txn_index *index)
 {
-    if (file_of(index) < 0)
-        return errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
-    if (index->files->ftruncate(index->fd, 0) != 0)
+    if (file_of(index) < 0 ? errno != ENOENT : index->files->ftruncate(index->fd, 0) != 0)
         return pst_status_of_errno(errno);
+    index->crc = 0;
+    index->is_checked = true;
     index->last_offset = -1;
     index->reserved_bytes = 0;
     atomic_store_explicit(&index->count, 0, memory_order_release);

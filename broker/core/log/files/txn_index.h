@@ -47,6 +47,8 @@ MUST_CHECK enum pst_status txn_index_open(const struct file_ops *files, const ch
 MUST_CHECK enum pst_status txn_index_new(const struct file_ops *files, const char *path,
                                          struct txn_index **ret);
 void txn_index_close(struct txn_index *index); /* accepts NULL */
+/* Closing `index` will also close `other`, which may be NULL. Call it at most once for each index. */
+void txn_index_close_with(struct txn_index *index, struct txn_index *other);
 bool txn_index_is_open(const struct txn_index *index);
 /* Takes the descriptor of the synced file, for open_files_finish. The file is reopened on demand. */
 int txn_index_take_file(struct txn_index *index);
@@ -69,6 +71,15 @@ MUST_CHECK enum pst_status txn_index_reserve(struct txn_index *index, unsigned c
 MUST_CHECK enum pst_status txn_index_append(struct txn_index *index, const struct aborted_txn *txn);
 MUST_CHECK enum pst_status txn_index_flush(struct txn_index *index);
 unsigned txn_index_count(const struct txn_index *index);
+
+/* Returns the CRC-32C of the entries, as they were when they were loaded or appended. */
+uint32_t txn_index_crc(const struct txn_index *index);
+/* Whether the entries are known to be right. A new or cleared index is checked, one with loaded entries is
+ * not, and a copy is like its original. */
+bool txn_index_is_checked(const struct txn_index *index);
+void txn_index_set_checked(struct txn_index *index, bool is_checked);
+/* Whether the file no longer has the entries with that CRC. No append may run meanwhile. Blocks. */
+bool txn_index_has_changed(const struct txn_index *index);
 
 struct txn_index_found {
     struct aborted_txn *txns; /* malloc'ed; the caller frees it, also after a failure */

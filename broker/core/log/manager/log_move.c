@@ -3,6 +3,7 @@
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/key_index.h"
 #include "broker/core/log/files/manifest.h"
+#include "broker/core/log/files/summary_file.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/manager/log_manager_internal.h"
@@ -537,6 +538,8 @@ static enum pst_status open_copy(struct log_move *move, const struct uuid *topic
 
     if (status == PST_OK)
         status = copy_named(move, MANIFEST_FILE, false);
+    if (status == PST_OK)
+        status = copy_named(move, SUMMARY_FILE, false);
     if (status == PST_OK)
         status = remove_surplus(move);
     if (status == PST_OK)

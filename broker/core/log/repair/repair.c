@@ -5,7 +5,8 @@
 #include "broker/core/log/files/segment_reader.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
-#include "broker/core/log/repair/txn_rebuild.h"
+#include "broker/core/log/summary.h"
+#include "broker/core/log/txn_rebuild.h"
 #include "common/array.h"
 #include "common/minmax.h"
 
@@ -358,7 +359,8 @@ static enum pst_status find_gap(struct log_repair *repair, const struct segment 
 static enum pst_status new_twin(const struct log_repair *repair, int64_t size_bytes, bool has_txns,
                                 struct segment **ret)
 {
-    struct listed_segment listed = {repair->source->base_offset, size_bytes, has_txns};
+    struct listed_segment listed = {
+        .base_offset = repair->source->base_offset, .size_bytes = size_bytes, .has_txns = has_txns};
 
     return segment_new_listed(repair->files, repair->dir_path, &listed, repair->source->created_ms, ret);
 }
@@ -659,7 +661,7 @@ static enum pst_status swap_repaired(struct log *log, struct log_repair *repair,
     atomic_store(&log->repaired, true);
     if (file_sync_dir(repair->files, repair->dir_path) != PST_OK)
         return PST_IO;
-    return repaired->size_bytes > 0 && log_load_indexes(log, repaired) == PST_IO ? PST_IO : PST_OK;
+    return repaired->size_bytes > 0 && log_rebuild_indexes(log, repaired) == PST_IO ? PST_IO : PST_OK;
 }
 
 /* Creates the segment for the new file. If the transaction index was lost with the records, it is rebuilt:
@@ -674,9 +676,13 @@ static enum pst_status new_repaired(struct log *log, struct log_repair *repair, 
     if (status != PST_OK)
         return status;
     (*ret)->fd = atomic_exchange(&repair->fd, FILE_CLOSED);
-    if (txn_index_count((*ret)->txns) == aborted_count && !may_lack_aborts)
-        return PST_OK;
-    return log_rebuild_txn_index(log, *ret);
+    if (txn_index_count((*ret)->txns) != aborted_count || may_lack_aborts)
+        return log_rebuild_txn_index(log, *ret);
+    /* After an accepted loss, the index may know of markers that the batches have lost. */
+    txn_index_set_checked((*ret)->txns,
+                          (repair->accepts_loss || txn_index_is_checked(repair->source->txns)) &&
+                              txn_index_crc((*ret)->txns) == txn_index_crc(repair->source->txns));
+    return PST_OK;
 }
 
 enum pst_status log_repair_commit(struct log *log, struct log_repair *repair)

@@ -3,7 +3,8 @@
 #include "broker/core/log/files/segment_reader.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_tier.h"
-#include "broker/core/log/repair/txn_rebuild.h"
+#include "broker/core/log/summary.h"
+#include "broker/core/log/txn_rebuild.h"
 #include "common/array.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
@@ -80,8 +81,12 @@ static enum pst_status add_upload_producers(struct log *log, struct tier_tail *t
 static enum pst_status add_upload_aborts(struct log *log, struct tier_tail *tail)
 {
     struct txn_index_found found = {.count_max = UINT_MAX};
-    enum pst_status status = log_find_aborted(log, tail->first_offset, tail->next_offset, &found);
+    enum pst_status status = log_check_range(log, tail->first_offset, tail->next_offset);
 
+    if (status == PST_AGAIN)
+        return PST_NOT_FOUND;
+    if (status == PST_OK)
+        status = log_find_aborted(log, tail->first_offset, tail->next_offset, &found);
     tail->aborted = found.txns;
     tail->aborted_count = found.count;
     return status;

@@ -3,6 +3,8 @@
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/files/partition_metadata.h"
+#include "common/buf.h"
+#include "common/crc32c.h"
 #include "tests/support/temp_dir.h"
 
 #include <setjmp.h>
@@ -81,7 +83,53 @@ static void partitions_are_found_and_others_are_not(void **state)
     offset_checkpoint_free(checkpoint);
 }
 
-static void kafkas_own_checkpoints_are_written_back_byte_for_byte(void **state)
+/* Expects Kafka's text with one more entry in front, unless it has none. */
+static void expect_with_crc_entry(struct str got, struct str kafkas, unsigned count)
+{
+    const char *entries = strchr(kafkas.at + 2, '\n') + 1;
+    struct buf want;
+
+    buf_init(&want, 1 << 20);
+    if (count == 0)
+        buf_append_str(&want, kafkas);
+    else
+        buf_printf(&want, "0\n%u\n#crc32c %u %u\n%s", count + 1, count, crc32c(0, entries, strlen(entries)),
+                   entries);
+    assert_true(str_equal(got, buf_view(&want)));
+    buf_free(&want);
+}
+
+static void no_changed_bit_changes_an_offset(void **state)
+{
+    static const char edited[] = "0\n3\nb 0 7\n#crc32c 2 1\na 0 12\n"; /* by an earlier penstock recover */
+    struct offset_checkpoint *checkpoint = offset_checkpoint_new();
+    char *dir = temp_dir_make();
+    size_t length;
+    char *text;
+
+    (void)state;
+    assert_int_equal(offset_checkpoint_add(checkpoint, str_of("a"), 0, 12), PST_OK);
+    assert_int_equal(offset_checkpoint_add(checkpoint, str_of("b"), 1, 345), PST_OK);
+    assert_int_equal(offset_checkpoint_save(checkpoint, &posix_files, dir, "c"), PST_OK);
+    offset_checkpoint_free(checkpoint);
+    text = file_get(path_in(dir, "c"), &length);
+    for (size_t bit = 0; bit < 8 * length; bit++) {
+        text[bit / 8] ^= (char)(1 << bit % 8);
+        if (offset_checkpoint_parse(str_of_bytes(text, length), &checkpoint, NULL) == PST_OK) {
+            assert_int_equal(offset_checkpoint_find(checkpoint, str_of("a"), 0), 12);
+            assert_int_equal(offset_checkpoint_find(checkpoint, str_of("b"), 1), 345);
+            offset_checkpoint_free(checkpoint);
+        }
+        text[bit / 8] ^= (char)(1 << bit % 8);
+    }
+    assert_int_equal(offset_checkpoint_parse(str_of(edited), &checkpoint, NULL), PST_OK);
+    assert_int_equal(offset_checkpoint_count(checkpoint), 2);
+    offset_checkpoint_free(checkpoint);
+    free(text);
+    temp_dir_remove(dir);
+}
+
+static void kafkas_own_checkpoints_are_written_back_with_a_crc(void **state)
 {
     static const struct {
         const char *name;
@@ -108,8 +156,7 @@ static void kafkas_own_checkpoints_are_written_back_byte_for_byte(void **state)
         assert_int_equal(offset_checkpoint_save(checkpoint, &posix_files, dir, rows[i].name), PST_OK);
         want = file_get(path_in(KAFKA_DATA, rows[i].name), &want_length);
         got = file_get(path_in(dir, rows[i].name), &got_length);
-        assert_int_equal(got_length, want_length);
-        assert_memory_equal(got, want, want_length);
+        expect_with_crc_entry(str_of_bytes(got, got_length), str_of_bytes(want, want_length), rows[i].count);
         free(want);
         free(got);
         offset_checkpoint_free(checkpoint);
@@ -269,7 +316,8 @@ int main(void)
         cmocka_unit_test(text_that_is_no_offset_checkpoint_is_refused),
         cmocka_unit_test(a_truncated_checkpoint_never_passes_for_a_whole_one),
         cmocka_unit_test(partitions_are_found_and_others_are_not),
-        cmocka_unit_test(kafkas_own_checkpoints_are_written_back_byte_for_byte),
+        cmocka_unit_test(kafkas_own_checkpoints_are_written_back_with_a_crc),
+        cmocka_unit_test(no_changed_bit_changes_an_offset),
         cmocka_unit_test(the_marker_of_a_clean_stop_comes_and_goes),
         cmocka_unit_test(partition_metadata_of_another_form_is_refused),
         cmocka_unit_test(partition_metadata_is_kafkas_byte_for_byte),

@@ -1,4 +1,4 @@
-#include "broker/core/log/repair/txn_rebuild.h"
+#include "broker/core/log/txn_rebuild.h"
 
 #include "broker/core/log/files/segment_reader.h"
 #include "broker/core/log/log_internal.h"
@@ -113,14 +113,15 @@ static enum pst_status replace_txn_index(struct log *log, struct segment *segmen
                                          const char *temporary)
 {
     const struct file_ops *files = log->env.files;
+    struct txn_index *txns;
     enum pst_status status;
 
-    txn_index_close(segment->txns);
-    segment->txns = NULL;
     files->unlink(temporary);
-    status = txn_index_new(files, temporary, &segment->txns);
-    if (status == PST_OK)
-        status = fill_txn_index(log, segment, segment->txns);
+    status = txn_index_new(files, temporary, &txns);
+    if (status != PST_OK)
+        return status;
+    txn_index_close(atomic_exchange(&segment->txns, txns));
+    status = fill_txn_index(log, segment, txns);
     if (status != PST_OK)
         return status;
     if ((txn_index_count(segment->txns) > 0 ? files->rename(temporary, path) : files->unlink(path)) != 0 &&

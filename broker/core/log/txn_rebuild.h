@@ -1,6 +1,6 @@
 /* Rebuilds the transaction index of a sealed segment while its log is in use. */
-#ifndef PENSTOCK_BROKER_CORE_LOG_REPAIR_TXN_REBUILD_H
-#define PENSTOCK_BROKER_CORE_LOG_REPAIR_TXN_REBUILD_H
+#ifndef PENSTOCK_BROKER_CORE_LOG_TXN_REBUILD_H
+#define PENSTOCK_BROKER_CORE_LOG_TXN_REBUILD_H
 
 #include "broker/core/log/log.h"
 
