@@ -71,7 +71,8 @@ AREAS = {
     "quota": Area("broker/core/quota", "*/test_quotas.* */test_heavy_requests.py */test_charged_work.py */test_cli_throttle.py */test_memory_limit.py"),
     "admin": Area("broker/services/admin",
                   """unit/broker/services/admin integration/http/test_api* integration/http/test_*record* integration/http/test_*lag* */test_metrics.py
-                  */test_*_health.py */test_http.py */test_http_sessions.py */test_route_* */test_search_fairness.py fuzz/fuzz_record_filter.c"""),
+                  */test_*_health.py */test_http.py */test_http_sessions.py */test_route_* */test_search_fairness.py */test_release_http.py
+                  fuzz/fuzz_record_filter.c"""),
     "apply": Area("broker/services/apply protocol/ops/apply", "*/test_apply* fuzz/fuzz_apply_file.c"),
     "backup": Area("broker/services/backup", BUCKET + "fuzz/fuzz_backup_* fuzz/fuzz_bucket_*"),
     "controller": Area("broker/services/controller conf/controller", "integration/*/test_controller_* fuzz/fuzz_raft_log.c fuzz/fuzz_node_query.c"),
@@ -79,12 +80,12 @@ AREAS = {
     "lookup": Area("broker/services/lookup", "integration/*/test_lookup*"),
     "queue": Area("broker/services/queue protocol/ops/*.h protocol/ops/queue protocol/ops/redrive protocol/ops/scheduled client/cli/ops",
                   """*/test_http_queue* */test_queue* */test_redrive* */test_scheduled.py */test_route_* */test_apply.py fuzz/fuzz_receipt.c
-                  fuzz/fuzz_redrive.c"""),
+                  fuzz/fuzz_redrive.c */test_release_http.py"""),
     "relay": Area("broker/services/relay", "integration/relay */test_relay_parts.c */test_copying.c */test_scheduling.c fuzz/fuzz_relay.c"),
-    "schemas": Area("broker/services/schemas client/cli/schemas", "integration/registry */test_route_* fuzz/fuzz_schema_records.c"),
+    "schemas": Area("broker/services/schemas client/cli/schemas", "integration/registry */test_route_* */test_release_http.py fuzz/fuzz_schema_records.c"),
     "tier": Area("broker/services/tier", BUCKET + "*/test_tiered.py */test_crash_tiered.c fuzz/fuzz_tier_*"),
     "tools": Area("broker/tools", """integration/tier */test_offline.py */test_recover.py */test_promote.py */test_ownership.py */test_backup.py
-                  */test_metadata_damage.py */test_user_files.py fuzz/fuzz_dump.c"""),
+                  */test_metadata_damage.py */test_user_files.py */test_release_commands.py fuzz/fuzz_dump.c"""),
     "library": Area("client/admin client/assignor client/consumer client/core client/examples client/include client/producer client/share",
                     """unit/client integration/library integration/releases */test_cli.py */test_cli_security.py */test_cli_share.py
                     fuzz/fuzz_client.c fuzz/fuzz_group_plan.c"""),
@@ -92,6 +93,7 @@ AREAS = {
                 fuzz/fuzz_json_record.c fuzz/fuzz_record_format.c fuzz/fuzz_node_list.c"""),
     "packaging": Area("Makefile client/*.in conf/*.* conf/Dockerfile conf/man conf/packages", "integration/packaging */test_library.py"),
     "monitoring": Area("conf/grafana conf/prometheus", "*/test_metrics.py */test_promtool.py"),
+    "chart": Area("conf/helm", "*/test_release_chart.py"),
     "manual": Area("README.md */docs", "*/test_docs.py"),
     "simulations": Area("tests/sim", "unit/sim"),
     "faults": Area("tests/faults", "*/test_io_errors.py */test_route_allocations.py */test_upload_faults.py */test_directory_store.py"),
