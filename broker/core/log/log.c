@@ -434,7 +434,8 @@ void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
         if (log->env.trash == NULL ||
             trash_add(log->env.trash, log->dir, to, log_config_of(log).file_delete_delay_ms) != PST_OK)
             log->env.files->unlink(to);
-    } else if (errno == ENOSPC) {
+    } else if (errno != ENOENT &&
+               errno != EIO) { /* the disk is full, or an earlier file of that name is stuck */
         if (log->env.files->unlink(from) != 0 && errno != ENOENT)
             log_fail(log, "deleting a file", pst_status_of_errno(errno));
     } else if (errno != ENOENT) {

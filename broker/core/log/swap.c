@@ -197,8 +197,10 @@ static enum pst_status remove_unfinished(struct swap_recovery *recovery, const c
     if (strcmp(leftover->ending, CLEANED_FILE_SUFFIX) == 0 && leftover->base_offset >= 0 &&
         leftover->base_offset < recovery->first_cleaned)
         recovery->first_cleaned = leftover->base_offset;
+    /* Nothing reads a deleted file, so one that stays does not keep the log closed. */
+    if (strcmp(leftover->ending, DELETED_FILE_SUFFIX) == 0 && remove_file(recovery, path) != PST_OK)
+        LOG_WARN("log.removal.failed", "reason=\"%s: %s\"", path, strerror(errno));
     if (strcmp(leftover->ending, CLEANED_FILE_SUFFIX) != 0 &&
-        strcmp(leftover->ending, DELETED_FILE_SUFFIX) != 0 &&
         (strcmp(leftover->ending, ".tmp") != 0 || leftover->base_offset < 0))
         return PST_OK;
     return remove_file(recovery, path);

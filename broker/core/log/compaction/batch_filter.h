@@ -33,8 +33,8 @@ struct batch_filter *batch_filter_new(const struct batch_filter_settings *settin
 void batch_filter_free(struct batch_filter *filter); /* accepts NULL */
 
 /* Appends what is kept of the batch, possibly nothing, to `out`. With keep_empty, at least the header is
- * kept. Kept abort markers are added to `index`. Returns PST_CORRUPT for malformed records, PST_FULL if
- * the batch inflates beyond the limit, PST_NOMEM, or an error of txn_index_append. */
+ * kept. Kept abort markers are added to `index`, which may be NULL. Returns PST_CORRUPT for malformed
+ * records, PST_FULL if the batch inflates beyond the limit, PST_NOMEM, or an error of txn_index_append. */
 MUST_CHECK enum pst_status batch_filter_apply(struct batch_filter *filter, const uint8_t *bytes,
                                               const struct record_batch_info *info, bool keep_empty,
                                               struct txn_index *index, struct buf *out);

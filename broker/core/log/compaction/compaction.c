@@ -7,7 +7,9 @@
 #include "broker/core/log/retention.h"
 #include "broker/core/log/summary.h"
 #include "broker/core/log/swap.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
+#include "common/os/memory_budget.h"
 #include "protocol/record_stream.h"
 
 #include <errno.h>
@@ -189,11 +191,14 @@ struct compaction_round {
     struct log_config config;
     struct segment_reader reader;
     struct key_map *keys;
+    struct memory_claim claim;
+    size_t keys_bytes; /* the part of `claim` for `keys` */
     struct cleaned_txns *txns;
     struct log_producer *producers;
     struct batch_filter *filter;
     struct buf out;
     int64_t end;            /* the key map covers everything below */
+    int64_t kept_bytes_max; /* the most that one group of segments keeps */
     int64_t expected_until; /* `txns` knows the aborted transactions that begin below */
 };
 
@@ -332,7 +337,12 @@ static enum pst_status map_keys(struct compaction_round *round)
 
     if (room > records)
         room = records;
-    status = key_map_new(room > 0 ? room : 1, round->settings->key_map_load, &round->keys);
+    if (room == 0)
+        room = 1;
+    round->claim.granted_bytes = key_map_size_bytes(room, round->settings->key_map_load);
+    status = memory_claim_set(&round->claim, &round->keys_bytes, round->claim.granted_bytes);
+    if (status == PST_OK)
+        status = key_map_new(room, round->settings->key_map_load, &round->keys);
     if (status == PST_OK)
         status = hold_segments(round->log, round->range->first_dirty, round->range->end, &segments, &count);
     for (unsigned i = 0; i < count && status == PST_OK; i++) {
@@ -346,18 +356,34 @@ static enum pst_status map_keys(struct compaction_round *round)
     if (status == PST_FULL)
         snprintf(round->result->text, sizeof round->result->text,
                  "the keys of one batch at offset %" PRId64
-                 " need more memory than log.cleaner.dedupe.buffer.size",
+                 " need more memory than log.cleaner.dedupe.buffer.size and the memory limit allow",
                  round->end);
     return status;
 }
 
 /* ---- writing the kept records ---- */
 
+static bool round_finds_room(const struct compaction_round *round, int64_t bytes)
+{
+    return round->settings->find_room == NULL || round->settings->find_room(round->settings->arg, bytes);
+}
+
+static enum pst_status require_room(struct compaction_round *round, int64_t bytes)
+{
+    if (round_finds_room(round, bytes))
+        return PST_OK;
+    round->result->wanted_bytes = bytes;
+    return PST_NOSPACE;
+}
+
+/* Producers may have taken the room since the group began, so each write asks again. */
 static enum pst_status write_cleaned(struct compaction_round *round, struct segment *cleaned)
 {
-    enum pst_status status = file_write_all(round->log->env.files, cleaned->fd, round->out.at,
-                                            round->out.length, cleaned->size_bytes);
+    enum pst_status status = require_room(round, (int64_t)round->out.length);
 
+    if (status == PST_OK)
+        status = file_write_all(round->log->env.files, cleaned->fd, round->out.at, round->out.length,
+                                cleaned->size_bytes);
     if (status != PST_OK)
         return status;
     atomic_fetch_add(&cleaned->size_bytes, (int64_t)round->out.length);
@@ -418,20 +444,34 @@ static enum pst_status finish_segment(struct compaction_round *round, struct seg
     return status;
 }
 
+static int64_t group_bytes(struct segment *const *sources, unsigned count)
+{
+    int64_t bytes = 0;
+
+    for (unsigned i = 0; i < count; i++)
+        bytes += sources[i]->size_bytes;
+    return bytes;
+}
+
 static enum pst_status clean_group(struct compaction_round *round, struct segment **sources, unsigned count)
 {
     struct log *log = round->log;
     struct segment *cleaned = NULL;
-    enum pst_status status = segment_open_suffixed(log->env.files, log->path, sources[0]->base_offset,
-                                                   CLEANED_FILE_SUFFIX, true, &cleaned);
+    enum pst_status status = require_room(round, min_i64(group_bytes(sources, count), round->kept_bytes_max));
 
+    if (status == PST_OK)
+        status = segment_open_suffixed(log->env.files, log->path, sources[0]->base_offset,
+                                       CLEANED_FILE_SUFFIX, true, &cleaned);
     buf_reset(&round->out);
     for (unsigned i = 0; i < count && status == PST_OK; i++)
         status = clean_segment(round, sources[i], i + 1 == count, cleaned);
     if (status == PST_OK)
         status = finish_segment(round, cleaned, sources[count - 1]);
-    if (status == PST_OK)
+    if (status == PST_OK) {
+        round->result->segments_before += count;
+        round->result->segments_after++;
         return log_swap_in(log, sources, count, cleaned); /* takes ownership of `cleaned` */
+    }
     if (cleaned != NULL)
         segment_remove(cleaned);
     segment_unref(cleaned);
@@ -461,7 +501,10 @@ static unsigned group_size(const struct compaction_round *round, struct segment 
     return n;
 }
 
-static enum pst_status clean_segments(struct compaction_round *round)
+typedef enum pst_status segment_group_fn(struct compaction_round *round, struct segment **sources,
+                                         unsigned count);
+
+static enum pst_status each_segment_group(struct compaction_round *round, segment_group_fn *fn)
 {
     struct segment **segments = NULL;
     unsigned count = 0;
@@ -470,10 +513,8 @@ static enum pst_status clean_segments(struct compaction_round *round)
     for (unsigned at = 0; at < count && status == PST_OK;) {
         unsigned n = group_size(round, segments + at, count - at, round->range->end);
 
-        status = clean_group(round, segments + at, n);
+        status = fn(round, segments + at, n);
         finish_with_segments(round->log, segments + at, n);
-        round->result->segments_before += n;
-        round->result->segments_after++;
         at += n;
     }
     release_segments(segments, count);
@@ -494,9 +535,14 @@ static enum pst_status make_filter(struct compaction_round *round)
         .renews_horizons = log->env.replicated,
         .first_dirty = round->range->first_dirty,
     };
-    enum pst_status status = log_producers(round->log, &round->producers, &settings.producer_count);
+    enum pst_status status;
 
-    cleaned_txns_free(round->txns); /* the second pass starts from the beginning */
+    batch_filter_free(round->filter);
+    free(round->producers);
+    round->filter = NULL;
+    round->producers = NULL;
+    status = log_producers(round->log, &round->producers, &settings.producer_count);
+    cleaned_txns_free(round->txns); /* each pass starts from the beginning */
     round->txns = cleaned_txns_new();
     round->expected_until = 0;
     if (status != PST_OK || round->txns == NULL)
@@ -505,6 +551,55 @@ static enum pst_status make_filter(struct compaction_round *round)
     settings.producers = round->producers;
     round->filter = batch_filter_new(&settings);
     return round->filter == NULL ? PST_NOMEM : PST_OK;
+}
+
+/* ---- checking for room ---- */
+
+static enum pst_status bound_kept_bytes(struct compaction_round *round, struct segment **sources,
+                                        unsigned count)
+{
+    round->kept_bytes_max = max_i64(round->kept_bytes_max, group_bytes(sources, count));
+    return PST_OK;
+}
+
+static enum pst_status measure_kept_bytes(struct compaction_round *round, struct segment **sources,
+                                          unsigned count)
+{
+    struct record_batch_info info;
+    int64_t kept_bytes = 0;
+    const uint8_t *bytes;
+
+    for (unsigned i = 0; i < count; i++) {
+        enum pst_status status;
+
+        segment_reader_start(&round->reader, sources[i], 0, sources[i]->size_bytes);
+        while ((status = next_batch(round, &info, &bytes)) == PST_OK) {
+            buf_reset(&round->out);
+            status = batch_filter_apply(round->filter, bytes, &info, false, NULL, &round->out);
+            if (status != PST_OK)
+                return explain_compaction(round, status);
+            kept_bytes += (int64_t)round->out.length;
+        }
+        if (status != PST_EOF)
+            return status;
+    }
+    round->kept_bytes_max = max_i64(round->kept_bytes_max, kept_bytes);
+    return PST_OK;
+}
+
+/* On a disk that is nearly full, a compaction that keeps little is what frees space. So the round does not
+ * give up merely because a whole copy would not fit. */
+static enum pst_status check_round_room(struct compaction_round *round)
+{
+    enum pst_status status = each_segment_group(round, bound_kept_bytes);
+
+    if (status != PST_OK || round_finds_room(round, round->kept_bytes_max))
+        return status;
+    round->kept_bytes_max = 0;
+    status = make_filter(round);
+    if (status == PST_OK)
+        status = each_segment_group(round, measure_kept_bytes);
+    return status == PST_OK ? require_room(round, round->kept_bytes_max) : status;
 }
 
 enum pst_status log_compact(struct log *log, const struct log_dirty_range *range,
@@ -530,9 +625,11 @@ enum pst_status log_compact(struct log *log, const struct log_dirty_range *range
         status = map_keys(&round);
     atomic_store(&log->cleaning_end, log->end_offset); /* a transaction's marker may lie beyond round.end */
     if (status == PST_OK)
+        status = check_round_room(&round);
+    if (status == PST_OK)
         status = make_filter(&round);
     if (status == PST_OK)
-        status = clean_segments(&round);
+        status = each_segment_group(&round, clean_group);
     pthread_mutex_lock(&log->append_lock);
     if (log->truncations != truncations &&
         status != PST_OFFLINE) /* the round may have read truncated records */
@@ -543,6 +640,7 @@ enum pst_status log_compact(struct log *log, const struct log_dirty_range *range
     batch_filter_free(round.filter);
     cleaned_txns_free(round.txns);
     key_map_free(round.keys);
+    memory_claim_drop(&round.claim, &round.keys_bytes);
     free(round.producers);
     buf_free(&round.out);
     segment_reader_free(&round.reader);

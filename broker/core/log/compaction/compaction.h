@@ -4,6 +4,9 @@
  * merging small ones, and swaps them in by renaming. Published bytes are not touched, so readers of an old
  * segment can continue. The next start finishes or undoes what a crash leaves (../README.md).
  *
+ * A round needs room for one merged segment at a time. If its largest might not fit, it first measures what
+ * it would keep, and writes nothing unless that fits.
+ *
  * Threads: one worker at a time compacts a log. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_COMPACTION_COMPACTION_H
 #define PENSTOCK_BROKER_CORE_LOG_COMPACTION_COMPACTION_H
@@ -30,11 +33,15 @@ double log_dirty_ratio(const struct log_dirty_range *range);
 bool log_wants_compaction(struct log *log, const struct log_dirty_range *range);
 
 struct compaction_settings {
-    uint64_t key_map_bytes; /* memory for the dirty keys; the rest is left for another round */
+    uint64_t key_map_bytes; /* memory for the dirty keys, which counts in the memory budget; the rest is left
+                               for another round */
     double key_map_load;    /* share of slots that may be used, 0 to 1 */
     uint32_t io_buffer_bytes;
     /* Called after each read or write, and may sleep to throttle. May be NULL. */
     void (*used_disk)(void *arg, uint64_t bytes);
+    /* Returns whether the round may write this many more bytes now, and may free space first. NULL: it always
+     * may. */
+    bool (*find_room)(void *arg, int64_t bytes);
     void *arg;
 };
 
@@ -43,7 +50,8 @@ struct compaction_result {
     uint64_t bytes_written;
     int64_t segments_before;
     int64_t segments_after;
-    char text[512]; /* the error and its location, for PST_CORRUPT and PST_FULL */
+    int64_t wanted_bytes; /* for PST_NOSPACE: find_room has refused this many; 0: a write has failed */
+    char text[512];       /* the error and its location, for PST_CORRUPT and PST_FULL */
 };
 
 /* Runs one round. Results:

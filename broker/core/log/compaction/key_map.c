@@ -21,6 +21,16 @@ struct key_map {
     uint64_t count_max;
 };
 
+static uint64_t count_key_slots(uint64_t count_max, double load)
+{
+    return (uint64_t)((double)count_max / load) + 1; /* a free slot ends every search */
+}
+
+size_t key_map_size_bytes(uint64_t count_max, double load)
+{
+    return (size_t)count_key_slots(count_max, load) * sizeof(struct slot);
+}
+
 enum pst_status key_map_new(uint64_t count_max, double load, struct key_map **ret)
 {
     struct key_map *map = calloc(1, sizeof *map);
@@ -29,7 +39,7 @@ enum pst_status key_map_new(uint64_t count_max, double load, struct key_map **re
     if (map == NULL)
         return PST_NOMEM;
     map->count_max = count_max;
-    map->slot_count = (uint64_t)((double)count_max / load) + 1; /* a free slot ends every search */
+    map->slot_count = count_key_slots(count_max, load);
     map->slots = calloc(map->slot_count, sizeof *map->slots);
     if (map->slots == NULL || getrandom(map->seed, sizeof map->seed, 0) != sizeof map->seed) {
         key_map_free(map);

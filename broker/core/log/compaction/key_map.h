@@ -18,7 +18,8 @@ struct key_map;
 /* Allocates count_max / load slots for count_max keys; count_max >= 1 and 0 < load < 1. Fails with
  * PST_NOMEM. */
 MUST_CHECK enum pst_status key_map_new(uint64_t count_max, double load, struct key_map **ret);
-void key_map_free(struct key_map *map); /* accepts NULL */
+size_t key_map_size_bytes(uint64_t count_max, double load); /* of those slots */
+void key_map_free(struct key_map *map);                     /* accepts NULL */
 
 /* The offsets of one key must arrive in rising order. Returns false if the key is new and the map is full. */
 bool key_map_put(struct key_map *map, struct str key, int64_t offset);

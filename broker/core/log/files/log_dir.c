@@ -413,6 +413,17 @@ int64_t log_dir_room_bytes(const struct log_dir *dir)
     return atomic_load_explicit(&dir->room_bytes, memory_order_relaxed);
 }
 
+int64_t log_dir_spare_bytes(const struct log_dir *dir)
+{
+    int64_t total_bytes, free_bytes;
+
+    if (log_dir_space(dir, &total_bytes, &free_bytes) != PST_OK || total_bytes == 0)
+        return INT64_MAX;
+    if (log_dir_is_full(dir))
+        return max_i64(free_bytes - dir->reserve_bytes / 2, 0);
+    return max_i64((free_bytes - dir->reserve_bytes) / 10 * 9, 0);
+}
+
 bool log_dir_is_full(const struct log_dir *dir)
 {
     return atomic_load_explicit(&dir->full, memory_order_relaxed);
@@ -507,7 +518,9 @@ enum pst_status log_dir_dismiss_losses(struct log_dir *dir, const int64_t *ids, 
                                        unsigned *ret_count)
 {
     *ret_count = 0;
-    if (log_dir_is_offline(dir))
+    if (dir->losses == NULL || !loss_list_has_any(dir->losses, ids, id_count))
+        return PST_OK;
+    if (log_dir_is_offline(dir) || log_dir_is_stalled(dir))
         return PST_OFFLINE;
     return fail_unless_written(dir, loss_list_dismiss(dir->losses, ids, id_count, ret_count));
 }
@@ -515,6 +528,11 @@ enum pst_status log_dir_dismiss_losses(struct log_dir *dir, const int64_t *ids, 
 struct loss_list *log_dir_losses(const struct log_dir *dir)
 {
     return dir->losses;
+}
+
+unsigned log_dir_loss_count(const struct log_dir *dir)
+{
+    return dir->losses == NULL ? 0 : loss_list_count(dir->losses);
 }
 
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us)

@@ -68,6 +68,11 @@ bool log_dir_is_full(const struct log_dir *dir);
 /* Returns the free space beyond the reserve at the last check, which may be negative. Any thread. */
 int64_t log_dir_room_bytes(const struct log_dir *dir);
 
+/* Measures how many bytes a compaction may write now. It leaves producers the reserve and a tenth of the
+ * space beyond. Once they are refused anyway, it may take half of the reserve, because its result frees
+ * space. Returns INT64_MAX if the space is unknown. Blocks. */
+int64_t log_dir_spare_bytes(const struct log_dir *dir);
+
 #define LOG_DIR_FULL_TEXT "the log directory is full: only its reserved space is left"
 
 /* How far an append may go into the reserve. */
@@ -129,10 +134,12 @@ enum pst_status log_dir_note_loss(struct log_dir *dir, const char *partition, en
                                   int64_t first_offset, int64_t end_offset, int64_t now_ms);
 /* Writes the list of losses if its file is missing or out of date. The results are the same. Blocks. */
 enum pst_status log_dir_save_losses(struct log_dir *dir);
-/* loss_list_dismiss, with the same results. Blocks. */
+/* Calls loss_list_dismiss. Returns PST_OFFLINE if a failed or stalled directory has one of the losses.
+ * Blocks. */
 MUST_CHECK enum pst_status log_dir_dismiss_losses(struct log_dir *dir, const int64_t *ids, size_t id_count,
                                                   unsigned *ret_count);
 struct loss_list *log_dir_losses(const struct log_dir *dir); /* NULL for a placeholder */
+unsigned log_dir_loss_count(const struct log_dir *dir);      /* never blocks */
 
 /* Records how long a sync of records took. Any thread. */
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us);

@@ -193,6 +193,17 @@ unsigned loss_list_count(struct loss_list *list)
     return count;
 }
 
+bool loss_list_has_any(struct loss_list *list, const int64_t *ids, size_t id_count)
+{
+    bool has_any = false;
+
+    pthread_mutex_lock(&list->mutex);
+    for (unsigned i = 0; i < list->count && !has_any; i++)
+        has_any = has_loss_id(ids, id_count, list->losses[i].id);
+    pthread_mutex_unlock(&list->mutex);
+    return has_any;
+}
+
 unsigned loss_list_copy(struct loss_list *list, struct loss *to, unsigned count_max)
 {
     unsigned count = 0;

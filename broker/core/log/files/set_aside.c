@@ -216,7 +216,7 @@ static bool folder_has_expired(const struct sweep *sweep, enum set_aside_kind ki
 }
 
 /* An expired folder counts until it is gone, so that the next sweep tries again. The trash gets no
- * directory: a folder that the operator has made read-only must not take the disk offline. */
+ * directory, so it does not retry too. */
 static void sweep_folder(struct sweep *sweep, const char *name)
 {
     enum set_aside_kind kind;

@@ -2,10 +2,12 @@
 
 #include "broker/core/log/files/log_dir.h"
 #include "common/list.h"
+#include "common/os/logger.h"
 #include "common/str.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -17,6 +19,8 @@ struct trash_item {
     struct list link;
     struct log_dir *dir;
     int64_t due_us;
+    bool is_taken; /* a thread is removing it */
+    char *failure; /* why the last removal failed; NULL if none has */
     char path[];
 };
 
@@ -40,12 +44,18 @@ struct trash *trash_new(const struct clock *clock, const struct file_ops *files)
     return trash;
 }
 
+static void trash_item_free(struct trash_item *item)
+{
+    free(item->failure);
+    free(item);
+}
+
 void trash_free(struct trash *trash)
 {
     if (trash == NULL)
         return;
     LIST_FOR_EACH (link, &trash->items)
-        free(CONTAINER_OF(link, struct trash_item, link));
+        trash_item_free(CONTAINER_OF(link, struct trash_item, link));
     pthread_mutex_destroy(&trash->lock);
     free(trash);
 }
@@ -67,133 +77,199 @@ enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *
 
     if (item == NULL)
         return PST_NOMEM;
+    *item = (struct trash_item){.dir = dir, .due_us = due_after(trash, delay_ms)};
     memcpy(item->path, path, length);
-    item->dir = dir;
-    item->due_us = due_after(trash, delay_ms);
     pthread_mutex_lock(&trash->lock);
     list_push_back(&trash->items, &item->link);
     pthread_mutex_unlock(&trash->lock);
     return PST_OK;
 }
 
-/* Takes an item that is due from the list. Returns NULL if there is none. */
-static struct trash_item *take_due(struct trash *trash)
+/* ---- removing a path ---- */
+
+struct removal {
+    const struct file_ops *files;
+    unsigned unlinks_left;
+    bool is_unfinished;  /* the unlinks ran out inside a folder */
+    int error;           /* the first errno; 0: none */
+    char failure[1024];  /* its file and its text */
+    char path[PATH_MAX]; /* of the file or folder that is being removed */
+};
+
+static void note_removal_error(struct removal *removal, int error)
 {
-    int64_t now_us = clock_monotonic_us(trash->clock);
-    struct trash_item *due = NULL;
-
-    pthread_mutex_lock(&trash->lock);
-    LIST_FOR_EACH (link, &trash->items) {
-        struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
-
-        if (item->due_us > now_us)
-            continue;
-        list_remove(&item->link);
-        due = item;
-        break;
-    }
-    pthread_mutex_unlock(&trash->lock);
-    return due;
+    if (error == ENOENT || removal->error != 0)
+        return;
+    removal->error = error;
+    snprintf(removal->failure, sizeof removal->failure, "%.900s: %s", removal->path, strerror(error));
 }
 
-static bool is_dir(const char *path)
+static void remove_tree(struct removal *removal);
+
+static void remove_entries(struct removal *removal)
+{
+    size_t length = strlen(removal->path), room = sizeof removal->path - length;
+    DIR *dir = opendir(removal->path);
+    const struct dirent *entry;
+
+    if (dir == NULL) {
+        note_removal_error(removal, errno);
+        return;
+    }
+    while (removal->unlinks_left > 0 && (entry = readdir(dir)) != NULL) {
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+            continue;
+        if ((size_t)snprintf(removal->path + length, room, "/%s", entry->d_name) < room)
+            remove_tree(removal);
+        else
+            note_removal_error(removal, ENAMETOOLONG);
+    }
+    removal->path[length] = '\0';
+    closedir(dir);
+}
+
+/* Returns 0 or an errno. A folder is entered only if its content is what keeps it, so a file system that is
+ * mounted there, for which rmdir fails with EBUSY, keeps its files. */
+static int remove_folder(struct removal *removal)
+{
+    if (removal->files->rmdir(removal->path) == 0)
+        return 0;
+    if (errno != ENOTEMPTY && errno != EEXIST)
+        return errno;
+    remove_entries(removal);
+    removal->is_unfinished = removal->unlinks_left == 0;
+    if (removal->is_unfinished)
+        return EAGAIN;
+    return removal->files->rmdir(removal->path) == 0 ? 0 : errno;
+}
+
+/* Goes on after an error, and follows no symbolic link. PATH_MAX bounds the depth. */
+static void remove_tree(struct removal *removal)
 {
     struct stat info;
-
-    return lstat(path, &info) == 0 && S_ISDIR(info.st_mode);
-}
-
-/* Removes one file from the directory. Returns 0 or an errno; ENOENT if the directory is empty. A
- * partition's directory has no subdirectories. */
-static int remove_one_inside(const struct file_ops *files, const char *path)
-{
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
-    char *inside = NULL;
-    int error = ENOENT;
-
-    if (dir == NULL)
-        return errno;
-    while ((entry = readdir(dir)) != NULL)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            break;
-    if (entry != NULL && asprintf(&inside, "%s/%s", path, entry->d_name) < 0)
-        error = ENOMEM;
-    else if (entry != NULL)
-        error = files->unlink(inside) == 0 ? 0 : errno;
-    if (inside != NULL)
-        free(inside);
-    closedir(dir);
-    return error;
-}
-
-/* Does one step of removing an item. Returns 0 if more remains, ENOENT if the item is gone, or another
- * errno. */
-static int remove_step(const struct file_ops *files, const char *path)
-{
     int error;
 
-    if (!is_dir(path))
-        return files->unlink(path) == 0 || errno == ENOENT ? ENOENT : errno;
-    error = remove_one_inside(files, path);
-    if (error != ENOENT)
-        return error;
-    return files->rmdir(path) == 0 ? ENOENT : errno;
+    if (lstat(removal->path, &info) == 0 && S_ISDIR(info.st_mode))
+        error = remove_folder(removal);
+    else
+        error = removal->files->unlink(removal->path) == 0 ? 0 : errno;
+    if (error == 0)
+        removal->unlinks_left--;
+    else if (!removal->is_unfinished)
+        note_removal_error(removal, error);
+}
+
+static void remove_path(const struct file_ops *files, const char *path, unsigned unlink_max,
+                        struct removal *ret)
+{
+    ret->files = files;
+    ret->unlinks_left = unlink_max;
+    ret->is_unfinished = false;
+    ret->error = 0;
+    if ((size_t)snprintf(ret->path, sizeof ret->path, "%s", path) < sizeof ret->path)
+        remove_tree(ret);
+    else
+        note_removal_error(ret, ENAMETOOLONG);
 }
 
 void trash_remove_now(const struct file_ops *files, const char *path)
 {
-    while (remove_step(files, path) == 0)
-        continue;
+    struct removal removal;
+
+    remove_path(files, path, UINT_MAX, &removal);
 }
 
-static void give_up_removal(const struct trash_item *item, int error)
-{
-    char text[512];
+/* ---- working off the list ---- */
 
-    if (item->dir == NULL)
-        return;
-    snprintf(text, sizeof text, "removing %s failed: %s", item->path,
-             pst_status_text(pst_status_of_errno(error)));
-    log_dir_fail(item->dir, text);
+static bool is_inside_folder(const char *path, const char *folder_path)
+{
+    return text_starts_with(path, folder_path) && path[strlen(folder_path)] == '/';
 }
 
 /* A full directory cannot wait for its space. Readers that have a file open keep it anyway. */
-static void hasten_full_dirs(struct trash *trash)
+static bool is_item_wanted(const struct trash_item *item, const char *folder_path, int64_t now_us)
 {
+    if (folder_path != NULL)
+        return item->failure == NULL && is_inside_folder(item->path, folder_path);
+    return item->due_us <= now_us ||
+           (item->failure == NULL && item->dir != NULL && log_dir_is_full(item->dir));
+}
+
+/* Takes an item in this folder, or one that is due if folder_path is NULL. Returns NULL if there is none. */
+static struct trash_item *take_item(struct trash *trash, const char *folder_path)
+{
+    int64_t now_us = clock_monotonic_us(trash->clock);
+    struct trash_item *taken = NULL;
+
     pthread_mutex_lock(&trash->lock);
     LIST_FOR_EACH (link, &trash->items) {
         struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
 
-        if (item->dir != NULL && log_dir_is_full(item->dir))
-            item->due_us = 0;
+        if (item->is_taken || !is_item_wanted(item, folder_path, now_us))
+            continue;
+        item->is_taken = true;
+        taken = item;
+        break;
+    }
+    pthread_mutex_unlock(&trash->lock);
+    return taken;
+}
+
+/* An item whose step has used up its unlinks stays due, and the next step goes on with it. */
+static void return_item(struct trash *trash, struct trash_item *item, const struct removal *removal)
+{
+    bool has_ended = !removal->is_unfinished;
+    bool has_failed = has_ended && removal->error != 0 && item->dir != NULL;
+    char *failure = has_failed ? strdup(removal->failure) : NULL;
+
+    if (has_failed && item->failure == NULL)
+        LOG_WARN("log.removal.failed", "reason=\"%s\"", removal->failure);
+    pthread_mutex_lock(&trash->lock);
+    item->is_taken = false;
+    if (failure != NULL) {
+        free(item->failure);
+        item->failure = failure;
+        item->due_us = due_after(trash, TRASH_RETRY_MS);
+    } else if (has_ended) {
+        list_remove(&item->link);
+        trash_item_free(item);
     }
     pthread_mutex_unlock(&trash->lock);
 }
 
+static unsigned remove_items(struct trash *trash, const char *folder_path, unsigned unlink_max)
+{
+    struct removal removal;
+    struct trash_item *item;
+    unsigned left = unlink_max;
+
+    while (left > 0 && (item = take_item(trash, folder_path)) != NULL) {
+        remove_path(trash->files, item->path, left, &removal);
+        left = removal.unlinks_left;
+        return_item(trash, item, &removal);
+    }
+    return unlink_max - left;
+}
+
 unsigned trash_step(struct trash *trash, unsigned unlink_max)
 {
-    struct trash_item *item;
-    unsigned removed = 0;
+    return remove_items(trash, NULL, unlink_max);
+}
 
-    hasten_full_dirs(trash);
-    while (removed < unlink_max && (item = take_due(trash)) != NULL) {
-        int error = 0;
+unsigned trash_empty_folder(struct trash *trash, const char *folder_path)
+{
+    return remove_items(trash, folder_path, UINT_MAX);
+}
 
-        while (removed < unlink_max && error == 0) {
-            error = remove_step(trash->files, item->path);
-            if (error == 0 || error == ENOENT)
-                removed++;
-        }
-        if (error == 0) { /* continue at the next step */
-            pthread_mutex_lock(&trash->lock);
-            list_push_front(&trash->items, &item->link);
-            pthread_mutex_unlock(&trash->lock);
-            break;
-        }
-        if (error != ENOENT)
-            give_up_removal(item, error);
-        free(item);
+void trash_count_failures(struct trash *trash, struct trash_failures *ret)
+{
+    ret->count = 0;
+    pthread_mutex_lock(&trash->lock);
+    LIST_FOR_EACH (link, &trash->items) {
+        const struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
+
+        if (item->failure != NULL && ret->count++ == 0)
+            snprintf(ret->first_text, sizeof ret->first_text, "%s", item->failure);
     }
-    return removed;
+    pthread_mutex_unlock(&trash->lock);
 }

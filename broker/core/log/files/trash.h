@@ -3,6 +3,10 @@
  * The caller renames them first ("….deleted", "….<32 hex>-delete"), so that a restart finds and removes
  * what a crash left. Published files are only unlinked, never truncated.
  *
+ * A file that cannot be removed only keeps its space. The trash removes what it can, reports the rest, and
+ * tries again every TRASH_RETRY_MS. It never takes a log directory offline: a failed disk shows in its
+ * writes.
+ *
  * Threads: any thread may add, and several workers may call trash_step at once. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_TRASH_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_TRASH_H
@@ -15,6 +19,7 @@
 
 #define DELETED_FILE_SUFFIX ".deleted"
 #define DELETED_DIR_SUFFIX  "-delete"
+#define TRASH_RETRY_MS      10000
 
 struct log_dir;
 struct trash;
@@ -24,8 +29,8 @@ struct trash *trash_new(const struct clock *clock, const struct file_ops *files)
 /* Pending files stay on disk for the next start to remove. */
 void trash_free(struct trash *trash);
 
-/* Schedules the file or directory at `path`, which is copied, for removal in delay_ms. An error other than
- * ENOENT then takes `dir` offline, unless `dir` is NULL. After PST_NOMEM the path stays until the next
+/* Schedules the file or directory at `path`, which is copied, for removal in delay_ms, or as soon as `dir` is
+ * full. If `dir` is NULL, the removal is tried only once. After PST_NOMEM the path stays until the next
  * start. */
 MUST_CHECK enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *path,
                                      int64_t delay_ms);
@@ -33,7 +38,17 @@ MUST_CHECK enum pst_status trash_add(struct trash *trash, struct log_dir *dir, c
 /* Removes at most unlink_max files that are due, and returns their number. Runs on a worker; blocks. */
 unsigned trash_step(struct trash *trash, unsigned unlink_max);
 
-/* Removes a file, or a directory with its files, without a delay. What an error leaves stays. Blocks. */
+/* Removes what is scheduled inside this folder without its delay, and returns the number of files. Blocks. */
+unsigned trash_empty_folder(struct trash *trash, const char *folder_path);
+
+struct trash_failures {
+    unsigned count;        /* of paths whose last removal has failed */
+    char first_text[1024]; /* a file that has stayed, and the error */
+};
+void trash_count_failures(struct trash *trash, struct trash_failures *ret); /* never blocks */
+
+/* Removes a file, or a directory with all that it contains, without a delay. What an error leaves stays.
+ * Blocks. */
 void trash_remove_now(const struct file_ops *files, const char *path);
 
 #endif

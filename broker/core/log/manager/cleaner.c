@@ -2,12 +2,16 @@
 
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
+#include "broker/core/log/files/trash.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "common/meter/pace.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
+#include "common/os/memory_budget.h"
 #include "common/os/monotonic_cond.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define LOAD_MIN 0.01
@@ -65,7 +69,62 @@ static void cleaner_used_disk(void *arg, uint64_t bytes)
     pthread_mutex_unlock(&cleaner->mutex);
 }
 
+/* ---- room ---- */
+
+#define FREEING_STEPS 200 /* of WAIT_STEP_US */
+
+/* The segments that a round has replaced keep their space for file.delete.delay.ms, so a round that waited
+ * for that would need room for a copy of the whole log. XFS frees the blocks of a file a moment after its
+ * removal. */
+static bool cleaner_find_room(void *arg, int64_t bytes)
+{
+    const struct cleaning *cleaning = arg;
+    struct cleaner *cleaner = cleaning->cleaner;
+    const struct log_dir *dir = log_dir_of(cleaning->log);
+    unsigned steps = 0;
+
+    while (log_dir_spare_bytes(dir) < bytes) {
+        if (steps++ == 0) {
+            if (trash_empty_folder(cleaner->manager->env.trash, log_path(cleaning->log)) == 0)
+                return false;
+            continue;
+        }
+        if (steps > FREEING_STEPS || log_compaction_stopped(cleaning->log))
+            return false;
+        pthread_mutex_lock(&cleaner->mutex);
+        monotonic_cond_wait_for(&cleaner->stopped, &cleaner->mutex, WAIT_STEP_US);
+        pthread_mutex_unlock(&cleaner->mutex);
+    }
+    return true;
+}
+
 /* ---- choosing ---- */
+
+static int64_t cleaner_now_ms(const struct cleaner *cleaner)
+{
+    return clock_monotonic_us(cleaner->manager->env.clock) / 1000;
+}
+
+/* The caller holds the manager's mutex. */
+static void forget_failed_rounds(struct manager_log *entry)
+{
+    free(entry->compaction_failure);
+    entry->compaction_failure = NULL;
+    entry->uncleanable = false;
+    entry->failed_rounds = 0;
+    entry->next_round_ms = 0;
+}
+
+/* Once the disk is full, a round may use the reserve, so it does not wait for its time. The caller holds the
+ * manager's mutex. */
+static bool may_begin_round(const struct cleaner *cleaner, const struct manager_log *entry)
+{
+    bool has_filled =
+        entry->failed_rounds > 0 && !entry->failed_when_full && log_dir_is_full(log_dir_of(entry->log));
+
+    return !entry->cleaning && !entry->uncleanable &&
+           (has_filled || entry->next_round_ms <= cleaner_now_ms(cleaner));
+}
 
 /* Warns only once per log and run, because all logs are checked every few seconds. */
 static void warn_future_timestamps(struct manager_log *entry, const struct log_dirty_range *range)
@@ -92,8 +151,34 @@ static bool needs_compaction(const struct cleaner *cleaner, struct manager_log *
     if (!needed)
         entry->dirty_since_ms = 0;
     else if (entry->dirty_since_ms == 0)
-        entry->dirty_since_ms = clock_monotonic_us(cleaner->manager->env.clock) / 1000;
+        entry->dirty_since_ms = cleaner_now_ms(cleaner);
     return needed;
+}
+
+/* A failure stops counting once the log is repaired, or no longer needs compaction. A round in a stalled
+ * directory would hang, and keep its thread from all other logs. */
+static bool is_due_for_round(const struct cleaner *cleaner, struct manager_log *entry,
+                             struct log_dirty_range *range)
+{
+    struct log_manager *manager = cleaner->manager;
+    bool may_begin, has_failed, is_needed;
+
+    if (log_dir_is_stalled(log_dir_of(entry->log)))
+        return false;
+    pthread_mutex_lock(&manager->mutex);
+    if (entry->uncleanable && log_take_repaired(entry->log))
+        forget_failed_rounds(entry);
+    may_begin = may_begin_round(cleaner, entry);
+    has_failed = entry->failed_rounds > 0;
+    pthread_mutex_unlock(&manager->mutex);
+    is_needed =
+        may_begin ? needs_compaction(cleaner, entry, range) : has_failed && log_is_compacted(entry->log);
+    if (has_failed && !is_needed) {
+        pthread_mutex_lock(&manager->mutex);
+        forget_failed_rounds(entry);
+        pthread_mutex_unlock(&manager->mutex);
+    }
+    return may_begin && is_needed;
 }
 
 /* Returns the dirtiest log that needs compaction, held and marked as cleaning; NULL if there is none. */
@@ -108,14 +193,8 @@ static struct manager_log *choose(struct cleaner *cleaner, struct log_dirty_rang
     for (size_t i = 0; entries != NULL && i < count && !cleaner->stopping; i++) {
         struct manager_log *entry = entries[i];
         struct log_dirty_range range;
-        bool free_now;
 
-        pthread_mutex_lock(&manager->mutex);
-        if (entry->uncleanable && log_take_repaired(entry->log))
-            entry->uncleanable = false;
-        free_now = !entry->cleaning && !entry->uncleanable;
-        pthread_mutex_unlock(&manager->mutex);
-        if (free_now && needs_compaction(cleaner, entry, &range)) {
+        if (is_due_for_round(cleaner, entry, &range)) {
             waiting++;
             if (best == NULL || log_dirty_ratio(&range) > log_dirty_ratio(ret_range)) {
                 best = entry;
@@ -125,7 +204,8 @@ static struct manager_log *choose(struct cleaner *cleaner, struct log_dirty_rang
     }
     cleaner->waiting = waiting;
     pthread_mutex_lock(&manager->mutex);
-    if (best != NULL && best->cleaning) /* another thread took it; the next check finds the others */
+    if (best != NULL &&
+        !may_begin_round(cleaner, best)) /* another thread took it; the next check finds the others */
         best = NULL;
     if (best != NULL)
         best->cleaning = true;
@@ -163,16 +243,61 @@ static unsigned cleaner_pool_size(const struct cleaner_settings *settings)
     return settings->threads > 0 ? settings->threads : 1;
 }
 
-/* Returns false after a failure that an immediate retry would repeat. */
-static bool compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirty_range *range)
+/* Makes the log wait, so that the other logs get their turn. `reason` is NULL if the round was only
+ * abandoned. */
+static void postpone_rounds(struct cleaner *cleaner, struct manager_log *entry, const char *reason,
+                            bool is_lasting)
+{
+    int64_t backoff_ms = min_i64(max_i64(settings_now(cleaner).backoff_ms, 1), INT32_MAX);
+    int64_t backoffs = 1;
+
+    pthread_mutex_lock(&cleaner->manager->mutex);
+    for (unsigned i = 0; i < entry->failed_rounds && backoffs < CLEANER_BACKOFFS_MAX; i++)
+        backoffs *= 2;
+    entry->next_round_ms = cleaner_now_ms(cleaner) + backoffs * backoff_ms;
+    entry->failed_when_full = log_dir_is_full(log_dir_of(entry->log));
+    if (reason != NULL) {
+        free(entry->compaction_failure);
+        entry->compaction_failure = strdup(reason);
+        entry->uncleanable = is_lasting;
+        entry->failed_rounds++;
+    }
+    pthread_mutex_unlock(&cleaner->manager->mutex);
+}
+
+static void note_failed_round(struct cleaner *cleaner, struct manager_log *entry, enum pst_status status,
+                              const struct compaction_result *result)
+{
+    char reason[128];
+
+    if (result->wanted_bytes > 0)
+        snprintf(reason, sizeof reason, "the disk has no room for %" PRId64 " bytes of compacted records",
+                 result->wanted_bytes);
+    else
+        snprintf(reason, sizeof reason, "%s", pst_status_text(status));
+    LOG_WARN("log.compaction.failed", "path=%s reason=\"%s\"", log_path(entry->log), reason);
+    postpone_rounds(cleaner, entry, reason, false);
+}
+
+/* Readers keep the other half of the memory that large claims may take. */
+static uint64_t key_map_share_bytes(const struct cleaner_settings *settings)
+{
+    uint64_t bytes_max = memory_claim_limit() / 2;
+
+    return (settings->key_map_bytes < bytes_max ? settings->key_map_bytes : bytes_max) /
+           cleaner_pool_size(settings);
+}
+
+static void compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirty_range *range)
 {
     struct cleaning cleaning = {cleaner, entry->log};
     struct cleaner_settings all = settings_now(cleaner);
     struct compaction_settings settings = {
-        .key_map_bytes = all.key_map_bytes / cleaner_pool_size(&all),
+        .key_map_bytes = key_map_share_bytes(&all),
         .key_map_load = all.key_map_load,
         .io_buffer_bytes = (uint32_t)(all.io_buffer_bytes / cleaner_pool_size(&all) / 2),
         .used_disk = cleaner_used_disk,
+        .find_room = cleaner_find_room,
         .arg = &cleaning,
     };
     struct compaction_result result;
@@ -188,22 +313,23 @@ static bool compact(struct cleaner *cleaner, struct manager_log *entry, const st
         cleaner->read_bytes += result.bytes_read;
         cleaner->written_bytes += result.bytes_written;
         entry->dirty_since_ms = 0;
+        pthread_mutex_lock(&cleaner->manager->mutex);
+        forget_failed_rounds(entry);
+        pthread_mutex_unlock(&cleaner->manager->mutex);
         save_offsets(cleaner);
-        return true;
+        break;
     case PST_AGAIN:
     case PST_OFFLINE: /* already logged */
-        return true;
+        postpone_rounds(cleaner, entry, NULL, false);
+        break;
     case PST_CORRUPT:
     case PST_FULL:
         LOG_ERROR("log.uncleanable", "path=%s reason=\"%s\"", log_path(entry->log), result.text);
-        pthread_mutex_lock(&cleaner->manager->mutex);
-        entry->uncleanable = true;
-        pthread_mutex_unlock(&cleaner->manager->mutex);
-        return true;
+        postpone_rounds(cleaner, entry, result.text, true);
+        break;
     default:
-        LOG_WARN("log.compaction.failed", "path=%s reason=\"%s\"", log_path(entry->log),
-                 pst_status_text(status));
-        return false;
+        note_failed_round(cleaner, entry, status, &result);
+        break;
     }
 }
 
@@ -213,10 +339,9 @@ static void run_cleaner(struct worker_job *job)
     struct cleaner *cleaner = thread->cleaner;
     struct manager_log *entry;
     struct log_dirty_range range;
-    bool go_on = true;
 
-    while (go_on && !cleaner->stopping && (entry = choose(cleaner, &range)) != NULL) {
-        go_on = compact(cleaner, entry, &range);
+    while (!cleaner->stopping && (entry = choose(cleaner, &range)) != NULL) {
+        compact(cleaner, entry, &range);
         pthread_mutex_lock(&cleaner->manager->mutex);
         entry->cleaning = false;
         pthread_cond_broadcast(&cleaner->manager->idle);
@@ -229,6 +354,15 @@ static void run_cleaner(struct worker_job *job)
 }
 
 /* ---- statistics ---- */
+
+static void describe_failed_round(const struct manager_log *entry, struct cleaner_counts *to)
+{
+    snprintf(to->first_failure, sizeof to->first_failure, "%s-%" PRId32 ": %s. %s", entry->topic,
+             entry->partition,
+             entry->compaction_failure != NULL ? entry->compaction_failure : pst_status_text(PST_NOMEM),
+             entry->uncleanable ? "Correct that. Unless the broker repairs the partition itself, restart it"
+                                : "Correct that, and the broker tries again by itself");
+}
 
 bool cleaner_count(struct log_manager *manager, struct cleaner_counts *ret)
 {
@@ -247,7 +381,8 @@ bool cleaner_count(struct log_manager *manager, struct cleaner_counts *ret)
         const struct manager_log *entry = value;
         int64_t since_ms = entry->dirty_since_ms;
 
-        ret->failed += entry->uncleanable;
+        if (entry->failed_rounds > 0 && ret->failed++ == 0)
+            describe_failed_round(entry, ret);
         if (since_ms != 0 && time_ms - since_ms > ret->oldest_ms)
             ret->oldest_ms = time_ms - since_ms;
     }
@@ -273,7 +408,7 @@ enum pst_status cleaner_new(struct log_manager *manager, const struct cleaner_se
     }
     pthread_mutex_init(&cleaner->mutex, NULL);
     monotonic_cond_init(&cleaner->stopped);
-    cleaner->last_ms = clock_monotonic_us(manager->env.clock) / 1000;
+    cleaner->last_ms = cleaner_now_ms(cleaner);
     for (unsigned i = 0; i < CLEANER_THREADS_MAX; i++)
         cleaner->threads[i].cleaner = cleaner;
     cleaner_set(cleaner, settings);
@@ -322,7 +457,7 @@ void cleaner_free(struct cleaner *cleaner)
 
 void cleaner_tick(struct cleaner *cleaner)
 {
-    int64_t now_ms = clock_monotonic_us(cleaner->manager->env.clock) / 1000;
+    int64_t now_ms = cleaner_now_ms(cleaner);
     struct cleaner_settings settings = settings_now(cleaner);
 
     if (now_ms - cleaner->last_ms < settings.backoff_ms)

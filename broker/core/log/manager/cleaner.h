@@ -1,7 +1,9 @@
 /* The log cleaner: compacts the logs that need it, dirtiest first, on its own threads (log.cleaner.*).
  *
  * A log that cannot be compacted, because a batch is corrupt or its keys do not fit, is reported once and
- * skipped until it is repaired or the broker restarts. Appends and reads continue.
+ * skipped until it is repaired or the broker restarts. After any other failure, such as a lack of room, the
+ * log waits for one backoff_ms, and twice as long after each further failure, up to CLEANER_BACKOFFS_MAX
+ * times that. In both cases the other logs are compacted, and appends and reads continue.
  *
  * Threads: one thread calls cleaner_new, cleaner_tick and cleaner_free; any thread may call cleaner_set. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_MANAGER_CLEANER_H
@@ -15,13 +17,14 @@
 struct cleaner;
 struct log_manager;
 
-#define CLEANER_THREADS_MAX 64u
+#define CLEANER_THREADS_MAX  64u
+#define CLEANER_BACKOFFS_MAX 16
 
 /* The memory and rate limits are totals over all threads. */
 struct cleaner_settings {
     unsigned threads;
-    uint64_t key_map_bytes;
-    double key_map_load; /* 0 to 1 */
+    uint64_t key_map_bytes; /* the cleaner takes at most half of memory_claim_limit */
+    double key_map_load;    /* 0 to 1 */
     uint64_t io_buffer_bytes;
     double io_bytes_per_second; /* read and written */
     int64_t backoff_ms;         /* interval between two checks of all logs */
@@ -39,9 +42,10 @@ void cleaner_tick(struct cleaner *cleaner);
 struct cleaner_counts {
     uint64_t read_bytes;
     uint64_t written_bytes;
-    unsigned waiting;  /* logs that needed compaction at the last check */
-    unsigned failed;   /* logs that are skipped as uncleanable */
-    int64_t oldest_ms; /* the longest time that a log has been waiting; 0 if none is */
+    unsigned waiting;         /* logs that needed compaction at the last check */
+    unsigned failed;          /* logs whose last round has failed */
+    int64_t oldest_ms;        /* the longest time that a log has been waiting; 0 if none is */
+    char first_failure[1024]; /* if `failed` is not 0: one such log, the reason and the remedy */
 };
 /* Returns false if the cleaner is disabled. Any thread. */
 bool cleaner_count(struct log_manager *manager, struct cleaner_counts *ret);

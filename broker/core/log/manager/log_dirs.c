@@ -136,6 +136,13 @@ static enum pst_status prepare_dir(struct log_manager *manager, struct manager_d
     return PST_OK;
 }
 
+void log_manager_save_losses(const struct log_manager *manager)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (!log_dir_is_stalled(manager->dirs[i].dir))
+            log_dir_save_losses(manager->dirs[i].dir);
+}
+
 void log_manager_begin(struct log_manager *manager)
 {
     if (manager->has_begun)
@@ -147,8 +154,8 @@ void log_manager_begin(struct log_manager *manager)
         if (!log_dir_is_offline(dir) &&
             clean_shutdown_remove(manager->env.files, log_dir_path(dir)) != PST_OK)
             log_dir_fail(dir, "the clean-shutdown file cannot be removed");
-        log_dir_save_losses(dir); /* takes the list's blocks before the disk can fill up */
     }
+    log_manager_save_losses(manager); /* takes the files' blocks before a disk can fill up */
 }
 
 /* Whether the broker can start without a directory that fails with this status. */

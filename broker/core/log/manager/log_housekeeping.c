@@ -304,6 +304,8 @@ static void run_periodic(struct worker_job *job)
         break;
     case PERIODIC_SET_ASIDE:
         log_manager_sweep_set_aside(manager, false);
+        if (manager->has_begun)
+            log_manager_save_losses(manager);
         break;
     case PERIODIC_SCRUB:
         log_manager_scrub(manager);

@@ -113,6 +113,11 @@ struct log_dir *log_manager_dir(const struct log_manager *manager, unsigned inde
     return manager->dirs[index].dir;
 }
 
+struct trash *log_manager_trash(const struct log_manager *manager)
+{
+    return manager->env.trash;
+}
+
 bool log_manager_is_complete(const struct log_manager *manager)
 {
     for (unsigned i = 0; i < manager->dir_count; i++)
@@ -161,6 +166,7 @@ void log_manager_entry_free(struct manager_log *entry)
 {
     if (entry == NULL)
         return;
+    free(entry->compaction_failure);
     free(entry->topic);
     free(entry);
 }
@@ -391,6 +397,7 @@ enum pst_status log_manager_shut_down(struct log_manager *manager)
     checkpointed = log_manager_checkpoint(manager);
     log_manager_end_scrub(manager);
     log_manager_close_logs(manager);
+    log_manager_save_losses(manager);
     for (unsigned i = 0; i < manager->dir_count; i++) {
         const struct manager_dir *dir = &manager->dirs[i];
 

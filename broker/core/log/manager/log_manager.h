@@ -69,6 +69,7 @@ MUST_CHECK enum pst_status log_manager_close(struct log_manager *manager);
 const char *log_manager_cluster_id(const struct log_manager *manager);
 unsigned log_manager_dir_count(const struct log_manager *manager);
 struct log_dir *log_manager_dir(const struct log_manager *manager, unsigned index);
+struct trash *log_manager_trash(const struct log_manager *manager);
 bool log_manager_is_complete(const struct log_manager *manager); /* no directory is offline */
 /* Whether the last shutdown was clean in every directory, so that no record that a client has seen can be
  * missing. */

@@ -77,6 +77,10 @@ struct manager_log {
     struct end_sample syncing;      /* becomes `synced` when the running sync ends; same mutex */
     _Atomic bool future_warned;     /* the cleaner has warned of timestamps in the future */
     bool uncleanable;               /* compaction failed, and a retry would too; mutex */
+    char *compaction_failure;       /* why the last round failed; NULL if it did not; mutex */
+    bool failed_when_full;          /* its directory was full then; mutex */
+    unsigned failed_rounds;         /* in a row; mutex */
+    int64_t next_round_ms;          /* monotonic time before which the cleaner skips the log; mutex */
     _Atomic int64_t dirty_since_ms; /* monotonic time since which it needs compaction; 0: it does not */
 };
 
@@ -130,7 +134,7 @@ struct log_manager {
     _Atomic bool stopping;
     _Atomic bool has_full_dir; /* at the last tick */
     bool awaits_disk;          /* some logs are offline because an empty directory may lack its disk */
-    bool has_begun;            /* logs have been opened */
+    _Atomic bool has_begun;    /* logs have been opened */
     struct cleaner *cleaner;   /* NULL: compaction is disabled */
 };
 
@@ -139,6 +143,9 @@ MUST_CHECK enum pst_status log_manager_open_dirs(struct log_manager *manager, ch
 /* Call this before the first log is opened. It removes the clean-shutdown files, which only
  * log_manager_close writes again. */
 void log_manager_begin(struct log_manager *manager);
+/* Writes the lists of losses whose files are missing or out of date, as after a write to a full disk. Blocks.
+ */
+void log_manager_save_losses(const struct log_manager *manager);
 
 /* Formats "topic-0". */
 struct str log_name(struct str topic, int32_t partition, char to[LOG_NAME_BYTES_MAX]);

@@ -554,6 +554,41 @@ static void a_swap_that_could_not_begin_leaves_nothing(void **state)
     log_fixture_free(&fixture);
 }
 
+static bool fits_room(void *room_bytes, int64_t bytes)
+{
+    return bytes <= *(int64_t *)room_bytes;
+}
+
+static void a_round_needs_room_only_for_what_it_keeps(void **state)
+{
+    struct compaction_settings tight = usual;
+    struct compaction_result result;
+    struct log_dirty_range range;
+    struct log_fixture fixture;
+    int64_t room_bytes = 10;
+
+    (void)state;
+    tight.find_room = fits_room;
+    tight.arg = &room_bytes;
+    tight.io_buffer_bytes = 1;
+    begin(&fixture);
+    for (int i = 0; i < 8; i++)
+        put(&fixture, "a=1");
+    put(&fixture, "a=2");
+    put(&fixture, "b=2");
+    roll(&fixture);
+    log_measure_dirty_range(fixture.log, &range);
+    assert_int_equal(log_compact(fixture.log, &range, &tight, &result), PST_NOSPACE);
+    assert_int_equal(result.wanted_bytes, range.dirty_bytes / 5);
+    room_bytes = result.wanted_bytes - 1; /* enough for each single write */
+    assert_int_equal(log_compact(fixture.log, &range, &tight, &result), PST_NOSPACE);
+    assert_int_equal(result.bytes_written, 0);
+    room_bytes++;
+    assert_int_equal(compact_with(&fixture, &tight), PST_OK);
+    expect(&fixture, "8:a=2 9:b=2 ");
+    log_fixture_free(&fixture);
+}
+
 static void a_full_disk_changes_nothing(void **state)
 {
     struct log_fixture fixture;
@@ -691,6 +726,7 @@ int main(void)
         cmocka_unit_test(segments_deleted_meanwhile_do_not_come_back),
         cmocka_unit_test(a_corrupt_batch_is_named_and_nothing_changes),
         cmocka_unit_test(a_segment_that_was_removed_is_damage_like_any_other),
+        cmocka_unit_test(a_round_needs_room_only_for_what_it_keeps),
         cmocka_unit_test(a_full_disk_changes_nothing),
         cmocka_unit_test(a_swap_that_could_not_begin_leaves_nothing),
         cmocka_unit_test(a_crash_at_any_step_leaves_the_old_segments_or_the_new_one),

@@ -1,13 +1,16 @@
-/* Which logs the cleaner compacts when, and how it handles an uncleanable log. */
+/* Which logs the cleaner compacts when, and how it handles a log whose compaction fails. */
 #include "broker/core/log/manager/cleaner.h"
 #include "tests/support/manual_clock.h"
 
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/manager/log_manager_internal.h"
+#include "common/minmax.h"
+#include "common/os/memory_budget.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/quiet_manager.h"
 #include "tests/support/temp_dir.h"
 
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -137,6 +140,103 @@ static void a_log_that_cannot_be_compacted_does_not_stop_the_others(void **state
     log_fixture_free(&fixture);
 }
 
+static _Atomic bool is_bad_refused;
+static _Atomic unsigned refused_rounds;
+static _Atomic size_t claimed_while_writing;
+
+static int open_unless_refused(const char *path, int flags, mode_t mode)
+{
+    if (text_ends_with(path, ".log.cleaned"))
+        claimed_while_writing = max_size(claimed_while_writing, memory_budget_used());
+    if (!is_bad_refused || strstr(path, "/bad-0/") == NULL || !text_ends_with(path, ".log.cleaned"))
+        return posix_files.open(path, flags, mode);
+    refused_rounds++;
+    errno = EDQUOT;
+    return -1;
+}
+
+static struct log_manager *start_watched(struct log_fixture *fixture)
+{
+    static struct file_ops files;
+
+    log_fixture_init(fixture);
+    files = posix_files;
+    files.open = open_unless_refused;
+    fixture->env.files = &files;
+    return start(fixture, 1e300);
+}
+
+static unsigned count_failed(struct log_manager *manager)
+{
+    struct cleaner_counts counts;
+
+    assert_true(cleaner_count(manager, &counts));
+    return counts.failed;
+}
+
+static void a_failing_log_backs_off_while_the_others_are_compacted(void **state)
+{
+    struct log_fixture fixture;
+    struct log_manager *manager = start_watched(&fixture);
+    struct log *log = open_log(&fixture, manager, "a");
+    struct log *bad = open_log(&fixture, manager, "bad");
+
+    (void)state;
+    fill(&fixture, log, 5);
+    clean(&fixture, manager);
+    fill(&fixture, log, 5); /* less dirty than the bad log */
+    fill(&fixture, bad, 5);
+    is_bad_refused = true;
+    clean(&fixture, manager);
+    assert_int_equal(log_cleaned_offset(log), 9);
+    assert_int_equal(count_failed(manager), 1);
+    for (int second = 1; second < 15; second++)
+        clean(&fixture, manager);
+    assert_int_equal(refused_rounds, 4); /* after 0, 1, 3 and 7 seconds */
+    is_bad_refused = false;
+    clean(&fixture, manager);
+    assert_int_equal(log_cleaned_offset(bad), 4);
+    assert_int_equal(count_failed(manager), 0);
+
+    fill(&fixture, bad, 5);
+    is_bad_refused = true;
+    clean(&fixture, manager);
+    assert_int_equal(count_failed(manager), 1);
+    fixture.config.compact = false;
+    log_set_config(bad, &fixture.config);
+    clean(&fixture, manager);
+    assert_int_equal(count_failed(manager), 0);
+    assert_int_equal(log_manager_close(manager), PST_OK);
+    log_fixture_free(&fixture);
+}
+
+/* The keys would need 80,000 bytes, and each of the two threads may take 15,000. */
+static void the_keys_stay_within_the_memory_budget(void **state)
+{
+    size_t usual_budget = memory_claim_limit() / 3 * 4;
+    struct log_fixture fixture;
+    struct log_manager *manager = start_watched(&fixture);
+    struct log *log;
+
+    (void)state;
+    fixture.config.min_cleanable_ratio = 0;
+    fixture.config.segment_bytes = 3000;
+    log = fixture.log = open_log(&fixture, manager, "a");
+    for (int64_t key = 1; key < 3000; key += 100)
+        log_fixture_append(
+            &fixture, &(struct batch_spec){.count = 100, .first_key = key, .timestamp_ms = FIXTURE_NOW_MS});
+    fixture.log = NULL;
+    memory_budget_set(80000);
+    claimed_while_writing = 0;
+    clean(&fixture, manager);
+    assert_in_range(claimed_while_writing, 1, 15100);
+    assert_true(log_cleaned_offset(log) >= 2800);
+    assert_int_equal(memory_budget_used(), 0);
+    memory_budget_set(usual_budget);
+    assert_int_equal(log_manager_close(manager), PST_OK);
+    log_fixture_free(&fixture);
+}
+
 static void deleting_or_stopping_does_not_wait_for_a_slow_compaction(void **state)
 {
     struct log_fixture fixture;
@@ -161,6 +261,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(compacted_offsets_are_remembered),
         cmocka_unit_test(a_log_that_cannot_be_compacted_does_not_stop_the_others),
+        cmocka_unit_test(a_failing_log_backs_off_while_the_others_are_compacted),
+        cmocka_unit_test(the_keys_stay_within_the_memory_budget),
         cmocka_unit_test(deleting_or_stopping_does_not_wait_for_a_slow_compaction),
     };
 
