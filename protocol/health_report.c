@@ -35,6 +35,9 @@ static const struct {
         {"damaged", HEALTH_LEVEL_BAD, "partition has", "partitions have",
          "damaged records that consumers cannot read: see log.damaged in the broker's log. A broker repairs "
          "them from other replicas or its bucket; otherwise stop it and run `penstock recover DIR...`"},
+    [CHECK_RECORDS_LOST] =
+        {"records_lost", HEALTH_LEVEL_BAD, "broker has", "brokers have",
+         "lost records: `penstock cluster losses` lists them, and names the command that ends this report"},
     [CHECK_REMOTE_MISSING] = {"remote_missing", HEALTH_LEVEL_BAD, "broker does", "brokers do",
                               "not find tiered records, so consumers cannot read them: check "
                               "penstock.tier.url, and run `penstock bucket verify`"},
@@ -71,6 +74,9 @@ static const struct {
     [CHECK_STORE_FAILING] = {"store_failing", HEALTH_LEVEL_DEGRADED, "broker gets", "brokers get",
                              "errors from the object store, so uploads or reads of old records wait: check "
                              "the store, the network and the credentials"},
+    [CHECK_ACLS_UNENFORCED] = {"acls_unenforced", HEALTH_LEVEL_AT_RISK, "broker does", "brokers do",
+                               "not enforce the stored ACLs, so every client may do everything: set "
+                               "authorizer.class.name and super.users, and restart"},
     [CHECK_UPLOAD_BEHIND] = {"upload_behind", HEALTH_LEVEL_AT_RISK, "broker is", "brokers are",
                              "behind with uploads, so segments stay on the disk: check the store's speed, "
                              "remote.log.manager.copy.max.bytes.per.second and open transactions"},
@@ -88,7 +94,7 @@ static const struct {
     [CHECK_PARTITION_LOST] =
         {"partition_lost", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
          "lost the folders of partitions, which began again empty: stop the broker, and mount the missing "
-         "disk or run `penstock recover --from BACKUP DIR...`; a restart ends this warning"},
+         "disk or run `penstock recover --from BACKUP DIR...`"},
     [CHECK_STRAY_FOLDERS] =
         {"stray_folders", HEALTH_LEVEL_AT_RISK, "broker keeps", "brokers keep",
          "records of deleted, unknown or replaced partitions in folders DIR/*-stray: penstock cluster "
@@ -96,6 +102,12 @@ static const struct {
     [CHECK_APPLY_FAILED] =
         {"apply_failed", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
          "not applied all of penstock.apply.file: correct the file, and run `penstock apply FILE --execute`"},
+    [CHECK_COMPACTION_FAILED] =
+        {"compaction_failed", HEALTH_LEVEL_AT_RISK, "broker fails", "brokers fail",
+         "to compact partitions, which keep growing: penstock cluster status names one and its remedy"},
+    [CHECK_REMOVAL_FAILED] =
+        {"removal_failed", HEALTH_LEVEL_AT_RISK, "broker fails", "brokers fail",
+         "to remove deleted files, which keep their space: penstock cluster status names one and the error"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
     [CHECK_INODES_LOW] = {"inodes_low", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",

@@ -32,8 +32,8 @@ AREAS = {
     "protocol": Area("protocol/*.[ch] protocol/*.def protocol/schema",
                      """unit/protocol integration/protocol fuzz/fuzz_message.c fuzz/fuzz_record_batch.c fuzz/fuzz_request.c */test_client_fetch.c
                      */test_cli.py */test_derived_topics.py */test_record_search.py */test_replication.c"""),
-    "health": Area("protocol/health_report.* protocol/groups broker/core/**/node_health.*",
-                   "*/test_*health* */test_cluster_status.py */test_doctor.py */test_*_lag.* */test_metrics.py */test_promtool.py"),
+    "health": Area("protocol/health_report.* protocol/groups protocol/ops/losses.* broker/core/**/node_health.*",
+                   "*/test_*health* */test_cluster_status.py */test_doctor.py */test_*_lag.* */test_metrics.py */test_promtool.py */test_losses.py"),
     "link": Area("protocol/link protocol/link_entry.h", "integration/library/*.c unit/broker/core/peers */test_silent_bootstrap.py fuzz/fuzz_client.c"),
     "decode": Area("protocol/decode", """unit/protocol/decode integration/registry */test_record_*coding.py */test_protobuf_records.py
                    */test_schema_examples.py */test_cli_records.py fuzz/fuzz_avro.c fuzz/fuzz_decoder.c fuzz/fuzz_protobuf.c fuzz/fuzz_schema.c"""),
@@ -46,7 +46,7 @@ AREAS = {
                     """*/test_produce_* */test_pipelining.py */test_basics.py */test_large_batches.py */test_min_in_sync.py */test_responses.py
                     */test_transactions.py */test_shared_disk.py */test_log_dirs.py */test_schema_validation.py */test_permissions.py
                     */test_oracle.py */test_quotas.py */test_data_path.py"""),
-    "log": Area("broker/core/log", STORAGE + "unit/broker/core/log fuzz/fuzz_key_index.c integration/tier */test_offline.py"),
+    "log": Area("broker/core/log", STORAGE + "unit/broker/core/log fuzz/fuzz_loss_list.c fuzz/fuzz_key_index.c integration/tier */test_offline.py"),
     "partition": Area("broker/core/partition", STORAGE + "integration/protocol unit/broker/core/api fuzz/fuzz_absences.c"),
     "replication": Area("broker/core/replication", "unit/sim unit/broker/core/partition */test_bucket_repairs.py fuzz/fuzz_leader.c"),
     "metadata": Area("broker/core/metadata broker/core/peers",

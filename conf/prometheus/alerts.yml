@@ -49,6 +49,12 @@ groups:
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} is full, and producers are refused"
           action: Shorten retention.ms, or delete topics. Writes resume without a restart.
+      - alert: PenstockRecordsLost
+        expr: penstock_log_dir_losses > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Partitions in {{ $labels.dir }} on {{ $labels.instance }} have lost records"
+          action: Run `penstock cluster losses`, which lists the offsets and names the command that ends this alert.
       - alert: PenstockRecordsSetAside
         expr: penstock_log_dir_set_aside_bytes > 0
         labels: {severity: page}
@@ -62,6 +68,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.check }}"
           action: Run `penstock cluster status`, which names the node and the remedy.
+      - alert: PenstockAclsNotEnforced
+        expr: penstock_health_problems{check="acls_unenforced"} > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reports stored ACLs that no authorizer enforces"
+          action: Every client may do everything. Set authorizer.class.name and super.users, and restart the broker.
+      - alert: PenstockFilesNotRemoved
+        expr: penstock_health_problems{check="removal_failed"} > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reports deleted files that cannot be removed"
+          action: Run `penstock cluster status`, which names a file and the error.
       - alert: PenstockRegistryBroken
         expr: penstock_health_problems{check="registry_broken"} > 0 or rate(penstock_registry_failures_total[3m]) > 0
         for: 5m
@@ -193,7 +213,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} partitions on {{ $labels.instance }} cannot be compacted and keep growing"
-          action: Look for log.uncleanable in the broker's log, which names the partition and the reason.
+          action: Run `penstock cluster status`, which names a partition and the reason.
 
       - alert: PenstockCompactionBehind
         expr: penstock_compaction_oldest_dirty_seconds > 21600

@@ -413,6 +413,10 @@ tests:
         values: 1+0x10
       - series: 'penstock_log_dir_full{instance="a", dir="/good"}'
         values: 0+0x10
+      - {series: 'penstock_log_dir_losses{instance="a", dir="/d"}', values: 1x10}
+      - {series: 'penstock_log_dir_losses{instance="a", dir="/good"}', values: 0x10}
+      - {series: 'penstock_health_problems{instance="a", check="acls_unenforced"}', values: 1x10}
+      - {series: 'penstock_health_problems{instance="a", check="removal_failed"}', values: 1x10}
       - series: 'penstock_log_dir_set_aside_bytes{instance="a", dir="/d"}'
         values: 1+0x10
       - series: 'penstock_log_dir_set_aside_bytes{instance="a", dir="/good"}'
@@ -453,6 +457,27 @@ tests:
             exp_annotations:
               summary: /d on a is full, and producers are refused
               action: Shorten retention.ms, or delete topics. Writes resume without a restart.
+      - alertname: PenstockRecordsLost
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, dir: /d}
+            exp_annotations:
+              summary: Partitions in /d on a have lost records
+              action: Run `penstock cluster losses`, which lists the offsets and names the command that ends this alert.
+      - alertname: PenstockAclsNotEnforced
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, check: acls_unenforced}
+            exp_annotations:
+              summary: a reports stored ACLs that no authorizer enforces
+              action: Every client may do everything. Set authorizer.class.name and super.users, and restart the broker.
+      - alertname: PenstockFilesNotRemoved
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, check: removal_failed}
+            exp_annotations:
+              summary: a reports deleted files that cannot be removed
+              action: Run `penstock cluster status`, which names a file and the error.
       - alertname: PenstockRecordsSetAside
         eval_time: 10m
         exp_alerts:

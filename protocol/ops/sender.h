@@ -22,8 +22,8 @@ struct outgoing_request {
 };
 
 struct request_sender {
-    /* Sends a request as the user, and returns KAFKA_NONE only if there is a response. It may repeat a
-     * request to the controller or a leader, and sends any other at most once. */
+    /* Sends a request as the user, and returns KAFKA_NONE only if there is a response. It may repeat
+     * DescribeLogDirs and a request to the controller or a leader, and sends any other at most once. */
     enum kafka_error (*send)(struct request_sender *sender, const struct outgoing_request *outgoing);
     /* Pauses between requests, for at most a second. Returns false if the operation must stop. */
     bool (*wait)(struct request_sender *sender, int64_t wait_us);

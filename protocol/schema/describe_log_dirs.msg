@@ -29,6 +29,15 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         IsFull bool 2+ tag 1001 ignorable # the broker refuses producers for lack of space
         IsStalled bool 2+ tag 1002 ignorable # the disk does not respond
         SetAsideBytes int64 2+ tag 1003 ignorable # of committed records that replicas had to give up
+        Losses []DescribeLogDirsLoss 2+ tag 1004 ignorable { # that the operator has not dismissed, oldest first
+            Id int64 2+
+            TimeMs int64 2+ # when the broker found it
+            Cause string 2+ # a name from broker/core/log/files/loss_list.c
+            Reason string 2+ # the cause in words
+            Partition string 2+ # "TOPIC-N"; empty if the partitions are not known
+            FirstOffset int64 2+ # -1: not known
+            EndOffset int64 2+ # the last lost offset + 1; -1: not known
+        }
     }
     ReportsHealth bool 2+ tag 1001 ignorable # the broker fills the tags from 1001 to 1019
     HasController bool 2+ tag 1002 ignorable # an active controller has responded to the broker lately

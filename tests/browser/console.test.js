@@ -357,6 +357,25 @@ test('errors show their reason, and stale numbers are marked', () =>
     await page.getByText('The data below is from').waitFor({ state: 'detached' });
   }, { allowed: /403/ }));
 
+test('dismiss the losses that were shown, and no later one', () =>
+  inPage('disk', async (page) => {
+    const loss = { cause: 'end_missing', topic: 'orders', partition: 2, first_offset: 100, end_offset: 150, time_ms: 1700000000000, reason: 'the log had lost its end', node: 1, dir: '/d' };
+    await page.getByText('online').waitFor();
+    await answer(page, 'losses', { losses: [loss], digest: 'seen', complete: true });
+    await page.reload();
+    assert.match(await row(page, 'orders-2').innerText(), /100 to 149/);
+    assert.deepEqual(await findBarriers(page), []);
+    await button(page, 'Resume updates').click();
+    await button(page, 'Dismiss').click();
+    await answer(page, 'losses', { losses: [loss, { ...loss, partition: 1 }], digest: 'later', complete: true });
+    await page.evaluate(() => document.dispatchEvent(new Event('visibilitychange'))); // triggers a poll
+    await page.getByText('orders-1').waitFor();
+    await page.unroute('**/api/v1/losses');
+    const [request] = await Promise.all([page.waitForRequest((one) => one.method() === 'DELETE'), button(page.getByRole('dialog'), 'Dismiss').click()]);
+    assert.match(request.url(), /\/losses\/seen$/);
+    await page.getByRole('heading', { name: 'Lost records' }).waitFor({ state: 'detached' });
+  }));
+
 test('see which replicas a cluster is missing, and why', () =>
   inPage('', async (page) => {
     const link = page.getByRole('link', { name: 'Cluster' });

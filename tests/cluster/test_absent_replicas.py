@@ -142,10 +142,18 @@ def only_the_unclean_election_was_reported() -> None:
     assert "was renamed" not in one.text()
 
 
+def the_loss_stays_until_it_is_dismissed_through_another_broker() -> None:
+    found = eventually(lambda: (listed := two.get("/losses"))["losses"] and listed, SECONDS, "the restarted broker's losses")
+    assert [(loss["node"], loss["topic"], loss["cause"], loss["first_offset"]) for loss in found["losses"]] == [(1, "orders", "truncated", 1)]
+    eventually(lambda: "--dismiss %s`" % found["digest"] in penstock("cluster", "losses"), SECONDS)
+    assert two.ask("DELETE", "/losses/" + found["digest"])[0] == 204
+    assert penstock("cluster", "losses") == "no running broker lists a loss\n"
+
+
 with Cluster() as cluster:
     one, two = (cluster.add(node_id, SETTINGS).start() for node_id in (1, 2))
     apache = cluster.add_apache(3, SETTINGS)
     apache_dir = os.path.join(apache.folder, "data")
     routes = Routes(cluster)
     run(an_unclean_election_sets_records_aside, a_follower_of_kafka_loses_no_tombstone_or_marker, a_kafka_follower_loses_no_tombstone,
-        only_the_unclean_election_was_reported)
+        only_the_unclean_election_was_reported, the_loss_stays_until_it_is_dismissed_through_another_broker)

@@ -62,9 +62,10 @@ JSON_API = below(
     Row("GET /cluster/partitions", ANY_USER),  # empty on a single node; test_two_teams.py checks what it leaves out
     Row("GET /overview", "DESCRIBE Cluster", hides='"disk":{'),
     *(Row("GET " + path, "DESCRIBE Cluster") for path in (
-        "/series?names=records", "/dirs", "/cluster", "/cluster/controllers", "/connections", "/users", "/acls", "/errors",
+        "/series?names=records", "/dirs", "/losses", "/cluster", "/cluster/controllers", "/connections", "/users", "/acls", "/errors",
         "/acls/check?principal=User:eve&operation=READ&resource=CLUSTER")),
     Row("DELETE /connections/{$connection}", "ALTER Cluster"),
+    Row("DELETE /losses/{0}", "ALTER Cluster"),
     Row("GET /settings", "DESCRIBE_CONFIGS Cluster"),
     Row("PATCH /settings", "ALTER_CONFIGS Cluster", {"set": {"message.max.bytes": "2000000"}, "execute": True}),
     Row("POST /users", "ALTER Cluster", {"name": "eve", "password": "a long secret"}),

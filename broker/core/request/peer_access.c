@@ -38,6 +38,7 @@ static const struct access_fields {
     {API_LIST_GROUPS, .listed = "groupId"},
     {API_DELETE_RECORDS, .subjects = "name", .is_change = true},
     {API_INIT_PRODUCER_ID, .subjects = "transactionalId"}, /* the caller logs the abort */
+    {API_ALTER_REPLICA_LOG_DIRS, .is_change = true},
     {API_DESCRIBE_LOG_DIRS, .subjects = "topic"},
     {API_DELETE_GROUPS, .subjects = "groupsNames", .is_change = true},
     {API_OFFSET_DELETE, .subjects = "groupId", .topics_read = "name", .is_change = true},
@@ -166,6 +167,8 @@ static bool is_request_permitted(const struct peer_access *access, const struct 
     if (needed.resource == ACL_CLUSTER) {
         if (has_permission_on(&needed, ACL_CLUSTER_NAME))
             return true;
+        if (access->api_key != API_DESCRIBE_LOG_DIRS)
+            return false;
         needed.resource = ACL_TOPIC; /* the console shows a topic's size to those who may describe it */
     }
     if (fields->subjects != NULL && str_is_null(subject))

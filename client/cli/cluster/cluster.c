@@ -1,4 +1,5 @@
 /* penstock cluster: the flags and verbs, and ping, describe and api-versions. */
+#include "client/cli/cluster/cluster_losses.h"
 #include "client/cli/cluster/cluster_members.h"
 #include "client/cli/cluster/cluster_settings.h"
 #include "client/cli/cluster/cluster_status.h"
@@ -14,6 +15,7 @@ static const char usage[] =
     "usage: penstock cluster ping [-J]\n"
     "       penstock cluster describe [-J]\n"
     "       penstock cluster status [-J]\n"
+    "       penstock cluster losses [-J] [--dismiss DIGEST]\n"
     "       penstock cluster api-versions [-J]\n"
     "       penstock cluster quorum [-J]\n"
     "       penstock cluster add-voter ID HOST:PORT\n"
@@ -28,6 +30,8 @@ static const char usage[] =
     "\n"
     "status shows the controllers, the brokers, and partitions that are offline, under-replicated or being\n"
     "reassigned.  It exits with 1 if something is wrong.  A reassignment is not an error.\n"
+    "losses lists the records that brokers have lost.  They stay in the status until you dismiss them with\n"
+    "the digest that both commands print.  If the list has changed since, nothing is dismissed.\n"
     "quorum shows the controllers that vote, and the nodes that only follow their log.\n"
     "\n"
     "The following commands only show their plan unless --execute is given.\n"
@@ -55,6 +59,7 @@ static const char usage[] =
 
 static const char examples[] =
     "  penstock cluster status -b 127.0.0.1:9092\n"
+    "  penstock cluster losses\n"
     "  penstock cluster quorum\n"
     "  penstock cluster drain 4 --throttle 50MB --execute\n"
     "  penstock cluster defaults log.retention.ms=30d --execute\n"
@@ -161,6 +166,7 @@ struct cluster_command {
     struct cli cli;
     struct promote_request promote;
     const char *directory_id;
+    const char *dismissed_digest;
     int64_t throttle_bytes;
     bool execute;
     bool alone;
@@ -171,6 +177,8 @@ static const struct cli_flag flags[] = {
      "add-voter,remove-voter,drain,remove,defaults,upgrade", "carry out the plan"},
     {0, "throttle", "SIZE", CLI_SIZE(struct cluster_command, throttle_bytes, 1000, INT64_MAX), "drain",
      "the most that a broker copies per second, such as 50MB"},
+    {0, "dismiss", "DIGEST", CLI_TEXT(struct cluster_command, dismissed_digest), "losses",
+     "dismiss the losses that were listed with this digest"},
     {0, "directory-id", "UUID", CLI_TEXT(struct cluster_command, directory_id), "add-voter",
      "chooses among observers with the same ID"},
     {'n', "dry-run", NULL, CLI_SWITCH(struct cluster_command, promote.dry_run), "promote,recover-quorum",
@@ -197,6 +205,13 @@ static int run_recover_quorum(void *arg)
     const struct cluster_command *command = arg;
 
     return recover_quorum(&command->cli, command->alone, command->promote.dry_run);
+}
+
+static int run_losses(void *arg)
+{
+    struct cluster_command *command = arg;
+
+    return cluster_run_losses(&command->cli, command->dismissed_digest);
 }
 
 static int run_quorum(void *arg)
@@ -249,6 +264,7 @@ static int run_upgrade(void *arg)
 static const struct cli_verb verbs[] = {{"ping", "", ping},
                                         {"describe", "", cluster_describe},
                                         {"status", "", run_cluster_status},
+                                        {"losses", "", run_losses},
                                         {"api-versions", "", api_versions},
                                         {"quorum", "", run_quorum},
                                         {"add-voter", "ID HOST:PORT", run_add_voter},

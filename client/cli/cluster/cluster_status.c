@@ -1,6 +1,7 @@
 #include "client/cli/cluster/cluster_status.h"
 
 #include "client/cli/cluster/broker_health.h"
+#include "client/cli/cluster/cluster_losses.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "protocol/error_codes.h"
@@ -538,6 +539,7 @@ static int print_cluster_status(struct cluster_state *status)
     print_node_problems(status);
     brokers_health_each_disk(&status->health, print_disk_problem, cli);
     print_damaged_replicas(status);
+    cluster_print_losses(cli, &status->health);
     for (enum problem problem = NO_LEADER; problem < PROBLEM_COUNT; problem++)
         print_problem_partitions(status, problem);
     if (!cli->json)

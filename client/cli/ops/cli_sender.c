@@ -33,7 +33,8 @@ static enum kafka_error send_through_library(struct request_sender *base,
                                      .request = outgoing->request,
                                      .response_schema = api->response,
                                      .deadline_us = call_deadline_us(client, sender->timeout_ms),
-                                     .is_sent_once = outgoing->broker != TO_CONTROLLER};
+                                     .is_sent_once = outgoing->broker != TO_CONTROLLER &&
+                                                     api->key != API_DESCRIBE_LOG_DIRS};
     struct reply *reply = arena_alloc_zero(outgoing->arena, sizeof *reply);
     struct pst_error error;
 

@@ -1,11 +1,13 @@
-"""Health shows lost and stray folders and a lack of inodes, and its advice works on a disk that another program has filled."""
+"""Health shows lost and stray folders, unenforced ACLs and a lack of inodes, and its advice works on a disk that another program has filled."""
 import contextlib, itertools, os, shutil, subprocess
 from pathlib import Path
 
 from tests.harness.batches import batch
 from tests.harness.file_systems import Disk, Unavailable, command, enter_mount_namespace
+from tests.harness.http_api import AUTHORIZER
 from tests.harness.metrics import scrape
 from tests.harness.penstock import BUILD, Broker, left_out, run, wait_for
+from tests.harness.teams import grant
 
 
 def fails(broker, check):
@@ -30,6 +32,17 @@ def lost_and_stray_folders_are_reported():
     shutil.rmtree(stray)
     wait_for(lambda: not fails(broker, "stray_folders"), "the next sweep", 60)
     assert not fails(broker.restart(), "partition_lost")
+    broker.stop()
+
+
+def acls_without_an_authorizer_are_reported():
+    broker = Broker("acls", [AUTHORIZER, "super.users=User:ANONYMOUS"], http=True).start()
+    grant(broker.client(), "alice", "READ Topic t")
+    assert "ACLs" not in status(broker)
+    broker.settings.remove(AUTHORIZER)
+    text = status(broker.restart())
+    assert "warning: 1 broker does not enforce the stored ACLs" in text and fails(broker, "acls_unenforced"), text
+    assert "not enforce the stored ACLs" in str(broker.get("/overview"))
     broker.stop()
 
 
@@ -91,4 +104,5 @@ try:
     enter_mount_namespace()
 except Unavailable as why:
     no_mounts = str(why)
-run(lost_and_stray_folders_are_reported, a_lack_of_inodes_is_reported, the_metadata_changes_on_a_full_disk)
+run(lost_and_stray_folders_are_reported, acls_without_an_authorizer_are_reported, a_lack_of_inodes_is_reported,
+    the_metadata_changes_on_a_full_disk)

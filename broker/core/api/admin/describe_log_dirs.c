@@ -13,6 +13,7 @@
 #include "broker/core/service/store_health.h"
 #include "common/array.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/describe_log_dirs.h"
 
@@ -170,6 +171,28 @@ static void fill_dir_state(struct log_dir *dir, struct describe_log_dirs_respons
 }
 
 /* Returns false if out of memory. */
+static bool fill_dir_losses(struct arena *arena, const struct log_dir *dir,
+                            struct describe_log_dirs_response_result *result)
+{
+    const struct loss *losses;
+    unsigned count;
+
+    if (!node_list_losses(arena, dir, &losses, &count) ||
+        !MESSAGE_ARRAY(arena, result->losses, (int32_t)count))
+        return false;
+    for (unsigned i = 0; i < count; i++)
+        result->losses[i] =
+            (struct describe_log_dirs_response_loss){.id = losses[i].id,
+                                                     .time_ms = losses[i].time_ms,
+                                                     .cause = str_of(loss_cause_name(losses[i].cause)),
+                                                     .reason = str_of(loss_cause_text(losses[i].cause)),
+                                                     .partition = str_of(losses[i].partition),
+                                                     .first_offset = losses[i].first_offset,
+                                                     .end_offset = losses[i].end_offset};
+    return true;
+}
+
+/* Returns false if out of memory. */
 static bool fill_store_health(const struct call *call, struct describe_log_dirs_response *response)
 {
     struct store_health store;
@@ -257,7 +280,8 @@ void api_handle_describe_log_dirs(struct call *call)
         struct describe_log_dirs_response_result *result = &response.results[i];
 
         fill_dir_state(dir, result);
-        if (!log_dir_is_offline(dir) && !fill_dir_topics(&list, dir, result))
+        if (!fill_dir_losses(call->arena, dir, result) ||
+            (!log_dir_is_offline(dir) && !fill_dir_topics(&list, dir, result)))
             goto fail;
     }
     free(list.replica);

@@ -2,7 +2,10 @@
 
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/files/trash.h"
+#include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/acls.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/health.h"
@@ -66,6 +69,67 @@ static void find_dir_problems(struct log_dir *dir, struct node_health *health)
                          inodes.free, inodes.total);
 }
 
+bool node_list_losses(struct arena *arena, const struct log_dir *dir, const struct loss **ret,
+                      unsigned *ret_count)
+{
+    unsigned count = log_dir_loss_count(dir);
+    struct loss *losses = count == 0 ? NULL : arena_array(arena, count, sizeof *losses);
+
+    *ret = losses;
+    *ret_count = losses == NULL ? 0 : loss_list_copy(log_dir_losses(dir), losses, count);
+    return count == 0 || losses != NULL;
+}
+
+static void find_losses(const struct log_manager *logs, struct node_health *health)
+{
+    const char *first_folder = NULL;
+    unsigned total = 0, folders = 0;
+
+    for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
+        const struct loss *losses;
+        unsigned count;
+
+        total += log_dir_loss_count(log_manager_dir(logs, i));
+        node_list_losses(health->arena, log_manager_dir(logs, i), &losses, &count);
+        for (unsigned k = 0; k < count; k++)
+            if (losses[k].cause == LOSS_FOLDER_MISSING && folders++ == 0)
+                first_folder = losses[k].partition;
+    }
+    if (total > 0)
+        node_problem_add(health, CHECK_RECORDS_LOST,
+                         "losses of records: %u, which `penstock cluster losses` lists", total);
+    if (folders > 0)
+        node_problem_add(health, CHECK_PARTITION_LOST,
+                         "partitions without a folder at a start: %u, such as %s", folders, first_folder);
+}
+
+static void find_failed_cleanup(struct log_manager *logs, struct node_health *health)
+{
+    struct trash_failures removals;
+    struct cleaner_counts compactions;
+
+    if (cleaner_count(logs, &compactions) && compactions.failed > 0)
+        node_problem_add(health, CHECK_COMPACTION_FAILED, "partitions whose compaction fails: %u, such as %s",
+                         compactions.failed, compactions.first_failure);
+    trash_count_failures(log_manager_trash(logs), &removals);
+    if (removals.count > 0)
+        node_problem_add(health, CHECK_REMOVAL_FAILED,
+                         "deleted files or folders that cannot be removed: %u, such as %s. Correct that, and "
+                         "the broker tries again by itself",
+                         removals.count, removals.first_text);
+}
+
+static void find_unenforced_acls(const struct api_env *api, struct node_health *health)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+
+    if (api->authorizer == NULL && metadata_acl_count(image) > 0)
+        node_problem_add(health, CHECK_ACLS_UNENFORCED,
+                         "stored ACLs that are not enforced, because authorizer.class.name is not set: %zu",
+                         metadata_acl_count(image));
+    metadata_release(image);
+}
+
 void node_health_read(const struct api_env *api, struct node_health *health)
 {
     for (unsigned i = 0; i < log_manager_dir_count(api->logs); i++)
@@ -74,6 +138,9 @@ void node_health_read(const struct api_env *api, struct node_health *health)
         node_problem_add(health, CHECK_PARTITION_LOST,
                          "partitions without a folder at the start: %u, such as %s",
                          api->health->lost_partitions, api->health->first_lost_partition);
+    find_losses(api->logs, health);
+    find_failed_cleanup(api->logs, health);
+    find_unenforced_acls(api, health);
     FOR_EACH_SERVICE (row, service_rows(api)) {
         if (row->service->node_health != NULL)
             row->service->node_health(api, health);

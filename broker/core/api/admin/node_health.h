@@ -24,6 +24,12 @@ void node_problem_add(struct node_health *health, enum health_check check, const
 
 struct log_dir;
 
+struct loss;
+
+/* Copies the directory's losses into the arena. Returns false if out of memory. Never blocks. */
+bool node_list_losses(struct arena *arena, const struct log_dir *dir, const struct loss **ret,
+                      unsigned *ret_count);
+
 struct inode_counts {
     int64_t total;
     int64_t free;

@@ -1,5 +1,6 @@
 #include "broker/core/log/repair/lost_start.h"
 
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
 #include "common/minmax.h"
@@ -39,7 +40,11 @@ bool log_skip_lost_start(struct log *log, int64_t limit)
     struct log_offsets before = log_offsets(log);
     int64_t start = min_i64(log_lost_start_end(log), min_i64(limit, before.high_watermark));
 
-    if (start <= before.start || log_raise_start(log, start, &start) != PST_OK)
+    if (start <= before.start)
+        return false;
+    log_dir_note_loss(log->dir, log->path, LOSS_START_MISSING, before.start, start,
+                      clock_wall_ms(log->env.clock));
+    if (log_raise_start(log, start, &start) != PST_OK)
         return false;
     log_note_skipped_start(log, start);
     LOG_WARN("log.start.missing",

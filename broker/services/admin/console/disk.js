@@ -1,6 +1,7 @@
 // The log directories and the object store.
 import { html } from './preact.js';
 import { usePolled } from './api.js';
+import { Losses } from './losses.js';
 import { Badge, Heading, Loaded, OneBroker, Table, link } from './parts.js';
 import { NONE, bytes, seconds, span } from './text.js';
 
@@ -43,6 +44,7 @@ export function Disk() {
   const polled = usePolled('dirs');
   return html`
     <${Heading}>Disk<//>
+    ${polled.data && html`<${Losses} />`}
     <${OneBroker}>These log directories<//>
     <${Loaded} from=${polled}>${({ dirs, store }) => html`
       ${store && html`<${Store} store=${store} />`}

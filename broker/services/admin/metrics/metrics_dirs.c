@@ -186,6 +186,14 @@ void metrics_write_dirs(struct log_manager *logs, struct buf *to)
         begin_dir(to, "penstock_log_dir_set_aside_bytes", log_manager_dir(logs, i));
         metric_value(to, set_aside_committed_bytes(log_manager_dir(logs, i)));
     }
+    metric_family(to, "penstock_log_dir_losses", "gauge",
+                  "Losses of records in the directory that no operator has dismissed.");
+    for (unsigned i = 0; i < count; i++) {
+        if (log_dir_losses(log_manager_dir(logs, i)) == NULL) /* the directory could not be opened */
+            continue;
+        begin_dir(to, "penstock_log_dir_losses", log_manager_dir(logs, i));
+        metric_value(to, log_dir_loss_count(log_manager_dir(logs, i)));
+    }
     write_space(logs, to, "penstock_log_dir_free_bytes", "Free space of the directory's file system.", true);
     write_space(logs, to, "penstock_log_dir_total_bytes", "Size of the directory's file system.", false);
     write_inodes(logs, to, "penstock_log_dir_free_inodes", "Free inodes of the directory's file system.",

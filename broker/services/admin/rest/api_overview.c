@@ -63,7 +63,8 @@ static void put_finding(struct http_call *call, const char *level, const char *l
 static const char *finding_link(enum health_check check, bool standalone)
 {
     if (check == CHECK_DIR_FAILED || check == CHECK_DIR_STALLED || check == CHECK_DISK_FULL ||
-        check == CHECK_DISK_LOW || check == CHECK_DISK_FILLING)
+        check == CHECK_DISK_LOW || check == CHECK_DISK_FILLING || check == CHECK_RECORDS_LOST ||
+        check == CHECK_PARTITION_LOST)
         return "#/disk";
     if (check == CHECK_REMOTE_MISSING || check == CHECK_BUCKET_TAKEN || check == CHECK_STORE_FAILING ||
         check == CHECK_UPLOAD_BEHIND || check == CHECK_BACKUP_BEHIND || check == CHECK_STRAY_OBJECTS)
@@ -71,7 +72,8 @@ static const char *finding_link(enum health_check check, bool standalone)
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
         check == CHECK_REQUESTS_FAILING || check == CHECK_NO_INODES || check == CHECK_INODES_LOW ||
         check == CHECK_ACLS_SUSPENDED || check == CHECK_METADATA_UNPROTECTED ||
-        check == CHECK_STRAY_FOLDERS || check == CHECK_APPLY_FAILED || check == CHECK_REGISTRY_BROKEN)
+        check == CHECK_STRAY_FOLDERS || check == CHECK_APPLY_FAILED || check == CHECK_REGISTRY_BROKEN ||
+        check == CHECK_ACLS_UNENFORCED || check == CHECK_COMPACTION_FAILED || check == CHECK_REMOVAL_FAILED)
         return NULL;
     return standalone ? "#/topics" : "#/cluster";
 }

@@ -1,0 +1,84 @@
+"""A compaction without room, or a deleted file that stays, harms no other partition, and shows in the status."""
+import os
+from pathlib import Path
+
+from tests.harness.batches import batch
+from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
+from tests.harness.metrics import scrape
+from tests.harness.penstock import Broker, left_out, run, wait_for
+
+QUICK = ["log.cleaner.backoff.ms=50", "log.cleaner.min.cleanable.ratio=0.01"]
+MB = 1 << 20
+
+
+def fails(broker, check):
+    return scrape(broker)['penstock_health_problems{check="%s"}' % check] > 0
+
+
+def compactions(broker, topic):
+    return broker.text().count(" log.compacted path=%s/%s-0 " % (broker.dir, topic))
+
+
+def write(broker, topic, keys, segment_bytes):
+    """Creates a topic that is not compacted yet, with 100 KB for each key."""
+    client = broker.client()
+    assert client.create_topic(topic, configs=[("segment.bytes", str(segment_bytes))])[0] == 0
+    for key in keys:
+        assert client.produce(topic, batch([bytes(100000)], keys=[b"%d" % key]))[0] == 0
+
+
+def compact(broker, topic):
+    broker.cli("configs", "set", "-t", topic, "cleanup.policy=compact")
+
+
+def a_compaction_without_room_writes_nothing_and_blocks_no_other():
+    if no_mounts:
+        return left_out(no_mounts)
+    disk, broker = Disk("disk", 32), Broker("room", [*QUICK, "penstock.log.append.mode=write"], http=True)
+    broker.dir = disk.path + "/data"
+    broker.start()
+    write(broker, "large", range(42), 4 * MB)
+    write(broker, "repeated", [0] * 42, 4 * MB)  # a whole copy does not fit either, but the result does
+    write(broker, "long", range(52), MB)  # each segment fits only after the one before is removed
+    ballast = Path(disk.path, "ballast")
+    ballast.write_bytes(bytes(32 * MB - disk.used_bytes() - 2 * MB))
+    compact(broker, "large")
+    wait_for(lambda: fails(broker, "compaction_failed"), "the failure", 60)
+    assert "such as large-0: the disk has no room for 41" in broker.cli("cluster", "status")
+    assert scrape(broker)["penstock_compaction_failed_partitions"] == 1
+    for topic in "long", "repeated":
+        compact(broker, topic)
+        wait_for(lambda topic=topic: compactions(broker, topic) > 0, "the compaction of " + topic, 60)
+    assert "no space left" not in broker.text() and not broker.has_logged("log.dir.full") and compactions(broker, "large") == 0
+    ballast.unlink()
+    wait_for(lambda: compactions(broker, "large") > 0 and not fails(broker, "compaction_failed"), "the next attempt", 60)
+    broker.stop()
+
+
+def a_deleted_file_that_stays_stops_nothing():
+    broker = Broker("stays", ["log.segment.delete.delay.ms=0"], http=True, faults=True).start()
+    for topic in "gone", "kept":
+        write(broker, topic, [0], MB)
+    os.makedirs(broker.dir + "/gone-0/foreign/folder")
+    Path(broker.dir, "gone-0/foreign/stuck").touch()
+    Path(broker.dir, "kept-0/stuck.log.deleted").touch()
+    broker.fail("unlink", "stuck", "EIO")
+    broker.cli("topics", "delete", "gone")
+    for _ in range(2):
+        wait_for(lambda: fails(broker, "removal_failed"), "the failure", 60)
+        assert "-delete/foreign/stuck: Input/output error" in broker.cli("cluster", "status")
+        assert [path.name for path in Path(broker.dir).glob("gone-0*/**/*")] == ["foreign", "stuck"]
+        assert broker.client().produce("kept", batch([b"v"]))[0] == 0
+        broker.restart()
+    broker.work()
+    broker.restart()
+    wait_for(lambda: not list(Path(broker.dir).glob("gone-0*")) and not fails(broker, "removal_failed"), "the removal", 60)
+    broker.stop()
+
+
+no_mounts = None
+try:
+    enter_mount_namespace()
+except Unavailable as why:
+    no_mounts = str(why)
+run(a_compaction_without_room_writes_nothing_and_blocks_no_other, a_deleted_file_that_stays_stops_nothing)
