@@ -21,6 +21,7 @@
 #include "broker/core/sasl/logins.h"
 #include "broker/core/security/certificates.h"
 #include "broker/core/server/kafka_remote_logs.h"
+#include "broker/core/server/old_records.h"
 #include "broker/core/server/readiness.h"
 #include "broker/core/share/shares.h"
 #include "broker/core/txn/add_partitions.h"
@@ -146,7 +147,9 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
         .reserve_bytes = options->log_dirs_reserve_bytes,
         .scrub_bytes_per_second = options->log_scrub_bytes_per_second,
         .scrub_interval_ms = options->log_scrub_interval_ms,
-        .set_aside_retention_ms = options->set_aside_days < 0 ? -1 : options->set_aside_days * 86400000,
+        .set_aside_retention_ms = -1, /* until broker_apply_options */
+        .may_retain = old_records_may_retain,
+        .may_retain_arg = &broker->api,
         .report = report_dir,
         .find_cluster_id = in_cluster(broker->cluster.peers) ? wait_for_cluster_id : NULL,
         .find_cluster_id_arg = &broker->cluster,
@@ -180,6 +183,9 @@ void broker_apply_options(struct broker *broker, const struct metadata_image *im
     dynamic_options_apply(broker->options, &broker->file_options, image, broker->api.node_id);
     cleaner = cleaner_options(broker->options);
     log_manager_set_cleaner(broker->api.logs, &cleaner);
+    log_manager_keep_set_aside(broker->api.logs, broker->options->set_aside_days < 0
+                                                     ? -1
+                                                     : broker->options->set_aside_days * 86400000);
     broker_cordon_dirs(broker);
     if (workers_resize(broker->api.workers, (unsigned)broker->options->num_io_threads) != PST_OK ||
         workers_resize(broker->api.syncers, (unsigned)broker->options->background_threads) != PST_OK)
@@ -289,6 +295,8 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
         status = socket_server_listen(&broker->network, messages);
     if (status == PST_OK)
         status = open_logs(broker, messages);
+    if (status == PST_OK)
+        old_records_begin(&broker->api);
     if (status == PST_OK && in_cluster(broker->cluster.peers))
         notify_before_joining();
     if (status == PST_OK)
@@ -597,6 +605,7 @@ struct reload {
 int64_t broker_tick(struct broker *broker)
 {
     replica_manager_tick(&broker->replicas);
+    defaults_recorder_tick(&broker->defaults_recorder);
     if (in_cluster(broker->api.peers)) {
         broker_note_failed_dirs(broker);
         partition_table_tick(broker->api.partition_table);
@@ -633,6 +642,7 @@ static void run_reload(struct worker_job *job)
         LOG_ERROR("daemon.reload", "reason=\"out of memory\"");
     broker_apply_options(broker, image);
     metadata_release(image);
+    defaults_recorder_update(&broker->defaults_recorder);
     options_free(&reload->fresh);
     free(reload);
 }

@@ -10,6 +10,7 @@
 #include "broker/core/reconfig/user_files.h"
 #include "broker/core/request/health.h"
 #include "broker/core/server/cluster.h"
+#include "broker/core/server/defaults_recorder.h"
 #include "broker/core/server/disk_watch.h"
 #include "broker/core/server/metadata_home.h"
 #include "broker/core/server/replica_manager.h"
@@ -35,6 +36,7 @@ struct broker {
     struct marker_router marker_router;
     struct replica_manager replicas;
     struct extra_sweep extra_sweep;
+    struct defaults_recorder defaults_recorder;
     struct unused_settings unused_settings;
     struct user_files user_files;
     struct health health;

@@ -10,6 +10,7 @@
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/quotas.h"
 #include "broker/core/reconfig/initial_users.h"
+#include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/reconfig/option_rules.h"
 #include "broker/core/reconfig/stored_settings.h"
 #include "broker/core/sasl/logins.h"
@@ -293,7 +294,7 @@ static enum pst_status status_of_metadata_op(const struct broker *broker, const 
 
 static void options_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
-    if (delta_sets_broker_options(image, delta))
+    if (delta_sets_broker_options(image, delta) || kept_records_changed(image, delta))
         broker_apply_options(arg, image);
 }
 
@@ -418,6 +419,8 @@ static void broker_registered(struct metadata_op *op)
         status = follow_metadata(broker, extra_sweep_follow, &broker->extra_sweep);
     if (status == PST_OK)
         status = follow_security(broker);
+    if (status == PST_OK)
+        status = defaults_recorder_start(&broker->defaults_recorder, &broker->api);
     if (status == PST_OK && in_cluster(broker->api.peers)) { /* only the controllers begin leader epochs */
         replica_dirs_settle(&broker->replicas.dirs, replicas_reported, start);
         return;

@@ -87,6 +87,11 @@ static const struct {
                              "objects with records that their partition no longer has: list them with "
                              "`penstock bucket show`, save what you need, then run `penstock bucket forget`"},
     [CHECK_CLEANUP_PAUSED] = {"cleanup_paused", HEALTH_LEVEL_AT_RISK, NULL, NULL, CLEANUP_PAUSED_TEXT},
+    [CHECK_DEFAULT_MISSING] =
+        {"default_missing", HEALTH_LEVEL_AT_RISK, "broker lacks", "brokers lack",
+         "a retention setting under which the data was kept, so that cleanup waits: set the one that "
+         "penstock cluster status names, or delete by the built-in default with `" CLEANUP_CONFIRM_COMMAND
+         "`"},
     [CHECK_SET_ASIDE] =
         {"set_aside", HEALTH_LEVEL_AT_RISK, "log directory holds", "log directories hold",
          "committed records that were set aside: read each folder DIR/*.aside-committed-* with "

@@ -40,6 +40,7 @@ enum health_check {
     CHECK_BACKUP_BEHIND,
     CHECK_STRAY_OBJECTS,
     CHECK_CLEANUP_PAUSED,
+    CHECK_DEFAULT_MISSING,
     CHECK_SET_ASIDE,
     CHECK_PARTITION_LOST,
     CHECK_STRAY_FOLDERS,
@@ -82,6 +83,9 @@ struct health_report {
 #define CLEANUP_PAUSED_TEXT                                                                                  \
     "retention and compaction are paused, as after a restore or a loss of metadata: check the settings of "  \
     "the topics and the cluster, look for folders DIR/*-stray, and then run `" CLEANUP_RESUME_COMMAND "`"
+
+#define CLEANUP_CONFIRMED_KEY   "penstock.log.cleanup.confirmed"
+#define CLEANUP_CONFIRM_COMMAND "penstock cluster defaults " CLEANUP_CONFIRMED_KEY "=true --execute"
 
 #define CONTROLLER_LOG_REMOVED_HELP                                                                          \
     "restart such a node, or, if a majority of the controllers are affected, see penstock cluster "          \

@@ -16,6 +16,7 @@ import sys
 from tests.cluster import combined
 from tests.cluster.nodes import RESERVED, eventually, free_ports
 from tests.cluster.releases import java_of
+from tests.harness.ageing import NINETY_DAYS
 from tests.harness.client import kafka_responds
 from tests.harness.manual import write
 from tests.harness.penstock import BUILD, TMP, Broker, run
@@ -163,10 +164,11 @@ def a_secured_node_becomes_a_cluster() -> None:
         offline("certs", site.folder, "--user", "admin", "--host", "127.0.0.1", "--port", str(site.ports[0]), "--data", os.path.join(TMP, "secured1"))
         site.login = ["-F", site.path("admin.properties")]
         with open(site.path("broker.properties")) as old, open(site.path("loopback.properties"), "w") as new:
-            new.write(old.read().replace("://:", "://127.0.0.1:"))
+            new.write(old.read().replace("://:", "://127.0.0.1:") + NINETY_DAYS + "\n")
         steps = fill_and_promote(site, new.name, "--certs", site.folder)
         offline(*shlex.split(printed_lines(steps, 1)[0][0])[1:])
         site.start({node_id: shlex.split(line)[2] for node_id, line in enumerate(printed_lines(steps, 2)[0], 1)})
+        eventually(lambda: "=7776000000" in site.ask("configs", "describe", "-t", "orders", "--all", "retention.ms"), SECONDS, "the node's retention")
         finish_and_lose_the_first_node(site, steps)
 
 

@@ -4,6 +4,7 @@
 #include "broker/core/log/files/epoch_cache.h"
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/lookup/lookup.h"
+#include "broker/core/log/oldest_time.h"
 #include "broker/core/log/repair/lost_start.h"
 #include "broker/core/log/upload/remote_source.h"
 #include "broker/core/partition/partition_internal.h"
@@ -79,6 +80,19 @@ int64_t partition_newest_time(struct partition *partition)
         newest_ms = newest_remote_time(partition, log);
     partition_unpin_log(partition, pin);
     return newest_ms;
+}
+
+int64_t partition_oldest_time(struct partition *partition)
+{
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
+    int64_t time_ms;
+
+    if (log == NULL)
+        return -1;
+    time_ms = log_oldest_time(log);
+    partition_unpin_log(partition, pin);
+    return time_ms;
 }
 
 bool partition_hold_log(struct partition *partition, struct log_hold *ret)

@@ -1,6 +1,7 @@
 #include "broker/core/reconfig/dynamic_options.h"
 
 #include "broker/core/metadata/acls.h"
+#include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/reconfig/option_rules.h"
 #include "common/os/logger.h"
 #include "protocol/health_report.h"
@@ -127,11 +128,14 @@ void dynamic_options_apply(struct broker_options *live, const struct broker_opti
         }
         apply_of_listeners(&next, all);
         apply_of_listeners(&next, own);
+        kept_defaults_apply(&(struct kept_defaults){file, image, node_id}, &next);
         settle_contradictions(&next, file);
         for (unsigned i = 0; i < count; i++) {
             if ((rows[i].flags & RELOADABLE) != 0)
                 copy_row(live, &next, &rows[i]);
         }
+        for (unsigned i = 0; kept_default_key(i) != NULL; i++) /* some of them are not reloadable */
+            copy_row(live, &next, options_find(kept_default_key(i)));
         if (options_reload_listeners(live, &next) != PST_OK)
             LOG_ERROR("options.copy", "reason=\"out of memory\"");
     } else {

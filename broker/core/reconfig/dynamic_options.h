@@ -1,5 +1,5 @@
 /* Computes the effective options. A dynamic config for this broker overrides the cluster-wide dynamic
- * default, which overrides the command line and the file.
+ * default, which overrides the command line and the file. Below them are the defaults of kept_defaults.h.
  *
  * Thread: control. */
 #ifndef PENSTOCK_BROKER_CORE_RECONFIG_DYNAMIC_OPTIONS_H

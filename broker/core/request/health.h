@@ -53,7 +53,16 @@ struct isolation {
     int64_t asked_us;
 };
 
+/* The state of server/old_records.h. */
+struct old_records {
+    _Atomic bool is_checking;
+    _Atomic bool are_found;           /* and the metadata does not say so yet */
+    _Atomic int64_t store_checked_us; /* when the first tiered log was checked; monotonic; 0: never */
+    int64_t stopped_for_ms;           /* before this start */
+};
+
 struct health {
+    struct old_records old_records;
     struct isolation isolation;
     _Atomic bool has_stalled_dir; /* this and the next two are written by disk_watch.h */
     _Atomic bool do_appends_hang;

@@ -177,7 +177,7 @@ static int64_t share_of_period_us(const struct backup *backup, int64_t most_ms)
 {
     const struct broker_options *options = backup->settings.options;
 
-    return max_i64(min_i64(options->tier_delete_delay_ms / SERIES_PER_PERIOD, most_ms) * 1000,
+    return max_i64(min_i64(OPTION_NOW(options, tier_delete_delay_ms) / SERIES_PER_PERIOD, most_ms) * 1000,
                    shortened_us(backup, most_ms));
 }
 
@@ -195,7 +195,7 @@ static void run_sweep_job(struct worker_job *job)
         status = backup_drop_old_deletions(&backup->settings, &error);
         if (status == PST_OK)
             status = bucket_sweep(&index, backup->writer.publisher.run,
-                                  backup->settings.options->tier_delete_delay_ms, &error);
+                                  OPTION_NOW(backup->settings.options, tier_delete_delay_ms), &error);
         manifest_index_free(&index);
         if (status != PST_OK)
             backup->needs_sweep = true;

@@ -35,7 +35,7 @@ static void remove_old_deletions(const struct backup_settings *settings)
 
 enum pst_status backup_drop_old_deletions(const struct backup_settings *settings, struct store_error *error)
 {
-    int64_t due_ms = clock_wall_ms(settings->clock) - settings->options->tier_delete_delay_ms;
+    int64_t due_ms = clock_wall_ms(settings->clock) - OPTION_NOW(settings->options, tier_delete_delay_ms);
     struct offset_checkpoint *file = NULL;
     const char *reason;
     enum pst_status loaded = offset_checkpoint_load(settings->dir, OLD_DELETIONS_FILE, &file, &reason);

@@ -59,7 +59,7 @@ int64_t backup_regular_gap_ms(const struct broker_options *options)
                            : max_i64(TIER_GAP_MS, options->remote_log_manager_task_interval_ms);
 
     return min_i64(options->tier_backup_interval_ms,
-                   max_i64(options->tier_delete_delay_ms / SERIES_PER_PERIOD, least_ms));
+                   max_i64(OPTION_NOW(options, tier_delete_delay_ms) / SERIES_PER_PERIOD, least_ms));
 }
 
 struct described_topics {
@@ -88,7 +88,7 @@ bool backup_describe_broker(const struct backup_settings *settings, const struct
                                        .is_standalone = metadata_is_standalone(settings->metadata),
                                        .has_backup = settings->options->tier_backup,
                                        .generation = tier_generation(settings->tier),
-                                       .period_ms = settings->options->tier_delete_delay_ms,
+                                       .period_ms = OPTION_NOW(settings->options, tier_delete_delay_ms),
                                        .silence_ms = SILENT_GAPS * backup_regular_gap_ms(settings->options)};
     (void)gethostname(header->host, sizeof header->host - 1);
     for (unsigned i = 0; i < metadata_broker_count(image) && !header->is_standalone; i++) {

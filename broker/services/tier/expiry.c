@@ -3,6 +3,7 @@
 #include "broker/services/tier/tier_internal.h"
 
 #include "broker/core/metadata/quorum_state.h"
+#include "broker/core/server/old_records.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -97,10 +98,20 @@ static int64_t start_after_deleted_objects(const struct tier_round *round)
     return catalog_covered_end(round->objects, round->offsets.start) < published ? published : 0;
 }
 
+static bool may_expire_objects(const struct tier_round *round)
+{
+    struct remote_walk walk = {.offset = round->offsets.start};
+    const struct tier_object *first = walk_remote_part(round, &walk);
+
+    return tier_may_expire(round->tier) &&
+           (first == NULL || round->tier->env.api == NULL ||
+            old_records_may_expire(round->tier->env.api, round->partition, first->max_timestamp_ms));
+}
+
 void tier_apply_retention(struct tier_round *round)
 {
     int64_t before = round->offsets.start;
-    bool may_expire = tier_may_expire(round->tier);
+    bool may_expire = may_expire_objects(round);
     int64_t start;
 
     if (!partition_log_config(round->partition, &round->config)) /* it may have changed during a listing */

@@ -22,6 +22,8 @@ struct store_error;
 /* ---- lifecycle ---- */
 
 /* Everything is borrowed, and outlives tier_stop. */
+struct api_env;
+
 struct tier_settings {
     const struct broker_options *options;
     const struct clock *clock;
@@ -31,6 +33,7 @@ struct tier_settings {
     struct partition_table *partition_table;
     struct metadata *metadata; /* must be current */
     struct workers *control;
+    const struct api_env *api; /* for server/old_records.h; NULL: no such check */
     const char *cluster_id;
     const char *dir;   /* the default for the cache */
     bool is_rehearsal; /* the store is read-only */

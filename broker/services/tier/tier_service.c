@@ -117,6 +117,7 @@ static enum pst_status open_tier_service(const struct service_host *host, void *
                                      .partition_table = api->partition_table,
                                      .metadata = api->metadata,
                                      .control = api->control,
+                                     .api = api,
                                      .cluster_id = log_manager_cluster_id(api->logs),
                                      .dir = host->metadata_dir};
     struct tier_parts *parts;

@@ -7,6 +7,7 @@
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/acls.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/health.h"
 #include "broker/core/service/service.h"
@@ -130,8 +131,22 @@ static void find_unenforced_acls(const struct api_env *api, struct node_health *
     metadata_release(image);
 }
 
+static void find_missing_defaults(const struct api_env *api, struct node_health *health)
+{
+    const struct kept_defaults kept = {api->file_options, metadata_acquire(api->metadata), api->node_id};
+    struct buf text;
+
+    buf_init(&text, NODE_DETAIL_BYTES);
+    kept_defaults_describe(&kept, api->health != NULL && api->health->old_records.are_found, &text);
+    metadata_release(kept.image);
+    if (text.length > 0)
+        node_problem_add(health, CHECK_DEFAULT_MISSING, "%.*s", STR_FORMAT(buf_view(&text)));
+    buf_free(&text);
+}
+
 void node_health_read(const struct api_env *api, struct node_health *health)
 {
+    find_missing_defaults(api, health);
     for (unsigned i = 0; i < log_manager_dir_count(api->logs); i++)
         find_dir_problems(log_manager_dir(api->logs, i), health);
     if (api->health != NULL && api->health->lost_partitions > 0)

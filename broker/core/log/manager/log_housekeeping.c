@@ -224,16 +224,31 @@ static void work_on_log(const struct log_manager *manager, enum periodic kind, s
     }
 }
 
+static bool may_retain_log(const struct log_manager *manager, const struct manager_log *entry)
+{
+    const struct log_manager_settings *settings = &manager->settings;
+
+    return settings->may_retain == NULL ||
+           settings->may_retain(settings->may_retain_arg, str_of_bytes(entry->topic, entry->topic_length),
+                                entry->partition);
+}
+
 static void for_each_log(struct log_manager *manager, enum periodic kind)
 {
     size_t count;
     struct manager_log **entries = log_manager_hold_all(manager, &count);
 
     for (size_t i = 0; entries != NULL && i < count; i++) {
-        work_on_log(manager, kind, entries[i]->log);
+        if (kind != PERIODIC_RETENTION || may_retain_log(manager, entries[i]))
+            work_on_log(manager, kind, entries[i]->log);
         log_manager_release(manager, entries[i]);
     }
     free(entries);
+}
+
+void log_manager_keep_set_aside(struct log_manager *manager, int64_t retention_ms)
+{
+    __atomic_store_n(&manager->settings.set_aside_retention_ms, retention_ms, __ATOMIC_RELAXED);
 }
 
 void log_manager_sweep_set_aside(struct log_manager *manager, bool all)
@@ -241,7 +256,8 @@ void log_manager_sweep_set_aside(struct log_manager *manager, bool all)
     for (unsigned i = 0; i < manager->dir_count; i++)
         if (all || set_aside_any(manager->dirs[i].dir))
             set_aside_sweep(manager->dirs[i].dir, manager->env.trash,
-                            manager->settings.set_aside_retention_ms, clock_wall_ms(manager->env.clock));
+                            __atomic_load_n(&manager->settings.set_aside_retention_ms, __ATOMIC_RELAXED),
+                            clock_wall_ms(manager->env.clock));
 }
 
 struct removal_job {

@@ -46,6 +46,9 @@ struct log_manager_settings {
      * Called on any thread. */
     void (*report)(void *arg, struct log_dir *dir, const char *text);
     void *report_arg;
+    /* Returns false if retention must skip the log this time. Called on a syncer; may be NULL. */
+    bool (*may_retain)(void *arg, struct str topic, int32_t partition);
+    void *may_retain_arg;
 };
 
 /* Opens and locks the directories. An unusable directory is reported and stays offline. The call fails,
@@ -193,6 +196,8 @@ void log_manager_each(struct log_manager *manager,
 int64_t log_manager_tick(struct log_manager *manager);
 /* Changes the cleaner's settings, if there is a cleaner. Any thread, before log_manager_close. */
 void log_manager_set_cleaner(struct log_manager *manager, const struct cleaner_settings *settings);
+/* Changes set_aside_retention_ms. Any thread. */
+void log_manager_keep_set_aside(struct log_manager *manager, int64_t retention_ms);
 /* Cordons the directories in `list` ("*" means all). They get new logs only if no other directory is
  * available. Any thread, before log_manager_close. */
 void log_manager_cordon(struct log_manager *manager, struct str list);

@@ -73,7 +73,8 @@ static const char *finding_link(enum health_check check, bool standalone)
         check == CHECK_REQUESTS_FAILING || check == CHECK_NO_INODES || check == CHECK_INODES_LOW ||
         check == CHECK_ACLS_SUSPENDED || check == CHECK_METADATA_UNPROTECTED ||
         check == CHECK_STRAY_FOLDERS || check == CHECK_APPLY_FAILED || check == CHECK_REGISTRY_BROKEN ||
-        check == CHECK_ACLS_UNENFORCED || check == CHECK_COMPACTION_FAILED || check == CHECK_REMOVAL_FAILED)
+        check == CHECK_ACLS_UNENFORCED || check == CHECK_COMPACTION_FAILED || check == CHECK_REMOVAL_FAILED ||
+        check == CHECK_DEFAULT_MISSING)
         return NULL;
     return standalone ? "#/topics" : "#/cluster";
 }
