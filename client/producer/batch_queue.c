@@ -2,6 +2,7 @@
 
 #include "client/core/error.h"
 #include "common/bug.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #define IDLE_US     1000000
@@ -109,13 +110,22 @@ static struct batch *next_idempotent(struct batch_queue *queue, struct batch *fi
     return flying == NULL || (queue->accepted && flying->attempts == 1) ? first : NULL;
 }
 
+/* Returns true if the batch would follow one that the broker may find too large. */
+static bool follows_untried_size(const struct batch_queue *queue, const struct batch *batch)
+{
+    const struct batch *last = queue->flight_count == 0 ? NULL : BATCH_OF(queue->in_flight.previous);
+
+    return last != NULL && last->number < batch->number && last->count > 1 &&
+           last->bytes.length > queue->accepted_bytes;
+}
+
 struct batch *batch_queue_next(struct batch_queue *queue, const struct identity *identity, int64_t now_us)
 {
     struct batch *first = first_of(&queue->waiting);
 
     if (first == NULL || first->retry_at_us > now_us)
         return NULL;
-    if (queue->serial && queue->flight_count > 0)
+    if ((queue->serial && queue->flight_count > 0) || follows_untried_size(queue, first))
         return NULL;
     return queue->idempotent ? next_idempotent(queue, first, identity) : first;
 }
@@ -182,6 +192,28 @@ static bool is_worth_resending(pst_err_t code)
     return error_action(code) == ERROR_RETRY || code == KAFKA_CORRUPT_MESSAGE; /* damaged on its way */
 }
 
+/* Returns true if a broker gives this error only before it writes a batch. */
+static bool precedes_write(pst_err_t code)
+{
+    switch (code) {
+    case KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER:
+    case KAFKA_UNKNOWN_PRODUCER_ID:
+    case KAFKA_INVALID_PRODUCER_EPOCH:
+    case KAFKA_UNKNOWN_TOPIC_ID:
+    case KAFKA_NOT_ENOUGH_REPLICAS:
+    case KAFKA_CORRUPT_MESSAGE:
+        return true;
+    default:
+        return false;
+    }
+}
+
+static bool is_overtaken(const struct batch_queue *queue, const struct batch *batch, pst_err_t code)
+{
+    return code == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER && batch->is_part &&
+           batch->number < queue->accepted_number;
+}
+
 enum batch_queue_verdict batch_queue_handle_response(struct batch_queue *queue, struct batch *batch,
                                                      pst_err_t code, bool may_retry)
 {
@@ -191,12 +223,19 @@ enum batch_queue_verdict batch_queue_handle_response(struct batch_queue *queue, 
     queue->flight_count--;
     if (code == PST_ERR_NONE || code == KAFKA_DUPLICATE_SEQUENCE_NUMBER) {
         queue->accepted |= same_identity(&batch->identity, &queue->identity);
+        queue->accepted_bytes = max_size(queue->accepted_bytes, batch->bytes.length);
+        if (batch->number > queue->accepted_number)
+            queue->accepted_number = batch->number;
         return BATCH_QUEUE_DONE;
     }
-    if ((code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_RECORD_LIST_TOO_LARGE) && batch->count > 1)
+    if ((code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_RECORD_LIST_TOO_LARGE) && batch->count > 1) {
+        if (batch->bytes.length <= queue->accepted_bytes) /* the topic's limit was lowered */
+            queue->accepted_bytes = 0;
         return BATCH_QUEUE_SPLIT;
-    if (may_retry &&
+    }
+    if (may_retry && !is_overtaken(queue, batch, code) &&
         ((batch->numbered && handle_sequence_error(queue, batch, code)) || is_worth_resending(code))) {
+        batch->may_be_written |= !precedes_write(code);
         batch_queue_requeue(queue, batch);
         return BATCH_QUEUE_RETRY;
     }

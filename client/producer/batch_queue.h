@@ -17,7 +17,10 @@
  * - Only one batch is in flight until the broker has accepted the first batch of an epoch.  A broker
  *   accepts any sequence number from an unknown producer, so it could otherwise write the second batch
  *   after rejecting the first.  The same holds after an idle second, because the producer id may have
- *   expired, or the topic may have been created again. */
+ *   expired, or the topic may have been created again.
+ * - A broker can also forget a busy producer, if its records have old timestamps.  So no batch follows one
+ *   that is larger than any that the broker has accepted, because that one may have to be split.  If a
+ *   broker still writes a later batch before the parts of a refused one, these parts fail. */
 #ifndef PENSTOCK_CLIENT_PRODUCER_BATCH_QUEUE_H
 #define PENSTOCK_CLIENT_PRODUCER_BATCH_QUEUE_H
 
@@ -72,6 +75,8 @@ struct batch {
     bool in_flight;
     bool abandoned;      /* it has failed while a request still uses its bytes */
     bool has_two_owners; /* that request and the report */
+    bool is_part;        /* it has some of the records of a batch that was too large or had invalid ones */
+    bool may_be_written; /* an attempt has ended without proof that the broker did not write the records */
     bool numbered;
     struct identity identity; /* valid, like base_sequence, if `numbered` is set */
     int32_t base_sequence;
@@ -91,7 +96,9 @@ struct batch_queue {
     bool wants_epoch;  /* a request to the producer, which clears it */
     bool wants_new_id; /* a new epoch is not enough */
     struct identity identity;
-    bool accepted; /* the broker has recently accepted a batch with this id and epoch */
+    bool accepted;            /* the broker has recently accepted a batch with this id and epoch */
+    size_t accepted_bytes;    /* of the largest batch that the broker has accepted, as it was sent */
+    uint64_t accepted_number; /* the highest number of such a batch */
     int64_t last_created_us;
     int32_t next_sequence;
 };

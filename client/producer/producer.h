@@ -37,9 +37,11 @@ struct batch_waiter {
 struct partition_queue {
     struct batch_queue queue;
     struct producer_topic *topic_state;
-    int32_t partition;       /* PST_PARTITION_ANY in the queue of unplaced records */
-    size_t last_batch_bytes; /* predicts the size of the next batch */
-    uint64_t joined;         /* number of the last transaction that the partition was added to */
+    int32_t partition;        /* PST_PARTITION_ANY in the queue of unplaced records */
+    size_t last_batch_bytes;  /* predicts the size of the next batch */
+    uint64_t joined;          /* number of the last transaction that the partition was added to */
+    int64_t end_offset;       /* after the last acknowledged record; only the reactor uses it */
+    struct uuid end_topic_id; /* the topic's id at that time */
 };
 
 struct producer_topic { /* the producer's state for one topic */
@@ -198,6 +200,11 @@ void producer_free_spares(struct pst_producer *producer);
 /* The caller holds `lock`.  Replaces a batch that is too large with two waiting halves.  Returns false if
  * memory runs out. */
 bool producer_batch_split(struct pst_producer *producer, struct batch *whole);
+/* The caller holds `lock`.  Replaces a batch that is in no queue with two: a waiting one with the valid
+ * records, and the result with the others.  `is_invalid` has an entry for each record, and both kinds must
+ * occur.  Returns NULL, and changes nothing, if memory runs out. */
+struct batch *producer_batch_extract(struct pst_producer *producer, struct batch *whole,
+                                     const bool *is_invalid);
 /* Reactor's thread.  Encodes the batch with its current producer id, epoch and sequence number. */
 MUST_CHECK enum pst_status producer_batch_seal(struct pst_producer *producer, struct batch *batch);
 

@@ -349,68 +349,95 @@ void batch_records_close(struct batch_records *records)
 
 /* ---- splitting ---- */
 
-/* Rebuilds the records [from, to) of a batch as a batch of its own. */
-static struct batch *part_of(struct pst_producer *producer, struct batch_records *records, int32_t from,
-                             int32_t to)
+/* Copies each record of the batch to parts[1] if `is_second` says so, and otherwise to parts[0]. */
+static bool copy_to_parts(struct pst_producer *producer, const struct batch *whole, const bool *is_second,
+                          struct batch *parts[2])
 {
-    const struct batch *whole = records->batch;
-    struct batch *part = new_empty_batch(producer, whole->queue, SIZE_MAX);
+    struct batch_records records = {.batch = whole};
     struct pst_record record;
+    bool is_copied = true;
 
-    if (part == NULL)
-        return NULL;
-    for (int32_t i = from; i < to; i++) {
-        if (!batch_records_get(records, i, &record) ||
-            !add_batch_record(producer, part, &record, whole->tags == NULL ? NULL : whole->tags[i].tag)) {
-            producer_batch_release(producer, part);
-            return NULL;
-        }
-    }
-    part->number = whole->number + (uint64_t)from;
-    part->created_us = whole->created_us;
-    part->closed = true;
-    part->numbered = whole->numbered;
-    part->identity = whole->identity;
-    part->base_sequence = batch_queue_sequence_after(whole->base_sequence, from);
-    return part;
+    for (int32_t i = 0; i < whole->count && is_copied; i++)
+        is_copied = batch_records_get(&records, i, &record) &&
+                    add_batch_record(producer, parts[is_second[i]], &record,
+                                     whole->tags == NULL ? NULL : whole->tags[i].tag);
+    batch_records_close(&records);
+    return is_copied;
 }
 
-static void share_waiters(struct batch *whole, struct batch *first, struct batch *second)
+static void share_waiters(struct batch *whole, const bool *is_second, struct batch *parts[2])
 {
     while (whole->waiters != NULL) {
         struct batch_waiter *waiter = whole->waiters;
-        struct batch *to = waiter->index < first->count ? first : second;
+        bool side = is_second[waiter->index];
+        int32_t index = 0;
 
+        for (int32_t i = 0; i < waiter->index; i++)
+            index += is_second[i] == side;
         whole->waiters = waiter->next;
-        if (to == second)
-            waiter->index -= first->count;
-        waiter->next = to->waiters;
-        to->waiters = waiter;
+        waiter->index = index;
+        waiter->next = parts[side]->waiters;
+        parts[side]->waiters = waiter;
     }
+}
+
+/* Replaces the batch with two that are in no queue yet.  They share its numbers and sequence numbers, of
+ * which ret[0] gets the lower ones.  Returns false, and changes nothing, if memory runs out. */
+static bool divide_batch(struct pst_producer *producer, struct batch *whole, const bool *is_second,
+                         struct batch *ret[2])
+{
+    partition_queue_of(whole->queue)->last_batch_bytes = whole->size_bytes / 2;
+    for (int i = 0; i < 2; i++)
+        ret[i] = new_empty_batch(producer, whole->queue, SIZE_MAX);
+    if (ret[0] == NULL || ret[1] == NULL || !copy_to_parts(producer, whole, is_second, ret)) {
+        for (int i = 0; i < 2; i++)
+            if (ret[i] != NULL)
+                producer_batch_release(producer, ret[i]);
+        return false;
+    }
+    for (int i = 2; i-- > 0;) {
+        struct batch *part = ret[i];
+        int32_t before = i == 0 ? 0 : ret[0]->count;
+
+        part->number = whole->number + (uint64_t)before;
+        part->created_us = whole->created_us;
+        part->closed = part->is_part = true;
+        part->may_be_written = whole->may_be_written;
+        part->numbered = whole->numbered;
+        part->identity = whole->identity;
+        part->base_sequence = batch_queue_sequence_after(whole->base_sequence, before);
+        list_insert_after(&whole->order, &part->order);
+    }
+    share_waiters(whole, is_second, ret);
+    producer_batch_release(producer, whole);
+    return true;
 }
 
 bool producer_batch_split(struct pst_producer *producer, struct batch *whole)
 {
-    int32_t middle = whole->count / 2;
-    struct batch_records records = {.batch = whole};
-    struct batch *first, *second;
+    bool *is_second = calloc((size_t)whole->count, sizeof *is_second), is_divided;
+    struct batch *halves[2];
 
-    partition_queue_of(whole->queue)->last_batch_bytes = whole->size_bytes / 2;
-    first = part_of(producer, &records, 0, middle);
-    second = first == NULL ? NULL : part_of(producer, &records, middle, whole->count);
-    batch_records_close(&records);
-    if (second == NULL) {
-        if (first != NULL)
-            producer_batch_release(producer, first);
+    if (is_second == NULL)
         return false;
-    }
-    share_waiters(whole, first, second);
-    list_insert_after(&whole->order, &second->order);
-    list_insert_after(&whole->order, &first->order);
-    batch_queue_requeue(whole->queue, first);
-    batch_queue_requeue(whole->queue, second);
-    producer_batch_release(producer, whole);
-    return true;
+    for (int32_t i = whole->count / 2; i < whole->count; i++)
+        is_second[i] = true;
+    is_divided = divide_batch(producer, whole, is_second, halves);
+    free(is_second);
+    for (int i = 0; i < 2 && is_divided; i++)
+        batch_queue_requeue(halves[i]->queue, halves[i]);
+    return is_divided;
+}
+
+struct batch *producer_batch_extract(struct pst_producer *producer, struct batch *whole,
+                                     const bool *is_invalid)
+{
+    struct batch *parts[2];
+
+    if (!divide_batch(producer, whole, is_invalid, parts))
+        return NULL;
+    batch_queue_requeue(parts[0]->queue, parts[0]);
+    return parts[1];
 }
 
 /* ---- sending ---- */

@@ -177,6 +177,62 @@ static void learn(struct pst_producer *producer, struct batch *batch, pst_err_t 
         cluster_refresh(&producer->client->cluster);
 }
 
+/* The caller holds the lock.  If the broker has refused a batch because of some of its records, queues the
+ * others again.  Returns the batch that fails.  A transaction fails with any of its records, and records that
+ * an earlier attempt may have written would get new sequence numbers, so these are not sent again. */
+static struct batch *resend_valid_records(struct pst_producer *producer, struct batch *batch,
+                                          const struct produce_response_partition_produce_response *part)
+{
+    struct batch *invalid = NULL;
+    int32_t invalid_count = 0;
+    bool *is_invalid;
+
+    if (part == NULL || part->record_errors_count <= 0 || producer_is_transactional(producer) ||
+        (batch->numbered && batch->may_be_written) ||
+        (batch->queue->flight_count > 0 && !may_retry(producer, batch, part->error_code)))
+        return batch;
+    is_invalid = calloc((size_t)batch->count, sizeof *is_invalid);
+    for (int32_t i = 0; is_invalid != NULL && i < part->record_errors_count; i++) {
+        int32_t index = part->record_errors[i].batch_index;
+
+        if (index >= 0 && index < batch->count && !is_invalid[index]) {
+            is_invalid[index] = true;
+            invalid_count++;
+        }
+    }
+    if (invalid_count > 0 && invalid_count < batch->count)
+        invalid = producer_batch_extract(producer, batch, is_invalid);
+    free(is_invalid);
+    producer->stats.batches_retried += invalid != NULL;
+    return invalid != NULL ? invalid : batch;
+}
+
+/* A leader that has lost acknowledged records gives their offsets to the next ones.  The response to a
+ * repeated batch has that batch's old offset, so only the latest batch proves a loss. */
+static void watch_offsets(struct pst_producer *producer, const struct batch *batch, int64_t base_offset)
+{
+    struct partition_queue *home = partition_queue_of(batch->queue);
+    const struct uuid *topic_id = &home->topic_state->topic->id;
+
+    if (base_offset < 0 || batch->number < batch->queue->accepted_number)
+        return;
+    if (base_offset < home->end_offset && uuid_equal(topic_id, &home->end_topic_id))
+        events_emit(&producer->client->events,
+                    (struct pst_event){.type = PST_EVENT_TRUNCATED,
+                                       .code = PST_ERR_LOG_TRUNCATED,
+                                       .topic = home->topic_state->name,
+                                       .partition = home->partition,
+                                       .offset = home->end_offset,
+                                       .new_offset = base_offset},
+                    "%s-%d: the broker has lost acknowledged records: it had reached offset %lld, and now "
+                    "gives out offset %lld again",
+                    home->topic_state->name, home->partition, (long long)home->end_offset - 1,
+                    (long long)base_offset);
+    if (__builtin_add_overflow(base_offset, batch->count, &home->end_offset))
+        home->end_offset = 0;
+    home->end_topic_id = *topic_id;
+}
+
 static void handle_batch_response(struct pst_producer *producer, struct batch *batch,
                                   const struct batch_result *result,
                                   const struct produce_response_partition_produce_response *part)
@@ -200,6 +256,8 @@ static void handle_batch_response(struct pst_producer *producer, struct batch *b
         producer->stats.batches_retried++;
         verdict = BATCH_QUEUE_RETRY;
     }
+    if (verdict == BATCH_QUEUE_FAIL)
+        batch = resend_valid_records(producer, batch, part);
     serve_epoch_request(producer, queue);
     producer_update_active(producer, queue);
     pthread_mutex_unlock(&producer->lock);
@@ -208,6 +266,7 @@ static void handle_batch_response(struct pst_producer *producer, struct batch *b
 
         success.code = PST_ERR_NONE;
         success.text = "";
+        watch_offsets(producer, batch, result->base_offset);
         producer_batch_finish(producer, batch, &success);
     } else if (verdict != BATCH_QUEUE_RETRY) {
         const struct partition_queue *home = partition_queue_of(queue);

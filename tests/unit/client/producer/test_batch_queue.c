@@ -114,6 +114,42 @@ static void without_idempotence_the_limit_is_the_connections_and_serial_means_on
     assert_int_equal(send_next(&f), 1);
 }
 
+static void nothing_follows_a_batch_that_is_larger_than_any_accepted_one(void **state)
+{
+    static const size_t sizes[] = {500, 500, 501, 100, 400, 100, 100};
+    struct fixture f;
+
+    (void)state;
+    for (int idempotent = 0; idempotent < 2; idempotent++) {
+        prepare(&f, idempotent, false, 7);
+        for (int i = 0; i < 7; i++)
+            f.batches[i].bytes.length = sizes[i];
+        assert_int_equal(send_next(&f), 0);
+        assert_int_equal(send_next(&f), -1);
+        assert_int_equal(respond(&f, 0, PST_ERR_NONE), BATCH_QUEUE_DONE);
+        assert_int_equal(send_next(&f), 1);
+        assert_int_equal(send_next(&f), 2);
+        assert_int_equal(send_next(&f), -1);
+        assert_int_equal(respond(&f, 1, KAFKA_MESSAGE_TOO_LARGE), BATCH_QUEUE_SPLIT); /* a lower limit */
+        assert_int_equal(respond(&f, 2, KAFKA_MESSAGE_TOO_LARGE), BATCH_QUEUE_SPLIT);
+        assert_int_equal(send_next(&f), 3);
+        assert_int_equal(send_next(&f), -1);
+    }
+}
+
+static void a_part_fails_if_the_broker_has_written_a_later_batch(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    prepare(&f, true, false, 2);
+    f.batches[0].is_part = true;
+    assert_int_equal(send_next(&f), 0);
+    assert_int_equal(send_next(&f), 1);
+    assert_int_equal(respond(&f, 1, PST_ERR_NONE), BATCH_QUEUE_DONE);
+    assert_int_equal(respond(&f, 0, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), BATCH_QUEUE_FAIL);
+}
+
 static void sequence_numbers_wrap_to_zero(void **state)
 {
     (void)state;
@@ -350,6 +386,8 @@ int main(void)
         cmocka_unit_test(one_batch_is_in_flight_until_the_first_of_an_epoch_is_accepted),
         cmocka_unit_test(at_most_five_batches_are_in_flight_with_consecutive_numbers),
         cmocka_unit_test(without_idempotence_the_limit_is_the_connections_and_serial_means_one),
+        cmocka_unit_test(nothing_follows_a_batch_that_is_larger_than_any_accepted_one),
+        cmocka_unit_test(a_part_fails_if_the_broker_has_written_a_later_batch),
         cmocka_unit_test(sequence_numbers_wrap_to_zero),
         cmocka_unit_test(a_lost_connection_sends_everything_again_in_order_with_the_same_numbers),
         cmocka_unit_test(a_retried_batch_does_not_wait_for_later_batches),
