@@ -107,7 +107,7 @@ static void settle_commit(struct group_client *group, struct pending_commit *pen
     bool forgotten = !pending->waited_for && pending->on_commit == NULL;
 
     list_remove(&pending->link);
-    pending->code = code;
+    pending->code = code == PST_ERR_NONE && pending->omits_seek ? PST_ERR_NO_OFFSET : code;
     note_commit_result(group, pending);
     if (forgotten) {
         pending_commit_free(pending);

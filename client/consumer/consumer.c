@@ -100,6 +100,8 @@ static bool has_work(struct pst_consumer *consumer)
 
 void consumer_notify(struct pst_consumer *consumer)
 {
+    if (consumer->is_waiting)
+        pthread_cond_signal(&consumer->arrived);
     if (!has_work(consumer))
         return;
     pthread_cond_signal(&consumer->arrived);
@@ -195,6 +197,15 @@ static pst_err_t give_event(struct pst_consumer *consumer, struct pst_message *m
     return code;
 }
 
+static void note_first_record(struct cursor *cursor, const struct pst_message *message)
+{
+    cursor->is_polled = true;
+    if (cursor->pending != NO_OFFSET)
+        return;
+    cursor->pending = message->offset;
+    cursor->pending_epoch = message->leader_epoch;
+}
+
 /* The caller holds the lock.  Counts the records as returned.  Returns false if memory runs out. */
 static bool advance_position(struct pst_consumer *consumer, const struct chunk *chunk,
                              const struct pst_message *messages, size_t count)
@@ -207,6 +218,8 @@ static bool advance_position(struct pst_consumer *consumer, const struct chunk *
             return false;
         if (client_option(consumer->client, OPTION_AUTO_STORE))
             consumer->last_read = cursor;
+        if (!cursor->is_polled && count > 0)
+            note_first_record(cursor, messages);
     }
     if (chunk->records.next_offset > cursor->position) {
         cursor->position = chunk->records.next_offset;
@@ -270,6 +283,9 @@ static pst_err_t await_chunk(struct pst_consumer *consumer, int64_t timeout_ms, 
     if (*deadline_us == INT64_MIN)
         *deadline_us = call_deadline_us(consumer->client, timeout_ms);
     *message = message_without_record(NULL, -1, -1);
+    if ((timeout_ms != 0 || consumer->has_events) &&
+        client_check_blocking(consumer->client, error) != PST_ERR_NONE)
+        return PST_ERR_INVALID_ARGUMENT;
     do {
         pst_err_t code =
             consumer->has_events ? consumer_handle_events(consumer, &message->topic, error) : PST_ERR_NONE;
@@ -404,6 +420,8 @@ static void leave_old_topics(struct pst_consumer *consumer)
             int64_t position = cursor->position;
 
             cursor_move(consumer, cursor, PST_OFFSET_RESET);
+            cursor->failed = cursor->pending = cursor->sent = NO_OFFSET;
+            cursor->is_polled = false;
             unfinished_clear(&cursor->unfinished);
             cursor->reset_cause = KAFKA_INCONSISTENT_TOPIC_ID;
             cursor->reset_from = position == NO_OFFSET ? -1 : position;
@@ -442,6 +460,13 @@ static void consumer_metadata_changed(struct cluster_listener *listener)
     pump(CONTAINER_OF(listener, struct pst_consumer, listener));
 }
 
+struct pst_consumer *consumer_of_listener(struct cluster_listener *listener)
+{
+    return listener->changed == consumer_metadata_changed
+               ? CONTAINER_OF(listener, struct pst_consumer, listener)
+               : NULL;
+}
+
 static void consumer_refused(struct cluster_listener *listener, pst_err_t code, const char *text)
 {
     consumer_queue_failure(CONTAINER_OF(listener, struct pst_consumer, listener), code, NULL, text);
@@ -464,6 +489,8 @@ static void consumer_destroy(struct pst_consumer *consumer)
 {
     group_client_free(consumer->group);
     consumer_drop_events(consumer);
+    consumer_drop_revoked(consumer);
+    partition_list_free(&consumer->paused);
     free(consumer->sorted);
     inflated_drop(consumer->inflated);
     ready_fd_close(&consumer->ready);
@@ -489,6 +516,7 @@ pst_err_t pst_consumer_new(struct pst_client *client, struct pst_consumer **ret,
     pthread_mutex_init(&consumer->lock, NULL);
     monotonic_cond_init(&consumer->arrived);
     list_init(&consumer->cursors);
+    list_init(&consumer->revoked);
     list_init(&consumer->chunks);
     list_init(&consumer->offset_lookups);
     list_init(&consumer->listener.link);
@@ -523,7 +551,7 @@ static void flush_mail(void *arg)
 
 void pst_consumer_free(struct pst_consumer *consumer)
 {
-    if (consumer == NULL || client_check(consumer->client, NULL) != PST_ERR_NONE)
+    if (consumer == NULL || client_check_blocking(consumer->client, NULL) != PST_ERR_NONE)
         return;
     pst_consumer_close(consumer, CLOSE_MS, NULL);
     reactor_run(&consumer->client->reactor, detach, consumer);

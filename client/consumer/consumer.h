@@ -77,6 +77,10 @@ struct pst_consumer {
     size_t sorted_capacity;
     uint32_t generation;      /* the last one that a cursor got */
     struct cursor *last_read; /* its unfinished records are done at the next poll; may be NULL */
+    struct list revoked;      /* cursors that are no longer assigned, and whose records still await marks */
+    bool has_revoked_records; /* a cursor with pending records was unassigned */
+    bool has_failed_records;  /* pst_consumer_mark_failed was called */
+    bool is_waiting;          /* the application's thread waits for marks or positions */
     struct list chunks;
     size_t queued_bytes;
     size_t paused_bytes;             /* the part of queued_bytes that belongs to paused partitions */
@@ -98,6 +102,9 @@ struct pst_consumer {
     bool in_callback; /* the application's rebalance callback is running */
     pst_rebalance_fn on_rebalance;
     void *on_rebalance_arg;
+    struct partition_list paused; /* partitions that were paused when a rebalance took them; sorted */
+    bool has_stale_offsets;       /* see note_stale_offsets in consumer_group.c */
+    uint64_t stale_at_polls;      /* `polls` when pst_consumer_membership reported that; 0 before */
 
     /* the group; see group_client.h */
     struct group_client *group; /* NULL without a group.id */
@@ -157,6 +164,10 @@ pst_err_t consumer_lock_cursor(struct pst_consumer *consumer, const char *topic,
 void consumer_unassign(struct pst_consumer *consumer, const struct pst_partition_name *partitions,
                        size_t count);
 
+/* The application's thread.  Waits until the offsets of its seeks are known, for at most half of the time
+ * until the deadline.  Returns PST_ERR_NO_OFFSET if one is still unknown. */
+pst_err_t consumer_await_seeks(struct pst_consumer *consumer, int64_t deadline_us, struct pst_error *error);
+
 /* ---- consumer_session.c; the reactor's thread, without `lock` ---- */
 
 /* Sets the request's partitions and session.  Returns false if memory runs out. */
@@ -200,6 +211,15 @@ bool consumer_list_progress(struct pst_consumer *consumer, struct consumer_progr
  * back behind them.  `commits` is as for pst_consumer_commit. */
 void consumer_finish_committed(struct pst_consumer *consumer, const struct pst_commit *commits, size_t count);
 
+/* The caller holds `lock`, and is unassigning the cursor.  Keeps it in `revoked` if a transaction may have to
+ * wait for its marks. */
+void consumer_keep_unmarked(struct pst_consumer *consumer, struct cursor *cursor);
+/* The caller holds `lock`. */
+void consumer_drop_revoked(struct pst_consumer *consumer);
+/* The application's thread; takes `lock`.  Waits until all records that poll has returned are done, those of
+ * revoked partitions included.  Can fail with PST_ERR_TIMED_OUT. */
+pst_err_t consumer_await_marks(struct pst_consumer *consumer, int64_t deadline_us, struct pst_error *error);
+
 /* The caller holds `lock`.  With enable.auto.offset.store, counts the records of the last poll as done. */
 static inline void consumer_finish_last_poll(struct pst_consumer *consumer)
 {
@@ -208,8 +228,19 @@ static inline void consumer_finish_last_poll(struct pst_consumer *consumer)
     consumer->last_read = NULL;
 }
 
+/* Reactor's thread.  Returns the consumer that listens, or NULL if the listener is no consumer's. */
+struct pst_consumer *consumer_of_listener(struct cluster_listener *listener);
+
 /* ---- consumer_group.c; the application's thread ---- */
 
+/* The generation in the result of pst_consumer_membership after polled records were revoked. */
+#define GENERATION_STALE INT32_MAX
+
+/* Checks that a public function has an open consumer with a group.id, and that it may block. */
+pst_err_t consumer_check_blocking(const struct pst_consumer *consumer, struct pst_error *error);
+/* Gets the consumer's current identity, whatever it has polled.  Free it with pst_result_free. */
+pst_err_t consumer_membership(struct pst_consumer *consumer, struct pst_membership **ret,
+                              struct pst_error *error);
 /* Applies assignment changes and runs callbacks.  The poll returns any error, with *ret_topic. */
 pst_err_t consumer_handle_events(struct pst_consumer *consumer, const char **ret_topic,
                                  struct pst_error *error);

@@ -19,6 +19,13 @@ static pst_err_t check_group(const struct pst_consumer *consumer, struct pst_err
     return client_check(consumer->client, error);
 }
 
+pst_err_t consumer_check_blocking(const struct pst_consumer *consumer, struct pst_error *error)
+{
+    pst_err_t code = check_group(consumer, error);
+
+    return code != PST_ERR_NONE ? code : client_check_blocking(consumer->client, error);
+}
+
 void consumer_signal_events(struct pst_consumer *consumer)
 {
     consumer->has_events = true;
@@ -50,6 +57,8 @@ static void add_fresh_partitions(struct pst_consumer *consumer, const struct par
 
         if (cursor == NULL)
             continue; /* out of memory: the partition stays unread until the next rebalance */
+        cursor->paused =
+            partition_list_has(&consumer->paused, fresh->items[i].topic, fresh->items[i].partition);
         pthread_mutex_lock(&consumer->lock);
         if (cursors_reserve(consumer, 1))
             cursor_assign(consumer, cursor, PST_OFFSET_STORED);
@@ -117,12 +126,12 @@ static void begin_commit(struct pst_consumer *consumer, struct pending_commit *p
 
 /* The reactor enforces the deadline. */
 static pst_err_t commit_and_wait(struct pst_consumer *consumer, struct pending_commit *pending,
-                                 int64_t timeout_ms, struct pst_error *error)
+                                 int64_t deadline_us, struct pst_error *error)
 {
     if (pending->count == 0)
         return PST_ERR_NONE;
     pending->waited_for = true;
-    begin_commit(consumer, pending, call_deadline_us(consumer->client, timeout_ms));
+    begin_commit(consumer, pending, deadline_us);
     pthread_mutex_lock(&consumer->lock);
     while (!pending->settled)
         pthread_cond_wait(&consumer->arrived, &consumer->lock);
@@ -143,6 +152,15 @@ static pst_err_t check_commits(const struct pst_commit *commits, size_t count, s
     return PST_ERR_NONE;
 }
 
+/* The application is about to commit what it has polled so far. */
+static void forget_polled(struct pst_consumer *consumer)
+{
+    pthread_mutex_lock(&consumer->lock);
+    for (size_t i = 0; i < consumer->cursor_count; i++)
+        consumer->sorted[i]->is_polled = false;
+    pthread_mutex_unlock(&consumer->lock);
+}
+
 /* Checks and copies what the application wants to commit.  Sets *ret only on success. */
 static pst_err_t prepare_commit(struct pst_consumer *consumer, const struct pst_commit *commits, size_t count,
                                 struct pending_commit **ret, struct pst_error *error)
@@ -154,6 +172,12 @@ static pst_err_t prepare_commit(struct pst_consumer *consumer, const struct pst_
     if (code != PST_ERR_NONE)
         return code;
     consumer_finish_committed(consumer, commits, count);
+    forget_polled(consumer);
+    consumer->has_stale_offsets = false;
+    pthread_mutex_lock(&consumer->lock);
+    consumer_drop_revoked(
+        consumer); /* the application uses no transactions, and need not mark their records */
+    pthread_mutex_unlock(&consumer->lock);
     *ret = commits == NULL ? pending_commit_of_progress(consumer) : pending_commit_new(commits, count);
     if (*ret == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
@@ -166,25 +190,38 @@ pst_err_t pst_consumer_commit(struct pst_consumer *consumer, struct pst_commit *
                               int64_t timeout_ms, struct pst_error *error)
 {
     struct pending_commit *pending = NULL;
-    pst_err_t code = prepare_commit(consumer, commits, count, &pending, error);
+    pst_err_t code = consumer_check_blocking(consumer, error), seek_code = PST_ERR_NONE;
+    int64_t deadline_us;
 
+    if (code != PST_ERR_NONE)
+        return code;
+    deadline_us = call_deadline_us(consumer->client, timeout_ms);
+    if (commits == NULL)
+        seek_code = consumer_await_seeks(consumer, deadline_us, error);
+    code = prepare_commit(consumer, commits, count, &pending, error);
     if (pending == NULL)
         return code;
-    code = commit_and_wait(consumer, pending, timeout_ms, error);
+    code = commit_and_wait(consumer, pending, deadline_us, error);
     for (size_t i = 0; commits != NULL && i < count; i++)
         commits[i].outcome = pending->commits[i].outcome;
     pending_commit_free(pending);
-    return code;
+    return code != PST_ERR_NONE ? code : seek_code;
 }
 
 pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct pst_commit *commits,
                                     size_t count, pst_commit_fn on_commit, void *arg, struct pst_error *error)
 {
     struct pending_commit *pending = NULL;
-    pst_err_t code = prepare_commit(consumer, commits, count, &pending, error);
+    pst_err_t code = check_group(consumer, error);
+    bool omits_seek;
 
+    if (code != PST_ERR_NONE)
+        return code;
+    omits_seek = commits == NULL && consumer_await_seeks(consumer, 0, NULL) != PST_ERR_NONE;
+    code = prepare_commit(consumer, commits, count, &pending, error);
     if (pending == NULL)
         return code;
+    pending->omits_seek = omits_seek;
     pending->emits_failure = on_commit == NULL;
     pending->once = true;
     pending->on_commit = on_commit;
@@ -197,21 +234,23 @@ pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct 
 
 pst_err_t consumer_commit_last(struct pst_consumer *consumer, int64_t timeout_ms, struct pst_error *error)
 {
+    int64_t deadline_us = call_deadline_us(consumer->client, timeout_ms);
     struct pending_commit *pending;
-    pst_err_t code = PST_ERR_NONE;
+    pst_err_t code = PST_ERR_NONE, seek_code;
 
     if (consumer->group == NULL || !client_option(consumer->client, OPTION_AUTO_COMMIT))
         return PST_ERR_NONE;
+    seek_code = consumer_await_seeks(consumer, deadline_us, error);
     pending = pending_commit_of_progress(consumer);
     if (pending == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
     pending->emits_failure = pending->is_new;
     if (pending->is_new)
-        code = commit_and_wait(consumer, pending, timeout_ms, error);
+        code = commit_and_wait(consumer, pending, deadline_us, error);
     else /* it keeps the offsets from expiring, and follows any commit that is in flight */
-        commit_and_wait(consumer, pending, timeout_ms, NULL);
+        commit_and_wait(consumer, pending, deadline_us, NULL);
     pending_commit_free(pending);
-    return code;
+    return code != PST_ERR_NONE ? code : seek_code;
 }
 
 /* ---- assignment changes ---- */
@@ -233,6 +272,34 @@ static void call_rebalance(struct pst_consumer *consumer, enum pst_rebalance eve
     consumer->in_callback = false;
 }
 
+/* An application without a rebalance callback does not learn that a rebalance has taken the records that it
+ * is processing.  The coordinator would accept their offsets with the consumer's next generation, although
+ * the records are read again.  So pst_consumer_membership reports GENERATION_STALE instead. */
+static void note_stale_offsets(struct pst_consumer *consumer)
+{
+    if (consumer->on_rebalance != NULL || !consumer->subscribed ||
+        client_option(consumer->client, OPTION_AUTO_COMMIT))
+        return;
+    consumer->has_stale_offsets = true;
+    consumer->stale_at_polls = 0;
+}
+
+/* Records what must outlast the cursors of these partitions. */
+static void remember_revoked(struct pst_consumer *consumer, const struct partition_list *gone)
+{
+    pthread_mutex_lock(&consumer->lock);
+    for (size_t i = 0; i < gone->count; i++) {
+        const struct cursor *cursor = cursor_find(consumer, gone->items[i].topic, gone->items[i].partition);
+
+        if (cursor != NULL && cursor->is_polled)
+            note_stale_offsets(consumer);
+        if (cursor != NULL && cursor->paused) /* if memory runs out, the pause ends */
+            partition_list_add(&consumer->paused, cursor->topic->name, cursor->partition);
+    }
+    pthread_mutex_unlock(&consumer->lock);
+    partition_list_sort(&consumer->paused);
+}
+
 /* Returns the error of the last commit.  If the partitions are lost, that commit fails at once, and so
  * reports that records will be read again. */
 static pst_err_t give_up_partitions(struct pst_consumer *consumer, const struct partition_list *gone,
@@ -251,6 +318,7 @@ static pst_err_t give_up_partitions(struct pst_consumer *consumer, const struct 
     call_rebalance(consumer, are_lost ? PST_REBALANCE_LOST : PST_REBALANCE_REVOKED, gone);
     if (!commits_first)
         code = consumer_commit_last(consumer, timeout_ms, error);
+    remember_revoked(consumer, gone);
     consumer_unassign(consumer, gone->items, gone->count);
     consumer->is_rebalancing = false;
     return code;
@@ -282,6 +350,8 @@ static void apply_assignment_change(struct pst_consumer *consumer, enum membersh
         if (change == CHANGE_TAKE) {
             consumer->is_rebalancing = true;
             add_fresh_partitions(consumer, &fresh);
+            if (owned->count > 0) /* a member that joins again may first get an empty assignment */
+                partition_list_free(&consumer->paused);
             call_rebalance(consumer, PST_REBALANCE_ASSIGNED, &fresh);
             consumer->is_rebalancing = false;
         }
@@ -378,6 +448,7 @@ static pst_err_t give_up_all(struct pst_consumer *consumer, int64_t timeout_ms, 
     consumer->events.has_change = false; /* it belongs to the membership that has just ended */
     partition_list_free(&consumer->events.owned);
     pthread_mutex_unlock(&consumer->lock);
+    partition_list_free(&consumer->paused);
     consumer->subscribed = false;
     return code;
 }
@@ -417,8 +488,10 @@ pst_err_t pst_consumer_subscribe(struct pst_consumer *consumer, const char *cons
         return subscribe(consumer, &args, on_rebalance, arg, error);
     if (!consumer->subscribed)
         return PST_ERR_NONE;
-    give_up_all(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT), NULL);
-    return PST_ERR_NONE;
+    code = client_check_blocking(consumer->client, error);
+    if (code == PST_ERR_NONE)
+        give_up_all(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT), NULL);
+    return code;
 }
 
 pst_err_t pst_consumer_subscribe_pattern(struct pst_consumer *consumer, const char *pattern,
@@ -456,7 +529,7 @@ pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms, 
                          "the consumer is NULL, or the call comes from its rebalance callback");
     if (consumer->closed)
         return PST_ERR_NONE;
-    code = client_check(consumer->client, error);
+    code = client_check_blocking(consumer->client, error);
     if (code != PST_ERR_NONE)
         return code;
     deadline_us = call_deadline_us(consumer->client, timeout_ms);
@@ -521,19 +594,42 @@ static void copy_group_identity(void *arg)
                                 .generation = identity.generation};
 }
 
-pst_err_t pst_consumer_membership(struct pst_consumer *consumer, const struct pst_membership **ret,
-                                  struct pst_error *error)
+pst_err_t consumer_membership(struct pst_consumer *consumer, struct pst_membership **ret,
+                              struct pst_error *error)
 {
     struct identity_query query;
-    pst_err_t code = check_group(consumer, error);
 
-    if (code != PST_ERR_NONE)
-        return code;
     query.group = consumer->group;
     query.result = result_new(sizeof *query.result, &query.arena);
     if (query.result == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
     reactor_run(&consumer->client->reactor, copy_group_identity, &query);
     *ret = query.result;
+    return PST_ERR_NONE;
+}
+
+/* An application may ask again in order to repeat a call, so the offsets stay stale until its next poll. */
+static bool report_stale_offsets(struct pst_consumer *consumer)
+{
+    if (consumer->stale_at_polls != 0 && consumer->stale_at_polls != consumer->polls)
+        consumer->has_stale_offsets = false;
+    consumer->stale_at_polls = consumer->polls;
+    return consumer->has_stale_offsets && consumer->subscribed;
+}
+
+pst_err_t pst_consumer_membership(struct pst_consumer *consumer, const struct pst_membership **ret,
+                                  struct pst_error *error)
+{
+    struct pst_membership *membership = NULL;
+    pst_err_t code = check_group(consumer, error);
+
+    if (code == PST_ERR_NONE)
+        code = consumer_membership(consumer, &membership, error);
+    if (membership == NULL)
+        return code;
+    forget_polled(consumer);
+    if (report_stale_offsets(consumer))
+        membership->generation = GENERATION_STALE;
+    *ret = membership;
     return PST_ERR_NONE;
 }

@@ -1,6 +1,9 @@
 /* Manual assignment, seeking, positions and pausing. */
 #include "client/consumer/consumer.h"
 
+#include "common/minmax.h"
+#include "common/os/monotonic_cond.h"
+
 #include <stdlib.h>
 
 static bool offset_is_sane(const struct pst_consumer *consumer, int64_t offset)
@@ -123,6 +126,9 @@ pst_err_t pst_consumer_incremental_unassign(struct pst_consumer *consumer,
 {
     pst_err_t code = check_manual_change(consumer, partitions, count, error);
 
+    if (code == PST_ERR_NONE && consumer->group != NULL &&
+        client_option(consumer->client, OPTION_AUTO_COMMIT))
+        code = client_check_blocking(consumer->client, error);
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) {
         struct cursor *cursor;
 
@@ -165,6 +171,7 @@ static pst_err_t move_to(struct pst_consumer *consumer, const char *topic, int32
     if (code != PST_ERR_NONE)
         return code;
     cursor_move(consumer, cursor, offset);
+    cursor->is_polled = false;
     if (target >= 0)
         cursor->target = target;
     pthread_mutex_unlock(&consumer->lock);
@@ -188,6 +195,31 @@ pst_err_t pst_consumer_seek_time(struct pst_consumer *consumer, const char *topi
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "%lld is not a valid timestamp",
                          (long long)timestamp_ms);
     return move_to(consumer, topic, partition, PST_OFFSET_BEGINNING, timestamp_ms, error);
+}
+
+pst_err_t consumer_await_seeks(struct pst_consumer *consumer, int64_t deadline_us, struct pst_error *error)
+{
+    int64_t now_us = client_now_us(consumer->client);
+    int64_t until_us = now_us + min_i64((deadline_us - now_us) / 2,
+                                        client_option(consumer->client, OPTION_REQUEST_TIMEOUT) * 1000);
+    pst_err_t code = PST_ERR_NONE;
+
+    pthread_mutex_lock(&consumer->lock);
+    consumer->is_waiting = true;
+    for (size_t i = 0; i < consumer->cursor_count && code == PST_ERR_NONE; i++) {
+        const struct cursor *cursor = consumer->sorted[i];
+
+        while (cursor_is_seeking(cursor) && client_now_us(consumer->client) < until_us)
+            monotonic_cond_wait(&consumer->arrived, &consumer->lock, until_us);
+        if (cursor_is_seeking(cursor))
+            code =
+                error_set(error, PST_ERR_NO_OFFSET,
+                          "%.100s-%d was not committed, because its position after the seek is not known yet",
+                          cursor->topic->name, cursor->partition);
+    }
+    consumer->is_waiting = false;
+    pthread_mutex_unlock(&consumer->lock);
+    return code;
 }
 
 pst_err_t pst_consumer_position(struct pst_consumer *consumer, const char *topic, int32_t partition,
@@ -234,12 +266,28 @@ pst_err_t pst_consumer_bounds(struct pst_consumer *consumer, const char *topic, 
     return PST_ERR_NONE;
 }
 
+/* Ends the pause of a partition that a rebalance has taken, so that it does not return paused. */
+static void forget_pause(struct pst_consumer *consumer, const char *topic, int32_t partition)
+{
+    struct partition_list *list = &consumer->paused;
+    size_t kept = 0;
+
+    if (!partition_list_has(list, topic, partition))
+        return;
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i].partition != partition || strcmp(list->items[i].topic, topic) != 0)
+            list->items[kept++] = list->items[i];
+    list->count = kept;
+}
+
 static pst_err_t set_paused(struct pst_consumer *consumer, const char *topic, int32_t partition, bool paused,
                             struct pst_error *error)
 {
     struct cursor *cursor;
     pst_err_t code = consumer_lock_cursor(consumer, topic, partition, &cursor, error);
 
+    if (code == PST_ERR_UNKNOWN_PARTITION && !paused)
+        forget_pause(consumer, topic, partition);
     if (code != PST_ERR_NONE)
         return code;
     if (paused && !cursor->paused)

@@ -3,12 +3,10 @@
 
 #include "client/consumer/consumer.h"
 #include "common/array.h"
+#include "common/minmax.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-/* auto.offset.reset, in the order of its choices */
-enum { RESET_TO_LATEST, RESET_TO_EARLIEST, RESET_NONE };
 
 struct cursor *cursor_new(struct pst_consumer *consumer, const char *topic, int32_t partition)
 {
@@ -23,7 +21,7 @@ struct cursor *cursor_new(struct pst_consumer *consumer, const char *topic, int3
     }
     list_init(&cursor->link);
     cursor->references = 1;
-    cursor->committed = cursor->unmarked = NO_OFFSET;
+    cursor->committed = cursor->unmarked = cursor->failed = cursor->pending = cursor->sent = NO_OFFSET;
     cursor->partition = partition;
     cursor->replica = -1;
     cursor->fetch_epoch = cursor->position_epoch = cursor->checked_epoch = -1;
@@ -105,6 +103,8 @@ void cursor_unassign(struct pst_consumer *consumer, struct cursor *cursor)
         consumer->last_read = NULL;
     list_remove(&cursor->link);
     cursor->assigned = false;
+    consumer->has_revoked_records |= cursor->pending != NO_OFFSET;
+    consumer_keep_unmarked(consumer, cursor);
     cursor_drop(cursor);
 }
 
@@ -139,6 +139,10 @@ void cursor_reset(struct pst_consumer *consumer, struct cursor *cursor, pst_err_
     case RESET_TO_EARLIEST:
         cursor->target = PST_TIME_EARLIEST;
         break;
+    case RESET_BY_DURATION:
+        cursor->target = max_i64(0, clock_wall_ms(consumer->client->reactor.clock) -
+                                        config_reset_duration_ms(consumer->client->config));
+        break;
     default:
         cursor_stop(consumer, cursor, code, cursor->fetch_offset, NULL);
         return;
@@ -156,6 +160,12 @@ void cursor_set_offset(struct cursor *cursor, int64_t offset, int32_t epoch)
     cursor->checked_epoch = -1;
     cursor->failures = 0;
     unfinished_remove_from(&cursor->unfinished, offset);
+    if (cursor->failed >= offset)
+        cursor->failed = NO_OFFSET;
+    if (cursor->pending > offset) {
+        cursor->pending = offset;
+        cursor->pending_epoch = epoch;
+    }
 }
 
 void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64_t end, int32_t epoch)
@@ -204,6 +214,12 @@ void cursor_move(struct pst_consumer *consumer, struct cursor *cursor, int64_t o
         cursor->target = offset == PST_OFFSET_END ? PST_TIME_LATEST : PST_TIME_EARLIEST;
     }
     cursor->reset_cause = PST_ERR_NONE;
+}
+
+bool cursor_is_seeking(const struct cursor *cursor)
+{
+    return (cursor->state == CURSOR_RESOLVE || cursor->state == CURSOR_RESOLVING) &&
+           cursor->reset_cause == PST_ERR_NONE;
 }
 
 int64_t cursor_end(const struct pst_consumer *consumer, const struct cursor *cursor)

@@ -65,6 +65,13 @@ struct cursor {
     int64_t committed;   /* as last confirmed by the coordinator, or NO_OFFSET */
     int64_t unmarked;    /* the unfinished offset that held back the last commit, or NO_OFFSET */
     int64_t mark_due_us; /* when to report it */
+    int64_t failed;      /* the lowest offset that was marked as failed, or NO_OFFSET */
+
+    /* for transactions; see consumer_transaction.c */
+    int64_t pending;       /* the first offset that poll has returned since the last commit, or NO_OFFSET */
+    int32_t pending_epoch; /* that record's leader epoch */
+    int64_t sent;          /* the offset that the open transaction commits, or NO_OFFSET */
+    bool is_polled; /* poll has returned records since the last commit, seek or pst_consumer_membership */
 };
 
 /* Needs no lock.  Returns a cursor with one reference, or NULL if memory runs out. */
@@ -97,6 +104,8 @@ void cursor_retry(struct pst_consumer *consumer, struct cursor *cursor, pst_err_
  * consumer_queue_event. */
 void cursor_stop(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code, int64_t offset,
                  const char *text);
+/* Returns true while the offset that the application has chosen, such as the end, is being looked up. */
+bool cursor_is_seeking(const struct cursor *cursor);
 /* Returns NULL if the partition is not assigned. */
 struct cursor *cursor_find(struct pst_consumer *consumer, const char *topic, int32_t partition);
 

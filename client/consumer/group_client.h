@@ -163,6 +163,7 @@ struct pending_commit {
     bool is_periodic;   /* the next one makes up for it */
     bool is_new;        /* as in struct consumer_progress */
     bool emits_failure; /* as an event */
+    bool omits_seek;    /* it lacks a partition whose position after a seek was not known yet */
     bool in_flight;
     _Atomic bool settled;
     int64_t deadline_us;

@@ -232,7 +232,7 @@ pst_err_t call_send(struct pst_client *client, const struct client_call *call, s
                     struct pst_error *error)
 {
     struct pst_error why = {0};
-    pst_err_t code = client_check(client, error);
+    pst_err_t code = client_check_blocking(client, error);
 
     if (code != PST_ERR_NONE)
         return code;

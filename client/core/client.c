@@ -37,6 +37,14 @@ pst_err_t client_check(const struct pst_client *client, struct pst_error *error)
         "the client was created before fork() and has no threads in this process: create a new client");
 }
 
+pst_err_t client_check_blocking(const struct pst_client *client, struct pst_error *error)
+{
+    if (reactor_is_here(&client->reactor))
+        return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                         "a delivery or event callback must not block; make this call on another thread");
+    return client_check(client, error);
+}
+
 static struct link_settings link_settings_of(const struct pst_config *config)
 {
     const int64_t *option = config->number;
@@ -183,7 +191,7 @@ void pst_client_stats(struct pst_client *client, struct pst_client_stats *ret, s
 
 void pst_client_free(struct pst_client *client)
 {
-    if (client == NULL || client_check(client, NULL) != PST_ERR_NONE)
+    if (client == NULL || client_check_blocking(client, NULL) != PST_ERR_NONE)
         return;
     events_stop(&client->events);
     reactor_stop(&client->reactor);

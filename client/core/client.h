@@ -27,5 +27,8 @@ static inline int64_t client_now_us(const struct pst_client *client)
  * held stays locked.  The caller must then not touch the client, whose memory stays allocated until the
  * process exits. */
 pst_err_t client_check(const struct pst_client *client, struct pst_error *error);
+/* A function that waits for the background thread calls this instead.  It also returns
+ * PST_ERR_INVALID_ARGUMENT in a callback on that thread, where the wait would never end. */
+pst_err_t client_check_blocking(const struct pst_client *client, struct pst_error *error);
 
 #endif

@@ -1,9 +1,11 @@
 #include "client/core/config.h"
 
 #include "common/codec/compress.h"
+#include "common/text/iso_duration.h"
 #include "protocol/link/address.h"
 #include "protocol/link/backoff.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -12,7 +14,7 @@
 #define LZ4_HC_LEVEL_MIN 3
 #define GZIP_LEVEL_MAX   9
 
-enum option_type { NUMBER, BOOLEAN, CHOICE, TEXT, SECRET, ADDRESSES, ALIAS };
+enum option_type { NUMBER, DECIMAL, BOOLEAN, CHOICE, RESET, TEXT, SECRET, ADDRESSES, ALIAS };
 
 struct option {
     const char *key;
@@ -139,17 +141,42 @@ static pst_err_t check_addresses(const struct option *option, const char *value,
                : error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s contains no address", option->key, value);
 }
 
+/* Parses a value such as by_duration:PT1H.  Java's client ignores the case of the duration. */
+static bool parse_reset_duration(const char *value, int64_t *ret_ms)
+{
+    struct str duration = str_of(value);
+    char upper[64] = "";
+
+    if (!str_take_prefix(&duration, "by_duration:") || duration.length >= sizeof upper)
+        return false;
+    for (size_t i = 0; i < duration.length; i++)
+        upper[i] = (char)toupper((unsigned char)duration.at[i]);
+    return iso_duration_parse(upper, ret_ms);
+}
+
+/* Returns the 12 of "12.5", or the whole text if it is not such a number. */
+static struct str without_fraction(const char *value)
+{
+    size_t whole = strspn(value, "0123456789");
+
+    if (value[whole] == '.' && value[whole + 1 + strspn(value + whole + 1, "0123456789")] == '\0')
+        return str_of_bytes(value, whole);
+    return str_of(value);
+}
+
 /* *ret_text is the value, spelled as in options.def if it is one of the choices. */
 static pst_err_t parse_value(const struct option *option, const char *value, int64_t *ret,
                              struct str *ret_text, struct pst_error *error)
 {
-    int64_t number = 0;
+    int64_t number = 0, duration_ms;
 
     *ret_text = str_of(value);
 
     switch (option->type) {
     case NUMBER:
-        if (!str_parse_i64(str_of(value), &number) || number < option->low || number > option->high)
+    case DECIMAL:
+        if (!str_parse_i64(option->type == DECIMAL ? without_fraction(value) : str_of(value), &number) ||
+            number < option->low || number > option->high)
             return error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s: must be a number from %lld to %lld",
                              option->key, value, (long long)option->low, (long long)option->high);
         break;
@@ -164,6 +191,17 @@ static pst_err_t parse_value(const struct option *option, const char *value, int
         if (number < 0)
             return error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s: must be one of %s", option->key, value,
                              option->choices);
+        break;
+    case RESET:
+        if (parse_reset_duration(value, &duration_ms)) {
+            number = RESET_BY_DURATION;
+            break;
+        }
+        number = choice_index(option->choices, value, ret_text);
+        if (number < 0)
+            return error_set(error, PST_ERR_INVALID_CONFIG,
+                             "%s=%s: must be one of %s, or a duration such as by_duration:PT1H", option->key,
+                             value, option->choices);
         break;
     case ADDRESSES:
         if (check_addresses(option, value, error) != PST_ERR_NONE)
@@ -304,6 +342,14 @@ int config_compress_level(const struct pst_config *config)
     if (codec == COMPRESS_ZSTD)
         return (int)config->number[OPTION_ZSTD_LEVEL];
     return COMPRESS_LEVEL_DEFAULT;
+}
+
+int64_t config_reset_duration_ms(const struct pst_config *config)
+{
+    int64_t duration_ms = 0;
+
+    parse_reset_duration(config->text[OPTION_OFFSET_RESET], &duration_ms);
+    return duration_ms;
 }
 
 int16_t config_acks(const struct pst_config *config)

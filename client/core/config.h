@@ -15,6 +15,9 @@ enum option_id {
 };
 #undef OPTION
 
+/* auto.offset.reset, in the order of its choices, and then by_duration */
+enum { RESET_TO_LATEST, RESET_TO_EARLIEST, RESET_NONE, RESET_BY_DURATION };
+
 struct pst_config {
     int64_t number[OPTION_COUNT]; /* the number, 0 or 1, or the index in the choices */
     char *text[OPTION_COUNT];
@@ -37,6 +40,8 @@ const char *config_key(enum option_id id);
 const char *config_canonical_key(const char *name);
 /* Returns the pause before a retry, from retry.backoff.ms up to retry.backoff.max.ms. */
 int64_t config_backoff_us(const struct pst_config *config, unsigned earlier_failures);
+/* Returns how far back auto.offset.reset starts.  Its value must be RESET_BY_DURATION. */
+int64_t config_reset_duration_ms(const struct pst_config *config);
 /* Returns -1, 0 or 1. */
 int16_t config_acks(const struct pst_config *config);
 /* Returns the level for the codec in compression.type, as common/codec/compress.h counts it. */

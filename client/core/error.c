@@ -60,6 +60,8 @@ static const struct local_error local_errors[] = {
     {PST_ERR_AUTHENTICATION, "AUTHENTICATION", false, "authentication failed"},
     {PST_ERR_WOKEN_UP, "WOKEN_UP", true, "pst_consumer_wakeup has ended the poll"},
     {PST_ERR_PURGED, "PURGED", false, "the record was removed by pst_producer_purge"},
+    {PST_ERR_REVOKED, "REVOKED", false,
+     "a rebalance has taken partitions whose records are in the transaction"},
     {PST_ERR_SYSTEM, "SYSTEM", false, "a system call failed"},
 };
 

@@ -134,7 +134,7 @@ pst_err_t leaders_do(struct pst_client *client, struct leader_work *work, struct
 {
     size_t *chosen = calloc(count + 1, sizeof *chosen);
     int32_t *nodes = calloc(count + 1, sizeof *nodes);
-    pst_err_t code = client_check(client, error);
+    pst_err_t code = client_check_blocking(client, error);
     size_t open = count;
 
     if (code == PST_ERR_NONE && (chosen == NULL || nodes == NULL))

@@ -44,63 +44,42 @@ static bool has_failed(pst_err_t code)
     return true;
 }
 
-static pst_err_t send_position_after(const struct pst_message *last)
+/* Copies records until the transaction is large enough, or the input pauses. */
+static pst_err_t copy_records(const char *output)
 {
-    struct pst_commit position = PST_COMMIT_INIT;
-    const struct pst_membership *group;
-    pst_err_t code;
+    pst_err_t code = PST_ERR_NONE;
 
-    position.topic = last->topic;
-    position.partition = last->partition;
-    position.offset = last->offset + 1;
-    position.leader_epoch = last->leader_epoch;
-    check(pst_consumer_membership(consumer, &group, &error));
-    code = pst_transaction_send_offsets(producer, group, &position, 1, 30000, &error);
-    pst_result_free(group);
-    return code;
-}
-
-/* The messages are from one partition.  No poll, and so no rebalance, happens inside the transaction. */
-static pst_err_t copy_in_transaction(const struct pst_message *messages, size_t count, const char *output)
-{
-    pst_err_t code = pst_transaction_begin(producer, &error);
-
-    for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) {
+    for (int count = 0; count < RECORDS_PER_TRANSACTION && code == PST_ERR_NONE; count++) {
         struct pst_record record = PST_RECORD_INIT;
+        struct pst_message message;
 
+        code = pst_consumer_poll(consumer, count == 0 ? 200 : 0, &message, &error);
+        if (code == PST_ERR_TIMED_OUT || has_failed(code))
+            return PST_ERR_NONE;
         record.topic = output;
-        record.key = messages[i].key;
-        record.key_bytes = messages[i].key_bytes;
-        record.value = messages[i].value;
-        record.value_bytes = messages[i].value_bytes;
+        record.key = message.key;
+        record.key_bytes = message.key_bytes;
+        record.value = message.value;
+        record.value_bytes = message.value_bytes;
         code = pst_produce(producer, &record, NULL, &error);
     }
-    if (code == PST_ERR_NONE)
-        code = send_position_after(&messages[count - 1]);
-    if (code != PST_ERR_NONE)
-        return code;
-    do /* after these errors, only another commit can tell whether the first one succeeded */
-        code = pst_transaction_commit(producer, 30000, &error);
-    while ((pst_err_is_retriable(code) || code == PST_ERR_TLS || code == PST_ERR_AUTHENTICATION) &&
-           has_failed(code));
     return code;
 }
 
-static void copy_next_records(const char *output)
+static void run_transaction(const char *output)
 {
-    static struct pst_message messages[RECORDS_PER_TRANSACTION];
-    size_t count;
-    pst_err_t code =
-        pst_consumer_poll_batch(consumer, 200, messages, RECORDS_PER_TRANSACTION, &count, &error);
+    pst_err_t code;
 
-    if (code == PST_ERR_TIMED_OUT || has_failed(code))
-        return;
-    if (has_failed(copy_in_transaction(messages, count, output))) {
-        while (has_failed(pst_transaction_abort(producer, 30000, &error)))
-            continue;
-        check(pst_consumer_seek(consumer, messages[0].topic, messages[0].partition, messages[0].offset,
-                                &error));
+    check(pst_transaction_begin(producer, &error));
+    code = copy_records(output);
+    if (code == PST_ERR_NONE) {
+        do
+            code = pst_transaction_commit_consumed(producer, consumer, 30000, &error);
+        while (pst_err_is_retriable(code) && has_failed(code));
     }
+    if (code == PST_ERR_REVOKED || has_failed(code))
+        while (has_failed(pst_transaction_abort_and_rewind(producer, consumer, 30000, &error)))
+            continue;
 }
 
 int main(int argc, char **argv)
@@ -133,7 +112,7 @@ int main(int argc, char **argv)
     check(pst_consumer_new(client, &consumer, &error));
     check(pst_consumer_subscribe(consumer, &input, 1, NULL, NULL, &error));
     while (!stopping)
-        copy_next_records(argv[3]);
+        run_transaction(argv[3]);
 
     pst_consumer_free(consumer);
     pst_producer_free(producer);

@@ -5,6 +5,16 @@
 #include <stdlib.h>
 #include <zlib.h>
 
+/* Sarama reads the 32-bit FNV-1a hash as a signed number, and takes its absolute value. */
+static uint32_t absolute_fnv1a(struct str key)
+{
+    uint32_t hash = 2166136261u;
+
+    for (size_t i = 0; i < key.length; i++)
+        hash = (hash ^ (uint8_t)key.at[i]) * 16777619u;
+    return hash > INT32_MAX ? 0u - hash : hash;
+}
+
 int32_t partitioner_choose(enum partitioner kind, struct str key, int32_t count)
 {
     bool keyed = key.at != NULL;
@@ -20,6 +30,11 @@ int32_t partitioner_choose(enum partitioner kind, struct str key, int32_t count)
         if (kind == PARTITIONER_CONSISTENT_RANDOM && key.length == 0)
             return PARTITION_ANY;
         return (int32_t)(crc32(0, (const Bytef *)(keyed ? key.at : ""), (uInt)key.length) % (uint32_t)count);
+    case PARTITIONER_FNV1A:
+    case PARTITIONER_FNV1A_RANDOM:
+        if (kind == PARTITIONER_FNV1A_RANDOM && !keyed)
+            return PARTITION_ANY;
+        return (int32_t)(absolute_fnv1a(key) % (uint32_t)count);
     case PARTITIONER_RANDOM:
         break;
     }

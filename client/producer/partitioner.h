@@ -11,6 +11,8 @@ enum partitioner {
     PARTITIONER_CONSISTENT,        /* CRC-32; a null key counts as an empty key */
     PARTITIONER_CONSISTENT_RANDOM, /* CRC-32; random for a null or empty key */
     PARTITIONER_RANDOM,
+    PARTITIONER_FNV1A,        /* hashes keys as Sarama does; a null key counts as an empty key */
+    PARTITIONER_FNV1A_RANDOM, /* hashes keys as Sarama does; random for a null key */
 };
 
 /* The partitions for records whose key does not decide: the ones that have a leader. */

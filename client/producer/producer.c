@@ -37,11 +37,9 @@ bool producer_wait_progress(struct pst_producer *producer, int64_t deadline_us)
 
 pst_err_t producer_check_blocking_call(const struct pst_producer *producer, struct pst_error *error)
 {
-    if (producer == NULL || reactor_is_here(&producer->client->reactor))
-        return error_set(
-            error, PST_ERR_INVALID_ARGUMENT,
-            "the producer is NULL, or the call comes from a delivery callback, which must not block");
-    return client_check(producer->client, error);
+    if (producer == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "producer must be given");
+    return client_check_blocking(producer->client, error);
 }
 
 static void producer_refused(struct cluster_listener *listener, pst_err_t code, const char *text)
@@ -271,9 +269,9 @@ pst_err_t pst_produce_wait(struct pst_producer *producer, const struct pst_recor
 
     if (producer == NULL || record == NULL)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "producer and record must be given");
-    if (reactor_is_here(&producer->client->reactor))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "a delivery callback must not block");
-    code = take_record(producer, record, NULL, &waiter, error);
+    code = client_check_blocking(producer->client, error);
+    if (code == PST_ERR_NONE)
+        code = take_record(producer, record, NULL, &waiter, error);
     if (code != PST_ERR_NONE)
         return code;
     pthread_mutex_lock(&producer->lock);
@@ -415,7 +413,7 @@ pst_err_t pst_producer_new(struct pst_client *client, pst_delivery_fn on_deliver
 
 void pst_producer_free(struct pst_producer *producer)
 {
-    if (producer == NULL || client_check(producer->client, NULL) != PST_ERR_NONE)
+    if (producer == NULL || client_check_blocking(producer->client, NULL) != PST_ERR_NONE)
         return;
     if (transaction_is_known(producer))
         pst_transaction_abort(producer, ABORT_MS, NULL);

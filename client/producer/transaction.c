@@ -470,6 +470,9 @@ pst_err_t pst_transaction_abort(struct pst_producer *producer, int64_t timeout_m
     if (code != PST_ERR_NONE)
         return code;
     deadline_us = call_deadline_us(producer->client, timeout_ms);
+    pthread_mutex_lock(&producer->lock);
+    producer->transaction.needs_rewind = true;
+    pthread_mutex_unlock(&producer->lock);
     reactor_run(&producer->client->reactor, drop_queued, producer);
     code = flush_transaction(producer, deadline_us, error);
     if (code == PST_ERR_NONE)
@@ -630,25 +633,22 @@ static pst_err_t deliver_offsets(struct pst_producer *producer, const struct pst
     }
 }
 
-pst_err_t pst_transaction_send_offsets(struct pst_producer *producer, const struct pst_membership *group,
-                                       const struct pst_commit *commits, size_t count, int64_t timeout_ms,
-                                       struct pst_error *error)
+pst_err_t transaction_check_open(struct pst_producer *producer, struct pst_error *error)
 {
     enum transaction_state before;
-    struct pst_error why;
-    int64_t deadline_us;
-    pst_err_t code;
 
-    if (group == NULL || group->group_id == NULL || (commits == NULL && count > 0))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "group and commits must be given");
-    for (size_t i = 0; i < count; i++)
-        if (commits[i].topic == NULL || commits[i].partition < 0 || commits[i].offset < 0)
-            return error_set(error, PST_ERR_INVALID_ARGUMENT,
-                             "commit %zu has an invalid topic, partition or offset", i);
-    code = enter_txn_call(producer, IN(TRANSACTION_OPEN), TRANSACTION_OPEN, &before, error);
+    return enter_txn_call(producer, IN(TRANSACTION_OPEN), TRANSACTION_OPEN, &before, error);
+}
+
+pst_err_t transaction_send_offsets(struct pst_producer *producer, const struct pst_membership *group,
+                                   const struct pst_commit *commits, size_t count, int64_t deadline_us,
+                                   struct pst_error *error)
+{
+    struct pst_error why;
+    pst_err_t code = transaction_check_open(producer, error);
+
     if (code != PST_ERR_NONE || count == 0)
         return code;
-    deadline_us = call_deadline_us(producer->client, timeout_ms);
     code = announce_group(producer, group->group_id, deadline_us, &why);
     if (code == PST_ERR_NONE)
         code = deliver_offsets(producer, group, commits, count, deadline_us, &why);

@@ -4,6 +4,8 @@
  *   transaction.c       begin, commit, abort and offsets; blocking calls on an application thread
  *   transaction_join.c  adds partitions to the transaction before their first batch; on the reactor
  *
+ * The public functions that involve a consumer are in client/consumer/consumer_transaction.c.
+ *
  * If the cluster has transaction.version 2 (KIP-890), the brokers add partitions and groups themselves, and
  * every EndTxn returns a new epoch.  That lets the producer abort a transaction that has timed out, and go
  * on.  Otherwise the producer uses Produce up to version 11, and EndTxn and TxnOffsetCommit up to 4.
@@ -37,6 +39,8 @@ struct transaction {
     bool may_be_committed; /* a commit has failed in a way that does not rule out its success */
     bool joining;          /* AddPartitionsToTxn is in flight */
     bool has_lost;         /* numbered records were lost, or a request may arrive late: needs a new epoch */
+    bool needs_rewind;     /* an abort has begun, and no consumer has been rewound since */
+    bool has_own_offsets;  /* the application has called pst_transaction_send_offsets */
     pst_err_t failure;     /* the cause of TRANSACTION_FAILED */
     char text[PST_ERROR_TEXT_BYTES];
 
@@ -64,6 +68,14 @@ bool transaction_must_add(const struct pst_producer *producer, const struct part
 /* Returns a static message.  In a transaction, some Kafka codes mean more than their standard message
  * says. */
 const char *transaction_error_text(const struct pst_producer *producer, pst_err_t code);
+
+/* The application's thread.  Returns why offsets cannot be added now, or PST_ERR_NONE. */
+pst_err_t transaction_check_open(struct pst_producer *producer, struct pst_error *error);
+/* The application's thread.  Adds valid offsets to the open transaction.  An error that a retry cannot cure
+ * fails the transaction. */
+pst_err_t transaction_send_offsets(struct pst_producer *producer, const struct pst_membership *group,
+                                   const struct pst_commit *commits, size_t count, int64_t deadline_us,
+                                   struct pst_error *error);
 
 /* Reactor's thread.  Sends AddPartitionsToTxn for the partitions that have waiting batches.  Returns the
  * time of the next check. */

@@ -211,6 +211,13 @@ static pst_err_t check_share_consumer(const struct pst_share_consumer *consumer,
     return client_check(consumer->client, error);
 }
 
+static pst_err_t check_blocking_share_call(const struct pst_share_consumer *consumer, struct pst_error *error)
+{
+    pst_err_t code = check_share_consumer(consumer, error);
+
+    return code != PST_ERR_NONE ? code : client_check_blocking(consumer->client, error);
+}
+
 static void note_share_poll(struct pst_share_consumer *consumer)
 {
     consumer->wanted = 0;
@@ -342,7 +349,8 @@ pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms
                          struct pst_share_message *messages, size_t room, size_t *ret_count,
                          struct pst_error *error)
 {
-    pst_err_t code = check_share_consumer(consumer, error);
+    pst_err_t code =
+        timeout_ms == 0 ? check_share_consumer(consumer, error) : check_blocking_share_call(consumer, error);
     int64_t deadline_us;
 
     if (ret_count != NULL)
@@ -397,7 +405,7 @@ pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer, const struc
 
 pst_err_t pst_share_commit(struct pst_share_consumer *consumer, int64_t timeout_ms, struct pst_error *error)
 {
-    pst_err_t code = check_share_consumer(consumer, error);
+    pst_err_t code = check_blocking_share_call(consumer, error);
 
     if (code != PST_ERR_NONE)
         return code;
@@ -419,7 +427,7 @@ void pst_share_wakeup(struct pst_share_consumer *consumer)
 pst_err_t pst_share_consumer_close(struct pst_share_consumer *consumer, int64_t timeout_ms,
                                    struct pst_error *error)
 {
-    pst_err_t code = check_share_consumer(consumer, error);
+    pst_err_t code = check_blocking_share_call(consumer, error);
 
     if (code != PST_ERR_NONE)
         return code;
@@ -432,7 +440,7 @@ pst_err_t pst_share_consumer_close(struct pst_share_consumer *consumer, int64_t 
 
 void pst_share_consumer_free(struct pst_share_consumer *consumer)
 {
-    if (consumer == NULL || client_check(consumer->client, NULL) != PST_ERR_NONE)
+    if (consumer == NULL || client_check_blocking(consumer->client, NULL) != PST_ERR_NONE)
         return;
     pst_share_consumer_close(consumer, CLOSE_MS, NULL);
     LIST_FOR_EACH (link, &consumer->taken)

@@ -156,7 +156,9 @@ def client_settings_page(_build: str) -> str:
     for row in re.findall(r"^OPTION\(.*", table.read_text(), re.M):
         key, kind, low, high, default, choices, description = re.fullmatch(
             r'OPTION\(\w+, "(.+?)", (\w+), (.+?), (.+?), "(.*?)", (?:NULL|"(.*?)"), "(.*)"\)', row).groups()
-        facts = [value_range(low, high)] if kind == "NUMBER" else ["Values: " + choices.strip(",").replace(",", ", ")] if kind == "CHOICE" else []
+        values = "Values: " + (choices or "").strip(",").replace(",", ", ")
+        facts = ([value_range(low, high)] if kind in ("NUMBER", "DECIMAL") else
+                 {"CHOICE": [values], "RESET": [values + ", by_duration:DURATION"]}.get(kind, []))
         entries.append(entry(key, description.replace('\\"', '"'), code(default), facts))
     return "\n".join([CLIENT_SETTINGS_HEAD, *entries])
 

@@ -65,7 +65,8 @@ PST_PUBLIC pst_err_t pst_consumer_incremental_assign(struct pst_consumer *consum
 PST_PUBLIC pst_err_t pst_consumer_incremental_unassign(struct pst_consumer *consumer,
                                                        const struct pst_partition_name *partitions,
                                                        size_t count, struct pst_error *error);
-/* Moves the position to an offset or to PST_OFFSET_*, and discards prefetched records.  Returns
+/* Moves the position to an offset or to PST_OFFSET_*, and discards prefetched records.  The latter are looked
+ * up in the background; each seek to PST_OFFSET_STORED asks the coordinator again.  Returns
  * PST_ERR_UNKNOWN_PARTITION if the partition is not assigned. */
 PST_PUBLIC pst_err_t pst_consumer_seek(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                        int64_t offset, struct pst_error *error);
@@ -84,7 +85,10 @@ PST_PUBLIC pst_err_t pst_consumer_bounds(struct pst_consumer *consumer, const ch
                                          int64_t *ret_low, int64_t *ret_high, int64_t *ret_last_stable,
                                          struct pst_error *error);
 /* A paused partition is not fetched, and poll returns none of its records.  Paused partitions keep
- * up to half of fetch.max.bytes of prefetched records, and fetch the rest again when they resume. */
+ * up to half of fetch.max.bytes of prefetched records, and fetch the rest again when they resume.
+ *
+ * A partition stays paused if a rebalance takes it and gives it back.  The rebalance callback may resume it.
+ * If the member gets other partitions instead, or unsubscribes, the pause ends. */
 PST_PUBLIC pst_err_t pst_consumer_pause(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                         struct pst_error *error);
 PST_PUBLIC pst_err_t pst_consumer_resume(struct pst_consumer *consumer, const char *topic, int32_t partition,
@@ -184,12 +188,21 @@ PST_PUBLIC pst_err_t pst_consumer_stats(struct pst_consumer *consumer, const str
  * the struct is enough.  If poll has returned the offset again since, after a seek or a rebalance, the old
  * message marks nothing.  Returns PST_ERR_UNKNOWN_PARTITION if the partition is no longer assigned; its new
  * owner then reads the record again.  Returns PST_ERR_INVALID_ARGUMENT if poll has passed more than 262,144
- * gaps in a partition's offsets before its first mark; use pst_consumer_mark_through then. */
+ * gaps in a partition's offsets before its first mark; use pst_consumer_mark_through then.
+ *
+ * If a record's processing or its output fails, and you do not mark it, its partition's commits stop there.
+ * Either retry it, or send it to a dead letter topic and mark it, or seek back to it. */
 PST_PUBLIC pst_err_t pst_consumer_mark(struct pst_consumer *consumer, const struct pst_message *message,
                                        struct pst_error *error);
 /* Marks the record and all earlier ones of its partition. */
 PST_PUBLIC pst_err_t pst_consumer_mark_through(struct pst_consumer *consumer,
                                                const struct pst_message *message, struct pst_error *error);
+
+/* Tells a transaction that you have stopped working on the record, and that its output is incomplete.  Use it
+ * instead of pst_consumer_mark, also if pst_produce has failed.  pst_transaction_commit_consumed then fails,
+ * and after pst_transaction_abort_and_rewind poll returns the record again.  No other commit passes it. */
+PST_PUBLIC pst_err_t pst_consumer_mark_failed(struct pst_consumer *consumer,
+                                              const struct pst_message *message, struct pst_error *error);
 
 enum pst_rebalance {
     PST_REBALANCE_ASSIGNED, /* new partitions; none has been read yet, so the callback can seek */
@@ -199,7 +212,8 @@ enum pst_rebalance {
 
 /* Called on the thread that calls poll, subscribe or close.  `partitions` is valid only during the call.
  * With PST_REBALANCE_ASSIGNED, count is 0 if the rebalance added no partitions.  The callback may commit,
- * seek, pause and get positions.  It must not subscribe, assign, poll, close or free. */
+ * seek, pause, resume and get positions.  It may also flush a producer, and commit or abort a transaction.
+ * It must not subscribe, assign, poll, close or free. */
 typedef void (*pst_rebalance_fn)(struct pst_consumer *consumer, enum pst_rebalance event,
                                  const struct pst_partition_name *partitions, size_t count, void *arg);
 
@@ -248,7 +262,10 @@ struct pst_commit {
 
 /* Commits offsets and blocks until the coordinator responds.  A consumer that has just subscribed first
  * waits until it has joined.  If commits is NULL, commits the positions of all assigned partitions;
- * with enable.auto.offset.store=false, only up to the first record that is not marked.
+ * with enable.auto.offset.store=false, only up to the first record that is not marked.  It then first
+ * waits for the positions of earlier seeks.  If one is still unknown after half of the timeout, it commits
+ * the other partitions and returns PST_ERR_NO_OFFSET.
+ *
  * Returns the first error among the outcomes.  Kafka errors such as UNKNOWN_MEMBER_ID and
  * ILLEGAL_GENERATION mean that the partitions now belong to another member, or that the consumer has
  * unsubscribed.  A consumer that uses pst_consumer_assign is not a member, so its commits are rejected
@@ -261,7 +278,8 @@ PST_PUBLIC pst_err_t pst_consumer_commit(struct pst_consumer *consumer, struct p
 typedef void (*pst_commit_fn)(struct pst_consumer *consumer, pst_err_t code, const struct pst_commit *commits,
                               size_t count, void *arg);
 
-/* Like pst_consumer_commit, but does not block and does not retry.  on_commit may be NULL. */
+/* Like pst_consumer_commit, but does not block and does not retry.  on_commit may be NULL.  It gets
+ * PST_ERR_NO_OFFSET if a partition was left out because its position after a seek was not known yet. */
 PST_PUBLIC pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer,
                                                const struct pst_commit *commits, size_t count,
                                                pst_commit_fn on_commit, void *arg, struct pst_error *error);
@@ -296,7 +314,10 @@ struct pst_membership {
     int32_t generation;      /* or the member epoch; -1 whenever member_id is "" */
 };
 
-/* Gets the identity to pass to pst_transaction_send_offsets.  Free it with pst_result_free. */
+/* Gets the identity to pass to pst_transaction_send_offsets.  Free it with pst_result_free.
+ *
+ * A consumer without a rebalance callback may have lost records to a rebalance since your last call, commit
+ * or seek.  The generation is then INT32_MAX until the next poll, so that their offsets are refused. */
 PST_PUBLIC pst_err_t pst_consumer_membership(struct pst_consumer *consumer, const struct pst_membership **ret,
                                              struct pst_error *error);
 

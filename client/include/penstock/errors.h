@@ -35,7 +35,7 @@ enum pst_err_code {
     PST_ERR_DELIVERY_TIMED_OUT = -110, /* delivery.timeout.ms expired; the broker may have the record */
     PST_ERR_CORRUPT = -111,            /* a fetched batch fails its CRC or cannot be decoded */
     PST_ERR_PARTITION_EOF = -112,      /* not a failure: the consumer reached the partition's end */
-    PST_ERR_NO_OFFSET = -113,          /* no position, and auto.offset.reset is none */
+    PST_ERR_NO_OFFSET = -113,          /* no position: a seek is pending, or auto.offset.reset is none */
     PST_ERR_UNKNOWN_PARTITION = -114,  /* the partition does not exist, or is not assigned */
     PST_ERR_SYSTEM = -115,             /* a system call failed; the text says which */
     PST_ERR_LOG_TRUNCATED = -116,      /* consumed records were truncated; auto.offset.reset is none */
@@ -44,6 +44,7 @@ enum pst_err_code {
     PST_ERR_AUTHENTICATION = -119,     /* SASL authentication failed; check sasl.* */
     PST_ERR_WOKEN_UP = -120,           /* not a failure: pst_consumer_wakeup ended the poll */
     PST_ERR_PURGED = -121,             /* pst_producer_purge removed the record */
+    PST_ERR_REVOKED = -122,            /* a rebalance took records of the transaction; abort and rewind */
 };
 
 #define PST_ERROR_TEXT_BYTES 256

@@ -6,9 +6,14 @@
  * so a process can have any number of them.
  *
  * Threads.  Any number of threads may call the functions of a client or a producer at the same time.  Only
- * one thread at a time may use a consumer.  A config has no lock of its own.  Delivery callbacks run on
- * the client's background thread.  They may call pst_produce, which never blocks there, but must not call
- * any other function that blocks or frees an object.  The library's threads block all signals.
+ * one thread at a time may use a consumer.  A config has no lock of its own.  The library's threads block
+ * all signals.
+ *
+ * Callbacks.  Delivery and event callbacks run on the client's background thread.  They may call pst_produce,
+ * which never blocks there, the pst_consumer_mark functions, pst_message_release, pst_result_free and the
+ * statistics functions.  A function that would wait for that client returns PST_ERR_INVALID_ARGUMENT there,
+ * and one that would free the client, or one of its producers or consumers, does nothing.  Rebalance and
+ * commit callbacks run on your own thread, and may block.
  *
  * Processes.  A client works only in the process that created it.  Its threads do not exist in a child
  * that is forked later (daemon() also forks).  In the child, calls fail with PST_ERR_CLOSED and the free

@@ -142,7 +142,7 @@ PST_PUBLIC void pst_producer_stats(struct pst_producer *producer, struct pst_pro
  * isolation.level=read_committed see either all records of a transaction or none.  The offsets of consumed
  * input records can be committed in the same transaction.
  *
- *     init once, then repeat: begin, produce, send_offsets, commit
+ *     init once, then repeat: begin, poll and produce, commit_consumed
  *
  * If a record cannot be delivered or one of these calls fails, abort the open transaction before you begin
  * the next.  Retriable errors (see pst_err_is_retriable), such as PST_ERR_TIMED_OUT, do not require an
@@ -156,9 +156,10 @@ PST_PUBLIC void pst_producer_stats(struct pst_producer *producer, struct pst_pro
  * that another producer now uses the transactional.id.  A cluster below transaction.version 2, such as Kafka
  * 3, also reports a timeout that way.
  *
- * Threads: these calls block, so a callback must not make them.  Only one thread at a time may make them;
- * other threads may produce meanwhile. */
+ * Threads: these calls block, so they fail in a delivery or event callback.  A rebalance callback may make
+ * them.  Only one thread at a time may make them; other threads may produce meanwhile. */
 
+struct pst_consumer;
 struct pst_membership;
 struct pst_commit;
 
@@ -168,11 +169,45 @@ PST_PUBLIC pst_err_t pst_transactions_init(struct pst_producer *producer, int64_
                                            struct pst_error *error);
 /* Begins a transaction.  Sends no request and does not block. */
 PST_PUBLIC pst_err_t pst_transaction_begin(struct pst_producer *producer, struct pst_error *error);
+
+/* Commits the transaction together with the offsets of all records that the consumer's polls have returned
+ * since the last such commit.  The consumer needs a group.id and enable.auto.commit=false, and may belong to
+ * another client.  Call this on the thread that polls.
+ *
+ * With enable.auto.offset.store=false, the call first waits until all these records are marked, because an
+ * unmarked record may have a part of its output in the transaction.  Workers may produce until they mark.
+ *
+ * After a retriable error (see pst_err_is_retriable), repeat the call before you poll again.  After any other
+ * error that is not fatal, call pst_transaction_abort_and_rewind.  These two are part of normal operation:
+ * - PST_ERR_REVOKED if a rebalance has taken a partition of these records, even if it has come back;
+ * - PST_KAFKA_TRANSACTION_ABORTABLE, for example after pst_consumer_mark_failed.
+ * To keep the work that a rebalance would undo, commit in the rebalance callback and begin again. */
+PST_PUBLIC pst_err_t pst_transaction_commit_consumed(struct pst_producer *producer,
+                                                     struct pst_consumer *consumer, int64_t timeout_ms,
+                                                     struct pst_error *error);
+/* Aborts the transaction, if one is open, and moves the consumer back to the first records that
+ * pst_transaction_commit_consumed has not committed.  Call this on the thread that polls.
+ *
+ * With enable.auto.offset.store=false, the call waits until every polled record is marked as done or as
+ * failed, also those of revoked partitions.  No worker can then add old output to the next transaction.
+ * After an error that is not fatal, repeat the call. */
+PST_PUBLIC pst_err_t pst_transaction_abort_and_rewind(struct pst_producer *producer,
+                                                      struct pst_consumer *consumer, int64_t timeout_ms,
+                                                      struct pst_error *error);
+
+/* The next three calls are for transactions without a consumer, and for offsets that you track yourself. */
+
 /* Adds a consumer group's offsets to the transaction, so that they are committed with it.  Pass the result
  * of pst_consumer_membership as `group`, so that the coordinator rejects a consumer that has lost its
  * partitions.  That consumer must have enable.auto.commit=false.  The `outcome` fields are not set: if one
  * offset fails, the whole call fails.  Marks do not limit these offsets: pass only those whose results are
- * in the transaction. */
+ * in the transaction.  Unlike in pst_consumer_commit, a NULL list means no offsets.
+ *
+ * If you poll more than once for a transaction, a rebalance can take records that you have polled, and they
+ * are then read again.  Drop their results, or end the transaction, in the rebalance callback.  The call
+ * fails with PST_KAFKA_ILLEGAL_GENERATION if a consumer without that callback has lost records, or if a
+ * consumer of the same client no longer has one of the partitions.  A producer that has made this call cannot
+ * use the two calls above, which would not know what is committed. */
 PST_PUBLIC pst_err_t pst_transaction_send_offsets(struct pst_producer *producer,
                                                   const struct pst_membership *group,
                                                   const struct pst_commit *commits, size_t count,

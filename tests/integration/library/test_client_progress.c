@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <time.h>
 
 #define VALUE_BYTES    20
 #define MARKS          "enable.auto.offset.store=false"
@@ -272,6 +273,100 @@ static void the_descriptor_asks_for_a_poll_before_the_member_expires(void **stat
     end(&run);
 }
 
+/* ---- seeks and pauses ---- */
+
+static void note_commit(struct pst_consumer *consumer, pst_err_t code, const struct pst_commit *commits,
+                        size_t count, void *result)
+{
+    (void)consumer, (void)commits, (void)count;
+    *(pst_err_t *)result = code;
+}
+
+static enum proxy_verdict break_offset_lookups(struct proxy_frame *frame, void *arg)
+{
+    (void)arg;
+    return frame->api_key == API_LIST_OFFSETS ? PROXY_BREAK : PROXY_PASS;
+}
+
+static void a_commit_after_a_seek_has_the_new_position_or_fails(void **state)
+{
+    struct run run = begin(state, 10, SELDOM_COMMITS, NULL);
+    pst_err_t result = PST_ERR_SYSTEM;
+    struct stage *stage = *state;
+
+    MUST(pst_consumer_assign(run.consumer, &(struct pst_assignment){run.topic, 0, 3}, 1, &error));
+    assert_int_equal(commit_now(&run), 3);
+    MUST(pst_consumer_seek(run.consumer, run.topic, 0, PST_OFFSET_END, &error));
+    assert_int_equal(commit_now(&run), 10);
+    proxy_set_hook(stage->proxy, break_offset_lookups, NULL);
+    MUST(pst_consumer_seek(run.consumer, run.topic, 0, PST_OFFSET_BEGINNING, &error));
+    MUST_FAIL(PST_ERR_NO_OFFSET, pst_consumer_commit(run.consumer, NULL, 0, 100, &error));
+    MUST(pst_consumer_commit_async(run.consumer, NULL, 0, note_commit, &result, &error));
+    WAIT_FOR((poll_nothing(&run), result != PST_ERR_SYSTEM));
+    assert_int_not_equal(result, PST_ERR_NONE);
+    proxy_set_hook(stage->proxy, NULL, NULL);
+    MUST(pst_consumer_close(run.consumer, STAGE_WAIT_MS, &error));
+    assert_int_equal(committed(&run), 0);
+    end(&run);
+}
+
+static bool is_paused(struct run *run)
+{
+    const struct pst_consumer_stats *stats;
+    bool paused;
+
+    MUST(pst_consumer_stats(run->consumer, &stats, &error));
+    assert_int_equal(stats->partition_count, 1);
+    paused = stats->partitions[0].paused;
+    pst_result_free(stats);
+    return paused;
+}
+
+static enum proxy_verdict break_joins(struct proxy_frame *frame, void *arg)
+{
+    (void)arg;
+    return frame->api_key == API_JOIN_GROUP ? PROXY_BREAK : PROXY_PASS;
+}
+
+static void a_pause_outlasts_a_rebalance_until_the_application_resumes(void **state)
+{
+    struct run run = begin(state, 3, NULL, NULL);
+    struct pst_message messages[3];
+    struct stage *stage = *state;
+
+    join(&run);
+    take(&run, messages, 0, 0);
+    MUST(pst_consumer_pause(run.consumer, run.topic, 0, &error));
+    join(&run); /* an eager rebalance */
+    WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_ASSIGNED] == 2));
+    assert_true(is_paused(&run));
+    proxy_set_hook(stage->proxy, break_joins, NULL);
+    join(&run);
+    WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_REVOKED] == 2));
+    MUST_FAIL(PST_ERR_UNKNOWN_PARTITION, pst_consumer_resume(run.consumer, run.topic, 0, &error));
+    proxy_set_hook(stage->proxy, NULL, NULL);
+    take(&run, messages, 1, 2);
+    end(&run);
+}
+
+static void a_reset_by_duration_starts_at_the_recent_records(void **state)
+{
+    struct run run = begin(state, 0, "auto.offset.reset=by_duration:pt1h30m", NULL);
+    struct pst_message messages[4];
+    struct pst_producer *producer;
+
+    MUST(pst_producer_new(run.admin, NULL, NULL, &producer, &error));
+    for (int hours = 3; hours >= 0; hours--) {
+        struct pst_record record = {.topic = run.topic, .timestamp_ms = (time(NULL) - hours * 3600) * 1000};
+
+        MUST(pst_produce_wait(producer, &record, NULL, NULL, &error));
+    }
+    pst_producer_free(producer);
+    join(&run);
+    take(&run, messages, 2, 3);
+    end(&run);
+}
+
 /* ---- failures ---- */
 
 /* The first ACL of a resource forbids everything else. */
@@ -391,6 +486,9 @@ int main(int argc, char **argv)
         TEST(a_forgotten_mark_is_reported),
         TEST(the_background_never_commits_the_record_in_hand),
         TEST(the_descriptor_asks_for_a_poll_before_the_member_expires),
+        TEST(a_commit_after_a_seek_has_the_new_position_or_fails),
+        TEST(a_pause_outlasts_a_rebalance_until_the_application_resumes),
+        TEST(a_reset_by_duration_starts_at_the_recent_records),
         TEST(a_missing_permission_is_reported_and_waited_for),
         TEST(failed_commits_are_reported_also_by_close),
         TEST(a_missing_topic_gives_an_empty_assignment_and_an_event),

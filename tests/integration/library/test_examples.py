@@ -48,20 +48,27 @@ def the_consumers_go_on_where_they_stopped():
         produce_and_consume(name, range(500, 600))
 
 
-def the_processor_copies_each_record_once_although_it_is_killed():
-    def copied():
-        return sorted(map(int, broker.cli("consume", "-t", "out", "-o", "beginning", "-e").split()))
+def copy_with_a_kill(name, *settings):
+    source, target = name + "-in", name + "-out"
 
-    broker.cli("topics", "create", "out")
-    produce("in", range(100))
-    with running("exactly_once", "in", "out", "copier"):
+    def copied():
+        return sorted(map(int, broker.cli("consume", "-t", target, "-o", "beginning", "-e").split()))
+
+    broker.cli("topics", "create", target)
+    produce(source, range(100))
+    with running(name, source, target, name, *settings):
         wait_for(copied, "the first transaction", 60)
-        produce("in", range(100, 5000))
-    produce("in", [5000])
-    with running("exactly_once", "in", "out", "copier") as (process, _):
+        produce(source, range(100, 5000))
+    produce(source, [5000])
+    with running(name, source, target, name, *settings) as (process, _):
         wait_for(lambda: len(set(copied())) == 5001, "the copies", 60)
         stop(process)
     assert copied() == list(range(5001))
+
+
+def the_processors_copy_each_record_once_although_they_are_killed():
+    copy_with_a_kill("exactly_once")
+    copy_with_a_kill("exactly_once_pool", "group.instance.id=pool")
 
 
 def no_example_is_left_out():
@@ -69,5 +76,5 @@ def no_example_is_left_out():
 
 
 broker = Broker("examples", ["num.partitions=3", "group.initial.rebalance.delay.ms=0"]).start()
-run(the_consumers_go_on_where_they_stopped, the_processor_copies_each_record_once_although_it_is_killed, no_example_is_left_out)
+run(the_consumers_go_on_where_they_stopped, the_processors_copy_each_record_once_although_they_are_killed, no_example_is_left_out)
 broker.stop()

@@ -1,5 +1,6 @@
 #include "client/core/config.h"
 
+#include "client/producer/partitioner.h"
 #include "protocol/link/address.h"
 
 #include <setjmp.h>
@@ -20,6 +21,11 @@ static void a_bad_key_or_value_is_refused_with_the_reason(void **state)
         {"linger.ms", "5ms", "from 0 to"},
         {"linger.ms", "", "from 0 to"},
         {"linger.ms", "99999999999999999999", "from 0 to"},
+        {"linger.ms", "0.5ms", "from 0 to"},
+        {"linger.ms", "-0.5", "from 0 to"},
+        {"retries", "1.5", "from 0 to"},
+        {"auto.offset.reset", "by_duration:1h", "by_duration:PT1H"},
+        {"auto.offset.reset", "by_duration:", "by_duration:PT1H"},
         {"enable.idempotence", "yes", "true or false"},
         {"compression.type", "brotli", "none,gzip,snappy,lz4,zstd"},
         {"acks", "2", "all,-1,0,1"},
@@ -159,6 +165,10 @@ static void librdkafka_settings_keep_their_meaning(void **state)
         {"topic.auto.offset.reset", "smallest", OPTION_OFFSET_RESET, 1},
         {"topic.metadata.refresh.interval.ms", "-1", OPTION_METADATA_AGE, INT32_MAX},
         {"connections.max.idle.ms", "0", OPTION_IDLE_MS, -1},
+        {"queue.buffering.max.ms", "0.5", OPTION_LINGER, 0},
+        {"linger.ms", "12.75", OPTION_LINGER, 12},
+        {"partitioner", "fnv1a", OPTION_PARTITIONER, PARTITIONER_FNV1A},
+        {"partitioner", "fnv1a_random", OPTION_PARTITIONER, PARTITIONER_FNV1A_RANDOM},
     };
     static const char *const level[] = {
         "metadata.broker.list", "a:1", "compression.codec", "gzip", "compression.level", "12", NULL};

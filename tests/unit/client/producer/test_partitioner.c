@@ -62,6 +62,26 @@ static void consistent_is_crc32_of_the_key(void **state)
                      0xcbf43926u % 1000);
 }
 
+/* The partitions are results of librdkafka's rd_kafka_msg_partitioner_fnv1a. */
+static void fnv1a_gives_what_librdkafka_gives(void **state)
+{
+    static const struct {
+        const char *key;
+        int32_t partition;
+    } rows[] = {
+        {"", 824651}, {"kafka", 495882}, {"a", 963672}, {"order-17", 31989}, {"\xff\xfe\x80", 678255}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        assert_int_equal(partitioner_choose(PARTITIONER_FNV1A, str_of(rows[i].key), 1000003),
+                         rows[i].partition);
+        assert_int_equal(partitioner_choose(PARTITIONER_FNV1A_RANDOM, str_of(rows[i].key), 1000003),
+                         rows[i].partition);
+    }
+    assert_int_equal(partitioner_choose(PARTITIONER_FNV1A, str_null(), 1000003), 824651);
+    assert_int_equal(partitioner_choose(PARTITIONER_FNV1A_RANDOM, str_null(), 1000003), PARTITION_ANY);
+}
+
 static void the_next_sticky_partition_is_another_one_when_there_is_one(void **state)
 {
     const struct choices one = {NULL, 1}, four = {NULL, 4};
@@ -105,6 +125,7 @@ int main(void)
         cmocka_unit_test(a_key_decides_or_leaves_it_open),
         cmocka_unit_test(an_empty_key_is_a_key_for_murmur2),
         cmocka_unit_test(consistent_is_crc32_of_the_key),
+        cmocka_unit_test(fnv1a_gives_what_librdkafka_gives),
         cmocka_unit_test(the_next_sticky_partition_is_another_one_when_there_is_one),
         cmocka_unit_test(only_what_is_offered_is_chosen_and_all_of_it),
     };
