@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from tests.cluster import disks
 from tests.cluster.accident_load import Record
-from tests.harness.batches import RawBatch, is_intact, parse_batches, raw_batches
+from tests.harness.batches import RawBatch, decode_records, is_intact, raw_batches
 
 TRANSACTIONAL, CONTROL = 0x10, 0x20
 COMMIT_KEY = struct.pack(">hh", 0, 1)
@@ -28,7 +28,7 @@ def decode(raw: RawBatch) -> Batch | None:
     if not is_intact(raw):
         return None
     return Batch(raw.base, raw.end, raw.epoch, raw.attributes, raw.producer,
-                 tuple((at, (key, value)) for at, key, value in parse_batches(raw.data, False)))
+                 tuple((one.offset, (one.key, one.value)) for one in decode_records(raw)))
 
 
 def intact_batches(segment: str) -> list[Batch]:

@@ -1,0 +1,129 @@
+"""The accidents of a run with --life. Each tells the judge what it has left on a single node; in a cluster, other replicas have everything."""
+import os
+import random
+import shutil
+import signal
+import struct
+import time
+
+from tests.cluster import disks
+from tests.cluster.accident_judge import OFFSETS
+from tests.cluster.life_apps import GROUPS, PARTITIONS, QUEUES, Partition
+from tests.cluster.life_judge import Remains
+from tests.cluster.life_operator import LifeOperator
+from tests.cluster.life_site import Node
+from tests.cluster.survey import TRANSACTIONAL, outcomes, read_log, records_of
+
+ON_RECORD, NOT_ON_RECORD = "its log ended below an offset that the broker had on record", "no file of the broker had the lost offsets"
+OUTAGE_SECONDS = 1
+
+
+def folder_of(node: Node, partition: Partition) -> str:
+    return os.path.join(node.disks[0], "%s-%d" % partition)
+
+
+def checkpointed(node: Node, partition: Partition) -> int:
+    """Returns the highest offset that a checkpoint has for the partition."""
+    files = [os.path.join(node.disks[0], name + "-offset-checkpoint") for name in ("replication", "recovery-point")]
+    rows = [line.split() for path in filter(os.path.exists, files) for line in disks.content(path).decode(errors="replace").splitlines()]
+    return max((int(row[2]) for row in rows if len(row) == 3 and row[:2] == [partition[0], str(partition[1])]), default=0)
+
+
+def commits_on_disk(node: Node, lost_power: bool) -> dict[Partition, int]:
+    found = {}
+    for folder in disks.partition_folders(node.disks, OFFSETS):
+        commits = dict(record for _, record in records_of(read_log(folder, lost_power)))
+        for partition in PARTITIONS:
+            group = next(name for name, topics in GROUPS.items() if partition[0] in topics)
+            names = b"".join(struct.pack(">h", len(name)) + name.encode() for name in (group, partition[0]))
+            if value := commits.get(struct.pack(">h", 1) + names + struct.pack(">i", partition[1])):
+                found[partition] = struct.unpack_from(">q", value, 2)[0]
+    return found
+
+
+class Accidents:
+    def __init__(self, operator: LifeOperator, chance: random.Random) -> None:
+        self.operator, self.site, self.apps, self.judge, self.chance = operator, operator.site, operator.apps, operator.judge, chance
+
+    def survey(self, node: Node, lost_power: bool) -> None:
+        """After a power cut the broker owes what its disk has. After other accidents the operator also has the bucket to repair from."""
+        if self.site.is_combined:
+            return
+        self.judge.listen()
+        saved, commits = self.operator.saved_ends(), commits_on_disk(node, lost_power)
+        for partition in PARTITIONS:
+            folder = folder_of(node, partition)
+            log = read_log(folder, lost_power)
+            is_committed, start = outcomes(log), min(map(disks.base_offset, disks.segments(folder)), default=0)
+            values = {record[1].decode() for batch in log for _, record in records_of([batch])
+                      if is_committed.get(record, not batch.attributes & TRANSACTIONAL)}
+            in_bucket = self.operator.committed_below(partition, saved.get(partition, 0)) if self.site.has_backup else 0
+            remains = self.judge.remains[partition] = Remains(values, start if lost_power else max(start, in_bucket))
+            end = max(log[-1].end if log else 0, start)
+            if end < max(checkpointed(node, partition), saved.get(partition, 0), commits.get(partition, 0)):
+                remains.circumstance = ON_RECORD
+            elif end <= max(self.judge.names[partition], default=-1) or self.has_lost_last_job(partition, remains):
+                remains.circumstance = NOT_ON_RECORD
+            if lost_power:
+                self.judge.allow_going_back(partition, 0 if partition[0] in QUEUES else commits.get(partition, 0))
+
+    def has_lost_last_job(self, partition: Partition, remains: Remains) -> bool:
+        """The sender of a job does not get to know its offset."""
+        return partition[0] in QUEUES and any(map(remains.lacks, list(self.judge.owed[partition].values())[-1:]))
+
+    def come_back(self, node: Node, operator: str = "starts") -> None:
+        time.sleep(OUTAGE_SECONDS)
+        if operator == "examines" and not self.site.is_combined:
+            self.operator.recover()
+        self.operator.start_node(node.node_id)
+
+    def kill(self, node: int) -> None:
+        self.site.kill(node)
+        self.come_back(self.site.daemons[node])
+
+    def power_cut(self, node: int, consumers: str) -> None:
+        """Consumers on the same machine fail too, and are back later than the producers."""
+        self.site.cut_power(self.site.daemons[node], self.chance)
+        if consumers == "fail":
+            self.apps.stop([app for app in self.apps.services if app.group], signal.SIGKILL)
+        self.survey(self.site.daemons[node], True)
+        self.come_back(self.site.daemons[node])
+        time.sleep(2 * (consumers == "fail"))
+
+    def lost_folder(self, node: int, topic: str, after: str, operator: str) -> None:
+        machine = self.site.daemons[node]
+        (self.site.kill if after == "kill" else self.site.stop)(node)
+        shutil.rmtree(folder_of(machine, (topic, 0)), ignore_errors=self.site.is_combined)
+        self.survey(machine, False)
+        self.come_back(machine, operator)
+
+    def changed_byte(self, node: int, topic: str, after: str, operator: str) -> None:
+        """The byte is in a batch that is not the partition's last."""
+        machine = self.site.daemons[node]
+        (self.site.kill if after == "kill" else self.site.stop)(node)
+        places = [(segment, end - 2) for segment in disks.segments(folder_of(machine, (topic, 0))) for end in disks.batch_positions(segment)[1:]]
+        if places[:-1]:
+            segment, position = places[int(self.chance.random() * (len(places) - 1))]
+            disks.overwrite(segment, position, bytes([disks.content(segment)[position] ^ 1]))
+        self.survey(machine, False)
+        self.come_back(machine, operator)
+
+    def full_disk(self, node: int) -> None:
+        """Another program fills the disk. The operator removes its file once the status has a finding."""
+        machine, since = self.site.daemons[node], time.monotonic_ns()
+        if not machine.can_fill_up():
+            return
+
+        def is_reported_or_harmless() -> bool:
+            time.sleep(0.5)
+            self.operator.read_status()
+            if set(self.operator.findings) - self.operator.old_status:
+                return True
+            self.apps.run_batch_jobs()
+            return self.judge.demand_progress(since)
+        machine.drive.fill()
+        try:
+            time.sleep(2)
+            self.site.wait(is_reported_or_harmless, "progress, or a finding about the full disk")
+        finally:
+            machine.drive.free()

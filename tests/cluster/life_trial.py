@@ -1,0 +1,144 @@
+"""One run with --life: the lives of installations, each with a verdict after every step."""
+import argparse
+import collections
+import glob
+import os
+import random
+import re
+import shutil
+import signal
+import time
+import tomllib
+from collections.abc import Iterator
+
+from tests.cluster import life_history
+from tests.cluster.accident_trial import without_interruption
+from tests.cluster.cluster_faults import say
+from tests.cluster.drives import can_mount
+from tests.cluster.life_accidents import Accidents
+from tests.cluster.life_apps import PARTITIONS, Apps
+from tests.cluster.life_history import ACCIDENTS, Step
+from tests.cluster.life_judge import Finding, Judge
+from tests.cluster.life_operator import LifeOperator
+from tests.cluster.life_site import Site
+from tests.cluster.testbed import Violation, sanitizer_reports
+from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
+
+IN_CI = (2,)
+LOOKS_FOR_A_LOSS = 6  # half a second apart, because the status may lag behind
+
+
+def known_fault(step: str, finding: Finding) -> str | None:
+    """Returns the name of the entry in life_known.toml that describes the finding."""
+    with open(os.path.join(os.path.dirname(__file__), "life_known.toml"), "rb") as f:
+        entries = tomllib.load(f)
+    return next((name for name, entry in entries.items() if re.fullmatch(entry["step"], step)
+                 and any(rule == finding.rule and re.fullmatch(symptom, finding.symptom, re.S) for rule, symptom in entry["findings"])), None)
+
+
+class Life:
+    def __init__(self, seed: int, patience: float, has_loop_devices: bool) -> None:
+        self.seed = seed
+        self.site = Site("life%d" % seed, build_commit(PREVIOUS_RELEASE, PROGRAMS), patience, has_loop_devices)
+        self.apps = Apps(self.site)
+        self.judge = Judge(self.site.routes, self.apps)
+        self.site.add_node(1)
+        self.operator = LifeOperator(self.site, self.apps, self.judge)
+        self.is_over = False
+
+    def describe(self, step: Step) -> str:
+        state = [word for word, is_so in (("backed up", self.site.has_backup), ("secured", self.site.is_secured)) if is_so]
+        return "%s (%s)" % (step, ", ".join(["cluster" if self.site.is_combined else "single node", *state]))
+
+    def take(self, step: Step, chance: random.Random) -> list[Finding]:
+        """If the installation or its operator is stuck, the life is over."""
+        self.operator.begin_step()
+        try:
+            getattr(Accidents(self.operator, chance) if step.name in ACCIDENTS else self.operator, step.name)(**step.arguments)
+            return self.settle()
+        except Violation as violation:
+            self.is_over = True
+            self.operator.read_status()
+            if self.operator.findings or not any(node.is_alive() for node in self.site.daemons.values() if node.process):
+                return [Finding("record", "stuck: %s; the status says: %s" % (violation, " ".join(self.operator.findings) or "nothing"))]
+            return [Finding("status", "stuck although all is well: %s" % violation)]
+
+    def settle(self) -> list[Finding]:
+        """The operator attends to the status until all applications have made progress."""
+        site, apps, operator, since = self.site, self.apps, self.operator, time.monotonic_ns()
+
+        def has_settled() -> tuple[dict]:
+            apps.keep_running()
+            apps.run_batch_jobs()
+            time.sleep(0.5)
+            operator.look()
+            self.judge.demand_progress(since)
+            committed = operator.committed()
+            self.judge.examine(since)
+            return (committed,)
+        (committed,) = site.wait(has_settled, "progress of all applications")
+        for _ in range(LOOKS_FOR_A_LOSS):
+            if any(self.judge.missing(partition, since) and not operator.knows_of_loss(partition) for partition in PARTITIONS):
+                time.sleep(0.5)
+                operator.read_status()
+        site.wait(lambda: not any(app.is_running() for app in apps.batch_jobs), "the end of the batch jobs")
+        return list(self.judge.verdict(since, committed, operator.knows_of_loss))
+
+    def close(self, keep: bool) -> list[str]:
+        """Returns the reports of sanitizers."""
+        self.apps.stop(self.apps.all, signal.SIGKILL)
+        self.site.close(keep)
+        reports = sanitizer_reports(node.log for node in self.site.daemons.values())
+        for path in [] if keep or reports else [self.site.folder, *glob.glob(self.site.folder + "-node*")]:
+            (shutil.rmtree if os.path.isdir(path) else os.remove)(path)
+        return reports
+
+
+class LifeTrial:
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.options, self.has_loop_devices = options, not options.plain_folders and can_mount()
+        self.injected: collections.Counter[str] = collections.Counter()
+        self.counts: collections.Counter[str] = collections.Counter()
+        self.known: dict[str, set[int]] = collections.defaultdict(set)  # the seeds that have met each known fault
+
+    def seeds(self) -> Iterator[int]:
+        seed, end = self.options.seed, time.monotonic() + self.options.seconds
+        yield from IN_CI if self.options.ci else [seed]
+        while time.monotonic() < end:
+            seed = random.Random("after %d" % seed).randrange(1 << 32)
+            yield seed
+
+    def run(self) -> list[str]:
+        """Returns the violations. Each ends its life, and a long run goes on with the next one."""
+        found = [violation for seed in self.seeds() for violation in self.live(seed)]
+        for name, seeds in sorted(self.known.items()):
+            print("known: %s (seeds %s)" % (name, ", ".join(map(str, sorted(seeds)))))
+        return found
+
+    def summary(self) -> dict[str, int]:
+        return dict(self.counts)
+
+    def live(self, seed: int) -> list[str]:
+        life, found = Life(seed, self.options.patience, self.has_loop_devices), ["the run was interrupted"]
+        self.counts["lives"] += 1
+        try:
+            found = next(filter(None, (self.play(life, number, step) for number, step in enumerate([Step("install", {}), *life_history.draw(seed)])
+                                       if not life.is_over)), [])
+        finally:
+            with without_interruption():
+                found += life.close(keep=bool(found))
+        self.counts.update(life.judge.counts)
+        return found
+
+    def play(self, life: Life, number: int, step: Step) -> list[str]:
+        where, violations = life.describe(step), []
+        print("%s seed %d, step %d: %s" % (time.strftime("%H:%M:%S", time.gmtime()), life.seed, number, where), flush=True)
+        life.site.note("step %d: %s" % (number, where))
+        self.injected[step.name] += 1
+        for finding in life.take(step, random.Random("%d %d" % (life.seed, number))):
+            if name := known_fault(where, finding):
+                self.known[name].add(life.seed)
+            else:
+                violations.append("seed %d, %s: rule %s: %s" % (life.seed, where, *finding))
+            say("%s: rule %s: %s" % ("known as " + name if name else "violation", *finding))
+        return violations
