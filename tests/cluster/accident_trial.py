@@ -21,6 +21,7 @@ from tests.cluster.drives import FolderDrive, LoopDrive, can_mount, copy_folder
 from tests.cluster.history import check_transactions
 from tests.cluster.load import TRANSIENT, Worker
 from tests.cluster.nodes import free_ports
+from tests.cluster.single_operator import dismissal
 from tests.cluster.survey import Batch, Survey, group_of, intact_batches, read_log, records_of
 from tests.cluster.testbed import BROKERS, Daemon, Testbed, Violation, sanitizer_reports
 from tests.harness import penstock
@@ -491,7 +492,7 @@ class AccidentTrial:
             return found
         for folder in self.aside_folders("*", "committed"):  # as the operator does after reading them
             shutil.rmtree(folder)
-        return bed.verdict(self.check_status)
+        return bed.verdict(lambda: self.check_status(accident))
 
     def excuse_set_aside(self, accident: Accident, survey: Survey) -> None:
         for writer in self.writers:
@@ -531,8 +532,10 @@ class AccidentTrial:
         assert not found, "; ".join(found[:5])
         return []
 
-    def check_status(self) -> list[str]:
+    def check_status(self, accident: Accident) -> list[str]:
         """Health that is never well would pass the other checks."""
         done = judge.command(self.bed, "cluster", "status")
+        if (words := dismissal(done.stdout)) and (accident.can_lose_records() or self.is_forced):
+            judge.command(self.bed, *words)
         assert done.returncode == 0, "health stays bad: " + done.stdout[-600:]
         return []

@@ -15,10 +15,17 @@ NODE = 1
 COMMANDS_MAX = 30  # for one accident
 
 
+def dismissal(status: str) -> list[str]:
+    """Returns the arguments of the command that ends the status's report of lost records, or none."""
+    found = re.search(r"`penstock (cluster losses --dismiss \w+)`", status)
+    return found[1].split() if found else []
+
+
 class Operator:
     def __init__(self, bed: Testbed, backups: list[str], restore_settings: Callable[[], None]) -> None:
         self.bed, self.daemon, self.backups, self.restore_settings = bed, bed.daemons[NODE], backups, restore_settings
-        self.commands: list[list[str]] = []
+        self.commands: list[list[str]] = []  # without dismissals, which repair nothing
+        self.has_dismissed_loss = False
 
     def was_told_of_loss(self, partition: str) -> bool:
         with open(os.path.join(penstock.TMP, "operator.log"), "a+") as log:
@@ -34,7 +41,7 @@ class Operator:
         for line in re.findall(r"`penstock ([^`]+)`", text):
             line = re.sub(r"\bDIR(\.\.\.)?(?= |$)", shlex.join(self.daemon.disks), line)
             line = line.replace("--from BACKUP", " ".join("--from " + shlex.quote(backup) for backup in self.backups))
-            if not re.search(r"(^| )[A-Z]{3}", line):
+            if not re.search(r"(^| )[A-Z]{3}|^cluster losses", line):
                 found.append(shlex.split(line))
         return found
 
@@ -75,11 +82,15 @@ class Operator:
         self.bed.routes.forget()
 
     def look(self) -> None:
-        """Follows the first advice of health. Raises AssertionError unless all is well."""
+        """Dismisses the losses, and follows the first advice of health. Raises AssertionError unless all is well."""
         status = judge.command(self.bed, "cluster", "status")
         findings = "\n".join(re.findall(r"^(?:problem|warning): .*", status.stdout, re.M))
         if status.returncode == 0 and not findings:
             return
+        if words := dismissal(status.stdout):
+            self.has_dismissed_loss = True
+            say("penstock " + shlex.join(words))
+            judge.command(self.bed, *words)
         for words in self.advice(findings)[:1]:
             if words[0] == "recover":
                 self.bed.stop(NODE)

@@ -302,7 +302,9 @@ class SingleTrial:
         self.counts["commands of the operator"] += len(operator.commands)
         if operator.commands and not accident.may_need_operator():
             raise Violation("the node needed its operator: penstock " + " ".join(operator.commands[0]))
-        if "folder_lost" in accident and not operator.commands:
+        if operator.has_dismissed_loss and accident <= {"backup", "full", "full_delete", "stall", "kill", "stop"}:
+            raise Violation("health has reported a loss, although the accident has destroyed nothing")
+        if "folder_lost" in accident and not operator.commands and not operator.has_dismissed_loss:
             raise Violation("health has not reported the lost folder")
         return operator
 
