@@ -31,6 +31,7 @@ static pthread_once_t budget_once = PTHREAD_ONCE_INIT;
 static size_t budget_bytes;
 static _Atomic size_t claimed_bytes;
 static _Atomic int64_t lasting_state_bytes;
+static _Atomic int64_t cache_bytes;
 
 /* glibc keeps freed blocks of up to 32 MB in each thread's arena, which a small container cannot afford. */
 static void return_large_blocks_at_once(void)
@@ -88,6 +89,16 @@ int64_t memory_state_limit(void)
     return (int64_t)(memory_budget_size() / 4);
 }
 
+void memory_cache_add(int64_t bytes)
+{
+    atomic_fetch_add(&cache_bytes, bytes);
+}
+
+size_t memory_cache_limit(void)
+{
+    return (size_t)memory_state_limit() / 2;
+}
+
 void memory_budget_watch(const struct clock *clock, void (*report)(size_t wanted_bytes))
 {
     shortage.clock = clock;
@@ -138,7 +149,7 @@ static size_t limit_for_claim(const struct memory_claim *claim, size_t bytes)
         return SIZE_MAX;
     if (bytes > SMALL_CLAIM_BYTES)
         return memory_claim_limit();
-    return memory_budget_size() - (size_t)min_i64(memory_state_used(), memory_state_limit());
+    return memory_budget_size() - (size_t)min_i64(memory_state_used() + cache_bytes, memory_state_limit());
 }
 
 static enum pst_status grow_memory_claim(struct memory_claim *claim, size_t more_bytes)

@@ -56,6 +56,10 @@ void memory_state_add(int64_t bytes);
 int64_t memory_state_used(void);
 int64_t memory_state_limit(void);
 
+/* A cache shares that quarter, and keeps itself within half of it. Both are in bytes. */
+void memory_cache_add(int64_t bytes);
+size_t memory_cache_limit(void);
+
 /* A shortage lasts for as long as claims keep getting PST_BUSY. After 5 seconds of it, and then once a
  * minute, a thread that is refused calls `report` with the size that its claim asked for. Without this call,
  * no shortage is noticed. Call it before other threads start. */

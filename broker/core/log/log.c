@@ -51,27 +51,6 @@ enum pst_status log_add_segment(struct log *log, struct segment *segment)
     return PST_OK;
 }
 
-void log_bound_indexes(struct log *log)
-{
-    for (;;) {
-        struct segment *oldest = NULL;
-        unsigned loaded = 0;
-
-        for (unsigned i = 0; i + 1 < log->segment_count; i++) {
-            struct segment *segment = log->segments[i];
-
-            if (!segment->indexes_loaded || !segment->indexes_saved)
-                continue;
-            loaded++;
-            if (oldest == NULL || segment->used < oldest->used)
-                oldest = segment;
-        }
-        if (loaded <= LOG_SEALED_INDEXES_MAX)
-            return;
-        segment_unload_indexes(oldest);
-    }
-}
-
 unsigned log_segment_index(const struct log *log, int64_t offset)
 {
     unsigned low = 0;
@@ -97,6 +76,7 @@ static void log_free(struct log *log)
 {
     if (log == NULL)
         return;
+    index_owner_leave(&log->indexes);
     window_close(log->window);
     log_set_has_reports(log, false);
     for (unsigned i = 0; i < log->segment_count; i++)
@@ -148,6 +128,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     pthread_mutex_init(&log->sync_lock, NULL);
     monotonic_cond_init(&log->flush_idle);
     list_init(&log->seals);
+    index_owner_init(&log->indexes, &log->files_lock, &log->state_lock);
     atomic_init(&log->high_watermark, -1);
     atomic_init(&log->first_unstable, -1);
     atomic_init(&log->unsealed_from, INT64_MAX);

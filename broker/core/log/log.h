@@ -357,6 +357,8 @@ MUST_CHECK enum pst_status log_read(struct log *log, int64_t offset, int64_t end
 /* Opens the segment and loads the index and pages that log_read needs for these offsets. Runs on a worker;
  * may block. */
 void log_read_warm(struct log *log, int64_t offset, int64_t end_offset);
+/* Frees the indexes of the sealed segments that were not read since the last call. Any thread. */
+void log_expire_indexes(struct log *log);
 
 struct log_aborted_txn {
     int64_t producer_id;

@@ -19,15 +19,11 @@
 #include <pthread.h>
 
 /* How many recent batch positions are cached, so that readers at the tail need not scan headers. */
-#define LOG_TAIL_BATCHES       32u
-
-/* How many sealed segments of a log keep their indexes in memory. A 1 GB segment has up to 5 MB of
- * indexes, and reloading them takes a worker a millisecond or two. */
-#define LOG_SEALED_INDEXES_MAX 4u
+#define LOG_TAIL_BATCHES  32u
 
 /* For this many seconds after their append, records are sent without a check (verify.h). */
-#define LOG_RECENT_TICKS       5u
-#define LOG_TICKS_PER_DAY      86400u
+#define LOG_RECENT_TICKS  5u
+#define LOG_TICKS_PER_DAY 86400u
 
 struct tail_batch {
     int64_t base_offset;
@@ -106,7 +102,7 @@ struct log {
     size_t segment_capacity;
     struct tail_batch tail[LOG_TAIL_BATCHES];
     unsigned tail_next;
-    uint64_t index_uses;
+    struct index_owner indexes;
     /* No abort marker lies in [plain_from, plain_until), so the search for aborted transactions skips
      * these segments. That stays true because markers are only added at the end, and compaction only
      * removes them. Guarded by state_lock. */
@@ -193,8 +189,6 @@ struct segment *log_active(const struct log *log);
 void log_fail(struct log *log, const char *operation, enum pst_status status);
 /* Returns PST_OK or PST_NOMEM. The caller holds both locks. */
 MUST_CHECK enum pst_status log_add_segment(struct log *log, struct segment *segment);
-/* Unloads the indexes of all but the most recently used sealed segments. The caller holds state_lock. */
-void log_bound_indexes(struct log *log);
 /* Returns the index of the segment that holds or would hold `offset`. The caller holds either lock. */
 unsigned log_segment_index(const struct log *log, int64_t offset);
 /* Returns the last offset that the segment may hold, plus 1. The caller holds either lock. */

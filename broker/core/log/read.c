@@ -83,7 +83,7 @@ static void leave_failure(struct log *log, struct segment *segment, int64_t offs
 
 /* Finds where to scan for a reader that may read up to end_offset. Returns PST_AGAIN if the segment is
  * closed or its indexes are not loaded (see log_read_warm), and PST_OUT_OF_RANGE if it has been deleted. */
-static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t end_offset,
+static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t end_offset, bool is_warming,
                                        struct scan_start *ret)
 {
     enum pst_status status = PST_OK;
@@ -96,7 +96,8 @@ static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t 
     ret->segment = log->segments[index];
     ret->next_offset = last ? INT64_MAX : log->segments[index + 1]->base_offset;
     ret->size_bytes = ret->segment->size_bytes;
-    ret->segment->used = ++log->index_uses;
+    ret->segment->cached.was_used = true;
+    ret->segment->cached.is_awaited = is_warming;
     ret->segment->file_used = open_files_clock();
     ret->batch_bytes = 0;
     ret->is_recent = is_recent_offset(log, offset);
@@ -108,7 +109,7 @@ static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t 
         status = PST_AGAIN;
     else if (last && find_in_tail(log, offset, ret))
         status = PST_OK;
-    else if (!ret->segment->indexes_loaded)
+    else if (!ret->segment->indexes_loaded && !ret->segment->has_sample)
         status = PST_AGAIN;
     else
         ret->position = segment_find(ret->segment, offset);
@@ -211,7 +212,7 @@ static int64_t last_position_before(struct log *log, const struct scan_start *or
     if (end_offset >= origin->next_offset || end_offset >= atomic_load(&log->end_offset))
         return origin->size_bytes;
     pthread_mutex_lock(&log->state_lock);
-    end.position = origin->segment->indexes_loaded ? segment_find(origin->segment, end_offset - 1) : 0;
+    end.position = max_i64(origin->position, segment_find(origin->segment, end_offset - 1));
     pthread_mutex_unlock(&log->state_lock);
     end.is_recent = is_recent_offset(log, end_offset);
     *status = scan_to(&end, end_offset, wait, &position, &batch_bytes);
@@ -222,19 +223,36 @@ static int64_t last_position_before(struct log *log, const struct scan_start *or
     return position;
 }
 
+/* Returns the last batch boundary in [position, limit] that the cached headers lead to. */
+static int64_t walk_to_boundary(const struct scan_start *origin, int64_t position, int64_t limit)
+{
+    struct record_batch_info batch;
+
+    if (position < limit) /* as in scan_to */
+        segment_note_read(origin->segment, position, limit - position + RECORD_BATCH_HEADER_BYTES);
+    while (position < limit &&
+           segment_read_header(origin->segment, position, origin->size_bytes, false, &batch) == PST_OK &&
+           position + batch.size_bytes <= limit)
+        position += batch.size_bytes;
+    return position;
+}
+
 /* Returns how many bytes of [from, bound) go into the slice. */
 static uint32_t slice_length(struct log *log, const struct scan_start *origin, int64_t from,
                              uint32_t first_bytes, int64_t bound, const struct log_fetch *fetch)
 {
+    int64_t limit = from + (int64_t)fetch->length_max;
     int64_t boundary;
+    bool has_sample;
 
     if (bound - from <= (int64_t)fetch->length_max)
         return (uint32_t)(bound - from);
     pthread_mutex_lock(&log->state_lock);
-    boundary = origin->segment->indexes_loaded
-                   ? segment_find_boundary(origin->segment, from, from + (int64_t)fetch->length_max)
-                   : -1;
+    boundary = segment_find_boundary(origin->segment, from, limit);
+    has_sample = origin->segment->has_sample;
     pthread_mutex_unlock(&log->state_lock);
+    if (boundary < 0 && has_sample && first_bytes <= fetch->length_max) /* its entries lie far apart */
+        boundary = walk_to_boundary(origin, from + first_bytes, limit);
     if (boundary > from && boundary <= bound)
         return (uint32_t)(boundary - from);
     return first_bytes <= fetch->length_max || fetch->first_whole ? first_bytes : 0;
@@ -272,7 +290,7 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
     int64_t position;
     uint32_t batch_bytes;
     int64_t bound;
-    enum pst_status status = find_scan_start(log, offset, fetch->end_offset, &origin);
+    enum pst_status status = find_scan_start(log, offset, fetch->end_offset, false, &origin);
 
     if (status == PST_CORRUPT)
         log_report_damage(log, offset, true);
@@ -349,10 +367,11 @@ enum pst_status log_read(struct log *log, int64_t offset, int64_t end_offset, ui
 
 /* ---- loading segments and indexes ---- */
 
-/* Opens the segment for `offset`, loads its indexes and returns it with a reference. Blocks. Returns
- * PST_CORRUPT if its file is missing, PST_NOMEM if memory or descriptors are short for now, or
- * PST_OFFLINE. */
-static enum pst_status warm_segment(struct log *log, int64_t offset, struct segment **ret)
+/* Opens the segment for `offset`, loads its indexes unless a sample is there and will do, and returns it with
+ * a reference. Blocks. Returns PST_CORRUPT if its file is missing, PST_NOMEM if memory or descriptors are
+ * short for now, or PST_OFFLINE. */
+static enum pst_status warm_segment(struct log *log, int64_t offset, bool accepts_sample,
+                                    struct segment **ret)
 {
     enum pst_status status;
     struct segment *segment;
@@ -365,7 +384,8 @@ static enum pst_status warm_segment(struct log *log, int64_t offset, struct segm
     segment = log->segments[log_segment_index(log, offset)];
     segment->file_used = open_files_clock();
     segment_ref(segment);
-    loaded = segment->indexes_loaded;
+    segment->cached.was_used = true;
+    loaded = segment->indexes_loaded || (accepts_sample && segment->has_sample);
     pthread_mutex_unlock(&log->state_lock);
     status = segment_ready(segment);
     if (status == PST_NOT_FOUND) {
@@ -389,6 +409,16 @@ static enum pst_status warm_segment(struct log *log, int64_t offset, struct segm
     return PST_OFFLINE;
 }
 
+void log_expire_indexes(struct log *log)
+{
+    if (pthread_mutex_trylock(&log->files_lock) != 0) /* the next call is soon enough */
+        return;
+    pthread_mutex_lock(&log->state_lock);
+    index_cache_expire(&log->indexes);
+    pthread_mutex_unlock(&log->state_lock);
+    pthread_mutex_unlock(&log->files_lock);
+}
+
 void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
 {
     enum pst_status status;
@@ -399,13 +429,13 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
         int64_t position;
         uint32_t batch_bytes;
 
-        status = warm_segment(log, offset, &segment);
+        status = warm_segment(log, offset, true, &segment);
         if (status == PST_NOMEM) /* a throttle: the reader retries as soon as this returns */
             usleep(NO_ROOM_PAUSE_US);
         if (status != PST_OK)
             return;
         segment_unref(segment);
-        if (find_scan_start(log, offset, 0, &origin) != PST_OK)
+        if (find_scan_start(log, offset, 0, true, &origin) != PST_OK)
             return;
         status = scan_to(&origin, offset, true, &position, &batch_bytes); /* loads the pages */
         if (status == PST_OK) {
@@ -520,6 +550,49 @@ static bool is_before_time(struct log *log, int64_t offset, int64_t timestamp_ms
     return newest_ms != NO_TIMESTAMP && newest_ms < timestamp_ms;
 }
 
+/* Whether max_timestamp_ms can stand for the segment's indexes. The caller holds state_lock. */
+static bool has_known_time(const struct segment *segment)
+{
+    return segment->timestamp_source != TIMESTAMP_UNREAD && !segment->incomplete;
+}
+
+#define PASSED_AT_ONCE 256u /* segments per hold of state_lock */
+
+/* Returns the first offset from `offset` on whose segment may reach the timestamp, or -1. Loads no index. Of
+ * a segment without a summary, the first search reads the end of the time index. */
+static int64_t pass_older_segments(struct log *log, int64_t offset, int64_t timestamp_ms)
+{
+    bool is_older = true;
+
+    while (is_older) {
+        struct segment *segment;
+        unsigned index, until;
+        bool is_active;
+
+        pthread_mutex_lock(&log->state_lock);
+        index = log_segment_index(log, offset);
+        until = index + PASSED_AT_ONCE;
+        while (index < until && index + 1 < log->segment_count && has_known_time(log->segments[index]) &&
+               log->segments[index]->max_timestamp_ms < timestamp_ms)
+            index++;
+        segment = log->segments[index];
+        is_active = index + 1 == log->segment_count;
+        is_older = has_known_time(segment) && segment->max_timestamp_ms < timestamp_ms;
+        offset = max_i64(offset, segment->base_offset);
+        if (segment->timestamp_source != TIMESTAMP_UNREAD || segment->incomplete)
+            segment = NULL;
+        else
+            segment_ref(segment);
+        pthread_mutex_unlock(&log->state_lock);
+        if (is_older && is_active)
+            return -1;
+        if (segment != NULL) /* the next turn compares it */
+            is_older = log_claimed_timestamp(log, segment) != NO_TIMESTAMP;
+        segment_unref(segment);
+    }
+    return offset;
+}
+
 static enum pst_status find_time_from(struct log *log, int64_t segment_offset, int64_t timestamp_ms,
                                       int64_t start_offset, int64_t *ret_offset, int64_t *ret_timestamp_ms,
                                       int32_t *ret_epoch, int64_t *ret_next)
@@ -528,7 +601,7 @@ static enum pst_status find_time_from(struct log *log, int64_t segment_offset, i
     struct scan_start origin;
     int64_t scan_offset;
     int64_t max_ms;
-    enum pst_status status = warm_segment(log, segment_offset, &segment);
+    enum pst_status status = warm_segment(log, segment_offset, false, &segment);
 
     if (status == PST_CORRUPT && is_before_time(log, segment_offset, timestamp_ms))
         return next_segment_start(log, segment_offset, ret_next) == PST_OK ? PST_EOF : PST_NOT_FOUND;
@@ -563,9 +636,12 @@ enum pst_status log_find_time(struct log *log, int64_t timestamp_ms, int64_t end
 
     if (log_is_offline(log))
         return PST_OFFLINE;
-    do
-        status = find_time_from(log, at, timestamp_ms, start, ret_offset, ret_timestamp_ms, ret_epoch, &at);
-    while (status == PST_EOF);
+    do {
+        at = pass_older_segments(log, at, timestamp_ms);
+        status = at < 0 ? PST_NOT_FOUND
+                        : find_time_from(log, at, timestamp_ms, start, ret_offset, ret_timestamp_ms,
+                                         ret_epoch, &at);
+    } while (status == PST_EOF);
     if (status == PST_OK && *ret_offset >= end_offset)
         status = PST_NOT_FOUND;
     return status;
@@ -622,6 +698,33 @@ static enum pst_status max_time_in_segment(struct log *log, const struct segment
     return status == PST_EOF ? PST_OK : status;
 }
 
+/* Like max_time_in_segment for the segment that holds `offset`, whose indexes it loads only if it must. */
+static enum pst_status max_time_at(struct log *log, int64_t offset, int64_t start_offset, int64_t *ret_ms)
+{
+    struct segment *segment;
+    enum pst_status status;
+    bool is_known;
+
+    pthread_mutex_lock(&log->state_lock);
+    segment = log->segments[log_segment_index(log, offset)];
+    segment_ref(segment);
+    pthread_mutex_unlock(&log->state_lock);
+    *ret_ms = log_claimed_timestamp(log, segment);
+    pthread_mutex_lock(&log->state_lock);
+    is_known = has_known_time(segment) && start_offset <= segment->base_offset;
+    pthread_mutex_unlock(&log->state_lock);
+    segment_unref(segment);
+    if (is_known)
+        return PST_OK;
+    *ret_ms = NO_TIMESTAMP;
+    status = warm_segment(log, offset, false, &segment);
+    if (status != PST_OK)
+        return status;
+    status = max_time_in_segment(log, segment, start_offset, ret_ms);
+    segment_unref(segment);
+    return status;
+}
+
 /* Takes the largest timestamp of the records from `from_offset` on, and finds a record of the log with it. */
 static enum pst_status find_max_time_from(struct log *log, int64_t from_offset, int64_t *ret_offset,
                                           int64_t *ret_timestamp_ms, int32_t *ret_epoch)
@@ -632,17 +735,12 @@ static enum pst_status find_max_time_from(struct log *log, int64_t from_offset, 
     enum pst_status status;
 
     do {
-        struct segment *segment;
         int64_t max_ms;
 
-        status = warm_segment(log, next, &segment);
-        if (status == PST_OK) {
-            status = max_time_in_segment(log, segment, from_offset, &max_ms);
-            if (max_ms > best_ms) {
-                best_ms = max_ms;
-                offset = segment->base_offset;
-            }
-            segment_unref(segment);
+        status = max_time_at(log, next, from_offset, &max_ms);
+        if (max_ms > best_ms) {
+            best_ms = max_ms;
+            offset = next;
         }
         if (status != PST_OK && status != PST_CORRUPT)
             return status;

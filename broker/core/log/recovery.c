@@ -747,7 +747,9 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
     status = log_find_gaps(log, opening, scan.sealed_end);
     if (status != PST_OK)
         return status;
-    log_bound_indexes(log);
+    for (unsigned i = 0; i + 1 < log->segment_count; i++)
+        if (log->segments[i]->indexes_saved)
+            segment_unload_indexes(log->segments[i]);
     sum_sizes(log);
     atomic_store(&log->active_closed, log_active(log)->fd < 0); /* an empty segment was never opened */
     return PST_OK;

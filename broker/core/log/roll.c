@@ -55,8 +55,7 @@ static enum pst_status write_seal_files(struct log *log, const struct seal_job *
     if (!segment->replaced && status == PST_OK) {
         pthread_mutex_lock(&log->state_lock);
         segment->indexes_saved = true;
-        segment->used = ++log->index_uses;
-        log_bound_indexes(log);
+        segment_cache_indexes(segment, &log->indexes);
         pthread_mutex_unlock(&log->state_lock);
     }
     if (next_begins && status == PST_OK)

@@ -258,8 +258,7 @@ static void take_indexes(struct log *log, struct segment *segment, struct segmen
     pthread_mutex_lock(&log->state_lock);
     take_timestamp(segment, twin);
     segment_move_indexes(segment, twin);
-    segment->used = ++log->index_uses;
-    log_bound_indexes(log);
+    segment_cache_indexes(segment, &log->indexes);
     pthread_mutex_unlock(&log->state_lock);
     if (!segment_has_summary(twin))
         return;

@@ -50,8 +50,7 @@ static void replace_in_list(struct log *log, unsigned at, unsigned count, struct
     log->segment_count -= count - 1;
     memmove(log->segments + at + 1, log->segments + at + count,
             (log->segment_count - at - 1) * sizeof(struct segment *));
-    cleaned->used = ++log->index_uses;
-    log_bound_indexes(log);
+    segment_cache_indexes(cleaned, &log->indexes);
     atomic_fetch_add(&log->size_bytes, grown);
 }
 

@@ -35,6 +35,7 @@ static char *path_beside(const struct segment *segment, const char *suffix, cons
 
 static void segment_free(struct segment *segment)
 {
+    index_cache_remove(&segment->cached);
     open_files_close(segment->files, &segment->fd);
     txn_index_close(segment->txns);
     txn_index_close(segment->former_txns);
@@ -356,14 +357,18 @@ int64_t segment_find_boundary(const struct segment *segment, int64_t from, int64
 
 int64_t segment_find_time(const struct segment *segment, int64_t timestamp_ms)
 {
-    int64_t offset = segment->base_offset;
+    uint32_t low = 0;
+    uint32_t high = segment->time_count;
 
-    for (uint32_t i = 0; i < segment->time_count; i++) {
-        if ((int64_t)load_be64(segment->times[i].timestamp.bytes) >= timestamp_ms)
-            break;
-        offset = segment->base_offset + load_be32(segment->times[i].relative_offset.bytes);
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if ((int64_t)load_be64(segment->times[middle].timestamp.bytes) < timestamp_ms)
+            low = middle + 1;
+        else
+            high = middle;
     }
-    return offset;
+    return segment->base_offset + (low == 0 ? 0 : load_be32(segment->times[low - 1].relative_offset.bytes));
 }
 
 enum pst_status segment_trim_unsynced(struct segment *segment, int64_t size_bytes)
@@ -538,11 +543,13 @@ static void free_indexes(struct segment *segment)
     segment->times = NULL;
     segment->offset_count = segment->time_count = 0;
     segment->offset_capacity = segment->time_capacity = 0;
+    segment->has_sample = false;
     segment->indexes_loaded = false;
 }
 
 void segment_move_indexes(struct segment *to, struct segment *from)
 {
+    index_cache_remove(&to->cached);
     free_indexes(to);
     to->offsets = from->offsets;
     to->offset_count = from->offset_count;
@@ -669,9 +676,51 @@ void segment_unload_indexes(struct segment *segment)
     free_indexes(segment);
 }
 
+/* 16 KB, and one entry for each 512 KB of a segment of 1 GB. */
+#define SAMPLE_ENTRIES_MAX 2048u
+
+static size_t cached_index_bytes(const struct segment *segment)
+{
+    return segment->offset_capacity * sizeof *segment->offsets +
+           segment->time_capacity * sizeof *segment->times;
+}
+
+static size_t shrink_indexes(struct index_entry *entry, bool keeps_sample)
+{
+    struct segment *segment = CONTAINER_OF(entry, struct segment, cached);
+    uint32_t step = segment->offset_count / SAMPLE_ENTRIES_MAX + 1;
+    uint32_t count = keeps_sample ? segment->offset_count / step : 0;
+    struct offset_index_entry *sample = count == 0 ? NULL : malloc(count * sizeof *sample);
+
+    for (uint32_t i = 0; sample != NULL && i < count; i++)
+        sample[i] = segment->offsets[(i + 1) * step - 1];
+    segment_unload_indexes(segment);
+    segment->has_sample = keeps_sample && (sample != NULL || count == 0);
+    segment->offsets = sample;
+    segment->offset_capacity = segment->offset_count = sample != NULL ? count : 0;
+    return cached_index_bytes(segment);
+}
+
+void segment_cache_indexes(struct segment *segment, struct index_owner *owner)
+{
+    if (!segment->indexes_loaded || !segment->indexes_saved)
+        return;
+    segment->cached.shrink = shrink_indexes;
+    index_cache_add(owner, &segment->cached, cached_index_bytes(segment));
+}
+
+static int64_t read_time_entry(int fd, off_t position)
+{
+    struct time_index_entry entry;
+
+    if (position < 0 || pread(fd, &entry, sizeof entry, position) != (ssize_t)sizeof entry)
+        return NO_TIMESTAMP;
+    return (int64_t)load_be64(entry.timestamp.bytes);
+}
+
 int64_t segment_stored_timestamp(const struct segment *segment)
 {
-    struct time_index_entry last;
+    const off_t entry_bytes = sizeof(struct time_index_entry);
     char *path = path_beside(segment, ".timeindex", segment->ending);
     int64_t timestamp_ms = NO_TIMESTAMP;
     struct stat info;
@@ -683,10 +732,10 @@ int64_t segment_stored_timestamp(const struct segment *segment)
     free(path);
     if (fd < 0)
         return NO_TIMESTAMP;
-    if (fstat(fd, &info) == 0 && info.st_size >= (off_t)sizeof last &&
-        info.st_size % (off_t)sizeof last == 0 &&
-        pread(fd, &last, sizeof last, info.st_size - (off_t)sizeof last) == (ssize_t)sizeof last)
-        timestamp_ms = (int64_t)load_be64(last.timestamp.bytes);
+    if (fstat(fd, &info) == 0 && info.st_size % entry_bytes == 0)
+        timestamp_ms = read_time_entry(fd, info.st_size - entry_bytes);
+    if (timestamp_ms > 0 && timestamp_ms < read_time_entry(fd, info.st_size - 2 * entry_bytes))
+        timestamp_ms = NO_TIMESTAMP;
     segment->files->close(fd);
     return timestamp_ms > 0 ? timestamp_ms : NO_TIMESTAMP; /* 0 is the padding of a preallocated index */
 }

@@ -6,6 +6,7 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_SEGMENT_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_SEGMENT_H
 
+#include "broker/core/log/files/index_cache.h"
 #include "broker/core/log/files/open_files.h"
 #include "broker/core/log/files/txn_index.h"
 #include "common/bytes.h"
@@ -88,10 +89,11 @@ struct segment {
     _Atomic bool hides_batches;     /* damage has kept the segment from getting a summary */
     bool lacked_index;              /* the offset index was missing when the log was opened */
 
-    bool indexes_checked; /* the indexes were built from verified batches, or match the summary */
-    bool indexes_loaded;  /* a sealed segment loads its indexes on first use */
-    bool indexes_saved;   /* the index files are current, so the memory may be freed */
-    uint64_t used;        /* the log's index_uses when these indexes were last used */
+    bool indexes_checked;      /* the indexes were built from verified batches, or match the summary */
+    bool indexes_loaded;       /* a sealed segment loads its indexes on first use */
+    bool indexes_saved;        /* the index files are current, so the memory may be freed */
+    bool has_sample;           /* the indexes are not loaded, but `offsets` has some of their entries */
+    struct index_entry cached; /* of a sealed segment's saved indexes */
     struct offset_index_entry *offsets;
     uint32_t offset_count;
     size_t offset_capacity;
@@ -200,9 +202,13 @@ void segment_remove_indexes(const struct segment *segment);
 /* Loads both indexes. Returns PST_CORRUPT if they are missing, malformed or unsorted, or differ from the
  * summary; the caller then rebuilds them. Blocks. */
 MUST_CHECK enum pst_status segment_load_indexes(struct segment *segment);
-/* Returns the timestamp of the last entry in the .timeindex file, or NO_TIMESTAMP. Blocks. */
+/* Returns the timestamp of the last entry in the .timeindex file, or NO_TIMESTAMP if there is none or it is
+ * below the one before. Blocks. */
 int64_t segment_stored_timestamp(const struct segment *segment);
-/* Frees the memory of saved indexes. The caller holds state_lock. */
+/* Lets the cache free the indexes of a sealed segment, if they are loaded and saved. The caller holds
+ * files_lock and state_lock. */
+void segment_cache_indexes(struct segment *segment, struct index_owner *owner);
+/* Frees the memory of saved indexes that are not in the cache. */
 void segment_unload_indexes(struct segment *segment);
 /* Empties the indexes. The caller then adds each batch that it has verified. */
 void segment_clear_indexes(struct segment *segment);

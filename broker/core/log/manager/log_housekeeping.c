@@ -218,6 +218,8 @@ static void work_on_log(const struct log_manager *manager, enum periodic kind, s
         log_refresh_manifest(log);
     else if (kind == PERIODIC_FILE_CHECK)
         log_check_files(log);
+    if (kind == PERIODIC_FILE_CHECK)
+        log_expire_indexes(log);
     if (kind == PERIODIC_MANIFESTS && !manager->env.replicated && log_lost_start_end(log) >= 0) {
         log_check_files(log); /* a read has found only the first missing file */
         log_skip_lost_start(log, INT64_MAX);
