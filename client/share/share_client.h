@@ -1,6 +1,6 @@
 /* The share consumer's internal state.
  *
- *   share_consumer.c  the public functions
+ *   share_consumer.c  the public functions, and those of share_worker.h
  *   share_delivery.c  reads the acquired records of a response, and lists their acknowledgements
  *   share_member.c    ShareGroupHeartbeat: joins, learns the assignment, leaves
  *   share_messages.c  builds the partition lists of requests
@@ -60,14 +60,17 @@ struct pst_share_consumer {
     bool is_closing;
     struct pst_error failure;     /* for the next poll */
     struct pst_error ack_failure; /* the first since the last commit */
+    struct buf reason;            /* for the acknowledgements that were queued last */
 
     /* the application's */
     struct list taken; /* struct share_delivery whose records polls return, oldest first */
     bool is_subscribed;
+    bool keeps_records; /* see share_worker_poll */
     bool is_closed;
 
     /* shared */
     _Atomic int32_t wanted;     /* how many records the waiting poll takes; 0: no poll waits */
+    _Atomic int32_t lock_ms;    /* as a broker has last reported it; 0: unknown */
     _Atomic int64_t poll_by_us; /* the member leaves if the application has not polled by then */
     pthread_mutex_t lock;       /* for the next three */
     pthread_cond_t changed;

@@ -2,11 +2,15 @@
 #include "client/share/share_client.h"
 
 #include "client/core/call.h"
+#include "client/share/share_worker.h"
+#include "common/minmax.h"
 #include "common/os/monotonic_cond.h"
 
-#define CLOSE_MS     5000  /* for closing in pst_share_consumer_free */
-#define RECORDS_MAX  10000 /* in one fetch: no broker locks more offsets of a partition */
-#define DELIVERY(at) CONTAINER_OF(at, struct share_delivery, link)
+#define CLOSE_MS       5000  /* for closing in pst_share_consumer_free */
+#define RECORDS_MAX    10000 /* in one fetch: no broker locks more offsets of a partition */
+#define LOCK_MS_MIN    1000  /* the shortest that a queue can have */
+#define RENEWAL_MS_MAX 5000
+#define DELIVERY(at)   CONTAINER_OF(at, struct share_delivery, link)
 
 /* ---- on the reactor's thread ---- */
 
@@ -94,13 +98,30 @@ enum visit_purpose { VISIT_POLL, VISIT_COMMIT, VISIT_CLOSE };
 struct share_visit {
     struct pst_share_consumer *consumer;
     enum visit_purpose purpose;
-    bool has_acks; /* the application may have acknowledged records since the last visit */
-    int32_t room;  /* of a poll */
+    bool has_acks;     /* the application may have acknowledged records since the last visit */
+    int32_t room;      /* of a poll */
+    struct str reason; /* of a commit; may be null */
 
     bool is_done;
     uint64_t change_count;
     struct pst_error error;
 };
+
+static bool is_delivery_settled(const struct share_delivery *delivery)
+{
+    for (size_t i = delivery->count; i > 0; i--)
+        if (!delivery->records[i - 1].is_settled)
+            return false;
+    return true;
+}
+
+static bool has_records_to_return(struct pst_share_consumer *consumer)
+{
+    LIST_FOR_EACH (link, &consumer->taken)
+        if (!DELIVERY(link)->is_read || DELIVERY(link)->returned < DELIVERY(link)->count)
+            return true;
+    return false;
+}
 
 /* Also frees the deliveries that a poll has finished with. */
 static void hand_over_share_acks(struct pst_share_consumer *consumer, enum visit_purpose purpose)
@@ -115,9 +136,10 @@ static void hand_over_share_acks(struct pst_share_consumer *consumer, enum visit
         if (!delivery->is_read)
             continue;
         buf_reset(&acks);
-        share_delivery_list_acks(delivery, purpose == VISIT_COMMIT ? 0 : delivery->returned, &acks);
+        share_delivery_list_acks(
+            delivery, purpose == VISIT_COMMIT || consumer->keeps_records ? 0 : delivery->returned, &acks);
         share_client_queue_acks(consumer, delivery, &acks);
-        if (purpose == VISIT_POLL && delivery->returned == delivery->count)
+        if (purpose == VISIT_POLL && is_delivery_settled(delivery))
             share_delivery_free(delivery);
     }
     buf_free(&acks);
@@ -141,12 +163,16 @@ static void run_share_visit(void *arg)
     struct pst_share_consumer *consumer = visit->consumer;
     struct pst_error *failure = visit->purpose == VISIT_POLL ? &consumer->failure : &consumer->ack_failure;
 
-    if (visit->has_acks)
+    if (visit->has_acks) {
         hand_over_share_acks(consumer, visit->purpose);
+        buf_reset(&consumer->reason);
+        if (visit->reason.length > 0)
+            buf_append_str(&consumer->reason, visit->reason);
+    }
     consumer->is_closing = visit->purpose == VISIT_CLOSE;
     if (visit->purpose == VISIT_POLL) {
         take_share_deliveries(consumer);
-        visit->is_done = !list_is_empty(&consumer->taken) || failure->code != PST_ERR_NONE;
+        visit->is_done = has_records_to_return(consumer) || failure->code != PST_ERR_NONE;
         consumer->wanted = visit->is_done ? 0 : visit->room;
     }
     visit->change_count = consumer->change_count; /* only this thread writes it */
@@ -181,15 +207,12 @@ static pst_err_t await_share_change(const struct share_visit *visit, int64_t dea
 }
 
 /* Visits the reactor until the purpose is achieved. */
-static pst_err_t visit_share_reactor(struct pst_share_consumer *consumer, enum visit_purpose purpose,
-                                     int32_t room, int64_t deadline_us, struct pst_error *error)
+static pst_err_t visit_share_reactor(struct share_visit visit, int64_t deadline_us, struct pst_error *error)
 {
-    struct share_visit visit = {.consumer = consumer, .purpose = purpose, .has_acks = true, .room = room};
-
-    for (;; visit.has_acks = false) {
+    for (visit.has_acks = true;; visit.has_acks = false) {
         pst_err_t code;
 
-        reactor_run(&consumer->client->reactor, run_share_visit, &visit);
+        reactor_run(&visit.consumer->client->reactor, run_share_visit, &visit);
         if (visit.is_done)
             return visit.error.code == PST_ERR_NONE
                        ? PST_ERR_NONE
@@ -249,6 +272,7 @@ pst_err_t pst_share_consumer_new(struct pst_client *client, struct pst_share_con
     list_init(&consumer->arrived);
     list_init(&consumer->in_flight);
     list_init(&consumer->taken);
+    buf_init(&consumer->reason, SHARE_LIST_BYTES_MAX);
     timer_init(&consumer->timer, on_share_timer);
     pthread_mutex_init(&consumer->lock, NULL);
     monotonic_cond_init(&consumer->changed);
@@ -345,9 +369,9 @@ static bool take_share_wakeup(struct pst_share_consumer *consumer)
     return was_pending;
 }
 
-pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms,
-                         struct pst_share_message *messages, size_t room, size_t *ret_count,
-                         struct pst_error *error)
+static pst_err_t poll_share_records(struct pst_share_consumer *consumer, int64_t timeout_ms, size_t wanted,
+                                    struct pst_share_message *messages, size_t room, size_t *ret_count,
+                                    struct pst_error *error)
 {
     pst_err_t code =
         timeout_ms == 0 ? check_share_consumer(consumer, error) : check_blocking_share_call(consumer, error);
@@ -366,8 +390,9 @@ pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms
     deadline_us = call_deadline_us(consumer->client, timeout_ms);
     consumer->poll_by_us = INT64_MAX;
     while (code == PST_ERR_NONE && *ret_count == 0) { /* a delivery may hold only transaction markers */
-        code = visit_share_reactor(consumer, VISIT_POLL, room < RECORDS_MAX ? (int32_t)room : RECORDS_MAX,
-                                   deadline_us, error);
+        code = visit_share_reactor(
+            (struct share_visit){consumer, VISIT_POLL, .room = (int32_t)min_size(wanted, RECORDS_MAX)},
+            deadline_us, error);
         if (code == PST_ERR_NONE)
             code = return_share_records(consumer, messages, room, ret_count, error);
     }
@@ -375,6 +400,21 @@ pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms
         take_share_wakeup(consumer);
     note_share_poll(consumer);
     return code;
+}
+
+pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms,
+                         struct pst_share_message *messages, size_t room, size_t *ret_count,
+                         struct pst_error *error)
+{
+    return poll_share_records(consumer, timeout_ms, room, messages, room, ret_count, error);
+}
+
+pst_err_t share_worker_poll(struct pst_share_consumer *consumer, int64_t timeout_ms, size_t wanted,
+                            struct pst_share_message *messages, size_t room, size_t *ret_count,
+                            struct pst_error *error)
+{
+    consumer->keeps_records = true;
+    return poll_share_records(consumer, timeout_ms, wanted, messages, room, ret_count, error);
 }
 
 pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer, const struct pst_share_message *message,
@@ -410,8 +450,28 @@ pst_err_t pst_share_commit(struct pst_share_consumer *consumer, int64_t timeout_
     if (code != PST_ERR_NONE)
         return code;
     note_share_poll(consumer); /* an application that renews its locks is alive */
-    return visit_share_reactor(consumer, VISIT_COMMIT, 0, call_deadline_us(consumer->client, timeout_ms),
+    return visit_share_reactor((struct share_visit){.consumer = consumer, .purpose = VISIT_COMMIT},
+                               call_deadline_us(consumer->client, timeout_ms), error);
+}
+
+/* A request has one reason, so all other acknowledgements are sent first. */
+pst_err_t share_worker_release(struct pst_share_consumer *consumer, const struct pst_share_message *message,
+                               struct str reason, int64_t timeout_ms, struct pst_error *error)
+{
+    int64_t deadline_us = call_deadline_us(consumer->client, timeout_ms);
+    pst_err_t code;
+
+    pst_share_commit(consumer, timeout_ms, NULL);
+    code = pst_share_acknowledge(consumer, message, PST_ACK_RELEASE, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    return visit_share_reactor((struct share_visit){consumer, VISIT_COMMIT, .reason = reason}, deadline_us,
                                error);
+}
+
+int32_t share_worker_renewal_ms(const struct pst_share_consumer *consumer)
+{
+    return (int32_t)min_i64(max_i64(consumer->lock_ms, LOCK_MS_MIN) / 4, RENEWAL_MS_MAX);
 }
 
 void pst_share_wakeup(struct pst_share_consumer *consumer)
@@ -432,8 +492,8 @@ pst_err_t pst_share_consumer_close(struct pst_share_consumer *consumer, int64_t 
     if (code != PST_ERR_NONE)
         return code;
     consumer->is_closed = true;
-    code =
-        visit_share_reactor(consumer, VISIT_CLOSE, 0, call_deadline_us(consumer->client, timeout_ms), error);
+    code = visit_share_reactor((struct share_visit){.consumer = consumer, .purpose = VISIT_CLOSE},
+                               call_deadline_us(consumer->client, timeout_ms), error);
     reactor_run(&consumer->client->reactor, detach_share_consumer, consumer);
     return code;
 }
@@ -449,6 +509,7 @@ void pst_share_consumer_free(struct pst_share_consumer *consumer)
         share_delivery_free(DELIVERY(arrived));
     arena_free(consumer->member.topics_arena);
     buf_free(&consumer->member.assignment);
+    buf_free(&consumer->reason);
     pthread_cond_destroy(&consumer->changed);
     pthread_mutex_destroy(&consumer->lock);
     free(consumer);

@@ -134,6 +134,8 @@ static void on_share_fetch_response(struct request *request, pst_err_t code, con
     if (end_session_request(sent, response == NULL ? code : response->error_code,
                             response == NULL ? str_of(text) : response->error_message) &&
         response != NULL) {
+        if (response->acquisition_lock_timeout_ms > 0)
+            sent->consumer->lock_ms = response->acquisition_lock_timeout_ms;
         for (int32_t i = 0; i < response->responses_count; i++)
             for (int32_t k = 0; k < response->responses[i].partitions_count; k++)
                 take_share_partition(sent, &response->responses[i].topic_id,
@@ -154,6 +156,8 @@ static bool fill_share_acknowledge(struct request *request, int16_t version, str
     it->group_id = str_of(sent->consumer->member.coordinator.key);
     it->member_id = str_of(sent->consumer->member.id);
     it->share_session_epoch = sent->epoch;
+    if (sent->consumer->reason.length > 0)
+        it->reason = buf_view(&sent->consumer->reason);
     return share_acknowledge_fill(it, &sent->acks, arena);
 }
 

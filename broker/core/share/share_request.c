@@ -116,6 +116,13 @@ static enum kafka_error apply_receipt_ack(struct share_part *part, const struct 
     return KAFKA_NONE;
 }
 
+/* A member may give a reason if it releases or rejects one range of the partition. */
+static bool has_reasoned_ack(const struct share_part *part)
+{
+    return part->request->options.reason.length > 0 && part->ack_count == 1 && part->acks->type_count == 1 &&
+           (part->acks->types[0] == ACK_RELEASE || part->acks->types[0] == ACK_REJECT);
+}
+
 static enum kafka_error apply_session_acks(struct share_part *part, const struct served_group *group)
 {
     struct share_partition *share = part->share;
@@ -125,6 +132,10 @@ static enum kafka_error apply_session_acks(struct share_part *part, const struct
         return KAFKA_INVALID_REQUEST;
     if (share == NULL || share->phase != SHARE_READY || (!group->config.renew_enabled && has_renewal(part)))
         return KAFKA_INVALID_RECORD_STATE;
+    if (has_reasoned_ack(part) &&
+        in_flight_acknowledge_held(&share->flight, part->request->lock_owner, part->acks,
+                                   &part->request->options, shares_time_ms(part->request->shares)))
+        return KAFKA_NONE;
     return in_flight_acknowledge(&share->flight, part->request->lock_owner, part->acks, part->ack_count,
                                  shares_time_ms(part->request->shares));
 }

@@ -45,7 +45,7 @@ struct share_request {
      * most one fetch that waits, which a fetch with records_max 0 ends. `sessions` may be NULL. */
     bool by_receipt;
     uint64_t lock_owner;        /* with by_receipt: who gets the fetched records; private otherwise */
-    struct ack_options options; /* with by_receipt */
+    struct ack_options options; /* without by_receipt, only a reason */
     struct str group_id;
     struct str member_id;
     int32_t session_epoch;

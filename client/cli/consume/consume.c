@@ -1,5 +1,6 @@
 /* penstock consume: prints records from chosen partitions, or as a member of a group. */
 #include "client/cli/consume/consume.h"
+#include "client/cli/consume/exec_pool.h"
 #include "client/cli/core/interrupt.h"
 #include "common/array.h"
 #include "common/hashmap.h"
@@ -19,7 +20,8 @@ static const char usage[] =
     "as a JSON object.  With -G\n"
     "it joins a consumer group and continues from the group's committed offsets.  A printed record counts "
     "as\n"
-    "delivered, unless the reader of the output dies before taking it.\n"
+    "delivered, unless the reader of the output dies before taking it.  With --exec, a record is\n"
+    "finished only when its command has succeeded.\n"
     "A TOPIC that starts with ^ is a regular expression, which must match a topic's whole name.\n";
 
 static const char examples[] =
@@ -33,6 +35,7 @@ static const char examples[] =
     "  penstock consume orders -s value=avro               # with the broker's schema registry\n"
     "  penstock consume orders --proto shop.proto --message Order\n"
     "  penstock consume --share workers orders             # a queue: each record goes to one member\n"
+    "  penstock consume -G archive -o beginning orders -e --exec 'cat > order-$PENSTOCK_RECORD_OFFSET'\n"
     "  penstock consume -G billing -o beginning orders payments   # shared among the group's members\n";
 
 bool consume_add_name(struct consume *consume, const char *text)
@@ -138,6 +141,14 @@ static const struct cli_flag flags[] = {
      "join this share group, in which each record goes to one member; -e exits when the group has no lag"},
     {0, "ack", "HOW", CLI_TEXT(struct consume, ack), NULL,
      "with --share: accept (default), release or reject each record once the reader has taken it"},
+    {0, "exec", "COMMAND", CLI_TEXT(struct consume, exec), NULL,
+     "with -G or --share: run this shell command for each record, with the value on its standard input and "
+     "the rest in "
+     "$PENSTOCK_RECORD_KEY, _OFFSET, _HEADER_NAME and so on. Only exit status 0 finishes a record. After a "
+     "failure, -G "
+     "stops at the record, and --share retries it"},
+    {'j', "jobs", "N", CLI_NUMBER(struct consume, jobs, 1, EXEC_JOBS_MAX), NULL,
+     "with --exec: run up to N commands at a time, which may end in any order (default: 1)"},
     {'p', "partition", "LIST", CLI_CALL(take_consumed_partitions), NULL,
      "read only these partitions, such as 0,2,4-7 (default: all, also those that are added later)"},
     {'o', "offset", "WHERE", CLI_CALL(consume_take_offset), NULL,
@@ -229,9 +240,9 @@ static int run_consume(struct consume *consume)
     interrupt_catch();
     if (consume->group != NULL || consume->commits)
         signal(SIGPIPE, SIG_IGN); /* it must commit and leave its group even if the reader has exited */
-    if (!isatty(STDOUT_FILENO))
+    if (!isatty(STDOUT_FILENO) && consume->pool == NULL)
         cli_progress_start(&consume->progress, &consume->cli);
-    code = consume_read(consume);
+    code = consume->pool != NULL ? consume_exec_group(consume) : consume_read(consume);
     cli_progress_end(&consume->progress);
     return !consume->commits || consume_close(consume) ? code : CLI_FAILED;
 }
@@ -271,7 +282,7 @@ static int prepare_consume(struct consume *consume)
     code = deserializers_open(&consume->deserializers, &consume->cli);
     if (consume->deserializers.cli != NULL)
         consume->printer.deserializers = &consume->deserializers;
-    return code;
+    return code == CLI_OK ? consume_exec_open(consume) : code;
 }
 
 int consume_run_and_free(struct consume *consume, int code)
@@ -297,6 +308,7 @@ int consume_run_and_free(struct consume *consume, int code)
     free(consume->names);
     free(consume->texts);
     free(consume->ranges);
+    exec_pool_free(consume->pool);
     output_tracker_close(&consume->tracker);
     printer_close(&consume->printer);
     cli_end(&consume->cli);

@@ -51,6 +51,8 @@ struct consume {
     const char *group;    /* NULL: none */
     const char *share;    /* the share group; NULL: none */
     const char *ack;      /* NULL: not given */
+    const char *exec;     /* the command for each record; NULL: none */
+    int64_t jobs;         /* how many of them run at a time */
     const char *start;    /* NULL: not given */
     char range_start[32]; /* the START of -o START:END */
     enum { FROM_OFFSET, FROM_BEFORE_END, FROM_TIME } from;
@@ -77,10 +79,11 @@ struct consume {
     int64_t silent_since_us; /* the brokers have not responded since then; 0: they respond */
     size_t partition_total;  /* of the topics, at the last check */
     struct output_tracker tracker;
+    struct exec_pool *pool; /* NULL without --exec */
     struct hashmap *parts;
     size_t assigned_count, ended_count;
     struct cli_progress progress;
-    int64_t printed;
+    int64_t printed; /* records, or with --exec the commands that were started */
     uint64_t printed_bytes;
 };
 
@@ -108,6 +111,10 @@ void consume_note_response(struct consume *consume, pst_err_t code, const struct
 /* consume_read.c: polling and printing. */
 
 int consume_read(struct consume *consume);
+/* Polls once, and prints up to `room` records or starts their commands. */
+bool consume_poll(struct consume *consume, int64_t timeout_ms, size_t room);
+/* Returns whether a signal has come, or the command has read all that it should. */
+bool consume_is_done(struct consume *consume);
 
 /* consume_topics.c: the topics and their partitions. */
 
@@ -177,5 +184,23 @@ void consume_rewind_later(struct consume *consume);
 /* consume_share.c: the whole command for --share. */
 
 int consume_share(struct consume *consume);
+/* Returns true if the group has finished every record of the topics. */
+bool consume_is_share_group_done(struct consume *consume);
+/* Reports the error of a poll, and returns whether the command goes on. */
+bool consume_outlasts_share_error(const struct consume *consume, const struct pst_error *error);
+
+/* consume_exec.c: --exec, which takes the place of printing. */
+
+/* Checks the flags, and with --exec creates `pool`.  The printer must be open. */
+int consume_exec_open(struct consume *consume);
+/* These two return when the command has to end, and no other command runs any more. */
+int consume_exec_group(struct consume *consume);
+int consume_exec_share(struct consume *consume, struct pst_share_consumer *consumer);
+/* Starts the command for a record that consume_exec_group has polled. */
+void consume_exec_record(struct consume *consume, const struct consumed_partition *part,
+                         const struct pst_message *record);
+/* Waits for the commands of the partitions that are no longer `assigned`, so that their new owner does not
+ * run them again. */
+void consume_exec_await_revoked(struct consume *consume);
 
 #endif

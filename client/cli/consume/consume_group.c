@@ -126,6 +126,8 @@ static void leave_consumed_parts(struct consume *consume, const struct pst_parti
         consume_set_part(consume, part, false, false);
         part->resumes |= are_lost && part->delivered < part->next;
     }
+    if (consume->pool != NULL)
+        consume_exec_await_revoked(consume);
     consume_mark_written(consume, false);
     for (size_t i = 0; i < count && !are_lost; i++) {
         part = consume_part(consume, partitions[i].topic, partitions[i].partition);

@@ -87,8 +87,7 @@ static void print_consumed(struct consume *consume, struct consumed_partition *p
         stop_part(consume, part);
 }
 
-/* Polls once, for up to `room` records.  Returns false after printing an error. */
-static bool poll_and_print(struct consume *consume, int64_t timeout_ms, size_t room)
+bool consume_poll(struct consume *consume, int64_t timeout_ms, size_t room)
 {
     struct pst_message messages[POLL_RECORDS];
     struct consumed_partition *part;
@@ -116,14 +115,16 @@ static bool poll_and_print(struct consume *consume, int64_t timeout_ms, size_t r
     if (part == NULL)
         return false;
     skipped = consume_skip_printed(consume, part, messages, count);
-    if (skipped < count)
+    if (skipped < count && consume->pool != NULL)
+        consume_exec_record(consume, part, &messages[0]);
+    else if (skipped < count)
         print_consumed(consume, part, messages + skipped, count - skipped);
     else if (!consume->is_skipping)
         reach_partition_end(consume, part, &messages[0]);
     return true;
 }
 
-static bool is_done(struct consume *consume)
+bool consume_is_done(struct consume *consume)
 {
     if (interrupt_signal() != 0 || (consume->count > 0 && consume->printed >= consume->count))
         return true;
@@ -139,14 +140,14 @@ static bool read_all(struct consume *consume)
     int64_t active_us = cli_now_us();
     bool is_full = false;
 
-    while ((is_full || !is_done(consume)) && !consume_must_stop(consume)) {
+    while ((is_full || !consume_is_done(consume)) && !consume_must_stop(consume)) {
         int64_t before = consume->printed, now_us;
         bool was_writing = tracker->out.length > 0;
 
         consume->is_skipping = false;
         consume_pause(consume, is_full);
         if ((!is_full || consume->is_paused) &&
-            !poll_and_print(consume, was_writing ? 0 : CONSUME_POLL_MS, POLL_RECORDS))
+            !consume_poll(consume, was_writing ? 0 : CONSUME_POLL_MS, POLL_RECORDS))
             return false;
         if (consume->is_skipping)
             continue;

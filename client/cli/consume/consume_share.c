@@ -2,14 +2,16 @@
  * output has taken it. */
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
+#include "client/share/share_worker.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <signal.h>
 #include <string.h>
 
 #define SHARE_RECORDS_MAX 512
+#define STOP_CHECK_MS     1000
 #define SLOW_READER_US    5000000 /* then a command with an end says that it waits for its reader */
-#define RENEW_MS          1000
 /* It takes more records at a time while the reader needs less than this for them, and otherwise fewer. So a
  * slow reader does not hold records that other members could work on. */
 #define QUICK_READER_US   100000
@@ -62,8 +64,7 @@ static int configure_share_reader(struct share_reader *reader)
                : CLI_USAGE;
 }
 
-/* Returns true if the group has finished every record of the topics. */
-static bool is_share_queue_empty(struct consume *consume)
+bool consume_is_share_group_done(struct consume *consume)
 {
     const struct pst_share_offsets *found;
     bool has_any = false, is_empty = true;
@@ -84,6 +85,12 @@ static bool is_share_queue_empty(struct consume *consume)
     }
     pst_result_free(found);
     return has_any && is_empty;
+}
+
+bool consume_outlasts_share_error(const struct consume *consume, const struct pst_error *error)
+{
+    cli_report_error(&consume->cli, "consume", error);
+    return consume->printed > 0 && consume_is_endless(consume) && !pst_err_is_fatal(error->code);
 }
 
 /* Returns how many records the reader has not taken yet. */
@@ -131,7 +138,7 @@ static bool pass_share_records(struct share_reader *reader)
         consume->printed++;
     }
     for (;;) {
-        output_tracker_drain(tracker, RENEW_MS);
+        output_tracker_drain(tracker, (int)min_i64(share_worker_renewal_ms(reader->consumer), STOP_CHECK_MS));
         if (acknowledge_taken_records(reader) == 0 || tracker->failed)
             return !tracker->failed;
         if (consume_must_stop(consume))
@@ -162,16 +169,14 @@ static int read_share_records(struct share_reader *reader)
             room = (size_t)(consume->count - consume->printed);
         code =
             pst_share_poll(reader->consumer, CONSUME_POLL_MS, reader->messages, room, &reader->count, &error);
-        if (code == PST_ERR_TIMED_OUT && consume->exit_at_end && is_share_queue_empty(consume))
+        if (code == PST_ERR_TIMED_OUT && consume->exit_at_end && consume_is_share_group_done(consume))
             break;
         if (code == PST_ERR_TIMED_OUT)
             continue;
-        if (code != 0) {
-            cli_report_error(&consume->cli, "consume", &error);
-            if (consume->printed > 0 && consume_is_endless(consume) && !pst_err_is_fatal(code))
-                continue;
+        if (code != 0 && consume_outlasts_share_error(consume, &error))
+            continue;
+        if (code != 0)
             return CLI_FAILED;
-        }
         began_us = cli_now_us();
         consume->silent_since_us = 0;
         if (!pass_share_records(reader))
@@ -202,7 +207,7 @@ int consume_share(struct consume *consume)
     }
     interrupt_catch();
     signal(SIGPIPE, SIG_IGN); /* the member must leave its group even if the reader has exited */
-    code = read_share_records(&reader);
+    code = consume->pool != NULL ? consume_exec_share(consume, reader.consumer) : read_share_records(&reader);
     if (consume->printed > 0 && pst_share_consumer_close(reader.consumer, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&consume->cli, "acknowledge", &error);
         code = CLI_FAILED;

@@ -1,6 +1,7 @@
 /* penstock queues: creates, shows and deletes queues. queues_jobs.c has the verbs for their jobs. */
 #include "client/cli/ops/queues.h"
 
+#include "client/cli/consume/exec_pool.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "protocol/ops/queue/status.h"
@@ -32,6 +33,7 @@ static const char examples[] = "  penstock queues create mail --max-attempts 3 -
                                "  penstock queues send mail 'remind ann' --id remind-ann --delay 1d\n"
                                "  penstock queues cancel mail remind-ann\n"
                                "  penstock queues receive mail -c 1\n"
+                               "  penstock queues receive mail -e -j 4 --exec 'cat >> sent.txt'\n"
                                "  penstock queues describe mail\n";
 
 #define RULE_FLAG(rule) CLI_TEXT(struct queues_command, rules[rule]), "create,set"
@@ -62,6 +64,16 @@ static const struct cli_flag flags[] = {
      "run the jobs this much later"},
     {0, "ack", "HOW", CLI_TEXT(struct queues_command, ack), "receive",
      "accept (default), release or reject each job once the reader of the output has taken it"},
+    {0, "exec", "COMMAND", CLI_TEXT(struct queues_command, exec), "receive",
+     "run this shell command for each job, with the body on its standard input and the rest in "
+     "$PENSTOCK_RECORD_KEY, "
+     "_ATTEMPT and so on. The lock is extended while it runs. Any exit status but 0 causes a retry, and the "
+     "last output "
+     "becomes the dead letter's reason"},
+    {'j', "jobs", "N", CLI_NUMBER(struct queues_command, jobs, 1, EXEC_JOBS_MAX), "receive",
+     "with --exec: run up to N commands at a time (default: 1)"},
+    {0, "timeout", "DURATION", CLI_DURATION(struct queues_command, timeout_ms, 1, INT64_MAX / 2000),
+     "receive", "stop after this time; the exit status is 1 if -e or -c was not reached by then"},
     {'e', "exit", NULL, CLI_SWITCH(struct queues_command, exits_at_end), "receive",
      "exit when all jobs that are due are finished"},
     {'c', "count", "N", CLI_NUMBER(struct queues_command, count, 1, INT64_MAX),

@@ -9,8 +9,8 @@ struct queues_command {
     struct cli cli;
     const char *rules[QUEUE_RULE_COUNT]; /* as typed; NULL: not given */
     bool is_ordered, is_unordered;
-    const char *id, *key, *ack, *doubt;
-    int64_t delay_ms, count, rate;
+    const char *id, *key, *ack, *exec, *doubt;
+    int64_t delay_ms, count, rate, jobs, timeout_ms;
     bool exits_at_end, skips_missing;
 
     struct cli_sender sender;

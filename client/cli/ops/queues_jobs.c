@@ -178,6 +178,9 @@ int queues_receive(void *arg)
     struct queues_command *command = arg;
     struct consume consume = {.share = command->cli.argv[1],
                               .ack = command->ack,
+                              .exec = command->exec,
+                              .jobs = command->jobs,
+                              .timeout_ms = command->timeout_ms,
                               .count = command->count,
                               .exit_at_end = command->exits_at_end};
 

@@ -27,7 +27,7 @@ def penstock(line, data=b"", status=0, says=None):
 @contextlib.contextmanager
 def running(line, hangup=signal.SIG_DFL):
     """The pipes are unbuffered, so the test takes exactly the lines that it reads."""
-    with subprocess.Popen(command(line), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0,
+    with subprocess.Popen(command(line), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0, cwd=TMP,
                           preexec_fn=lambda: signal.signal(signal.SIGHUP, hangup)) as process:
         try:
             yield process

@@ -295,6 +295,8 @@ void api_handle_share_acknowledge(struct call *call)
     BEGIN_SHARE_CALL(body)
     if (body->by_receipt)
         read_receipt_acks(body, &share->request);
+    else if (!str_is_null(body->reason))
+        share->request.options = (struct ack_options){.delay_ms = GROUP_BACKOFF, .reason = body->reason};
     share_request_submit(call->env->shares, &share->request);
 }
 

@@ -1,0 +1,360 @@
+#include "client/cli/consume/exec_pool.h"
+
+#include "client/cli/consume/exec_variables.h"
+#include "client/cli/core/json_line.h"
+#include "common/minmax.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SHELL_CANNOT_RUN 126
+#define SHELL_NOT_FOUND  127
+
+static int exits_fd = -1; /* readable after SIGCHLD; it stays open, because the handler may still run */
+
+static void note_child_exit(int number)
+{
+    int saved = errno;
+
+    (void)number;
+    eventfd_write(exits_fd, 1);
+    errno = saved;
+}
+
+struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool captures)
+{
+    struct sigaction action = {.sa_handler = note_child_exit, .sa_flags = SA_RESTART | SA_NOCLDSTOP};
+    struct exec_pool *pool = calloc(1, sizeof *pool);
+    sigset_t child;
+
+    exits_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (pool == NULL || exits_fd < 0) {
+        cli_error(cli, "--exec: %s", strerror(errno));
+        free(pool);
+        return NULL;
+    }
+    sigaction(SIGCHLD, &action, NULL);
+    sigemptyset(&child);
+    sigaddset(&child, SIGCHLD);
+    pthread_sigmask(SIG_UNBLOCK, &child, NULL);
+    list_init(&pool->jobs);
+    pool->cli = cli;
+    pool->command = command;
+    pool->captures = captures;
+    return pool;
+}
+
+void exec_pool_remove(struct exec_pool *pool, struct exec_job *job)
+{
+    pool->count--;
+    pool->running -= job->pid != 0;
+    list_remove(&job->link);
+    buf_free(&job->input);
+    buf_free(&job->variables);
+    free(job);
+}
+
+void exec_pool_free(struct exec_pool *pool)
+{
+    if (pool == NULL)
+        return;
+    LIST_FOR_EACH (link, &pool->jobs)
+        exec_pool_remove(pool, EXEC_JOB(link));
+    free(pool);
+}
+
+void exec_pool_add(struct exec_pool *pool, const struct printer *printer,
+                   const struct pst_share_message *message)
+{
+    const struct pst_message *record = &message->record;
+    struct exec_job *job = calloc(1, sizeof *job);
+
+    if (job != NULL) {
+        job->message = (struct pst_share_message){{.topic = record->topic,
+                                                   .partition = record->partition,
+                                                   .leader_epoch = record->leader_epoch,
+                                                   .offset = record->offset,
+                                                   .generation = record->generation},
+                                                  message->delivery_count};
+        job->streams[0].fd = job->streams[1].fd = -1;
+        buf_init(&job->input, SIZE_MAX / 4);
+        buf_init(&job->variables, SIZE_MAX / 4);
+        list_push_back(&pool->jobs, &job->link);
+        pool->count++;
+        printer_write(printer, record, &job->input);
+        if (!exec_variables_write(message, &job->variables))
+            cli_error(
+                pool->cli,
+                "%s %d offset %lld: the key or a header is too large for the environment, and is left out",
+                record->topic, record->partition, (long long)record->offset);
+        if (job->input.status == PST_OK && job->variables.status == PST_OK)
+            return;
+        exec_pool_remove(pool, job);
+    }
+    cli_error(pool->cli, "out of memory");
+    pool->is_broken = true;
+}
+
+/* ---- starting ---- */
+
+/* Returns false with errno.  Another process may have made the descriptor non-blocking. */
+static bool write_job_bytes(int fd, const void *bytes, size_t size)
+{
+    for (size_t done = 0; done < size;) {
+        ssize_t count = write(fd, (const char *)bytes + done, size - done);
+
+        if (count >= 0)
+            done += (size_t)count;
+        else if (errno == EAGAIN)
+            poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, -1);
+        else if (errno != EINTR)
+            return false;
+    }
+    return true;
+}
+
+/* The input is a file and no pipe, so a command may leave any part of it unread.  Returns false with errno.
+ */
+static bool open_job_files(const struct exec_pool *pool, struct exec_job *job, int standard[3])
+{
+    standard[0] = memfd_create("record", MFD_CLOEXEC);
+    if (standard[0] < 0 || !write_job_bytes(standard[0], job->input.at, job->input.length) ||
+        lseek(standard[0], 0, SEEK_SET) != 0)
+        return false;
+    for (int i = 0; pool->captures && i < 2; i++) {
+        int ends[2];
+
+        if (pipe2(ends, O_CLOEXEC) != 0)
+            return false;
+        job->streams[i].fd = ends[0];
+        standard[i + 1] = ends[1];
+    }
+    return true;
+}
+
+/* Runs in the child of a process with threads, so it makes only system calls. */
+static _Noreturn void become_shell(const char *command, char **environment, const int standard[3],
+                                   pid_t parent)
+{
+    signal(SIGPIPE, SIG_DFL);
+    signal(SIGTERM, SIG_DFL);
+    prctl(PR_SET_PDEATHSIG, SIGTERM);
+    for (int fd = 0; fd < 3; fd++)
+        if (standard[fd] >= 0 && dup2(standard[fd], fd) < 0)
+            _exit(SHELL_CANNOT_RUN);
+    if (getppid() == parent)
+        execle("/bin/sh", "sh", "-c", command, (char *)NULL, environment);
+    _exit(SHELL_NOT_FOUND);
+}
+
+static void close_job_stream(struct exec_stream *stream)
+{
+    if (stream->fd >= 0)
+        close(stream->fd);
+    stream->fd = -1;
+}
+
+static bool start_job(struct exec_pool *pool, struct exec_job *job)
+{
+    char **environment = exec_variables_join(&job->variables);
+    int standard[3] = {-1, -1, -1};
+    pid_t parent = getpid(), pid = environment != NULL && open_job_files(pool, job, standard) ? fork() : -1;
+
+    if (pid == 0)
+        become_shell(pool->command, environment, standard, parent);
+    if (pid < 0)
+        cli_error(pool->cli, "the command cannot be started: %s", strerror(errno));
+    for (int fd = 0; fd < 3; fd++)
+        if (standard[fd] >= 0)
+            close(standard[fd]);
+    free(environment);
+    if (pid < 0) {
+        close_job_stream(&job->streams[0]);
+        close_job_stream(&job->streams[1]);
+        pool->is_broken = true;
+        return false;
+    }
+    buf_free(&job->input);
+    job->pid = pid;
+    pool->running++;
+    return true;
+}
+
+bool exec_pool_start(struct exec_pool *pool)
+{
+    LIST_FOR_EACH (link, &pool->jobs)
+        if (EXEC_JOB(link)->pid == 0)
+            return start_job(pool, EXEC_JOB(link));
+    return false;
+}
+
+/* ---- waiting ---- */
+
+/* Then a write of up to PIPE_BUF bytes does not block. */
+static bool takes_output(int fd)
+{
+    return poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, 0) > 0;
+}
+
+static void keep_tail(struct exec_stream *stream, const char *bytes, size_t size)
+{
+    size_t added = min_size(size, EXEC_TAIL_BYTES),
+           kept = min_size(stream->tail_bytes, EXEC_TAIL_BYTES - added);
+
+    memmove(stream->tail, stream->tail + stream->tail_bytes - kept, kept);
+    memcpy(stream->tail + kept, bytes + size - added, added);
+    stream->tail_bytes = kept + added;
+}
+
+/* The stream must be readable.  A slow reader of `to` holds up the command, but not this process, which has
+ * to extend locks. */
+static void pass_job_output(struct exec_pool *pool, struct exec_job *job, int to)
+{
+    struct exec_stream *stream = &job->streams[to - STDOUT_FILENO];
+    char bytes[PIPE_BUF];
+    ssize_t count;
+
+    if (!takes_output(to))
+        return;
+    count = read(stream->fd, bytes, sizeof bytes);
+    if (count > 0)
+        keep_tail(stream, bytes, (size_t)count);
+    if (count > 0 && !write_job_bytes(to, bytes, (size_t)count) && to == STDOUT_FILENO) {
+        if (!pool->is_broken)
+            cli_error(pool->cli, "standard output could not be written: %s", strerror(errno));
+        pool->is_broken = job->has_lost_output = true;
+        count = 0;
+    }
+    if (count <= 0 || (job->has_exited && (stream->left_bytes -= (int)count) <= 0))
+        close_job_stream(stream);
+}
+
+static void reap_job(struct exec_job *job)
+{
+    if (job->pid == 0 || job->has_exited || waitpid(job->pid, &job->status, WNOHANG) != job->pid)
+        return;
+    job->has_exited = true;
+    for (struct exec_stream *it = job->streams; it < job->streams + 2; it++)
+        if (it->fd >= 0 && (ioctl(it->fd, FIONREAD, &it->left_bytes) != 0 || it->left_bytes == 0))
+            close_job_stream(it);
+}
+
+/* Returns whether `fd` is readable. */
+static bool serve_jobs(struct exec_pool *pool, int fd, int timeout_ms)
+{
+    struct pollfd *waited = pool->waited, *at = waited + 4;
+    eventfd_t exits;
+
+    waited[0] = (struct pollfd){.fd = exits_fd, .events = POLLIN};
+    for (int to = STDOUT_FILENO; to <= STDERR_FILENO; to++)
+        waited[to] = (struct pollfd){.fd = pool->captures && !takes_output(to) ? to : -1, .events = POLLOUT};
+    waited[3] = (struct pollfd){.fd = fd, .events = POLLIN};
+    LIST_FOR_EACH (link, &pool->jobs)
+        for (int i = 0; i < 2 && EXEC_JOB(link)->pid != 0; i++)
+            *at++ = (struct pollfd){.fd = waited[i + 1].fd < 0 ? EXEC_JOB(link)->streams[i].fd : -1,
+                                    .events = POLLIN};
+    if (poll(waited, (nfds_t)(at - waited), timeout_ms) <= 0)
+        return false;
+    at = waited + 4;
+    LIST_FOR_EACH (passed, &pool->jobs)
+        for (int to = STDOUT_FILENO; to <= STDERR_FILENO && EXEC_JOB(passed)->pid != 0; to++)
+            if (at++->revents != 0)
+                pass_job_output(pool, EXEC_JOB(passed), to);
+    if (waited[0].revents != 0 && eventfd_read(exits_fd, &exits) == 0)
+        LIST_FOR_EACH (reaped, &pool->jobs)
+            reap_job(EXEC_JOB(reaped));
+    return waited[3].revents != 0;
+}
+
+static int describe_job_end(const struct exec_job *job, char room[EXEC_REASON_BYTES])
+{
+    if (job->has_lost_output)
+        return snprintf(room, EXEC_REASON_BYTES, "its output could not be written");
+    return WIFSIGNALED(job->status)
+               ? snprintf(room, EXEC_REASON_BYTES, "killed by signal %d", WTERMSIG(job->status))
+               : snprintf(room, EXEC_REASON_BYTES, "exit status %d", WEXITSTATUS(job->status));
+}
+
+/* A misspelled command would otherwise turn a whole queue into dead letters. */
+static void report_failed_job(struct exec_pool *pool, const struct exec_job *job)
+{
+    int code = WIFEXITED(job->status) ? WEXITSTATUS(job->status) : 0;
+    bool is_missing = code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND;
+    const struct pst_message *record = &job->message.record;
+    char end[EXEC_REASON_BYTES];
+
+    describe_job_end(job, end);
+    cli_error(pool->cli, "%s %d offset %lld: the command has failed: %s%s", record->topic, record->partition,
+              (long long)record->offset, end, is_missing ? ", so the shell cannot run it; stopping" : "");
+    pool->is_broken |= is_missing;
+}
+
+struct exec_job *exec_pool_wait(struct exec_pool *pool, int fd, int timeout_ms)
+{
+    int64_t deadline_us = cli_now_us() + (int64_t)timeout_ms * 1000;
+
+    for (bool is_over = false;;) {
+        int64_t left_ms = (deadline_us - cli_now_us()) / 1000;
+
+        LIST_FOR_EACH (link, &pool->jobs) {
+            struct exec_job *job = EXEC_JOB(link);
+
+            if (!job->has_exited || job->streams[0].fd >= 0 || job->streams[1].fd >= 0)
+                continue;
+            if (!exec_job_has_succeeded(job))
+                report_failed_job(pool, job);
+            return job;
+        }
+        if (is_over)
+            return NULL;
+        is_over = serve_jobs(pool, fd, (int)max_i64(left_ms, 0)) || left_ms <= 0;
+    }
+}
+
+/* ---- results ---- */
+
+bool exec_job_has_succeeded(const struct exec_job *job)
+{
+    return WIFEXITED(job->status) && WEXITSTATUS(job->status) == 0 && !job->has_lost_output;
+}
+
+/* The tail may begin within a character. */
+static struct str trim_tail(const struct exec_stream *stream)
+{
+    const unsigned char *start = (const unsigned char *)stream->tail, *end = start + stream->tail_bytes;
+
+    while (start < end && (isspace(*start) || (*start & 0xc0) == 0x80))
+        start++;
+    while (start < end && isspace(end[-1]))
+        end--;
+    return str_of_bytes(start, (size_t)(end - start));
+}
+
+struct str exec_job_reason(const struct exec_job *job, char room[EXEC_REASON_BYTES])
+{
+    struct str tail = trim_tail(&job->streams[trim_tail(&job->streams[1]).length > 0 ? 1 : 0]);
+    size_t length = (size_t)describe_job_end(job, room);
+    bool is_text = json_is_lossless(tail);
+
+    if (tail.length > 0) {
+        room[length++] = ':';
+        room[length++] = ' ';
+    }
+    for (size_t i = 0; i < tail.length; i++) {
+        unsigned char byte = (unsigned char)tail.at[i];
+
+        room[length++] =
+            (byte < ' ' && byte != '\n' && byte != '\t') || (byte > '~' && !is_text) ? '?' : tail.at[i];
+    }
+    return str_of_bytes(room, length);
+}

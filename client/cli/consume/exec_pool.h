@@ -1,0 +1,79 @@
+/* Runs the shell command of --exec once for each record, several at a time.  Main thread.  A process has at
+ * most one pool, because the pool handles SIGCHLD.
+ *
+ * The commands are in the caller's process group, so Ctrl-C reaches them.  If the caller dies, their shells
+ * get SIGTERM. */
+#ifndef PENSTOCK_CLIENT_CLI_CONSUME_EXEC_POOL_H
+#define PENSTOCK_CLIENT_CLI_CONSUME_EXEC_POOL_H
+
+#include "client/cli/records/printer.h"
+#include "common/list.h"
+
+#include <poll.h>
+#include <sys/types.h>
+
+#define EXEC_JOBS_MAX     256
+#define EXEC_TAIL_BYTES   900
+#define EXEC_REASON_BYTES (EXEC_TAIL_BYTES + 64) /* a broker keeps 1,000 */
+
+/* The standard output or standard error of a command. */
+struct exec_stream {
+    int fd;         /* -1: not captured, or ended */
+    int left_bytes; /* after the command's exit; a process that it has left behind may write more */
+    size_t tail_bytes;
+    char tail[EXEC_TAIL_BYTES];
+};
+
+/* A record, and the command that runs for it. */
+struct exec_job {
+    struct list link;
+    struct pst_share_message
+        message;        /* without the record's bytes; delivery_count is 0 in a consumer group */
+    bool has_lost_lock; /* the caller's */
+    pid_t pid;          /* 0: not started */
+
+    /* private */
+    struct buf input, variables;
+    bool has_exited, has_lost_output;
+    int status; /* of waitpid */
+    struct exec_stream streams[2];
+};
+
+struct exec_pool {
+    struct list jobs; /* oldest first */
+    size_t count, running;
+    bool is_broken; /* further commands would fail too; an error was printed */
+
+    /* private */
+    const struct cli *cli;
+    const char *command;
+    bool captures;
+    struct pollfd waited[2 * EXEC_JOBS_MAX + 4];
+};
+
+#define EXEC_JOB(at) CONTAINER_OF(at, struct exec_job, link)
+
+/* With `captures`, the commands' output passes through this process, so that exec_job_reason can quote it.
+ * Returns NULL after printing an error. */
+struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool captures);
+/* No command may be running.  Accepts NULL. */
+void exec_pool_free(struct exec_pool *pool);
+/* Adds a job with a copy of the record, as `printer` prints it.  Only the name of its topic is borrowed. Sets
+ * is_broken if memory runs out. */
+void exec_pool_add(struct exec_pool *pool, const struct printer *printer,
+                   const struct pst_share_message *message);
+/* Starts the oldest job that waits, and returns whether it did.  Fewer than EXEC_JOBS_MAX must be running.
+ * Sets is_broken if it cannot. */
+bool exec_pool_start(struct exec_pool *pool);
+/* Returns a job whose command has ended, after reporting it if it has failed.  Returns NULL after timeout_ms,
+ * or when `fd` (-1: none) is readable.  Remove the job before the next call. */
+struct exec_job *exec_pool_wait(struct exec_pool *pool, int fd, int timeout_ms);
+/* Frees a job that waits or has ended. */
+void exec_pool_remove(struct exec_pool *pool, struct exec_job *job);
+
+bool exec_job_has_succeeded(const struct exec_job *job);
+/* Returns how the command has ended, and the end of its standard error or else of its standard output, as
+ * UTF-8 text in `room`. */
+struct str exec_job_reason(const struct exec_job *job, char room[EXEC_REASON_BYTES]);
+
+#endif

@@ -1,0 +1,23 @@
+/* Calls for a share consumer that works on several records at a time, and finishes them in any order.  The
+ * command line uses them; they are not exported.  The rules of <penstock/share.h> apply. */
+#ifndef PENSTOCK_CLIENT_SHARE_SHARE_WORKER_H
+#define PENSTOCK_CLIENT_SHARE_SHARE_WORKER_H
+
+#include "client/include/penstock/penstock.h"
+#include "common/str.h"
+
+/* Like pst_share_poll, but the records of earlier polls stay locked, and can be acknowledged, until they have
+ * a final acknowledgement or their session ends.  It asks each broker for `wanted` records, so it may return
+ * more than that.  With 0, it returns only records that have been acquired already.  Do not mix it with
+ * pst_share_poll. */
+pst_err_t share_worker_poll(struct pst_share_consumer *consumer, int64_t timeout_ms, size_t wanted,
+                            struct pst_share_message *messages, size_t room, size_t *ret_count,
+                            struct pst_error *error);
+/* Releases the record, and commits.  If this was its last attempt, Penstock puts `reason` into its dead
+ * letter. Apache Kafka ignores the reason. */
+pst_err_t share_worker_release(struct pst_share_consumer *consumer, const struct pst_share_message *message,
+                               struct str reason, int64_t timeout_ms, struct pst_error *error);
+/* Returns how many milliseconds may pass between two renewals of a lock. */
+int32_t share_worker_renewal_ms(const struct pst_share_consumer *consumer);
+
+#endif

@@ -1,0 +1,232 @@
+"""--exec on `consume -G`, `consume --share` and `queues receive`: only exit status 0 finishes a record."""
+import base64, contextlib, fcntl, json, os, pathlib, shlex, signal
+
+from tests.harness.batches import batch
+from tests.harness.penstock import TMP, Broker, run, wait_for
+from tests.integration.cli.pipelines import (ASSIGNORS, QUICK, QUICK_BROKER, SECONDS, await_message, committed, content, fill, members,
+                                             next_line, numbers, penstock, running, unread)
+
+PRINT = 'echo "$(cat)"'
+broker = Broker("exec", QUICK_BROKER).start()
+os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
+
+
+def executing(script):
+    return " --exec " + shlex.quote(script)
+
+
+@contextlib.contextmanager
+def gate(name):
+    """Yields a shell command that waits until the block ends."""
+    with open(os.path.join(TMP, name + ".gate"), "w") as f:
+        fcntl.flock(f, fcntl.LOCK_EX)
+        yield "flock -s %s.gate true" % name
+
+
+def queue(name, count, rules=""):
+    penstock("queues create %s %s" % (name, rules))
+    penstock("queues send " + name, numbers(count))
+
+
+def workers(name, count):
+    """Returns the command lines of all three kinds of worker, each of which has `count` records to do."""
+    fill(name, count)
+    penstock("configs set -G %s-shared share.auto.offset.reset=earliest" % name)
+    queue(name + "-queue", count, "--backoff 1ms")
+    return ["consume -G {0} {0} -o beginning".format(name), "consume --share {0}-shared {0}".format(name), "queues receive %s-queue" % name]
+
+
+def dead_letters(name, count):
+    """Returns the reason for each body."""
+    lines = wait_for(lambda: (found := content(name + ".dead", "-J").splitlines()) and len(found) == count and found, "dead letters", SECONDS)
+    return {letter["payload"]: letter["headers"][letter["headers"].index("__dlq.errors.reason") + 1] for letter in map(json.loads, lines)}
+
+
+def each_record_runs_once():
+    for line in workers("once", 5):
+        assert penstock(line + " -c 2 -j 4" + executing(PRINT)) in (b"0\n1\n", b"1\n0\n")
+        assert penstock(line + " -e" + executing(PRINT)) == numbers(2, 5)
+        assert penstock(line + " -e" + executing(PRINT)) == b""
+
+
+def a_failure_stops_a_group_at_its_record():
+    fill("fails", 5)
+    line = "consume -G fails fails -o beginning -e"
+    for ending, says in ("exit 3", "fails 0 offset 2: the command has failed: exit status 3"), ("kill -9 $$", "killed by signal 9"):
+        penstock(line + executing('test "$(cat)" != 2 || ' + ending), status=1, says=says)
+        assert committed("fails") == [2]
+    penstock(line + " -j 3" + executing('test "$(cat)" != 2'), status=1, says="offset 2")
+    assert committed("fails") == [2] and penstock(line + executing(PRINT)) == numbers(2, 5)
+
+
+def the_record_is_on_standard_input_and_in_the_environment():
+    def encode(data):
+        return base64.b64encode(data).decode()
+
+    def observe(name):
+        lines = pathlib.Path(TMP, name + ".env").read_bytes().split(b"\0")
+        return dict(line.decode().removeprefix("PENSTOCK_RECORD_").split("=", 1) for line in lines if line.startswith(b"PENSTOCK_RECORD_"))
+
+    value, key = bytes(range(256)) * 3000, "'; touch injected; $(touch injected)\n"
+    headers = [b"trace-id", b"old", b"Trace.Id", b"new", b"a=b\0 \xff", b"odd", b"", b"nameless", b"zero", b"a\0b", b"null", None]
+    records = [{"payload_base64": encode(value), "key": key, "ts": 1714568400000,
+                "headers_base64": [part if part is None else encode(part) for part in headers]},
+               {"payload": None, "key_base64": encode(b"a\0b")},
+               {"payload": "", "key": "k" * 200000, "headers": ["big", "v" * 200000, "small", "s"]}]
+    penstock("topics create odd -c retention.ms=-1")
+    penstock("produce -J -t odd", "".join(json.dumps(record) + "\n" for record in records).encode())
+    penstock("configs set -G odd-shared share.auto.offset.reset=earliest")
+    script = 'cat > $PENSTOCK_RECORD_OFFSET.in; env -0 > $PENSTOCK_RECORD_OFFSET.env; ls /proc/self/fd/ | wc -l; yes | head -n 1'
+    os.environ["PENSTOCK_RECORD_HEADER_INHERITED"] = "of another record"
+    for line, more in ("consume -G odd odd -o beginning", {}), ("consume --share odd-shared odd", {"ATTEMPT": "1"}):
+        assert penstock(line + " -e" + executing(script), says="odd 0 offset 2: the key or a header is too large") == b"4\ny\n" * 3
+        assert pathlib.Path(TMP, "0.in").read_bytes() == value and not os.path.exists(os.path.join(TMP, "injected"))
+        listed = ",".join(encode(name) + ("" if it is None else ":" + encode(it)) for name, it in zip(headers[::2], headers[1::2]))
+        assert observe("0") == {"TOPIC": "odd", "PARTITION": "0", "OFFSET": "0", "TIMESTAMP": "1714568400000", "KEY": key,
+                                "KEY_BASE64": encode(key.encode()), "HEADER_TRACE_ID": "new", "HEADER_A_B___": "odd", "HEADER_": "nameless",
+                                "HEADERS_BASE64": listed, **more}
+        common = {"TOPIC", "PARTITION", "OFFSET", "TIMESTAMP", *more}
+        assert set(observe("1")) - common == {"KEY_BASE64", "TOMBSTONE"} and observe("1")["KEY_BASE64"] == encode(b"a\0b")
+        assert set(observe("2")) - common == {"HEADER_SMALL", "INCOMPLETE"}
+    assert penstock("consume -G odd-format odd -o beginning -c 2 -f '%o:%S '" + executing("cat")) == b"0:768000 1:-1 "
+
+
+def a_command_need_not_read_its_input():
+    for line, topic in zip(workers("ignored", 0), ("ignored", None, "ignored-queue")):
+        if topic:
+            assert broker.client().produce(topic, batch([b"x" * 900000]))[0] == 0
+        assert penstock(line + " -c 1" + executing("echo done")) == b"done\n"
+        assert penstock(line + " -e" + executing("echo again")) == b""
+
+
+def a_slow_command_holds_up_no_other():
+    for line in workers("overtaken", 8):
+        with contextlib.ExitStack() as closed:
+            script = 'n=$(cat); if [ $n = 0 ]; then %s; fi; echo $n' % closed.enter_context(gate("overtaken"))
+            with running(line + " -e -j 2" + executing(script)) as process:
+                assert b"".join(next_line(process.stdout) for _ in range(7)) == numbers(1, 8)
+                assert "-G" not in line or not any(committed("overtaken"))
+                closed.close()
+                assert process.communicate(timeout=SECONDS) == (b"0\n", b"") and process.returncode == 0
+    assert committed("overtaken") == [8]
+
+
+def a_signal_lets_the_running_commands_finish():
+    for line in workers("signalled", 5):
+        with contextlib.ExitStack() as closed:
+            with running(line + " -j 2" + executing("%s; %s; echo done" % (PRINT, closed.enter_context(gate("signalled"))))) as process:
+                assert {next_line(process.stdout), next_line(process.stdout)} == {b"0\n", b"1\n"}
+                process.terminate()
+                closed.close()
+                assert process.communicate(timeout=SECONDS) == (b"done\ndone\n", b"") and process.returncode == 0
+        assert penstock(line + " -e" + executing(PRINT)) == numbers(2, 5)
+
+
+def a_killed_worker_ends_its_command_and_loses_nothing():
+    for line in workers("killed", 2):
+        line += " -X group.instance.id=same" * ("-G" in line)  # which need not wait for the dead member's session
+        with gate("killed") as wait:
+            script = 'trap "touch ended; exit" TERM; %s >&- 2>&- & %s; wait' % (wait, PRINT)
+            with running(line + executing(script)) as process:
+                assert next_line(process.stdout) == b"0\n"
+                process.kill()
+                wait_for(pathlib.Path(TMP, "ended").exists, "the end of the command", SECONDS)
+        os.remove(os.path.join(TMP, "ended"))
+        assert sorted(penstock(line + " -e" + executing(PRINT)).split()) == [b"0", b"1"]
+
+
+def a_rebalance_waits_for_the_running_commands():
+    fill("moving", 4, 2)
+    for group, flags in ASSIGNORS.items():
+        line = "consume -G %s moving -o beginning %s" % (group, flags)
+        show = "echo $PENSTOCK_RECORD_PARTITION-$PENSTOCK_RECORD_OFFSET"
+        with contextlib.ExitStack() as closed, contextlib.ExitStack() as processes:
+            first = processes.enter_context(running(line + " -v -j 8" + executing("%s; %s" % (show, closed.enter_context(gate(group))))))
+            assert len({next_line(first.stdout) for _ in range(8)}) == 8
+            second = processes.enter_context(running(line + executing(show)))
+            await_message(first, "revoked")
+            closed.close()
+            wait_for(lambda group=group: members(group) == [1, 1] and committed(group) == [4, 4], "the rebalance", SECONDS)
+            for process in first, second:
+                process.terminate()
+                assert process.communicate(timeout=SECONDS)[0] == b"" and process.returncode == 0, group
+
+
+def a_long_command_keeps_its_partition():
+    fill("long", 2)
+    with contextlib.ExitStack() as closed:
+        script = "%s; %s" % (closed.enter_context(gate("long")), PRINT)
+        with running("consume -G long long -o beginning -e -X max.poll.interval.ms=1500 " + QUICK + executing(script)) as process:
+            await_message(process, "still waiting")
+            penstock("consume long --timeout 500ms")  # which only lets time pass
+            assert members("long") == [1]
+            closed.close()
+            assert process.communicate(timeout=SECONDS)[0] == numbers(2) and process.returncode == 0
+
+
+def a_lock_is_extended_even_while_the_output_is_full():
+    queue("locked", 1, "--lock 2s --backoff 1ms")
+    with running("queues receive locked -c 1" + executing("seq 40000")) as process:
+        wait_for(lambda: unread(process.stdout) > 0, "the output", SECONDS)
+        assert penstock("queues receive locked --timeout 3500ms") == b""
+        assert process.communicate(timeout=SECONDS) == (numbers(1, 40001), b"") and process.returncode == 0
+    assert penstock("queues receive locked -e") == b""
+
+
+def an_expired_lock_is_reported():
+    queue("frozen", 1, "--lock 1s --backoff 1ms")
+    with contextlib.ExitStack() as closed:
+        with running("queues receive frozen -c 1" + executing("%s; %s" % (PRINT, closed.enter_context(gate("frozen"))))) as process:
+            next_line(process.stdout)
+            process.send_signal(signal.SIGSTOP)
+            with gate("successor") as wait, running("queues receive frozen" + executing("%s; %s" % (PRINT, wait))) as successor:
+                assert next_line(successor.stdout) == b"0\n"
+                process.send_signal(signal.SIGCONT)
+                closed.close()
+                assert process.wait(SECONDS) == 1 and b"may run again" in process.stderr.read()
+
+
+def the_last_output_is_the_reason_of_a_dead_letter():
+    queue("doomed", 7, "--max-attempts 2 --backoff 1ms")
+    script = r'''case $(cat) in
+        0) echo "attempt $PENSTOCK_RECORD_ATTEMPT" >&2; echo chatter; exit 3;;
+        1) echo no such user; exit 1;;
+        2) kill -9 $$;;
+        3) yes é | head -n 5000 | tr -d '\n' >&2; printf 'end' >&2; exit 1;;
+        4) printf 'a\0\377b' >&2; exit 1;;
+        5) test $PENSTOCK_RECORD_ATTEMPT = 2;;
+    esac'''
+    output = penstock("queues receive doomed -e -j 3" + executing(script), status=1, says="attempt 1")
+    assert sorted(output.splitlines()) == [b"chatter"] * 2 + [b"no such user"] * 2
+    assert dead_letters("doomed", 5) == {"0": "exit status 3: attempt 2", "1": "exit status 1: no such user", "2": "killed by signal 9",
+                                         "3": "exit status 1: " + "é" * 448 + "end", "4": "exit status 1: a??b"}
+
+
+def a_process_that_a_command_leaves_behind_holds_up_nothing():
+    queue("forking", 2)
+    with gate("forking") as wait:
+        assert penstock("queues receive forking -e" + executing("%s & %s" % (wait, PRINT))) == numbers(2)
+
+
+def a_worker_that_cannot_work_stops():
+    queue("unworkable", 3, "--backoff 1ms")
+    penstock("queues receive unworkable" + executing("./missing"), status=1, says="stopping")
+    penstock("queues receive unworkable > /dev/full" + executing(PRINT), status=1, says="No space left")
+    assert sorted(penstock("queues receive unworkable -e").split()) == [b"0", b"1", b"2"]
+
+
+def mistakes_are_explained():
+    for flags, says in (("--exec cat", "needs -G"), ("-G g -j 2", "needs --exec"), ("-G g --exec ' '", "empty"),
+                        ("--share g --exec cat --ack reject", "exit status decides")):
+        penstock("consume anything " + flags, status=2, says=says)
+
+
+try:
+    run(each_record_runs_once, a_failure_stops_a_group_at_its_record, the_record_is_on_standard_input_and_in_the_environment,
+        a_command_need_not_read_its_input, a_slow_command_holds_up_no_other, a_signal_lets_the_running_commands_finish,
+        a_killed_worker_ends_its_command_and_loses_nothing, a_rebalance_waits_for_the_running_commands, a_long_command_keeps_its_partition,
+        a_lock_is_extended_even_while_the_output_is_full, an_expired_lock_is_reported, the_last_output_is_the_reason_of_a_dead_letter,
+        a_process_that_a_command_leaves_behind_holds_up_nothing, a_worker_that_cannot_work_stops, mistakes_are_explained)
+    broker.stop()
+finally:
+    broker.kill()
