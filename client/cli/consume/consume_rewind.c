@@ -121,9 +121,9 @@ static void keep_only_output(void)
 }
 
 /* The signal that ends a whole pipeline must not end this process first.  It ends when its reader does. */
-static _Noreturn void watch_reader(struct consume *consume)
+static _Noreturn void watch_reader(struct consume *consume, const struct pst_group_offsets *left)
 {
-    const struct pst_group_offsets *left = NULL;
+    const struct pst_group_offsets *unused;
 
     signal(SIGINT, SIG_IGN);
     signal(SIGTERM, SIG_IGN);
@@ -131,8 +131,9 @@ static _Noreturn void watch_reader(struct consume *consume)
     keep_only_output();
     if (pst_client_new(consume->cli.config, &consume->cli.client, NULL) != 0)
         _exit(CLI_FAILED);
+    /* A script may start the next run as soon as the reader has died, so this finds the coordinator ahead. */
     pst_group_offsets(consume->cli.client, pst_config_get(consume->cli.config, "group.id"), NULL, 0,
-                      CLI_CONNECT_MS, &left, NULL);
+                      CLI_CONNECT_MS, &unused, NULL);
     while (!output_tracker_drain(&consume->tracker, CONSUME_POLL_MS) && !consume->tracker.failed)
         continue;
     if (find_unread_records(consume))
@@ -143,6 +144,7 @@ static _Noreturn void watch_reader(struct consume *consume)
 void consume_rewind_later(struct consume *consume)
 {
     struct consumed_partition *part;
+    const struct pst_group_offsets *left = NULL;
     pid_t watcher;
 
     if (consume->has_rewound) {
@@ -152,14 +154,17 @@ void consume_rewind_later(struct consume *consume)
     if (!consume->commits || consume->commits_unread || !find_unread_records(consume))
         return;
     for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
-        part->unread = -1;         /* the reader may yet take them */
+        part->unread = -1; /* the reader may yet take them */
+    pst_group_offsets(consume->cli.client, pst_config_get(consume->cli.config, "group.id"), NULL, 0,
+                      CLI_CONNECT_MS, &left, NULL);
     cli_disconnect(&consume->cli); /* which ends the other threads */
     pst_config_on_event(consume->cli.config, NULL, NULL);
     watcher = fork();
     if (watcher == 0)
-        watch_reader(consume);
+        watch_reader(consume, left);
     if (watcher < 0)
         cli_error(&consume->cli,
                   "the records in the pipe are lost if their reader dies, because fork has failed: %s",
                   strerror(errno));
+    pst_result_free(left);
 }
