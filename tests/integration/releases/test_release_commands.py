@@ -162,7 +162,8 @@ EXPORTED = b"""topics:
   config:
     retention.ms: 604800000
 """
-RIGHT = {"topics list -F kcat.conf": {"status": 0}, "export topics": {"output": EXPORTED}}
+RIGHT = {"topics list -F kcat.conf": {"status": 0, "output": b"__transaction_state\nledger\norders\nspare\n"},
+         "export topics": {"output": EXPORTED}}
 
 
 def run_line(site, line, notes):
