@@ -13,7 +13,7 @@ import subprocess
 from tests.cluster.nodes import Cluster, eventually
 from tests.cluster.routes import Producer, Routes
 from tests.harness.batches import batch
-from tests.harness.penstock import BUILD, run
+from tests.harness.penstock import BUILD, FREE_HTTP_PORT, run
 
 SECONDS = 120
 SETTINGS = ["log.cleaner.backoff.ms=200", "log.initial.task.delay.ms=200", "producer.id.expiration.ms=500",
@@ -151,7 +151,7 @@ def the_loss_stays_until_it_is_dismissed_through_another_broker() -> None:
 
 
 with Cluster() as cluster:
-    one, two = (cluster.add(node_id, SETTINGS).start() for node_id in (1, 2))
+    one, two = (cluster.add(node_id, [*SETTINGS, FREE_HTTP_PORT]).start() for node_id in (1, 2))
     apache = cluster.add_apache(3, SETTINGS)
     apache_dir = os.path.join(apache.folder, "data")
     routes = Routes(cluster)
