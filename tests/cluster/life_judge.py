@@ -31,6 +31,10 @@ class Log(NamedTuple):
     names: dict[int, str]  # by offset, with aborted records and markers
     readable: dict[int, str]  # what a consumer with read_committed gets
 
+    @property
+    def end(self) -> int:
+        return max(self.names) + 1
+
 
 @dataclass
 class Remains:
@@ -180,9 +184,8 @@ class Judge:
         for offset, value in log.names.items():
             self.name(partition, offset, value)
         # A log that now ends below a named offset is going to use that offset again, even if it has not yet.
-        end = max(log.names)
         reused = self.reused[partition] | {offset for offset, value in self.names[partition].items()
-                                           if offset > end and partition in self.remains and value != MARKER
+                                           if offset >= log.end and partition in self.remains and value != MARKER
                                            and sent_at(value) < self.remains[partition].time}
         if reused:
             yield Finding("offset", "gives the offsets of %s to other records" % span(list(reused)))
@@ -198,5 +201,5 @@ class Judge:
         if repeated := [line.offset for line in self.repeated[partition] if copies[line.value] < 2]:
             yield Finding("group", "has %s that the group %s had finished, and got again" % (span(repeated), group))
             self.finished[partition] = set()
-        else:
+        elif committed <= self.logs[partition].end:  # a commit beyond the end is from before a loss, and says nothing about today's records
             self.finished[partition] |= {value for offset, value in readable.items() if offset < committed and value in self.delivered[partition]}

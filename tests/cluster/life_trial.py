@@ -24,7 +24,7 @@ from tests.cluster.life_site import Site
 from tests.cluster.testbed import Violation, sanitizer_reports
 from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
 
-IN_CI = (2,)
+IN_CI = (2, 33)  # together they have every step of a single node
 LOOKS_FOR_A_LOSS = 6  # half a second apart, because the status may lag behind
 
 
