@@ -8,7 +8,7 @@ import time
 
 from tests.cluster import disks
 from tests.cluster.accident_judge import OFFSETS
-from tests.cluster.life_apps import GROUPS, PARTITIONS, QUEUES, Partition
+from tests.cluster.life_apps import GROUPS, PARTITIONS, QUEUES, Partition, sent_at
 from tests.cluster.life_judge import Remains
 from tests.cluster.life_operator import LifeOperator
 from tests.cluster.life_site import Node
@@ -62,14 +62,14 @@ class Accidents:
             end = max(log[-1].end if log else 0, start)
             if end < max(checkpointed(node, partition), saved.get(partition, 0), commits.get(partition, 0)):
                 remains.circumstance = ON_RECORD
-            elif end <= max(self.judge.names[partition], default=-1) or self.has_lost_last_job(partition, remains):
+            elif end <= max(self.judge.names[partition], default=-1) or self.has_lost_newest(partition, remains):
                 remains.circumstance = NOT_ON_RECORD
             if lost_power:
                 self.judge.allow_going_back(partition, 0 if partition[0] in QUEUES else commits.get(partition, 0))
 
-    def has_lost_last_job(self, partition: Partition, remains: Remains) -> bool:
-        """The sender of a job does not get to know its offset."""
-        return partition[0] in QUEUES and any(map(remains.lacks, list(self.judge.owed[partition].values())[-1:]))
+    def has_lost_newest(self, partition: Partition, remains: Remains) -> bool:
+        """No application gets to know the offset of a job, or of a transaction's marker."""
+        return remains.lacks(max(self.judge.owed[partition].values(), key=lambda line: sent_at(line.value)))
 
     def come_back(self, node: Node, operator: str = "starts") -> None:
         time.sleep(OUTAGE_SECONDS)
