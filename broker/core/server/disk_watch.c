@@ -21,6 +21,7 @@
 #define METADATA_WATCH_PINGS 2
 #define HUNG_LOOP_RESCUES    2      /* in a row; fewer than it takes to reset the loop's connections */
 #define SILENT_DISK_MS       1000   /* then the pools replace threads */
+#define AVOIDED_DISK_MS      2000   /* of silence; then new partitions go elsewhere */
 #define CONTROL_STUCK_MS     3000   /* while a disk is stalled */
 #define STALLED_STOP_MS      10000  /* how long a stop waits for a stalled disk */
 #define CONTROL_BUSY_MS      120000 /* the longest job that may delay the metadata */
@@ -291,6 +292,9 @@ static struct disks_state probe_disks(struct disk_watch *watch)
         state.has_changed |= is_stalled != log_dir_is_stalled(probe->dir);
         log_dir_set_caching(probe->dir, may_use_cache && probe->is_syncing);
         log_dir_set_stalled(probe->dir, is_stalled);
+        if (i < log_manager_dir_count(watch->settings.api->logs))
+            log_manager_set_silent(watch->settings.api->logs, i,
+                                   is_stalled || (threshold_ms > 0 && probe->silent_ms >= AVOIDED_DISK_MS));
         state.do_appends_hang |= log_dir_appends_hang(probe->dir);
     }
     return state;

@@ -4,7 +4,8 @@
  * Any other thread may hang on the disk or on a lock, so the watch has a thread of its own, which does
  * not touch a disk, log or allocate. It acts in stages:
  * 1. A probe is late: new connections avoid the loops that make no progress.
- * 2. The disk completes nothing else either: the pools replace their threads that hang.
+ * 2. The disk completes nothing else either: the pools replace their threads that hang, and new partitions
+ * go to other directories.
  * 3. After penstock.log.dirs.stall.ms the directory is stalled (log_dir_is_stalled). Its appends, cold reads
  * and jobs wait without a thread, readiness fails, and replica_dirs.h withdraws its replicas. The connections
  * of stuck loops are reset. A standalone broker still appends and stays ready while only syncs hang.

@@ -313,7 +313,8 @@ static void open_missing_logs(struct replica_manager *replicas, const struct met
             continue;
         *next = (struct log_wanted){.partition = i,
                                     .leader_epoch = topic->partitions[i]->leader_epoch,
-                                    .directory = assigned_directory(replicas, topic->partitions[i])};
+                                    .directory = assigned_directory(replicas, topic->partitions[i]),
+                                    .is_new = new};
         if (!new &&may_be_offline(replicas, next))
             LOG_ERROR("partition.offline", "topic=%.*s partition=%d reason=\"a log directory is offline\"",
                       STR_FORMAT(name), i);
@@ -614,10 +615,13 @@ static void finish_drop(struct pin_wait *wait)
     free_dropped_partition(dropped);
 }
 
+enum drop_cause { DROP_TOPIC_DELETED, DROP_REASSIGNED, DROP_COPIED_AGAIN };
+
 /* Takes over the partition table's reference. Deletes the log at once, or else as soon as it is unpinned.
  * Unless the replica is copied again, the caller then calls log_manager_forget_deleted. */
-static void begin_drop(struct replica_manager *replicas, struct partition *partition, bool is_copied_again)
+static void begin_drop(struct replica_manager *replicas, struct partition *partition, enum drop_cause cause)
 {
+    bool is_copied_again = cause == DROP_COPIED_AGAIN;
     struct dropped_partition *dropped = malloc(sizeof *dropped);
 
     ASSERT_OWNER(replicas->env->metadata);
@@ -629,8 +633,11 @@ static void begin_drop(struct replica_manager *replicas, struct partition *parti
                                           .is_copied_again = is_copied_again,
                                           .pins = {.pool = replicas->env->control, .done = finish_drop}};
     list_push_back(&replicas->dropped, &dropped->link);
-    if (!partition_await_unpinned(partition, &dropped->pins))
+    if (!partition_await_unpinned(partition, &dropped->pins)) {
+        if (cause == DROP_TOPIC_DELETED && dropped->log != NULL)
+            log_manager_mark_deleted(replicas->env->logs, dropped->log);
         return;
+    }
     if (is_copied_again) {
         finish_drop(&dropped->pins);
         return;
@@ -642,7 +649,7 @@ static void begin_drop(struct replica_manager *replicas, struct partition *parti
 
 static void drop_partition(struct partition *partition, void *arg)
 {
-    begin_drop(arg, partition, false);
+    begin_drop(arg, partition, DROP_TOPIC_DELETED);
 }
 
 /* Returns false if the log has to stay, because it could not be set aside. */
@@ -671,7 +678,7 @@ static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *top
              "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is set aside "
              "and copied from the leader\"",
              partition->topic, index);
-    begin_drop(replicas, partition, true);
+    begin_drop(replicas, partition, DROP_COPIED_AGAIN);
 }
 
 struct reconfiguring {
@@ -747,7 +754,8 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
         partition_unref(partition);
         if (has_replica(replicas, now))
             continue;
-        drop_partition(partition_table_take(replicas->env->partition_table, &topic->id, i), replicas);
+        begin_drop(replicas, partition_table_take(replicas->env->partition_table, &topic->id, i),
+                   DROP_REASSIGNED);
         left++;
     }
     return left;

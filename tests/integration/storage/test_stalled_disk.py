@@ -124,6 +124,37 @@ def producers_go_on_while_only_syncs_hang():
     broker.stop()
 
 
+def folders_of(directory, topic):
+    return sorted(name for name in os.listdir(directory) if name.startswith(topic + "-") and not name.endswith("-delete"))
+
+
+def topics_are_created_beside_a_hanging_disk():
+    """The disk hangs at the first folder, before the broker can know it. The second topic has the name of a deleted one."""
+    broker = Node("creating", os.path.join(TMP, "sudden")).start()
+    broker.create("again", broker.slow_dir)
+    assert broker.client().produce("again", batch([b"old"]))[0] == 0
+    broker.create("again-too", broker.good_dir)
+    broker.stop()
+    broker.start().cli("configs", "delete", "-n", "1", "cordoned.log.dirs")
+    assert broker.client().delete_topic("again") == 0
+    for topic, undo in ("first", broker.work), ("killed", broker.restart):
+        broker.fail("*", broker.slow_dir, "HOLD")
+        client = broker.client(60)
+        for name in topic, "again":
+            assert client.create_topic(name, 4)[0] == 0
+            assert [client.produce(name, batch([b"v"]), partition) for partition in range(4)] == [(0, 0)] * 4
+        assert len(folders_of(broker.good_dir, topic)) == 4 and not broker.has_logged("control.behind")
+        if undo == broker.restart:
+            broker.kill()
+        broker.work()
+        undo()
+        assert broker.client().delete_topic("again") == 0
+        broker.stop()  # waits for the abandoned creation
+        assert not folders_of(broker.slow_dir, topic)
+        assert [broker.start().client().read_all(topic, 0), broker.client().read_all(topic, 3)] == [[b"v"]] * 2
+    broker.stop()
+
+
 def a_frozen_file_system():
     if no_mounts:
         return left_out(no_mounts)
@@ -157,5 +188,5 @@ try:
     enter_mount_namespace()
 except Unavailable as why:
     no_mounts = str(why)
-run(calls_that_hang, producers_go_on_while_only_syncs_hang, a_frozen_file_system,
+run(calls_that_hang, producers_go_on_while_only_syncs_hang, topics_are_created_beside_a_hanging_disk, a_frozen_file_system,
     an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards)

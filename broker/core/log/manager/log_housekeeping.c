@@ -194,7 +194,8 @@ enum pst_status log_manager_checkpoint(struct log_manager *manager)
 
 void log_manager_forget_deleted(struct log_manager *manager)
 {
-    if (log_manager_checkpoint(manager) != PST_OK)
+    manager->has_forgotten_deleted = log_manager_checkpoint(manager) == PST_OK;
+    if (!manager->has_forgotten_deleted)
         log_manager_report(manager, NULL,
                            "a checkpoint could not be written; it is retried at the next interval");
 }

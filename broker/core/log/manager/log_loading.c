@@ -4,6 +4,7 @@
 #include "broker/core/log/files/partition_dirs.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/former_dirs.h"
@@ -153,13 +154,34 @@ static void load_job_free(struct load_job *job)
 
 /* ---- all logs, at startup ---- */
 
+/* Returns false unless log_manager_mark_deleted has marked the folder, and it is now in the trash. */
+static bool finish_marked_deletion(struct log_manager *manager, struct log_dir *dir, const char *path)
+{
+    char marker[PATH_MAX];
+    char *to;
+    bool is_renamed;
+
+    snprintf(marker, sizeof marker, "%s/" TOPIC_DELETED_FILE, path);
+    if (access(marker, F_OK) != 0)
+        return false;
+    to = log_dir_unique_path(path, DELETED_DIR_SUFFIX);
+    is_renamed = to != NULL && set_aside_rename(manager->env.files, path, to) == 0;
+    if (is_renamed && trash_add(manager->env.trash, dir, to, 0) != PST_OK)
+        log_manager_report(manager, dir, "a deleted partition's files stay until the next start");
+    free(to);
+    return is_renamed;
+}
+
 /* Renames a directory that this broker no longer serves, to free its name for a new topic. */
 static void rename_to_stray(struct log_manager *manager, struct log_dir *dir, const char *path,
                             const char *reason)
 {
-    char *to = log_dir_unique_path(path, "-stray");
     char text[1024];
+    char *to;
 
+    if (finish_marked_deletion(manager, dir, path))
+        return;
+    to = log_dir_unique_path(path, "-stray");
     if (to != NULL && set_aside_rename(manager->env.files, path, to) == 0)
         snprintf(text, sizeof text, "partition %s was renamed to %s: %s", strrchr(path, '/') + 1,
                  strrchr(to, '/') + 1, reason);
@@ -205,7 +227,8 @@ static bool has_used_folder(const struct log_manager *manager, unsigned dir, con
 
 /* A crash at the end of a move leaves identical copies of a partition in two directories. Returns true if
  * the copy in `dir` is the stray: the metadata decides, or else the order of the directories. On a standalone
- * broker, a disk that returns wins over the blank folder that has replaced it. */
+ * broker, a disk that returns wins over the blank folder that has replaced it. A blank folder, as an
+ * abandoned creation leaves it, also loses if the metadata names no directory. */
 static bool is_second(const struct log_manager *manager, unsigned dir, const struct load_job *job)
 {
     struct uuid here = manager_dir_id(manager, dir);
@@ -216,7 +239,7 @@ static bool is_second(const struct log_manager *manager, unsigned dir, const str
         if (i == dir || log_dir_is_offline(manager->dirs[i].dir) ||
             !has_partition(manager, i, job->identity.topic, job->identity.partition))
             continue;
-        if (!manager->env.replicated &&
+        if ((!manager->env.replicated || uuid_is_zero(&job->known.directory)) &&
             has_used_folder(manager, i, job) != has_used_folder(manager, dir, job)) {
             if (has_used_folder(manager, i, job))
                 return true;
@@ -542,6 +565,8 @@ static bool is_better_dir(const struct log_manager *manager, const struct manage
         return log_dir_is_stalled(b->dir);
     if (log_dir_is_cordoned(a->dir) != log_dir_is_cordoned(b->dir))
         return log_dir_is_cordoned(b->dir);
+    if (manager_dir_hangs(a) != manager_dir_hangs(b))
+        return manager_dir_hangs(b);
     return a->partitions < b->partitions;
 }
 
@@ -615,6 +640,11 @@ static bool may_go_anywhere(const struct log_manager *manager, const struct uuid
             find_unmounted(manager) == NULL && !is_left_out(manager, directory, path));
 }
 
+static bool may_change_dir(const struct log_wanted *wanted)
+{
+    return wanted->is_new && uuid_is_zero(&wanted->directory);
+}
+
 /* Returns the directory's index, or dir_count if none is usable. */
 static unsigned choose_dir(const struct log_manager *manager, struct str topic,
                            const struct log_wanted *wanted)
@@ -623,7 +653,8 @@ static unsigned choose_dir(const struct log_manager *manager, struct str topic,
     unsigned best = manager->dir_count;
 
     for (unsigned i = 0; i < manager->dir_count; i++)
-        if (has_partition(manager, i, topic, wanted->partition))
+        if (!(may_change_dir(wanted) && manager_dir_hangs(&manager->dirs[i])) &&
+            has_partition(manager, i, topic, wanted->partition))
             return i;
     for (unsigned i = 0; i < manager->dir_count; i++) {
         struct uuid id = manager_dir_id(manager, i);
@@ -673,6 +704,7 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
                                        .leader_epoch = wanted->leader_epoch,
                                        .config = *config}};
     count_pending_log(manager, dir, 1);
+    wanted->status = PST_AGAIN;
     return job;
 }
 
@@ -707,7 +739,7 @@ static void keep_opened(struct log_manager *manager, struct load_job *opened)
         job->text = NULL;
         load_job_free(job);
     }
-    if (deleted_before)
+    if (deleted_before && !manager->has_forgotten_deleted)
         log_manager_forget_deleted(manager);
 }
 
@@ -745,22 +777,15 @@ static void create_directories(struct log_manager *manager, unsigned dir, struct
     free(dirs);
 }
 
-void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
-                      const struct log_config *config, struct log_wanted *wanted, unsigned count)
+/* Does all the work on the disks. Returns the jobs, in another order. */
+static struct load_job *open_planned(struct log_manager *manager, struct load_job *planned)
 {
+    bool is_alone = planned != NULL && planned->next == NULL;
     struct load_job *opened = NULL;
-    struct load_job *planned = NULL;
-    struct load_job **last = &planned;
     unsigned under_way = 0;
     struct open_waiter opening;
 
-    log_manager_begin(manager);
     opening_init(&opening);
-    for (unsigned i = 0; i < count; i++) {
-        *last = plan_open(manager, topic, topic_id, config, &wanted[i]);
-        if (*last != NULL)
-            last = &(*last)->next;
-    }
     for (unsigned i = 0; i < manager->dir_count; i++)
         create_directories(manager, i, planned);
     while (planned != NULL || under_way > 0) {
@@ -777,14 +802,183 @@ void log_manager_open(struct log_manager *manager, struct str topic, const struc
         planned = job->next;
         job->opening = &opening;
         under_way++;
-        if (count == 1)
+        if (is_alone)
             run_open(&job->job); /* rather than queue behind the workers' other jobs */
         else
             workers_submit(manager->env.workers, &job->job);
     }
     opening_destroy(&opening);
     sync_parents(manager, opened);
+    return opened;
+}
+
+/* The new logs of one directory. A syncer creates them, so that the caller can abandon them if the disk
+ * hangs. The side that sets `is_decided` second learns what the other side has done, and the syncer frees an
+ * abandoned creation. */
+struct dir_creation {
+    struct worker_job job;
+    struct log_manager *manager;
+    unsigned dir;
+    struct load_job *jobs;
+    struct completion finished;
+    _Atomic bool is_decided;
+    char topic[LOG_NAME_BYTES_MAX]; /* the jobs point to it */
+};
+
+/* The partitions are in another directory by now. If a folder stays, the next start takes it for a stray. */
+static void undo_creation(struct dir_creation *creation)
+{
+    struct log_manager *manager = creation->manager;
+
+    while (creation->jobs != NULL) {
+        struct load_job *job = creation->jobs;
+
+        creation->jobs = job->next;
+        count_pending_log(manager, job->dir, -1);
+        if (job->status == PST_OK && (job->had_folder ? log_close(job->log) : log_delete(job->log)) != PST_OK)
+            log_manager_report(manager, manager->dirs[job->dir].dir,
+                               "the unused folder of a new partition could not be removed");
+        load_job_free(job);
+    }
+    pthread_mutex_lock(&manager->mutex);
+    manager->dirs[creation->dir].has_abandoned = false;
+    pthread_cond_broadcast(&manager->idle);
+    pthread_mutex_unlock(&manager->mutex);
+    free(creation);
+}
+
+static void run_dir_creation(struct worker_job *job)
+{
+    struct dir_creation *creation = CONTAINER_OF(job, struct dir_creation, job);
+    struct log_manager *manager = creation->manager;
+
+    creation->jobs = open_planned(manager, creation->jobs);
+    if (atomic_exchange(&creation->is_decided, true))
+        undo_creation(creation);
+    else
+        completion_signal(&creation->finished);
+    sem_post(&manager->creation_news);
+}
+
+/* Whether the directory hangs, and choose_dir would now prefer one that does not. */
+static bool should_leave_dir(const struct log_manager *manager, const struct manager_dir *dir)
+{
+    for (unsigned i = 0; i < manager->dir_count && manager_dir_hangs(dir); i++) {
+        const struct manager_dir *other = &manager->dirs[i];
+
+        if (!log_dir_is_offline(other->dir) && !manager_dir_hangs(other) &&
+            is_better_dir(manager, other, dir))
+            return true;
+    }
+    return false;
+}
+
+/* Returns false if the syncer has just finished. */
+static bool abandon_creation(struct dir_creation *creation)
+{
+    struct log_manager *manager = creation->manager;
+    struct manager_dir *dir = &manager->dirs[creation->dir];
+    bool is_abandoned;
+
+    pthread_mutex_lock(&manager->mutex);
+    is_abandoned = !atomic_exchange(&creation->is_decided, true);
+    dir->has_abandoned = is_abandoned;
+    pthread_mutex_unlock(&manager->mutex);
+    return is_abandoned;
+}
+
+/* Takes over the jobs, which are all for one directory. Returns them when they have run, or NULL if they were
+ * abandoned. */
+static struct load_job *create_unless_hanging(struct log_manager *manager, struct load_job *planned)
+{
+    const struct manager_dir *dir = &manager->dirs[planned->dir];
+    struct dir_creation *creation = malloc(sizeof *creation);
+    struct str topic = planned->identity.topic;
+    struct load_job *opened;
+
+    if (creation == NULL)
+        return open_planned(manager, planned);
+    *creation = (struct dir_creation){.job = {.run = run_dir_creation, .may_use_spare = true},
+                                      .manager = manager,
+                                      .dir = planned->dir,
+                                      .jobs = planned};
+    snprintf(creation->topic, sizeof creation->topic, "%.*s", STR_FORMAT(topic));
+    for (struct load_job *job = planned; job != NULL; job = job->next)
+        job->identity.topic = str_of(creation->topic);
+    completion_init(&creation->finished);
+    workers_submit(manager->env.syncers, &creation->job);
+    /* The caller must not poll, because the disk watch takes a thread that runs for one that does not hang.
+     */
+    while (!completion_wait_for(&creation->finished, 0)) {
+        if (should_leave_dir(manager, dir) && abandon_creation(creation))
+            return NULL;
+        sem_wait(&manager->creation_news);
+    }
+    opened = creation->jobs;
+    for (struct load_job *job = opened; job != NULL; job = job->next)
+        job->identity.topic = topic;
+    free(creation);
+    return opened;
+}
+
+/* Removes from the list, and returns, the jobs that have the same directory as the first one. */
+static struct load_job *take_jobs_of_one_dir(struct load_job **list)
+{
+    unsigned dir = (*list)->dir;
+    struct load_job *taken = NULL;
+    struct load_job **last = &taken;
+
+    while (*list != NULL) {
+        if ((*list)->dir != dir) {
+            list = &(*list)->next;
+            continue;
+        }
+        *last = *list;
+        *list = (*list)->next;
+        last = &(*last)->next;
+    }
+    *last = NULL;
+    return taken;
+}
+
+/* Returns false if the jobs, which are all for one directory, were abandoned. */
+static bool open_in_dir(struct log_manager *manager, struct load_job *planned)
+{
+    bool may_abandon = manager->dir_count > 1;
+    struct load_job *opened;
+
+    for (const struct load_job *job = planned; job != NULL; job = job->next)
+        may_abandon &= may_change_dir(job->wanted);
+    pthread_mutex_lock(&manager->mutex);
+    while (manager->dirs[planned->dir].has_abandoned) /* that creation may use the same folders */
+        pthread_cond_wait(&manager->idle, &manager->mutex);
+    pthread_mutex_unlock(&manager->mutex);
+    opened = may_abandon ? create_unless_hanging(manager, planned) : open_planned(manager, planned);
+    if (opened == NULL)
+        return false;
     keep_opened(manager, opened);
+    return true;
+}
+
+void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
+                      const struct log_config *config, struct log_wanted *wanted, unsigned count)
+{
+    log_manager_begin(manager);
+    for (unsigned i = 0; i < count; i++)
+        wanted[i].status = PST_AGAIN;
+    for (bool is_done = false; !is_done;) {
+        struct load_job *planned = NULL;
+        struct load_job **last = &planned;
+
+        for (unsigned i = 0; i < count; i++) {
+            *last = wanted[i].status == PST_AGAIN ? plan_open(manager, topic, topic_id, config, &wanted[i])
+                                                  : NULL;
+            if (*last != NULL)
+                last = &(*last)->next;
+        }
+        for (is_done = true; planned != NULL;)
+            is_done &= open_in_dir(manager, take_jobs_of_one_dir(&planned));
+    }
 }
 
 enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, int32_t partition)

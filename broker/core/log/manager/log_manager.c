@@ -5,6 +5,8 @@
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "common/bug.h"
 
+#include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -52,6 +54,7 @@ void log_manager_free(struct log_manager *manager)
     pthread_mutex_destroy(&manager->checkpoint_lock);
     pthread_mutex_destroy(&manager->mutex);
     pthread_cond_destroy(&manager->idle);
+    sem_destroy(&manager->creation_news);
     pthread_mutex_destroy(&manager->files.mutex);
     free(manager->dirs);
     free(manager);
@@ -72,6 +75,7 @@ enum pst_status log_manager_new(const struct log_manager_settings *settings, str
     pthread_mutex_init(&manager->checkpoint_lock, NULL);
     pthread_mutex_init(&manager->mutex, NULL);
     pthread_cond_init(&manager->idle, NULL);
+    sem_init(&manager->creation_news, 0, 0);
     pthread_mutex_init(&manager->files.mutex, NULL);
     manager->env.make_room = log_manager_bound_files;
     manager->env.replicated |= settings->find_cluster_id != NULL;
@@ -268,13 +272,24 @@ bool log_manager_has_room(const struct log_manager *manager, unsigned partition_
     int64_t available;
 
     for (unsigned i = 0; i < manager->dir_count; i++) {
-        if (!log_dir_is_offline(manager->dirs[i].dir) &&
-            !(spares_cordoned && log_dir_is_cordoned(manager->dirs[i].dir)) &&
-            log_dir_space(manager->dirs[i].dir, &total, &available) == PST_OK &&
-            available >= (int64_t)partition_count * PARTITION_BYTES)
+        const struct manager_dir *dir = &manager->dirs[i];
+
+        if (log_dir_is_offline(dir->dir) || (spares_cordoned && log_dir_is_cordoned(dir->dir)))
+            continue;
+        if (manager_dir_hangs(dir)) /* asking it could hang too, so its last measurement counts */
+            available = log_dir_room_bytes(dir->dir);
+        else if (log_dir_space(dir->dir, &total, &available) != PST_OK)
+            continue;
+        if (available >= (int64_t)partition_count * PARTITION_BYTES)
             return true;
     }
     return false;
+}
+
+void log_manager_set_silent(struct log_manager *manager, unsigned index, bool is_silent)
+{
+    if (atomic_exchange(&manager->dirs[index].is_silent, is_silent) != is_silent)
+        sem_post(&manager->creation_news);
 }
 
 void log_manager_cordon(struct log_manager *manager, struct str list)
@@ -347,11 +362,25 @@ void log_manager_unhide(struct log_manager *manager, struct manager_log *entry, 
     pthread_mutex_unlock(&manager->mutex);
 }
 
+void log_manager_mark_deleted(struct log_manager *manager, const struct log *log)
+{
+    char path[PATH_MAX];
+    int fd;
+
+    if (log_is_offline(log) || log_dir_is_stalled(log_dir_of(log)))
+        return;
+    snprintf(path, sizeof path, "%s/" TOPIC_DELETED_FILE, log_path(log));
+    fd = manager->env.files->open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+    if (fd >= 0)
+        manager->env.files->close(fd);
+}
+
 enum pst_status log_manager_delete(struct log_manager *manager, struct log *log)
 {
     struct manager_log *entry = log_manager_take(manager, log);
     enum pst_status status = log_delete(log);
 
+    manager->has_forgotten_deleted = false;
     log_manager_entry_free(entry);
     return status;
 }

@@ -138,6 +138,7 @@ struct log_wanted {
     int32_t partition;
     int32_t leader_epoch;
     struct uuid directory; /* id of the assigned log directory; zero: unknown */
+    bool is_new; /* the replica has just been assigned to this broker, so no folder has its records */
     /* out */
     enum pst_status status;
     char *text; /* malloc'ed or NULL */
@@ -147,12 +148,17 @@ struct log_wanted {
  *
  * An existing log is opened where it is. A new log goes to its assigned directory. If that is unknown or,
  * in a cluster, gone, it goes to the online directory with the fewest partitions, and to a cordoned one
- * only as a last resort.
+ * only as a last resort. If the disk that was chosen for a new replica hangs, the replica goes to another
+ * one.
  *
  * log_manager_find returns the logs whose status is PST_OK. The status is PST_OFFLINE if no suitable
  * directory is online, and otherwise that of log_open. */
 void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
                       const struct log_config *config, struct log_wanted *wanted, unsigned count);
+/* Call it if the log's topic is deleted, but log_manager_delete has to wait. After a crash in between, the
+ * next start then deletes the folder, provided that the metadata does not know it. Without the mark, as after
+ * an error, it keeps the folder as a stray. Blocks. */
+void log_manager_mark_deleted(struct log_manager *manager, const struct log *log);
 /* Deletes and frees a log of this manager, because its topic was deleted or its replica has moved to
  * another broker. Waits for the log's retention and flush jobs. The files are removed after
  * file.delete.delay.ms. Blocks. */
@@ -161,6 +167,9 @@ MUST_CHECK enum pst_status log_manager_delete(struct log_manager *manager, struc
  * a new partition of the same name would find their offsets after a crash. Blocks. */
 void log_manager_forget_deleted(struct log_manager *manager);
 
+/* Notes whether the directory is stalled, or its disk has completed nothing for a few seconds, which is known
+ * much earlier. New logs then avoid it. Any thread; does not block. */
+void log_manager_set_silent(struct log_manager *manager, unsigned index, bool is_silent);
 /* Whether at least one directory is online. */
 bool log_manager_is_online(const struct log_manager *manager);
 /* Whether a directory that accepts new partitions has space for the files of this many. Blocks. */

@@ -3,11 +3,13 @@
 #define PENSTOCK_BROKER_CORE_LOG_MANAGER_LOG_MANAGER_INTERNAL_H
 
 #include "broker/core/log/files/checkpoint.h"
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/log/verify.h"
 #include "common/hashmap.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 
 enum checkpoint_kind {
     CHECKPOINT_RECOVERY_POINT,
@@ -50,8 +52,17 @@ struct manager_dir {
     struct dir_scrub scrub;
     bool closed; /* all its logs are closed and durable */
     struct interrupted_move *moves;
-    bool syncs_singly; /* syncfs cannot be trusted here; files_bound's mutex, except at shutdown */
+    _Atomic bool is_silent;     /* see log_manager_set_silent */
+    _Atomic bool has_abandoned; /* an abandoned creation of logs still runs; written under the mutex */
+    bool syncs_singly;          /* syncfs cannot be trusted here; files_bound's mutex, except at shutdown */
 };
+
+static inline bool manager_dir_hangs(const struct manager_dir *dir)
+{
+    return dir->is_silent || dir->has_abandoned || log_dir_is_stalled(dir->dir);
+}
+
+#define TOPIC_DELETED_FILE ".topic.deleted" /* in a partition's folder; see log_manager_mark_deleted */
 
 /* A log's end offset at one moment.  It says nothing about records appended after a later truncation. */
 struct end_sample {
@@ -127,10 +138,13 @@ struct log_manager {
     pthread_mutex_t checkpoint_lock; /* serializes checkpoint writes; taken before any other lock */
     pthread_mutex_t mutex;
     pthread_cond_t idle;
+    sem_t creation_news;  /* wakes log_manager_open: a creation has ended, or a disk's silence has begun or
+                             ended */
     struct hashmap *logs; /* "topic-N" -> struct manager_log */
     struct periodic_work work[PERIODIC_COUNT];
     unsigned removal_jobs; /* that empty the trash, queued or running; mutex */
     struct files_bound files;
+    _Atomic bool has_forgotten_deleted; /* the checkpoint files name only logs that are open */
     _Atomic bool stopping;
     _Atomic bool has_full_dir; /* at the last tick */
     bool awaits_disk;          /* some logs are offline because an empty directory may lack its disk */

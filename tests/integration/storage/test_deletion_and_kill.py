@@ -1,0 +1,31 @@
+"""A broker is killed after it has acknowledged a topic's deletion, while a thread still uses the topic's log."""
+import os
+from pathlib import Path
+
+from tests.harness.admin import create
+from tests.harness.batches import batch
+from tests.harness.penstock import Broker, run, wait_for
+
+
+def the_next_start_finishes_the_deletion():
+    broker = Broker(faults=True).start()
+    for is_created_again in False, True:
+        client = broker.client()
+        create(client, "orders", {"penstock.index": "key", "internal.segment.bytes": "1024"})
+        broker.fail("ftruncate", ".keyindex", "HOLD")
+        for _ in range(2):
+            assert client.produce("orders", batch([bytes(800)]))[0] == 0
+        wait_for(lambda: list(Path(broker.dir).glob("orders-0/*.keyindex*")), "the thread that builds the index")
+        assert client.delete_topic("orders") == 0 and os.path.isdir(broker.dir + "/orders-0")
+        if is_created_again:
+            create(client, "orders")
+        broker.kill()
+        broker.work()
+        broker.start()
+        wait_for(lambda: not list(Path(broker.dir).glob("orders-0.*")), "the removal of the old folder")
+        assert os.path.isdir(broker.dir + "/orders-0") == is_created_again
+    assert broker.client().read_all("orders") == []
+    broker.stop()
+
+
+run(the_next_start_finishes_the_deletion)
