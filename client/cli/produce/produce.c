@@ -321,8 +321,8 @@ static bool is_blank_line(struct str line)
 /* With -Z, an empty line is a null value. */
 static bool is_blank_json_line(const struct produce *produce, struct str line)
 {
-    return !(produce->null_empty && line.length == 0) && is_blank_line(line) &&
-           serializer_encodes(&produce->serializers.parts[RECORD_VALUE]);
+    return serializer_encodes(&produce->serializers.parts[RECORD_VALUE]) &&
+           !(produce->null_empty && line.length == 0) && is_blank_line(line);
 }
 
 static bool send_line(struct produce *produce, const struct lines *lines, struct str line)
