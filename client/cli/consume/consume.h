@@ -25,10 +25,10 @@ struct consumed_partition {
     int64_t stop; /* first offset not to print; INT64_MAX: no limit */
 
     /* only if the command commits */
-    uint32_t generation; /* changes when the reading starts anew, so that older output is not committed */
+    uint16_t generation; /* changes when the reading starts anew, so that older output is not committed */
     int64_t first, next; /* the offsets that this generation has printed; -1: none */
     int64_t delivered;   /* the offset after the last record that counts as delivered; -1: none */
-    int64_t last_ms;     /* the timestamp of that record */
+    uint32_t last_stamp; /* the low bits of that record's timestamp */
     bool resumes;        /* it was revoked, and may not be committed up to `next`; see consume_skip_printed */
     int64_t resumed_at;  /* the first offset that was polled since; -1: none */
     int64_t unread; /* the first offset that was committed but that a dead reader did not take; -1: none */

@@ -22,7 +22,7 @@ void consume_track(struct consume *consume, struct consumed_partition *part,
     output_tracker_note(&consume->tracker,
                         (struct output_tracker_record){.owner = part,
                                                        .offset = message->offset,
-                                                       .timestamp_ms = message->timestamp_ms,
+                                                       .stamp = (uint32_t)message->timestamp_ms,
                                                        .generation = part->generation});
     if (part->first < 0)
         part->first = message->offset;
@@ -52,7 +52,7 @@ size_t consume_mark_taken(struct consume *consume)
             taken[i].is_committed)
             continue;
         part->delivered = taken[i].offset + 1;
-        part->last_ms = taken[i].timestamp_ms;
+        part->last_stamp = taken[i].stamp;
         mark_delivered(consume, part);
     }
     return count;
@@ -80,7 +80,7 @@ void consume_mark_written(struct consume *consume, bool is_end)
             continue;
         record->is_committed = true;
         part->delivered = record->offset + 1;
-        part->last_ms = record->timestamp_ms;
+        part->last_stamp = record->stamp;
     }
     for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;) {
         if (!is_end && part->assigned)
@@ -108,7 +108,8 @@ size_t consume_skip_printed(struct consume *consume, struct consumed_partition *
         part->resumed_at = messages[0].offset;
     while (at < count && messages[at].offset < part->next - 1)
         at++;
-    if (at < count && messages[at].offset == part->next - 1 && messages[at].timestamp_ms == part->last_ms) {
+    if (at < count && messages[at].offset == part->next - 1 &&
+        (uint32_t)messages[at].timestamp_ms == part->last_stamp) {
         part->resumes = false;
         mark_delivered(consume, part);
         consume->is_skipping = at + 1 == count;

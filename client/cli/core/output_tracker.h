@@ -13,8 +13,9 @@
 struct output_tracker_record {
     int64_t end; /* bytes of output up to the end of this record; the other fields are the caller's */
     void *owner;
-    int64_t offset, timestamp_ms;
-    uint32_t generation;
+    int64_t offset;
+    uint32_t stamp; /* the low bits of its timestamp */
+    uint16_t generation;
     bool is_committed; /* before the reader has taken it */
 };
 

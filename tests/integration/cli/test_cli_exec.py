@@ -76,10 +76,11 @@ def the_record_is_on_standard_input_and_in_the_environment():
     penstock("topics create odd -c retention.ms=-1")
     penstock("produce -J -t odd", "".join(json.dumps(record) + "\n" for record in records).encode())
     penstock("configs set -G odd-shared share.auto.offset.reset=earliest")
-    script = 'cat > $PENSTOCK_RECORD_OFFSET.in; env -0 > $PENSTOCK_RECORD_OFFSET.env; ls /proc/self/fd/ | wc -l; yes | head -n 1'
+    script = 'cat > $PENSTOCK_RECORD_OFFSET.in; env -0 > $PENSTOCK_RECORD_OFFSET.env; '
+    script += 'ls /proc/self/fd/ | wc -l; { yes; echo $? > piped; } | true; cat piped'  # no descriptor leaks, and SIGPIPE works
     os.environ["PENSTOCK_RECORD_HEADER_INHERITED"] = "of another record"
     for line, more in ("consume -G odd odd -o beginning", {}), ("consume --share odd-shared odd", {"ATTEMPT": "1"}):
-        assert penstock(line + " -e" + executing(script), says="odd 0 offset 2: the key or a header is too large") == b"4\ny\n" * 3
+        assert penstock(line + " -e" + executing(script), says="odd 0 offset 2: the key or a header is too large") == b"4\n141\n" * 3
         assert pathlib.Path(TMP, "0.in").read_bytes() == value and not os.path.exists(os.path.join(TMP, "injected"))
         listed = ",".join(encode(name) + ("" if it is None else ":" + encode(it)) for name, it in zip(headers[::2], headers[1::2]))
         assert observe("0") == {"TOPIC": "odd", "PARTITION": "0", "OFFSET": "0", "TIMESTAMP": "1714568400000", "KEY": key,
