@@ -91,6 +91,11 @@ objects = $(patsubst %.c,$(BUILD)/%.o,$(1))
 BASE_OBJ     := $(call objects,$(COMMON_SRC) $(PROTOCOL_SRC)) $(patsubst %.c,%.o,$(GEN_SOURCES)) $(GEN)/schemas.o
 BROKER_OBJ   := $(call objects,$(BROKER_SRC)) $(GEN)/console_files.o
 CLIENT_OBJ   := $(call objects,$(CLIENT_SRC))
+# What libpenstock may use of common/ and protocol/. `make library` compiles nothing else, and so needs none of the broker's packages.
+CLIENT_BASE_SRC := $(filter-out protocol/msgc.c,$(wildcard $(addsuffix /*.c,common $(addprefix common/,auth codec http json os text) \
+                                                                      protocol protocol/groups protocol/link)))
+CLIENT_MESSAGES := $(sort $(shell sed -n 's|^.include "\(msg/.*\)\.h"|\1|p' $(CLIENT_SRC) $(CLIENT_BASE_SRC) $(wildcard client/*/*.h protocol/*.h protocol/groups/*.h protocol/link/*.h)))
+CLIENT_BASE_OBJ := $(call objects,$(CLIENT_BASE_SRC)) $(CLIENT_MESSAGES:%=$(GEN)/%.o)
 CLI_OBJ      := $(call objects,$(CLI_SRC))
 SUPPORT_OBJ  := $(call objects,$(SUPPORT_SRC))
 FUZZ_OBJ     := $(call objects,tests/fuzz/fuzz.c $(FUZZ_MAIN))
@@ -102,6 +107,7 @@ BROKER_LIB := $(BUILD)/libbroker.a
 SUPPORT_LIB := $(BUILD)/tests/libsupport.a
 CLI_LIB    := $(BUILD)/tests/libcli.a
 CLIENT_LIB := $(BUILD)/libclient.a
+CLIENT_BASE_LIB := $(BUILD)/libclientbase.a
 CLIENT_A   := $(BUILD)/libpenstock.a
 CLIENT_SO  := $(BUILD)/libpenstock.so
 
@@ -168,6 +174,8 @@ $(GEN)/%.o: $(GEN)/%.c $(BUILD)/flags | $(GEN_HEADERS)
 	$(Q)$(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
 $(BASE_LIB): $(BASE_OBJ)
+$(CLIENT_BASE_LIB): $(CLIENT_BASE_OBJ)
+$(BASE_LIB) $(CLIENT_BASE_LIB):
 	@rm -f $@
 	$(call say,AR)
 	$(Q)$(AR) rcs $@ $^
@@ -195,14 +203,16 @@ $(CLIENT_LIB): $(BASE_OBJ) $(CLIENT_OBJ)
 	$(Q)$(AR) rcs $@ $^
 
 # The library for users: one object in which only pst_* symbols are global, so that none clashes with the application's.
-$(CLIENT_A): $(CLIENT_OBJ) $(BASE_LIB)
+$(CLIENT_A): $(CLIENT_OBJ) $(CLIENT_BASE_LIB)
 	@rm -f $@
 	$(call say,AR)
 	$(Q)$(LD) -r -o $(BUILD)/penstock.o $^
 	$(Q)$(OBJCOPY) --wildcard --keep-global-symbol='pst_*' $(BUILD)/penstock.o
 	$(Q)$(AR) rcs $@ $(BUILD)/penstock.o
 
-$(CLIENT_SO): $(CLIENT_OBJ) $(BASE_LIB)
+# A function that is missing from CLIENT_BASE_SRC fails the link. With a sanitizer, the program supplies some symbols.
+$(CLIENT_SO): private ALL_LDFLAGS += $(if $(filter -fsanitize%,$(MODE) $(CFLAGS)),,-Wl$(comma)--no-undefined)
+$(CLIENT_SO): $(CLIENT_OBJ) $(CLIENT_BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -shared -Wl,--as-needed,-soname,libpenstock.so.$(SOVERSION) -o $@.$(SOVERSION) $^ $(ALL_LDFLAGS) $(BASE_LIBS)
 	$(Q)ln -sf $(@F).$(SOVERSION) $@
@@ -432,7 +442,7 @@ check-clients: all unit-bins ## test with other projects' Kafka clients; skips c
 	tests/clients/run --build $(BUILD)
 
 CLUSTER_ARGS ?=
-check-cluster: all $(BUILD)/penstockd-faults ## inject faults under load into three brokers with Apache Kafka's controllers (4 minutes; an hour with CLUSTER_ARGS=--soak)
+check-cluster: all examples $(BUILD)/penstockd-faults ## inject faults under load into three brokers with Apache Kafka's controllers (4 minutes; an hour with CLUSTER_ARGS=--soak)
 	tests/cluster/run --build $(BUILD) $(CLUSTER_ARGS)
 
 SCENARIOS ?=
@@ -536,6 +546,18 @@ install: all ## install below $(DESTDIR)$(PREFIX): programs, library, manuals, c
 	$(Q)$(MAKE) --no-print-directory install-files install-controller
 	$(if $(DESTDIR),,$(Q)conf/installed.sh $(LIBDIR)/libpenstock.so.$(SOVERSION) $(PREFIX)/lib/sysusers.d/penstock.conf)
 
+.PHONY: library install-library install-library-files
+library: ## build only libpenstock, on all CPUs; conf/deps.sh --library installs the packages for it
+	+$(Q)$(build_on_all_cpus) $(CLIENT_A) $(CLIENT_SO)
+ifneq ($(word 2,$(MAKECMDGOALS)),)
+library: $(CLIENT_A) $(CLIENT_SO)
+endif
+
+install-library: library ## build and install only libpenstock, its headers, and its files for pkg-config and CMake
+	@find $(BUILD) -user root -exec chown -h --reference=Makefile {} + 2>/dev/null || true
+	$(Q)$(MAKE) --no-print-directory install-library-files
+	$(if $(DESTDIR),,$(Q)conf/installed.sh $(LIBDIR)/libpenstock.so.$(SOVERSION))
+
 # install-files installs without building. The packages and the installation test use it.
 BIN      = $(DESTDIR)$(PREFIX)/bin
 SBIN     = $(DESTDIR)$(PREFIX)/sbin
@@ -544,22 +566,25 @@ DATA     = $(DESTDIR)$(PREFIX)/share
 UNIT     = $(DESTDIR)$(PREFIX)/lib/systemd/system
 SYSUSERS = $(DESTDIR)$(PREFIX)/lib/sysusers.d
 .PHONY: install-files
-install-files:
-	install -d $(BIN) $(SBIN) $(LIB)/pkgconfig $(LIB)/cmake/Penstock $(UNIT) $(SYSUSERS) $(DESTDIR)$(PREFIX)/include/penstock \
-	    $(addprefix $(DATA)/man/,man1 man3 man8) $(DATA)/bash-completion/completions $(DATA)/zsh/site-functions \
-	    $(DATA)/doc/penstock $(addprefix $(DATA)/penstock/,prometheus grafana) $(DESTDIR)$(SYSCONFDIR)/penstock
-	install -m 755 $(BUILD)/penstockd $(SBIN)/
-	ln -sf ../sbin/penstockd $(BIN)/penstockd # sbin is not in every user's PATH
-	install -m 755 $(BUILD)/penstock $(BIN)/
+install-library-files:
+	install -d $(LIB)/pkgconfig $(LIB)/cmake/Penstock $(DESTDIR)$(PREFIX)/include/penstock
 	install -m 644 $(CLIENT_A) $(LIB)/
 	install -m 755 $(CLIENT_SO).$(SOVERSION) $(LIB)/
 	ln -sf libpenstock.so.$(SOVERSION) $(LIB)/libpenstock.so
 	install -m 644 client/include/penstock/*.h $(DESTDIR)$(PREFIX)/include/penstock/
 	sed 's|@PREFIX@|$(PREFIX)|; s|@VERSION@|$(VERSION)|; s|^libdir=.*|libdir=$(LIBDIR:$(PREFIX)/%=$${prefix}/%)|' \
 	    client/penstock.pc.in | sed 's|@STATIC_LIBS@|$(BASE_STATIC_LIBS)|' >$(LIB)/pkgconfig/penstock.pc
-	sed "s|@INCLUDE@|$$(realpath -ms --relative-to=$(LIBDIR) $(PREFIX)/include)|" client/PenstockConfig.cmake.in \
+	sed "s|@INCLUDE@|$$(realpath -ms --relative-to=$(LIBDIR) $(PREFIX)/include)|; s|@STATIC_LIBS@|$(BASE_STATIC_LIBS)|" client/PenstockConfig.cmake.in \
 	    >$(LIB)/cmake/Penstock/PenstockConfig.cmake
 	sed 's|@VERSION@|$(VERSION)|' client/PenstockConfigVersion.cmake.in >$(LIB)/cmake/Penstock/PenstockConfigVersion.cmake
+
+install-files: install-library-files
+	install -d $(BIN) $(SBIN) $(UNIT) $(SYSUSERS) \
+	    $(addprefix $(DATA)/man/,man1 man3 man8) $(DATA)/bash-completion/completions $(DATA)/zsh/site-functions \
+	    $(DATA)/doc/penstock $(addprefix $(DATA)/penstock/,prometheus grafana) $(DESTDIR)$(SYSCONFDIR)/penstock
+	install -m 755 $(BUILD)/penstockd $(SBIN)/
+	ln -sf ../sbin/penstockd $(BIN)/penstockd # sbin is not in every user's PATH
+	install -m 755 $(BUILD)/penstock $(BIN)/
 	for page in $(MANUALS); do install -m 644 $$page $(DATA)/man/man$${page##*.}/ || exit 1; done
 	install -m 644 conf/completion/penstock.bash $(DATA)/bash-completion/completions/penstock
 	ln -sf penstock $(DATA)/bash-completion/completions/penstockd

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Installs the packages needed to build and test, on Debian and Ubuntu: deps.sh [--develop | --browser | --cluster | --images | --deploy | --release]
+# Installs the packages needed to build and test, on Debian and Ubuntu: deps.sh [--library | --develop | --browser | --cluster | --images | --deploy | --release]
 #
+# --library installs only what `make library` needs.
 # --develop adds the linters, clang and optional test tools. --browser adds Chromium and npm, for the console's tests.
 # --cluster adds Java and Maven, for Apache Kafka's controllers, and a KDC. --release adds the cross compiler and the packaging tools.
 # --images adds the tools of the images with a shell, and --deploy what `make check-deploy` needs.
@@ -8,8 +9,8 @@
 # The script needs root or sudo, unless all packages are already installed.
 set -eu
 
-libraries='libevent-dev libjansson-dev libssl-dev zlib1g-dev libdeflate-dev liblz4-dev libzstd-dev libsnappy-dev libpcre2-dev libxxhash-dev
-    libyaml-dev libcurl4-openssl-dev libkrb5-dev libcmocka-dev'
+client_libraries='libssl-dev zlib1g-dev libdeflate-dev liblz4-dev libzstd-dev libsnappy-dev libpcre2-dev libkrb5-dev'
+libraries="$client_libraries libevent-dev libjansson-dev libxxhash-dev libyaml-dev libcurl4-openssl-dev libcmocka-dev"
 build="build-essential pkg-config $libraries"
 images='busybox-static ca-certificates netcat-openbsd'
 tests='curl jq openssl python3'
@@ -29,6 +30,7 @@ esac
 
 case ${1-} in
 '') wanted="$build $tests" ;;
+--library) wanted="build-essential pkg-config $client_libraries" ;;
 --develop) wanted="$build $tests $images $develop $kerberos" ;;
 --browser) wanted="$build $tests $browser" ;;
 --cluster) wanted="$build $tests $cluster $kerberos" ;;
@@ -38,7 +40,7 @@ case ${1-} in
 --print-missing) wanted="$build python3" ;;
 --print-images) echo "$build $tests $images"; exit ;;
 --print-libraries) echo "$libraries"; exit ;;
-*) sed -n '2,8s/^# \{0,1\}//p' "$0"; exit 2 ;;
+*) sed -n '2,9s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
 
 if ! command -v apt-get >/dev/null; then

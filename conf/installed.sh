@@ -1,12 +1,13 @@
 #!/bin/sh
-# Updates the linker cache, the users and systemd after `make install`: installed.sh LIBRARY SYSUSERS
+# Updates the linker cache, the users and systemd after `make install`: installed.sh LIBRARY [SYSUSERS]
 #
 # LIBRARY is the full path of the shared library, and SYSUSERS that of the file that defines the daemon's user.
+# `make install-library` passes no SYSUSERS.
 library=$1
-sysusers=$2
+sysusers=${2-}
 PATH=$PATH:/sbin:/usr/sbin
-if [ "$(id -u)" = 0 ]; then
-    ldconfig
+[ "$(id -u)" != 0 ] || ldconfig
+if [ "$(id -u)" = 0 ] && [ -n "$sysusers" ]; then
     if command -v systemd-sysusers >/dev/null; then systemd-sysusers "$sysusers"; fi
     if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 fi

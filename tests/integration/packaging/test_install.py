@@ -74,6 +74,27 @@ def the_tree_has_every_file_and_no_other():
     assert output(PROGRAM, "--version").startswith("penstock ")
 
 
+def the_library_installs_alone():
+    tree = os.path.join(TMP, "library")
+    make("install-library-files", tree)
+    assert files(tree) == sorted(name for name in FILES if re.match(r"usr/(include|lib/(cmake|pkgconfig|libpenstock))", name))
+    make("uninstall", tree)
+    assert files(tree) == []
+
+
+def the_library_builds_without_the_packages_of_the_broker():
+    """A dry run for an empty build folder names the sources, and the preprocessor names their headers."""
+    empty = os.path.join(TMP, "empty")
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("MAKE") and name != "MFLAGS"}
+    commands = output("make", "-n", "V=1", "BUILD=" + empty, "library", cwd=ROOT, env=environment)
+    sources = re.findall(r" -c -o \S+ (\S+)$", commands.replace(empty, os.path.abspath(BUILD)), re.M)
+    assert "client/producer/producer.c" in sources and not re.search(r" (broker|client/cli|tests)/|python", commands), commands
+    assert set(re.findall(r" -l(\S+)", commands)) == {"ssl", "crypto", "z", "deflate", "lz4", "zstd", "snappy", "pcre2-8"}
+    headers = output(*os.environ.get("CC", "cc").split(), "-M", "-w", "-D_GNU_SOURCE", "-I.", "-I", os.path.abspath(BUILD) + "/gen", "-xc", "-",
+                     cwd=ROOT, input="".join('#include "%s"\n' % source for source in sources))
+    assert "/zstd.h" in headers and not re.findall(r"/(?:event2/|curl/|jansson|yaml|xxh|cmocka)\S*", headers)
+
+
 def a_second_installation_keeps_the_configuration():
     path = os.path.join(TREE, "etc/penstock/penstock.properties")
     with open(path, "w") as f:
@@ -194,13 +215,17 @@ def the_c_example_works(source, port):
     with open(project + "/CMakeLists.txt", "w") as f:
         f.write("cmake_minimum_required(VERSION 3.10)\nproject(greet C)\nfind_package(Penstock 99 QUIET)\n"
                 "if(Penstock_FOUND)\nmessage(FATAL_ERROR too-old)\nendif()\nfind_package(Penstock 0.4 REQUIRED)\n"
-                "add_executable(greet ../greet.c)\ntarget_link_libraries(greet Penstock::penstock)\n")
+                "add_executable(greet ../greet.c)\ntarget_link_libraries(greet Penstock::penstock)\n"
+                "add_executable(static ../greet.c)\ntarget_link_libraries(static Penstock::penstock_static)\n")
     output("cmake", "-S", project, "-B", project, "-DCMAKE_PREFIX_PATH=" + os.path.join(TREE, "usr"))
     subprocess.run(["cmake", "--build", project], check=True)
-    assert output(project + "/greet").startswith("acknowledged at offset ")
+    for name in "greet", "static":
+        assert output(project + "/" + name).startswith("acknowledged at offset ")
+        assert ("libpenstock" in output("readelf", "-d", project + "/" + name)) == (name == "greet")
 
 
-run(the_tree_has_every_file_and_no_other, a_second_installation_keeps_the_configuration,
+run(the_tree_has_every_file_and_no_other, the_library_installs_alone, the_library_builds_without_the_packages_of_the_broker,
+    a_second_installation_keeps_the_configuration,
     uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed,
     manuals_list_every_option_and_command, bash_completes_commands_options_and_topics,
     the_installed_library_works)
