@@ -353,12 +353,15 @@ $(EXAMPLE_BIN): $(BUILD)/%: client/%.c $(CLIENT_SO)
 	$(call say,LINK)
 	$(Q)$(CC) -Iclient/include $(WARNINGS) $(MODE) $(CFLAGS) -o $@ $^ $(ALL_LDFLAGS) -Wl,-rpath,'$$ORIGIN/..'
 
-.PHONY: examples test-programs package-programs quick-bins unit-bins fuzz-bins
+.PHONY: examples test-programs package-programs earlier-releases quick-bins unit-bins fuzz-bins
 examples: $(EXAMPLE_BIN) ## build the library's examples in client/examples
 QUICK_BIN := $(filter-out $(addprefix %/,$(filter test_%,$(file <tests/slow.txt))),$(UNIT_BIN))
 # The integration tests start these programs, and the tests of the packages install those.
 test-programs: all $(CORE)/penstockd examples $(BUILD)/penstockd-faults $(BUILD)/store-driver
 package-programs: $(STATIC) $(IMAGE_PROGRAMS)
+# A test that needs an earlier release would otherwise build it within its own time limit.
+earlier-releases:
+	$(Q)python3 -m tests.harness.releases
 quick-bins: test-programs $(QUICK_BIN) $(FUZZ_BIN)
 unit-bins: quick-bins $(UNIT_BIN)
 fuzz-bins: $(FUZZ_BIN)

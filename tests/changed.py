@@ -99,6 +99,7 @@ def main():
     programs = ["%s/%s" % (options.build, test.removesuffix(".c")) for test in tests if test.endswith(".c")]
     programs += ["test-programs"] if any(test.startswith("tests/integration/") for test in tests) else []
     programs += ["package-programs"] if any(test.startswith("tests/integration/packaging/") for test in tests) else []
+    programs += ["earlier-releases"] if any(test.startswith("tests/integration/releases/") for test in tests) else []
     if subprocess.run([*shlex.split(options.make), *programs], cwd=ROOT, close_fds=False).returncode != 0:  # make's job server needs its descriptors
         return 2
     return subprocess.run(["tests/run", "--build", options.build, *for_runner, "--exact", *tests], cwd=ROOT).returncode

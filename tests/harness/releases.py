@@ -1,11 +1,11 @@
-"""The programs of earlier commits, built from git below build/."""
+"""The programs of earlier commits, built from git below build/. As a command, this builds the releases that the tests compare with."""
 import fcntl
 import os
 import subprocess
 
 from tests import ROOT
 
-PREVIOUS_RELEASE = "21c9f605"
+OLDER_RELEASE, PREVIOUS_RELEASE = "c1aefc54", "21c9f605"
 PROGRAMS = ("penstockd", "penstock", "libpenstock.so")
 
 
@@ -36,3 +36,8 @@ def build_commit(commit: str, programs: tuple[str, ...] = ("penstockd",), optimi
         subprocess.run(["make", "-s", "-j%d" % len(os.sched_getaffinity(0)), "-C", tree, "CONFIG=" + config, "BUILD=build/" + config, "CFLAGS=" + flags,
                         *("build/%s/%s" % (config, program) for program in programs)], stdout=subprocess.DEVNULL, env=environment, check=True)
     return os.path.join(tree, "build", config)
+
+
+if __name__ == "__main__":
+    for release in filter(has_commit, (OLDER_RELEASE, PREVIOUS_RELEASE)):
+        build_commit(release, PROGRAMS)

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.harness.releases import PREVIOUS_RELEASE, has_commit
+from tests.harness.releases import OLDER_RELEASE, PREVIOUS_RELEASE, has_commit
 
-OLDER_RELEASE, THIS_BUILD, RIGHT = "c1aefc54", "this build", "the right result"
+THIS_BUILD, RIGHT = "this build", "the right result"
 ALL_RELEASES = (OLDER_RELEASE, PREVIOUS_RELEASE, THIS_BUILD)
 LAST_RELEASES = (PREVIOUS_RELEASE, THIS_BUILD)
 LIST = Path(__file__).with_name("differences.toml")
