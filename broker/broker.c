@@ -536,6 +536,7 @@ static void free_broker_parts(struct broker *broker)
     fetch_sessions_free(broker->api.fetch_sessions);
     acl_authorizer_free(broker->authorizer);
     quotas_free(broker->api.quotas);
+    free(broker->power_loss.txn_ends);
     logged_producers_free(broker->logged_producers);
     producer_ids_free(broker->api.producer_ids);
     services_stop(&broker->services, SERVICE_FREE);

@@ -13,6 +13,7 @@
 #include "broker/core/server/defaults_recorder.h"
 #include "broker/core/server/disk_watch.h"
 #include "broker/core/server/metadata_home.h"
+#include "broker/core/server/power_loss.h"
 #include "broker/core/server/replica_manager.h"
 #include "broker/core/server/socket_server.h"
 #include "broker/core/server/stalled_stop.h"
@@ -32,6 +33,7 @@ struct broker {
     struct cluster cluster;
     struct acl_authorizer *authorizer; /* NULL: every request is allowed */
     struct logged_producers *logged_producers;
+    struct power_loss power_loss;
     struct txn_watch txn_watch;
     struct marker_router marker_router;
     struct replica_manager replicas;

@@ -15,7 +15,7 @@
 #include "broker/core/reconfig/stored_settings.h"
 #include "broker/core/sasl/logins.h"
 #include "broker/core/server/leader_epochs.h"
-#include "broker/core/server/power_loss.h"
+#include "broker/core/server/log_ends.h"
 #include "broker/core/service/missing_services.h"
 #include "broker/core/share/shares.h"
 #include "broker/core/txn/add_partitions.h"
@@ -193,8 +193,8 @@ static enum pst_status start_coordinators(struct broker *broker)
                                                    .groups = broker->api.groups,
                                                    .groups_topic = OFFSETS_TOPIC,
                                                    .write_offsets_marker = offset_write_marker};
-    broker->marker_router.power_restored_ms =
-        power_loss_last_ms(&broker->log_env, broker->api.logs, log_dir_path(broker->metadata_home.dir));
+    broker->marker_router.power_loss_ends = broker->power_loss.txn_ends;
+    broker->marker_router.power_loss_end_count = broker->power_loss.txn_end_count;
     marker_router_init(&broker->marker_router);
     add_partitions.txns = broker->api.txns;
     broker->api.add_partitions_manager = add_partitions_new(&add_partitions);
@@ -368,6 +368,27 @@ static enum pst_status check_stored_settings(const struct broker *broker, struct
     return status;
 }
 
+/* The file that shows a power loss is replaced only once the logs no longer depend on that knowledge. */
+static enum pst_status load_logs(struct broker *broker)
+{
+    const char *home = log_dir_path(broker->metadata_home.dir);
+    struct power_loss *loss = &broker->power_loss;
+    enum pst_status status = power_loss_read(loss, &broker->api, home);
+    bool has_loss = false;
+
+    if (status != PST_OK)
+        return status;
+    if (loss->is_same_boot)
+        log_manager_set_has_all_writes(broker->api.logs);
+    status = replica_manager_load(&broker->replicas);
+    broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
+    if (status == PST_OK)
+        status = log_ends_settle(&broker->api, loss->may_have_lost_writes, &has_loss);
+    if (has_loss)
+        power_loss_assume(loss, broker->api.clock);
+    return status == PST_OK ? power_loss_save(loss, &broker->api, broker->log_env.files, home) : status;
+}
+
 static void broker_registered(struct metadata_op *op)
 {
     struct metadata_start *start = CONTAINER_OF(op, struct metadata_start, op);
@@ -390,10 +411,8 @@ static void broker_registered(struct metadata_op *op)
     }
     if (in_cluster(broker->api.peers))
         status = begin_replication(broker);
-    if (status == PST_OK) {
-        status = replica_manager_load(&broker->replicas);
-        broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
-    }
+    if (status == PST_OK)
+        status = load_logs(broker);
     if (status == PST_OK)
         status = missing_services_check_logs(&broker->api, start->messages);
     if (status == PST_OK)

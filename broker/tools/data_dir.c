@@ -121,6 +121,7 @@ struct log_opening data_dir_opening(const struct data_dir *dir, const char *name
 {
     return (struct log_opening){
         .clean = dir->clean,
+        .has_all_writes = dir->has_all_writes,
         .recovery_point = max_i64(checkpointed_offset(dir, DATA_RECOVERY_POINT, name), 0),
         .log_start_checkpoint = checkpointed_offset(dir, DATA_LOG_START, name),
         .cleaner_checkpoint = checkpointed_offset(dir, DATA_CLEANED, name),

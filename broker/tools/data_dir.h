@@ -23,6 +23,7 @@ struct data_dir {
     char *path; /* absolute; NULL: the directory is not open */
     int lock_fd;
     bool clean;
+    bool has_all_writes;         /* as in struct log_opening; set by penstock recover */
     bool is_member;              /* it shows that its broker belongs to a cluster */
     enum pst_status meta_status; /* of loading `meta` */
     struct meta_properties meta;

@@ -147,6 +147,15 @@ class Broker:
         self.process.kill()
         self.process.wait()
 
+    def lose_power(self):
+        """Kills the broker, and makes its next start take the machine for rebooted. The test removes the lost writes itself."""
+        self.kill()
+        path = os.path.join(self.dir, "last-boot")
+        with open(path) as file:
+            text = file.read()
+        with open(path, "w") as file:
+            file.write(text.replace("boot ", "boot 0"))
+
     def restart(self):
         self.kill()
         return self.start()

@@ -384,7 +384,7 @@ static unsigned append_next(struct log *log, struct append_batch *batches, unsig
     bool from_client = first->append->origin == APPEND_FROM_CLIENT;
     enum pst_status status;
 
-    if (log->paused || log->truncating || log->gap_sealing) {
+    if (log->paused || log->truncating || log->gap_sealing || log->end.is_short) {
         postpone_batches(batches, count);
         return count;
     }

@@ -276,3 +276,21 @@ void log_append_replicated(struct log *log, struct log_replicated *append)
         fail_replicated(log, append, PST_OFFLINE);
     append->end_offset = log->end_offset;
 }
+
+enum pst_status append_outcome_status(enum append_outcome outcome)
+{
+    switch (outcome) {
+    case APPEND_OK:
+        return PST_OK;
+    case APPEND_MOVING:
+        return PST_AGAIN;
+    case APPEND_NO_SPACE:
+        return PST_NOSPACE;
+    case APPEND_NOMEM:
+        return PST_NOMEM;
+    case APPEND_OFFLINE:
+        return PST_OFFLINE;
+    default:
+        return PST_INVALID;
+    }
+}

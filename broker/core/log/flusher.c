@@ -4,6 +4,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_internal.h"
+#include "common/minmax.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -267,13 +268,17 @@ static void flush_by_time(struct log *log, int64_t flush_ms)
         log_flush_soon(log);
 }
 
+/* After a power loss, a bad batch above the recovery point counts as the end of the log. The kernel has
+ * written the records long before this time, so the sync does little more than move that point. */
+#define UNSYNCED_MS_MAX 300000
+
 void log_tick(struct log *log)
 {
     int64_t flush_ms;
 
     if (pthread_mutex_trylock(&log->append_lock) != 0)
         return; /* An append is running, so the log is not quiet. The flush can wait for the next tick. */
-    flush_ms = log->config.flush_ms;
+    flush_ms = log->end.is_only_copy ? min_i64(log->config.flush_ms, UNSYNCED_MS_MAX) : log->config.flush_ms;
     window_tick(log);
     pthread_mutex_unlock(&log->append_lock);
     flush_by_time(log, flush_ms);

@@ -113,8 +113,13 @@ struct log_opening {
     int64_t cleaner_checkpoint;        /* the log is compacted below this offset; -1: never compacted */
     int64_t high_watermark_checkpoint; /* 0 or below: none */
     int32_t leader_epoch;              /* recorded in the epoch cache at the first append */
-    _Atomic int64_t *verified_bytes;   /* recovery adds the bytes it has verified; may be NULL */
-    int64_t *truncated_bytes;          /* recovery adds the bytes it truncates from segments; may be NULL */
+    bool has_recovery_point;           /* the checkpoint has an entry for the log */
+    bool has_lost_folder;              /* the partition existed, but no log directory has it */
+    bool is_only_replica;              /* with log_env.replicated: no other broker has the partition */
+    bool has_all_writes;  /* the process has ended, but the machine has kept its unsynced writes */
+    int64_t manifest_end; /* used by recovery: the offset that the manifest shows the log to have reached */
+    _Atomic int64_t *verified_bytes; /* recovery adds the bytes it has verified; may be NULL */
+    int64_t *truncated_bytes;        /* recovery adds the bytes it truncates from segments; may be NULL */
 };
 
 /* Opens the log for appending. After an unclean shutdown it recovers the log and durably truncates a torn
@@ -168,7 +173,7 @@ enum append_outcome {
     APPEND_STALE_LEADER, /* this broker is not the leader in that epoch, or the log has a later epoch */
     APPEND_NO_SPACE,     /* the disk is full; nothing was appended, and a retry may succeed */
     APPEND_OFFLINE,      /* an I/O error, now or earlier */
-    APPEND_MOVING,       /* the log is being moved, truncated or sealed before a gap; retry shortly */
+    APPEND_MOVING,       /* the log is being moved, truncated or sealed before a gap, or is short; retry */
     APPEND_BLOCKS,       /* the append must run on a worker: it may block, or exceeds its budget */
     APPEND_NOMEM,
 };
@@ -276,6 +281,10 @@ struct log_replicated {
  * log is empty and begins inside the first batch, the log start moves back. Flushes if flush.messages
  * requires it. Runs on a worker, one call at a time. */
 void log_append_replicated(struct log *log, struct log_replicated *append);
+
+/* Returns PST_OK, PST_AGAIN, PST_NOSPACE, PST_NOMEM, PST_OFFLINE, or PST_INVALID for batches that do not fit.
+ */
+MUST_CHECK enum pst_status append_outcome_status(enum append_outcome outcome);
 
 /* Raises the high watermark, below which all in-sync replicas have the records. Consumers read up to it,
  * and it bounds the settling of transactions, retention, compaction and DeleteRecords. Only a truncation

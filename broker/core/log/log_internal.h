@@ -69,6 +69,22 @@ struct remote_part {
     uint32_t file_crc; /* files_lock */
 };
 
+/* What is known about offsets beyond the log's end (lost_end.h). The flags without _Atomic are constant. */
+struct end_state {
+    _Atomic bool is_short;
+    _Atomic bool awaits_backup;
+    _Atomic int64_t reached_offset; /* 0 unless the log is short */
+    bool is_only_copy;              /* the log has no other replica */
+    bool has_lost_folder;
+    bool has_lost_file;        /* see log_lost_last_file */
+    bool has_all_synced;       /* the log reaches the recovery point of its checkpoint */
+    int32_t leader_epoch;      /* as in struct log_opening */
+    int64_t first_lost_offset; /* this and the next: of the gap that is being written, or 0 */
+    int64_t next_offset;
+    struct uuid topic_id;   /* as in struct log_opening */
+    int64_t checked_offset; /* the end at the last log_replace_removed_active */
+};
+
 struct log {
     struct log_env env;
     struct log_dir *dir;
@@ -171,6 +187,7 @@ struct log {
 
     struct key_index_progress keys;
     struct manifest_state manifest;
+    struct end_state end;
     struct remote_part remote;
 
     _Atomic int64_t recent_from;           /* the records from here on were appended moments ago */

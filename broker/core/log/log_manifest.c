@@ -569,8 +569,8 @@ static enum pst_status apply_loaded(struct log *log, const struct manifest *mani
     if (manifest->start_offset > opening->log_start_checkpoint)
         opening->log_start_checkpoint = manifest->start_offset;
     if (log->segment_count == 0 || log_active(log)->base_offset < last_offset)
-        status = log_settle_lost_end(log, opening, last_offset);
-    if (status != PST_OK || log->segment_count == 0)
+        log_note_lost_segments(log, opening, last_offset);
+    if (log->segment_count == 0)
         return status;
     status = remove_returned_segments(log, opening->log_start_checkpoint);
     if (status == PST_OK)

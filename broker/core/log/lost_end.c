@@ -1,106 +1,183 @@
 #include "broker/core/log/lost_end.h"
 
-#include "broker/core/log/files/checkpoint.h"
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
+#include "protocol/record_batch.h"
+#include "protocol/txn_marker.h"
 
 #include <inttypes.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <sys/stat.h>
 
-/* Handles a log whose last files are gone. A replica fetches them again, and a copy of a running broker's
- * directory may just be older than its manifest; in both cases the log ends earlier. Otherwise a new segment
- * begins after the missing ones, so that their offsets are not used again. */
-enum pst_status log_settle_lost_end(struct log *log, const struct log_opening *opening, int64_t last_offset)
+/* The offsets on record can be a few seconds old, so the gap also covers what may have been appended since. A
+ * busy log has high offsets, so that margin is as large as the offset, within these bounds. */
+#define MARGIN_MIN_OFFSETS INT64_C(1000000)
+#define MARGIN_MAX_OFFSETS INT64_C(100000000)
+/* No log gets this far, so a higher offset comes from a damaged file. */
+#define REACHED_OFFSET_MAX (INT64_MAX / 2)
+
+/* ---- finding the loss ---- */
+
+void log_note_reached(struct log *log, int64_t offset)
 {
-    if (!log->env.replicated && (opening->clean || log->segment_count == 0)) {
-        int64_t reached = max_i64(opening->recovery_point, opening->high_watermark_checkpoint);
+    if (!log->end.is_only_copy || offset <= log_reached_offset(log) || offset > REACHED_OFFSET_MAX)
+        return;
+    atomic_store(&log->end.reached_offset, offset);
+    atomic_store(&log->end.is_short, true);
+}
 
-        if (log->segment_count > 0)
-            log_active(log)->sealed = true;
-        return log_begin_empty(log, max_i64(reached, last_offset));
-    }
+void log_check_end(struct log *log, const struct log_opening *opening, int64_t named_offset)
+{
+    struct end_state *end = &log->end;
+
+    end->leader_epoch = opening->leader_epoch;
+    end->topic_id = opening->topic_id;
+    end->checked_offset = log->end_offset;
+    end->has_lost_folder = opening->has_lost_folder;
+    end->has_all_synced = opening->has_recovery_point && opening->recovery_point <= log->end_offset &&
+                          !opening->has_lost_folder && !log->manifest.lost_end;
+    end->has_lost_file = end->is_only_copy && opening->recovery_point > log->end_offset &&
+                         (log_active(log)->size_bytes == 0 || (opening->clean && log->manifest.lost_end));
+    log_note_reached(log, named_offset);
+    log_note_reached(log, opening->recovery_point);
+    log_note_reached(log, opening->high_watermark_checkpoint);
+    log_note_reached(log, opening->log_start_checkpoint);
+    log_note_reached(log, opening->cleaner_checkpoint);
+    /* The checkpoints may be gone with the folder, and then only the backup knows of its records. */
+    if (opening->has_lost_folder && end->is_only_copy)
+        atomic_store(&end->is_short, true);
+}
+
+void log_note_lost_segments(struct log *log, struct log_opening *opening, int64_t last_offset)
+{
+    /* After a clean stop, the checkpoints say whether the last segment had any record. */
+    int64_t reached = opening->clean || last_offset == INT64_MAX ? last_offset : last_offset + 1;
+
     log->manifest.lost_end = true;
+    opening->manifest_end = reached;
     LOG_ERROR("log.end.missing", "path=%s reason=\"the segment at offset %" PRId64 " is missing\"", log->path,
               last_offset);
-    return PST_OK;
-}
-
-/* Returns the offset that a log without segments is known to have reached, or 0. The checkpoints alone prove
- * nothing, because they may describe a deleted topic of the same name. */
-static int64_t end_without_segments(const struct log *log, const struct log_opening *opening,
-                                    int64_t snapshot_offset)
-{
-    unsigned count = epoch_cache_count(log->epochs);
-    int64_t end_offset = max_i64(snapshot_offset, opening->recovery_point);
-    int64_t epoch_start;
-
-    if (count == 0) /* a log that restarts clears its epochs before it removes its segments */
-        return 0;
-    epoch_start = epoch_cache_entry(log->epochs, count - 1).start_offset;
-    if (opening->clean || epoch_start < end_offset || epoch_start == INT64_MAX)
-        return end_offset;
-    return epoch_start + 1; /* an epoch is saved with its first record */
-}
-
-/* A copy of a running broker can have a segment from before its first record, and a later checkpoint. A file
- * that was emptied after a crash is newer than the checkpoint. */
-static bool is_older_than_checkpoint(const struct segment *segment)
-{
-    char folder[PATH_MAX], path[PATH_MAX + 64];
-    struct stat file, checkpoint;
-
-    if (realpath(segment->path, folder) == NULL ||
-        stat(folder, &file) != 0) /* penstock recover opens links */
-        return false;
-    *strrchr(folder, '/') = '\0';
-    snprintf(path, sizeof path, "%s/../" CHECKPOINT_RECOVERY_POINT_FILE, folder);
-    return stat(path, &checkpoint) == 0 && file.st_mtime < checkpoint.st_mtime;
-}
-
-/* Likewise for an empty last segment. A power loss cannot take records below the recovery point. The epochs,
- * which are saved before that point moves, or a snapshot show that the checkpoint describes this log. */
-static int64_t end_of_emptied(struct log *log, const struct log_opening *opening, int64_t snapshot_offset)
-{
-    const struct segment *last = log_active(log);
-    bool has_snapshot = snapshot_offset > last->base_offset && snapshot_offset <= opening->recovery_point;
-
-    if (last->size_bytes > 0 || opening->recovery_point <= last->base_offset)
-        return 0;
-    if (!has_snapshot &&
-        (epoch_cache_count(log->epochs) == 0 || (!opening->clean && is_older_than_checkpoint(last))))
-        return 0;
-    return opening->recovery_point;
-}
-
-enum pst_status log_find_lost_active(struct log *log, struct log_opening *opening, int64_t snapshot_offset,
-                                     int64_t *sealed_end)
-{
-    bool is_missing = log->segment_count == 0;
-    int64_t base_offset =
-        is_missing ? max_i64(opening->log_start_checkpoint, 0) : log_active(log)->base_offset;
-    int64_t end_offset = is_missing ? end_without_segments(log, opening, snapshot_offset)
-                                    : end_of_emptied(log, opening, snapshot_offset);
-    unsigned index = is_missing ? 0 : log->segment_count - 1;
-    enum pst_status status;
-
-    if (log->env.replicated || end_offset <= base_offset)
-        return PST_OK;
-    end_offset = max_i64(end_offset, opening->high_watermark_checkpoint);
-    if (!is_missing)
-        log_active(log)->sealed = true;
-    opening->recovery_point = end_offset;
-    *sealed_end = end_offset;
-    status = log_begin_empty(log, end_offset);
-    if (status == PST_OK) /* the manifest will name the new segment */
-        status = file_sync_dir(log->env.files, log->path);
-    return status == PST_OK ? log_expect_gap(log, index, base_offset, false) : status;
 }
 
 bool log_lost_last_segments(const struct log *log)
 {
     return log->manifest.lost_end;
+}
+
+bool log_lost_last_file(const struct log *log)
+{
+    return log->end.has_lost_file;
+}
+
+bool log_is_short(const struct log *log)
+{
+    return atomic_load_explicit(&log->end.is_short, memory_order_acquire);
+}
+
+int64_t log_reached_offset(const struct log *log)
+{
+    return max_i64(log->end.reached_offset, log->end_offset);
+}
+
+bool log_may_lack_synced(const struct log *log)
+{
+    return log_is_short(log) && !log->end.has_all_synced;
+}
+
+bool log_awaits_backup(const struct log *log)
+{
+    return log_is_short(log) && log->end.awaits_backup;
+}
+
+void log_await_backup(struct log *log)
+{
+    atomic_store(&log->end.awaits_backup, true);
+}
+
+/* ---- the gap ---- */
+
+/* Returns a round number, so that an operator can tell a gap from a backlog. */
+static int64_t offset_after_gap(int64_t reached)
+{
+    int64_t offset = reached + clamp_i64(reached, MARGIN_MIN_OFFSETS, MARGIN_MAX_OFFSETS);
+
+    return (offset + MARGIN_MIN_OFFSETS - 1) / MARGIN_MIN_OFFSETS * MARGIN_MIN_OFFSETS;
+}
+
+/* A consumer moves only past batches that it receives, so the gap has to end with one. It is a commit marker
+ * without a producer, because every client steps over markers, while KafkaJS stays in front of an empty
+ * batch. Kafka's cleaner cannot rewrite a transactional batch without a producer, so it lacks that attribute.
+ */
+static void encode_gap_marker(int64_t offset, int32_t leader_epoch, int64_t now_ms,
+                              uint8_t to[TXN_MARKER_BYTES])
+{
+    const struct txn_marker marker = {.producer_id = NO_PRODUCER_ID, .producer_epoch = -1, .commit = true};
+
+    txn_marker_encode(&marker, now_ms, to);
+    store_be16(to + RECORD_BATCH_ATTRIBUTES_AT, RECORD_BATCH_CONTROL);
+    store_be32(to + offsetof(struct record_batch_header, crc), record_batch_crc(to, TXN_MARKER_BYTES));
+    record_batch_set_offsets(to, offset, leader_epoch);
+}
+
+bool log_is_gap_marker(const struct record_batch_info *batch)
+{
+    return batch->attributes == RECORD_BATCH_CONTROL && batch->producer_id == NO_PRODUCER_ID &&
+           batch->size_bytes == TXN_MARKER_BYTES && (batch->base_offset + 1) % MARGIN_MIN_OFFSETS == 0;
+}
+
+static enum pst_status append_gap_marker(struct log *log, int64_t offset)
+{
+    uint8_t marker[TXN_MARKER_BYTES];
+    struct log_replicated append = {
+        .bytes = marker, .size_bytes = sizeof marker, .leader_epoch = INT32_MAX, .is_internal = true};
+    int32_t epoch = (int32_t)max_i64(max_i64(log_latest_epoch(log), log->end.leader_epoch), 0);
+
+    encode_gap_marker(offset, epoch, clock_wall_ms(log->env.clock), marker);
+    log_append_replicated(log, &append);
+    return append_outcome_status(append.outcome);
+}
+
+static enum pst_status leave_gap(struct log *log)
+{
+    struct end_state *end = &log->end;
+    enum pst_status status;
+
+    /* A gap of more than 2^31 offsets takes two attempts, and the first one moves the log's end. */
+    if (end->next_offset == 0) {
+        bool has_no_record = end->has_lost_folder && log->size_bytes == 0;
+
+        if (log_dir_note_loss(log->dir, log->path, has_no_record ? LOSS_FOLDER_MISSING : LOSS_END_MISSING,
+                              log->end_offset, end->reached_offset,
+                              clock_wall_ms(log->env.clock)) == PST_OFFLINE)
+            return PST_OFFLINE;
+        end->first_lost_offset = log->end_offset;
+        end->next_offset = offset_after_gap(end->reached_offset);
+    }
+    status = append_gap_marker(log, end->next_offset - 1);
+    if (status != PST_OK)
+        return status;
+    LOG_ERROR("log.end.missing",
+              "path=%s first_offset=%" PRId64 " end_offset=%" PRId64 " next_offset=%" PRId64
+              " reason=\"the log has lost its newest records\" effect=\"it continues after a gap, which "
+              "consumers skip\" help=\"see the guide recovery.md\"",
+              log->path, end->first_lost_offset, (int64_t)end->reached_offset, end->next_offset);
+    end->next_offset = 0;
+    return PST_OK;
+}
+
+enum pst_status log_settle_end(struct log *log)
+{
+    enum pst_status status = PST_OK;
+
+    if (!log_is_short(log))
+        return PST_OK;
+    if (log->end.reached_offset > log->end_offset || log->end.next_offset > 0)
+        status = leave_gap(log);
+    if (status == PST_OK)
+        status = log_flush(log);
+    if (status == PST_OK) {
+        atomic_store(&log->end.reached_offset, 0);
+        atomic_store(&log->end.is_short, false);
+    }
+    return status;
 }

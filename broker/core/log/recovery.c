@@ -1,6 +1,7 @@
 /* Opens a log's files. They are trusted after a clean shutdown; otherwise everything above the recovery
  * point is verified. */
 #include "broker/core/log/damage.h"
+#include "broker/core/log/files/bad_batch.h"
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/old_format.h"
@@ -38,7 +39,11 @@ struct scan {
     int64_t replay_from;  /* the producer state covers everything below */
     int64_t snapshot_offset;
     int64_t recovery_point;
-    int64_t sealed_end; /* the manifest lists the segments below; damage there truncates nothing */
+    int64_t sealed_end;    /* the manifest lists the segments below; damage there truncates nothing */
+    int64_t published_end; /* a checkpoint shows that the batches below this offset were once complete */
+    int64_t named_offset;  /* the highest offset that the folder's files show the log to have reached */
+    int32_t known_epoch;   /* the leader epoch in the metadata */
+    bool has_all_writes;   /* as in struct log_opening */
     _Atomic int64_t *verified_bytes; /* may be NULL */
     int64_t *truncated_bytes;        /* may be NULL */
     bool has_snapshots;
@@ -96,6 +101,10 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
     if (info.base_offset < scan->next_offset || info.last_offset < info.base_offset ||
         info.last_offset >= scan->offset_limit || info.last_offset - segment->base_offset > INT32_MAX ||
         (info.leader_epoch >= 0 && info.leader_epoch < scan->epoch))
+        return PST_CORRUPT;
+    if (verify && scan->log->end.is_only_copy &&
+        bad_batch_has_jumped(segment, scan->position, &info, scan->next_offset,
+                             (int32_t)max_i64(scan->epoch, scan->known_epoch)))
         return PST_CORRUPT;
     if (verify || (info.attributes & RECORD_BATCH_CONTROL) != 0) {
         if (!ARRAY_RESERVE(scan->batch, scan->batch_capacity, info.size_bytes))
@@ -159,20 +168,21 @@ static int64_t end_of_saved_tail(const struct truncation_save *save)
     return end_offset;
 }
 
-/* Sets aside the batches after the bad bytes at `position` of segment `index`, and the later segments,
- * because a standalone broker has no other copy. The log is about to end at end_offset. A failure is only
- * logged. */
-static void save_tail(struct log *log, unsigned index, int64_t position, int64_t end_offset)
+/* Sets aside the batches after the bad bytes at which the scan of segment `index` has stopped, and the later
+ * segments, if there is no other copy. A failure is only logged. */
+static void save_tail(struct scan *scan, unsigned index)
 {
+    struct log *log = scan->log;
+    int64_t position = scan->position;
     const struct segment *segment = log->segments[index];
     struct truncation_save save = {
         .log = log, .kind = SET_ASIDE_UNCERTAIN, .first_index = index, .end_index = log->segment_count};
     struct record_batch_info first;
     enum pst_status status;
 
-    if (log->env.replicated || segment_ends_in_zeros(segment, position))
+    if (!log->end.is_only_copy || segment_ends_in_zeros(segment, position))
         return;
-    save.position = segment_find_later_batch(segment, position + 1, end_offset, &first);
+    save.position = segment_find_later_batch(segment, position + 1, scan->next_offset, &first);
     if (save.position >= 0) {
         save.from_offset = first.base_offset;
         if (!segment_may_be_unfinished(segment, position, save.position))
@@ -184,6 +194,7 @@ static void save_tail(struct log *log, unsigned index, int64_t position, int64_t
         return;
     }
     save.end_offset = end_of_saved_tail(&save);
+    scan->named_offset = max_i64(scan->named_offset, save.end_offset);
     status = truncation_save_write(&save);
     if (status != PST_OK)
         LOG_WARN("log.recovery.unsaved", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));
@@ -216,6 +227,55 @@ static enum pst_status drop_after(struct log *log, unsigned keep)
     return status;
 }
 
+static bool has_open_txn(const struct scan *scan)
+{
+    struct log_open_txn *open = NULL;
+    size_t count = 0;
+    enum pst_status status = producer_state_open_txns(scan->log->producers, 0, &open, &count);
+
+    free(open);
+    return status != PST_OK || count > 0;
+}
+
+/* Whether no unfinished write explains the bad bytes. A copy of a running broker that is put back in its
+ * place looks like a crash of the process, and has zeros where the copy has overtaken the appends. */
+static bool is_damage(const struct scan *scan, const struct bad_batch *bad)
+{
+    if (scan->has_all_writes && !bad->begins_with_zeros)
+        return true;
+    return scan->next_offset < scan->recovery_point &&
+           !segment_may_be_unfinished(scan->segment, scan->position, bad->end_position);
+}
+
+/* Moves the scan to the next intact batch if the bad bytes before it are damage. Returns PST_CORRUPT if the
+ * log has to end here instead. A log with other replicas does that, and fetches the rest again. */
+static enum pst_status pass_damage(struct scan *scan)
+{
+    struct segment *segment = scan->segment;
+    struct bad_batch bad;
+    enum pst_status status;
+
+    if (!scan->log->end.is_only_copy || scan->old_magic ||
+        (!scan->has_all_writes && scan->next_offset >= scan->recovery_point))
+        return PST_CORRUPT;
+    status = bad_batch_measure(segment, scan->position, scan->next_offset,
+                               scan->next_offset < scan->published_end, &bad);
+    if (status != PST_OK)
+        return status;
+    /* Without its marker, an aborted transaction could pass for a committed one. */
+    if (!is_damage(scan, &bad) || bad.end_offset >= scan->offset_limit ||
+        (!bad.is_one_data_batch && has_open_txn(scan)))
+        return PST_CORRUPT;
+    if (bad.is_one_data_batch)
+        status = replay_producer(scan, &bad.header);
+    segment->damage.was_damaged = true; /* log_verify_suspects reports it */
+    /* A read of the later records must not begin its search before the damage. */
+    segment_note_append(segment, bad.end_offset, bad.end_position, 0, NO_TIMESTAMP, -1);
+    scan->position = bad.end_position;
+    scan->next_offset = bad.end_offset;
+    return status;
+}
+
 /* Verifies one segment batch by batch and rebuilds its indexes. Sets *ret_torn if invalid bytes follow the
  * valid part. */
 static enum pst_status verify_segment(struct scan *scan, bool *ret_torn)
@@ -228,9 +288,11 @@ static enum pst_status verify_segment(struct scan *scan, bool *ret_torn)
     if (status != PST_OK)
         return status;
     scan->position = 0;
-    do
+    do {
         status = scan_batch(scan, true);
-    while (status == PST_OK);
+        if (status == PST_CORRUPT)
+            status = pass_damage(scan);
+    } while (status == PST_OK);
     *ret_torn = status == PST_CORRUPT;
     if (status == PST_EOF || status == PST_CORRUPT)
         return PST_OK;
@@ -470,7 +532,7 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
         if (torn && scan->truncated_bytes != NULL)
             *scan->truncated_bytes += segment->size_bytes - scan->position;
         if (status == PST_OK && torn && scan->next_offset < scan->offset_limit)
-            save_tail(log, i, scan->position, scan->next_offset);
+            save_tail(scan, i);
         if (status == PST_OK && torn)
             status = truncate_segment_tail(log, segment, scan->position);
         if (status == PST_OK && !next_follows(scan, i, was_sealed, torn)) {
@@ -654,12 +716,31 @@ static enum pst_status apply_saved_starts(struct scan *scan, struct log_opening 
     return status;
 }
 
+/* Returns the offset that the manifest, the segments' names and the leader epochs show the log to have
+ * reached. */
+static int64_t highest_named_offset(const struct log *log, const struct log_opening *opening)
+{
+    unsigned count = epoch_cache_count(log->epochs);
+    int64_t epoch_start = count == 0 ? 0 : epoch_cache_entry(log->epochs, count - 1).start_offset;
+
+    if (log->segment_count > 0)
+        return max_i64(max_i64(opening->manifest_end, epoch_start), log_active(log)->base_offset);
+    /* An epoch is saved with its first record, and a log that restarts clears its epochs before it removes
+     * its segments. */
+    if (count > 0 && !opening->clean && epoch_start < INT64_MAX)
+        epoch_start++;
+    return max_i64(opening->manifest_end, epoch_start);
+}
+
 static enum pst_status recover_files(struct log *log, struct log_opening *opening, char **ret_text)
 {
     struct scan scan = {.log = log,
                         .epoch = NO_EPOCH,
                         .snapshot_offset = -1,
                         .recovery_point = opening->recovery_point,
+                        .published_end = max_i64(opening->recovery_point, opening->high_watermark_checkpoint),
+                        .known_epoch = opening->leader_epoch,
+                        .has_all_writes = opening->has_all_writes,
                         .verified_bytes = opening->verified_bytes,
                         .truncated_bytes = opening->truncated_bytes};
     const char *reason = NULL;
@@ -694,9 +775,8 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
         status = apply_saved_starts(&scan, opening);
     if (status == PST_OK)
         log_find_emptied(log, opening);
-    if (status == PST_OK)
-        status = log_find_lost_active(log, opening, listing.last_snapshot_offset, &scan.sealed_end);
     is_new = log->segment_count == 0;
+    scan.named_offset = max_i64(highest_named_offset(log, opening), listing.last_snapshot_offset);
     if (status == PST_OK && is_new)
         status = log_begin_empty(log, max_i64(opening->log_start_checkpoint, 0));
     if (status != PST_OK)
@@ -750,6 +830,7 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
     for (unsigned i = 0; i + 1 < log->segment_count; i++)
         if (log->segments[i]->indexes_saved)
             segment_unload_indexes(log->segments[i]);
+    log_check_end(log, opening, scan.named_offset);
     sum_sizes(log);
     atomic_store(&log->active_closed, log_active(log)->fd < 0); /* an empty segment was never opened */
     return PST_OK;
@@ -758,15 +839,17 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
 enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text)
 {
     struct log_opening adjusted = *opening;
-    enum pst_status status = recover_files(log, &adjusted, ret_text);
+    enum pst_status status;
 
+    log->end.is_only_copy = !log->env.replicated || opening->is_only_replica;
+    status = recover_files(log, &adjusted, ret_text);
     if (status != PST_OK)
         return status;
     if (ASSERTIONS_ENABLED)
         log_assert_segments(log);
     atomic_store(&log->recent_from, log->end_offset);
     log_verify_suspects(log);
-    /* The manifest must not name offsets that the log will now use again. */
+    /* The manifest must not name segments that the log now goes on without. */
     if ((log->manifest.exists || log->remote.start >= 0) &&
         (log->manifest.lost_end || log->start_offset < adjusted.log_start_checkpoint)) {
         pthread_mutex_lock(&log->files_lock);

@@ -3,6 +3,7 @@
  * afterwards loads the log after incrementing, and so gets the new one. */
 #include "broker/core/partition/partition_pins.h"
 
+#include "broker/core/log/lost_end.h"
 #include "broker/core/partition/partition_internal.h"
 
 /* Guards `queued_waits`. Only the pool's lock is taken under it, so a thread may unpin under any lock. */
@@ -28,7 +29,7 @@ struct log *partition_pin_log(struct partition *partition, unsigned *ret_pin)
 {
     struct log *log = partition_pin_any_log(partition, ret_pin);
 
-    if (log == NULL || !log_is_offline(log))
+    if (log == NULL || (!log_is_offline(log) && !log_is_short(log)))
         return log;
     partition_unpin_log(partition, *ret_pin);
     return NULL;

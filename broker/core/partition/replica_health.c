@@ -3,6 +3,7 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/partition/partition_table.h"
 
 struct problem_search {
@@ -49,7 +50,7 @@ static void find_replica_problems(struct partition *partition, void *arg)
     struct log *log = partition_pin_any_log(partition, &pin);
 
     if (log != NULL) {
-        is_online = !log_is_offline(log);
+        is_online = !log_is_offline(log) && !log_is_short(log);
         is_damaged = is_damaged || log_has_damage(log);
         partition_unpin_log(partition, pin);
     }

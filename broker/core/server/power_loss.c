@@ -1,54 +1,27 @@
 #include "broker/core/server/power_loss.h"
 
+#include "broker/core/log/files/last_boot.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/partition_end.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/core/request/env.h"
+#include "broker/core/txn/table.h"
+#include "common/array.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
-#include <limits.h>
-#include <stdio.h>
+#include <inttypes.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
-
-#define BOOT_FILE      "last-boot"
-#define BOOT_BYTES_MAX 16384
-
-/* ext4 and XFS create their folder in sysfs when they are mounted. A mount id would also change with each new
- * container. Returns 0 for other file systems. */
-static uintmax_t mount_serial(dev_t device)
-{
-    static const char *const kinds[] = {"ext4", "xfs"};
-    char path[PATH_MAX], target[PATH_MAX];
-    struct stat info;
-
-    snprintf(path, sizeof path, "/sys/dev/block/%u:%u", major(device), minor(device));
-    if (realpath(path, target) == NULL)
-        return 0;
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        snprintf(path, sizeof path, "/sys/fs/%s/%.255s", kinds[i], basename(target));
-        if (stat(path, &info) == 0)
-            return info.st_ino;
-    }
-    return 0;
-}
 
 /* Appends the file's content up to the time. */
 static void describe_boot(struct log_manager *logs, struct buf *out)
 {
-    char *boot;
-    size_t length;
-
-    if (file_read_all("/proc/sys/kernel/random/boot_id", BOOT_BYTES_MAX, &boot, &length) == PST_OK) {
-        buf_printf(out, "boot %s", boot);
-        free(boot);
-    }
-    for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
-        struct stat info;
-
-        if (stat(log_dir_path(log_manager_dir(logs, i)), &info) == 0)
-            buf_printf(out, "directory %ju mount %ju\n", (uintmax_t)info.st_ino, mount_serial(info.st_dev));
-    }
+    last_boot_append_boot(out);
+    for (unsigned i = 0; i < log_manager_dir_count(logs); i++)
+        last_boot_append_dir(out, log_dir_path(log_manager_dir(logs, i)));
     buf_printf(out, "loss ");
 }
 
@@ -62,31 +35,101 @@ static bool was_stopped_cleanly(const struct log_manager *logs, const char *last
     return log_manager_was_closed(logs) || (listed > 0 && log_manager_closed_count(logs) >= listed);
 }
 
-int64_t power_loss_last_ms(const struct log_env *env, struct log_manager *logs, const char *dir)
+/* Parses "TIME [END]...". A release that wrote only the time has left no ends. Returns PST_CORRUPT otherwise.
+ */
+static enum pst_status parse_boot_loss(struct power_loss *loss, struct str text)
 {
-    enum pst_status status = PST_OK;
-    bool is_same_boot = false;
-    int64_t loss_ms = 0;
+    size_t capacity = 0;
+    struct str word;
+
+    if (!str_next_part(&text, ' ', &word) || !str_parse_i64(word, &loss->loss_ms))
+        return PST_CORRUPT;
+    while (text.length > 0 && str_next_part(&text, ' ', &word)) {
+        if (!ARRAY_RESERVE(loss->txn_ends, capacity, (size_t)loss->txn_end_count + 1))
+            return PST_NOMEM;
+        if (!str_parse_i64(word, &loss->txn_ends[loss->txn_end_count++]))
+            return PST_CORRUPT;
+    }
+    return PST_OK;
+}
+
+void power_loss_assume(struct power_loss *loss, const struct clock *clock)
+{
+    loss->loss_ms = max_i64(clock_wall_ms(clock), 1);
+    loss->txn_end_count = 0;
+}
+
+enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *api, const char *dir)
+{
+    enum pst_status status = PST_CORRUPT;
     struct buf ours;
     size_t length;
     char *text;
 
-    buf_init(&ours, BOOT_BYTES_MAX);
-    describe_boot(logs, &ours);
-    if (text_file_load(dir, BOOT_FILE, BOOT_BYTES_MAX, &text, &length, NULL) == PST_OK) {
-        is_same_boot = ours.status == PST_OK && length > ours.length &&
-                       memcmp(text, ours.at, ours.length) == 0 &&
-                       str_parse_i64(str_of_bytes(text + ours.length, length - ours.length - 1), &loss_ms);
-        if (!is_same_boot && !was_stopped_cleanly(logs, text))
-            loss_ms = clock_wall_ms(env->clock);
-        free(text);
+    loss->may_have_lost_writes = !log_manager_was_closed(api->logs);
+    if (text_file_load(dir, LAST_BOOT_FILE, LAST_BOOT_BYTES_MAX, &text, &length, NULL) != PST_OK)
+        return PST_OK;
+    buf_init(&ours, LAST_BOOT_BYTES_MAX);
+    describe_boot(api->logs, &ours);
+    if (ours.status == PST_OK && length > ours.length && memcmp(text, ours.at, ours.length) == 0)
+        status = parse_boot_loss(loss, str_of_bytes(text + ours.length, length - ours.length - 1));
+    loss->is_same_boot = status == PST_OK;
+    loss->may_have_lost_writes = !loss->is_same_boot && !was_stopped_cleanly(api->logs, text);
+    if (!loss->is_same_boot) {
+        loss->loss_ms = 0;
+        loss->txn_end_count = 0;
     }
-    buf_printf(&ours, "%lld\n", (long long)loss_ms);
-    if (is_same_boot)
-        buf_free(&ours);
-    else
-        status = text_file_save(env->files, dir, BOOT_FILE, &ours);
+    if (loss->may_have_lost_writes)
+        power_loss_assume(loss, api->clock);
+    buf_free(&ours);
+    free(text);
+    return status == PST_NOMEM ? status : PST_OK;
+}
+
+/* All records of a partition without a log may be from before the loss. */
+static enum pst_status note_txn_ends(struct power_loss *loss, const struct api_env *api)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    const struct metadata_topic *topic = metadata_topic_find(image, STR_LITERAL(TXN_TOPIC));
+    int32_t count = topic == NULL ? 0 : topic->partition_count;
+
+    metadata_release(image);
+    free(loss->txn_ends);
+    loss->txn_ends = calloc((size_t)count + 1, sizeof *loss->txn_ends);
+    if (loss->txn_ends == NULL)
+        return PST_NOMEM;
+    loss->txn_end_count = count;
+    for (int32_t i = 0; i < count; i++) {
+        struct partition *partition;
+        struct partition_end end;
+
+        if (partition_table_find(api->partition_table, STR_LITERAL(TXN_TOPIC), i, &partition) != PST_OK)
+            continue;
+        loss->txn_ends[i] = partition_end_of(partition, &end) && !end.is_short ? end.offset : INT64_MAX;
+        partition_unref(partition);
+    }
+    if (count == 0) /* no transaction can be from before the loss */
+        loss->loss_ms = 0;
+    return PST_OK;
+}
+
+enum pst_status power_loss_save(struct power_loss *loss, const struct api_env *api,
+                                const struct file_ops *files, const char *dir)
+{
+    bool lacks_ends = loss->loss_ms != 0 && loss->txn_end_count == 0;
+    enum pst_status status = lacks_ends ? note_txn_ends(loss, api) : PST_OK;
+    struct buf text;
+
+    if (status != PST_OK || (loss->is_same_boot && !lacks_ends))
+        return status;
+    buf_init(&text, LAST_BOOT_BYTES_MAX);
+    describe_boot(api->logs, &text);
+    buf_printf(&text, "%" PRId64, loss->loss_ms);
+    for (int32_t i = 0; i < loss->txn_end_count; i++)
+        buf_printf(&text, " %" PRId64, loss->txn_ends[i]);
+    buf_append_text(&text, "\n");
+    status = text_file_save(files, dir, LAST_BOOT_FILE, &text);
     if (status != PST_OK)
-        LOG_WARN("boot.unsaved", "path=%s/" BOOT_FILE " reason=\"%s\"", dir, pst_status_text(status));
-    return loss_ms;
+        LOG_WARN("boot.unsaved", "path=%s/" LAST_BOOT_FILE " reason=\"%s\"", dir, pst_status_text(status));
+    return PST_OK;
 }

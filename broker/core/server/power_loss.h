@@ -2,17 +2,42 @@
  *
  * The file "last-boot" names the boot of the machine, the log directories and the mounts of their file
  * systems. An unclean start under other names may have lost writes. That includes a start from a backup of a
- * running broker. */
+ * running broker. The file then also notes where the partitions of the transaction coordinator ended, because
+ * the clocks of two boots cannot be compared.
+ *
+ * Thread: control. The functions block. */
 #ifndef PENSTOCK_BROKER_CORE_SERVER_POWER_LOSS_H
 #define PENSTOCK_BROKER_CORE_SERVER_POWER_LOSS_H
 
+#include "common/status.h"
+
+#include <stdbool.h>
 #include <stdint.h>
 
-struct log_env;
-struct log_manager;
+struct api_env;
+struct clock;
+struct file_ops;
 
-/* Returns the wall-clock time in ms of the latest such start, which may be this one, or 0 if none is known.
- * Updates the file in `dir`, and logs a failure. Call it once for each start. Blocks. */
-int64_t power_loss_last_ms(const struct log_env *env, struct log_manager *logs, const char *dir);
+/* The owner embeds it, zeroed, and frees txn_ends. */
+struct power_loss {
+    bool is_same_boot;         /* the last run has lost no write */
+    bool may_have_lost_writes; /* the last run has, or nothing tells */
+    /* For each partition of the transaction coordinator's topic, its end at the latest start of this boot
+     * that followed a power loss. The count is 0 without such a start. */
+    int64_t *txn_ends;
+    int32_t txn_end_count;
+    /* private */
+    int64_t loss_ms; /* the wall-clock time of that start, or 0 */
+};
+
+/* Reads the file in `dir`. Call it before the logs are opened. Fails with PST_NOMEM. */
+MUST_CHECK enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *api,
+                                           const char *dir);
+/* Treats this start like one after a power loss, because a log has lost its end in some other way. */
+void power_loss_assume(struct power_loss *loss, const struct clock *clock);
+/* Updates the file, and logs a failure to write it. Call it once the logs have their final ends. Fails with
+ * PST_NOMEM. */
+MUST_CHECK enum pst_status power_loss_save(struct power_loss *loss, const struct api_env *api,
+                                           const struct file_ops *files, const char *dir);
 
 #endif

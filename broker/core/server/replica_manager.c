@@ -208,7 +208,7 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
     bool is_eligible = replica_is_eligible(partition, node_id);
 
     if (partition->replica_count == 1) {
-        if (loss == LOG_LOSS_TAIL || loss == LOG_LOSS_FOLDER)
+        if (loss == LOG_LOSS_FOLDER) /* the log itself reports a lost end */
             report_lost_partition(replicas, topic, partition->index, loss);
         return 0;
     }
@@ -314,7 +314,9 @@ static void open_missing_logs(struct replica_manager *replicas, const struct met
         *next = (struct log_wanted){.partition = i,
                                     .leader_epoch = topic->partitions[i]->leader_epoch,
                                     .directory = assigned_directory(replicas, topic->partitions[i]),
-                                    .is_new = new};
+                                    .is_new = new,
+                                    .is_only_replica = topic->partitions[i]->replica_count == 1,
+                                    .has_existed = !replicas->serving};
         if (!new &&may_be_offline(replicas, next))
             LOG_ERROR("partition.offline", "topic=%.*s partition=%d reason=\"a log directory is offline\"",
                       STR_FORMAT(name), i);
@@ -884,6 +886,7 @@ static enum log_resolution resolve_log(void *arg, const struct log_identity *ide
     ret->topic_id = topic->id;
     ret->directory = assigned_directory(loading->replicas, topic->partitions[identity->partition]);
     ret->leader_epoch = topic->partitions[identity->partition]->leader_epoch;
+    ret->is_only_replica = topic->partitions[identity->partition]->replica_count == 1;
     ret->config = loading->config;
     return LOG_RESOLVED;
 }

@@ -1,12 +1,9 @@
 #include "broker/core/share/persister.h"
 
 #include "broker/core/metadata/configs/config_rows.h"
-#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
-#include "broker/core/partition/partition_table.h"
-#include "broker/core/peers/in_cluster.h"
 #include "broker/core/share/state_table.h"
 #include "common/minmax.h"
 #include "common/os/thread.h"
@@ -65,88 +62,6 @@ static bool check_state_result(struct share_partition *share)
     }
     share_partition_discard(share, error);
     return false;
-}
-
-/* ---- logs that have lost their end while the broker was down ---- */
-
-struct first_end {
-    struct partition_key key;
-    int64_t offset;
-    bool is_checked; /* see persister_claim_cut */
-};
-
-static void note_first_end(struct partition *partition, void *ends)
-{
-    struct log_offsets offsets;
-
-    if (partition_offsets(partition, &offsets)) {
-        struct first_end end = {{partition->topic_id, partition->index}, offsets.end, false};
-
-        buf_append(ends, &end, sizeof end);
-    }
-}
-
-bool persister_note_log_ends(struct shares *shares)
-{
-    const struct metadata_image *image = metadata_acquire(shares->settings.metadata);
-    struct buf *ends = &shares->first_ends;
-
-    buf_init(ends, INT32_MAX);
-    if (!in_cluster(shares->settings.peers) &&
-        metadata_topic_find(image, STR_LITERAL(SHARE_STATE_TOPIC)) != NULL)
-        partition_table_each(shares->settings.partition_table, note_first_end, ends);
-    metadata_release(image);
-    if (ends->length > 0)
-        qsort(ends->at, ends->length / sizeof(struct first_end), sizeof(struct first_end),
-              partition_key_compare);
-    return ends->status == PST_OK;
-}
-
-static struct first_end *find_first_end(const struct shares *shares, struct partition_key key)
-{
-    size_t count = shares->first_ends.length / sizeof(struct first_end);
-
-    if (count == 0)
-        return NULL;
-    return bsearch(&key, shares->first_ends.at, count, sizeof(struct first_end), partition_key_compare);
-}
-
-static int64_t first_end_of(const struct shares *shares, struct partition_key key, int64_t if_unknown)
-{
-    const struct first_end *end = find_first_end(shares, key);
-
-    return end == NULL ? if_unknown : end->offset;
-}
-
-static bool is_state_of_queue(const struct metadata_image *image, const struct stored_state *state)
-{
-    const struct metadata_topic *topic = metadata_topic_find(image, state->group_id);
-
-    return topic != NULL && uuid_equal(&topic->id, &state->topic_id) &&
-           topic_is_of_queue(image, state->group_id, QUEUE_JOBS);
-}
-
-bool persister_claim_cut(struct shares *shares, const struct stored_state *state)
-{
-    struct first_end *end = find_first_end(shares, (struct partition_key){state->topic_id, state->partition});
-    const struct state_batches *list = &state->batches;
-
-    if (end == NULL || end->is_checked || !is_state_of_queue(shares_image(shares), state))
-        return false;
-    end->is_checked = true;
-    return (list->count == 0 ? state->start_offset : list->at[list->count - 1].last_offset + 1) > end->offset;
-}
-
-/* Such a state says nothing about the records that were appended since the start, whatever their offsets. */
-static bool is_state_of_earlier_run(const struct share_partition *share)
-{
-    const struct share_state_item *item = &share->item;
-    const struct metadata_topic *topic =
-        metadata_topic_find(shares_image(shares_of(share)), STR_LITERAL(SHARE_STATE_TOPIC));
-
-    return topic != NULL && share->stored_start != -1 && item->replayed_end > 0 &&
-           item->replayed_end <=
-               first_end_of(shares_of(share), (struct partition_key){topic->id, item->shard}, 0);
 }
 
 /* ---- loading ---- */
@@ -210,8 +125,6 @@ static void load_in_flight(struct share_partition *share)
         share_partition_discard(share, KAFKA_COORDINATOR_NOT_AVAILABLE);
         return;
     }
-    if (is_state_of_earlier_run(share))
-        share->log_end = min_i64(share->log_end, first_end_of(shares_of(share), share->key, INT64_MAX));
     make_due_times_monotonic(share, &sorted);
     in_flight_load(&share->flight, item->start_offset, sorted.at, sorted.count, share->log_end);
     if (item->start_offset > share->log_end ||

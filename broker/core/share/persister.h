@@ -16,11 +16,4 @@ void persister_await_load(struct share_partition *share, struct share_wait *wait
 /* Ends the waits whose write is committed, or all of them if the share partition is discarded. */
 void persister_wake(struct share_partition *share);
 
-/* Notes where the logs of a single node end at its start, before producers can use lost offsets again.
- * Returns false if out of memory. Control thread. */
-MUST_CHECK bool persister_note_log_ends(struct shares *shares);
-/* Returns true if the state is a queue's, and reaches beyond that end. It does so only once, because a cut
- * that cannot be stored makes the coordinator load its states again. */
-bool persister_claim_cut(struct shares *shares, const struct stored_state *state);
-
 #endif

@@ -17,7 +17,6 @@
 
 struct batch_cache;
 struct peers;
-struct stored_state;
 
 struct shares_settings { /* the fields of struct api_env with the same names; any thread */
     const struct clock *clock;
@@ -64,8 +63,6 @@ struct shares {
     /* Called when this broker has initialized or deleted a state. */
     void (*state_replaced)(struct shares *shares, struct str group_id, const struct uuid *topic_id,
                            int32_t partition);
-    /* Called for each state of a shard that this broker has loaded. */
-    void (*state_replayed)(struct shares *shares, const struct stored_state *state);
 
     /* groups, sessions and share partitions */
     _Atomic bool is_creating_dead_letter_topic; /* any thread */
@@ -75,7 +72,7 @@ struct shares {
     uint32_t session_partition_count; /* in all sessions together */
     uint32_t session_unusable_count;  /* of those */
     uint64_t sessions_opened;
-    struct buf first_ends;      /* see persister_note_log_ends */
+
     struct batch_reader reader; /* for the headers of batches; it keeps its buffer between acquisitions */
     struct batch_cache *batch_cache;
     struct buf copies;        /* the batches that the current acquisition has copied */

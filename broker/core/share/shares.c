@@ -75,28 +75,6 @@ static void share_state_replaced(struct shares *shares, struct str group_id, con
         share_partition_discard(share, KAFKA_INVALID_RECORD_STATE);
 }
 
-/* Loading a share partition cuts its state. That cannot wait for a worker, because the next run would not
- * know which offsets were used twice. */
-static void share_state_replayed(struct shares *shares, const struct stored_state *state)
-{
-    struct served_group *group;
-    struct partition *source;
-
-    if (shares->is_stopped || !persister_claim_cut(shares, state) ||
-        partition_table_find_by_id(shares->settings.partition_table, &state->topic_id, state->partition,
-                                   &source) != PST_OK)
-        return;
-    group = served_group_get(shares, state->group_id);
-    if (group != NULL) {
-        struct share_partition *share = share_partition_get(group, source, true);
-
-        if (share != NULL)
-            share_partition_unref(share);
-        served_group_unref(group);
-    }
-    partition_unref(source);
-}
-
 /* ---- lifecycle ---- */
 
 static void share_coordinator_follows(void *arg, const struct metadata_image *image,
@@ -124,7 +102,6 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     shares->settings = *settings;
     shares->hooks = (struct coordinator_hooks){serve_shares, shares_image_changed, shares};
     shares->state_replaced = share_state_replaced;
-    shares->state_replayed = share_state_replayed;
     shares->groups = hashmap_new();
     list_init(&shares->retrying);
     list_init(&shares->outgoing);
@@ -135,8 +112,7 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     shares->accounts = hashmap_new();
     shares->turn = 1;
     coordinator.hooks = &shares->hooks;
-    status = shares->groups == NULL || shares->accounts == NULL || shares->batch_cache == NULL ||
-                     !persister_note_log_ends(shares)
+    status = shares->groups == NULL || shares->accounts == NULL || shares->batch_cache == NULL
                  ? PST_NOMEM
                  : coordinator_start(&coordinator, &shares->coordinator);
     if (status != PST_OK) {
@@ -294,7 +270,6 @@ void shares_free(struct shares *shares)
     hashmap_free(shares->groups);
     batch_cache_free(shares->batch_cache);
     buf_free(&shares->copies);
-    buf_free(&shares->first_ends);
     heap_free(&shares->timers);
     batch_reader_free(&shares->reader);
     hashmap_free(shares->accounts);

@@ -41,10 +41,6 @@ struct share_state_item {
     uint32_t batch_count;
     /* After SHARE_STATE_READ: the leader epoch of the last SHARE_STATE_WRITE, or -1 if it is unknown. */
     int32_t writer_epoch;
-    /* After SHARE_STATE_READ on this broker: the partition of SHARE_STATE_TOPIC, and the offset after the
-     * state's last record there. The offset is 0 if the state has changed since that partition was loaded. */
-    int32_t shard;
-    int64_t replayed_end;
     /* Out: KAFKA_NONE once the result is committed. Otherwise UNKNOWN_TOPIC_OR_PARTITION, one of the errors
      * above, another error of the coordinator, or COORDINATOR_NOT_AVAILABLE if the time ran out or the broker
      * is stopping. After the last, the operation may or may not have been executed. */

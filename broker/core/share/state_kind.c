@@ -46,7 +46,6 @@ static enum kafka_error initialize_state(struct shard *shard, struct stored_stat
     state->writer_epoch = -1;
     state->start_offset = item->start_offset;
     state->complete_count = item->start_offset == -1 ? -1 : 0;
-    state->replayed_end = 0;
     stored_state_clear(state);
     stored_state_write_snapshot(shard, state);
     return KAFKA_NONE;
@@ -108,8 +107,6 @@ static enum kafka_error read_state(struct shard *shard, struct stored_state *sta
     state->is_unread &= item->leader_epoch == -1;
     item->batch_count = copy.count;
     item->writer_epoch = state->writer_epoch;
-    item->shard = shard->partition;
-    item->replayed_end = state->replayed_end;
     item->state_epoch = state->state_epoch;
     item->start_offset = state->start_offset;
     return KAFKA_NONE;
@@ -138,7 +135,6 @@ static enum kafka_error write_state(struct shard *shard, struct stored_state *st
         state->complete_count = item->delivery_complete_count;
     state->writer_epoch = item->leader_epoch;
     state->start_offset = start_offset;
-    state->replayed_end = 0;
     write_state_change(shard, state, item->batches, item->batch_count);
     return KAFKA_NONE;
 }
@@ -275,17 +271,6 @@ static void begin_snapshot_round(struct shard *shard, struct shard_timer *timer)
 
 /* ---- lifecycle ---- */
 
-static void report_replayed_states(struct shard *shard, struct shard_timer *timer)
-{
-    struct shares *shares = (struct shares *)(uintptr_t)shard->env->context;
-    size_t cursor = 0;
-    void *state;
-
-    (void)timer;
-    while (shares != NULL && hashmap_next(state_table_of(shard)->states, &cursor, NULL, &state))
-        shares->state_replayed(shares, state);
-}
-
 static enum pst_status open_state_table(struct shard *shard)
 {
     struct state_table *table = calloc(1, sizeof *table);
@@ -298,7 +283,6 @@ static enum pst_status open_state_table(struct shard *shard)
         return PST_NOMEM;
     }
     table->round_offset = table->earlier_offset = -1;
-    shard_timer_init(&table->load_timer, report_replayed_states);
     shard_timer_init(&table->prune_timer, begin_snapshot_round);
     shard->state = table;
     return PST_OK;
@@ -319,7 +303,6 @@ static void close_state_table(struct shard *shard, enum kafka_error error)
 
 static void state_table_loaded(struct shard *shard)
 {
-    shard_timer_start(shard, &state_table_of(shard)->load_timer, 0);
     shard_timer_start(shard, &state_table_of(shard)->prune_timer,
                       shard->env->options->share_state_topic_prune_interval_ms);
 }

@@ -9,10 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The two types have keys with the same fields. */
-#define SHARE_SNAPSHOT_RECORD 0
-#define SHARE_UPDATE_RECORD   1
-
 struct str share_key_format(struct str group_id, const struct uuid *topic_id, int32_t partition, char *room)
 {
     char id[UUID_TEXT_LENGTH + 1];
@@ -180,7 +176,6 @@ enum pst_status state_table_replay(struct shard *shard, const struct record_batc
     state = state != NULL ? state : stored_state_add(table, key.group_id, &key.topic_id, key.partition);
     if (state == NULL)
         return PST_NOMEM;
-    state->replayed_end = record->offset + 1;
     reader = wire_reader_of(record->value.at, record->value.length);
     version = (int16_t)wire_read_u16(&reader);
     return type == SHARE_SNAPSHOT_RECORD ? replay_share_snapshot(shard, state, version, &reader)

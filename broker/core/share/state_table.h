@@ -9,6 +9,10 @@
 #define SHARE_GROUP_ID_BYTES_MAX 32767 /* the most that the key of a record holds */
 #define SHARE_KEY_EXTRA_BYTES    36    /* ":topic id:partition" and a NUL */
 
+/* The two types of records have keys with the same fields. */
+#define SHARE_SNAPSHOT_RECORD    0
+#define SHARE_UPDATE_RECORD      1
+
 /* The stored state of one share partition. */
 struct stored_state {
     struct uuid topic_id;
@@ -20,7 +24,6 @@ struct stored_state {
     int32_t writer_epoch;   /* see struct share_state_item */
     int32_t complete_count; /* Kafka's deliveryCompleteCount */
     int64_t start_offset;
-    int64_t replayed_end;  /* see struct share_state_item */
     uint32_t update_count; /* since the last snapshot */
     bool is_unread;        /* it is new, and no leader has read it; not stored, so false after a load */
     struct state_batches batches;
@@ -31,8 +34,7 @@ struct stored_state {
 };
 
 struct state_table {
-    struct hashmap *states;        /* struct stored_state, by key */
-    struct shard_timer load_timer; /* the load runs on a worker, and this continues on the share thread */
+    struct hashmap *states; /* struct stored_state, by key */
     /* Pruning. Every state has a snapshot at or above each of the two offsets; -1 means not yet. */
     struct shard_timer prune_timer;
     int64_t round_offset;   /* where the latest round of snapshots begins */

@@ -73,7 +73,10 @@ static enum pst_status replay_txn_record(struct shard *shard, const struct recor
         return PST_OK;
     }
     txn = txn_get(shard, key.transactional_id);
-    return txn == NULL ? PST_NOMEM : txn_read(txn, shard->scratch, record->value);
+    if (txn == NULL)
+        return PST_NOMEM;
+    txn->replayed_offset = record->offset;
+    return txn_read(txn, shard->scratch, record->value);
 }
 
 /* ---- expiry of unused ids ---- */
@@ -132,9 +135,10 @@ static void txn_shard_loaded(struct shard *shard)
  * another broker has been the coordinator since, it either kept its power or has applied this rule. */
 static bool may_be_incomplete(const struct shard *shard, const struct txn *txn)
 {
-    int64_t restored_ms = txn_context(shard)->power_restored_ms;
+    const struct txn_context *context = txn_context(shard);
 
-    return !shard->has_followed && txn->update_ms < restored_ms &&
+    return !shard->has_followed && shard->partition < context->power_loss_end_count &&
+           txn->replayed_offset < context->power_loss_ends[shard->partition] &&
            txn_synced_partitions(shard, txn) < txn->partitions.count;
 }
 

@@ -237,7 +237,8 @@ void marker_router_init(struct marker_router *router)
                                            .write_txn_marker = write_txn_marker,
                                            .flush_markers = flush_markers,
                                            .arg = router,
-                                           .power_restored_ms = router->power_restored_ms};
+                                           .power_loss_ends = router->power_loss_ends,
+                                           .power_loss_end_count = router->power_loss_end_count};
     marker_sender_init(&router->sender, router->peers);
     if (in_cluster(router->peers))
         producer_ids_prepare(router->producer_ids);

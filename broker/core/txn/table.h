@@ -48,8 +48,9 @@ struct txn_context {
     /* Called after the last marker of a turn. May be NULL. */
     void (*flush_markers)(void *arg);
     void *arg;
-    /* The wall-clock time of this broker's latest start after a power loss, or 0. */
-    int64_t power_restored_ms;
+    /* For each partition, the end of this broker's log at its latest start after a power loss. */
+    const int64_t *power_loss_ends;
+    int32_t power_loss_end_count; /* 0: there was no such start */
 };
 
 static inline const struct txn_context *txn_context(const struct shard *shard)

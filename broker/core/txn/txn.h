@@ -36,6 +36,7 @@ struct txn {
     int64_t next_producer_id;     /* takes effect when the transaction ends; -1 keeps the id */
     int64_t start_ms;             /* wall-clock start of the transaction; -1 if there was none */
     int64_t update_ms;
+    int64_t replayed_offset; /* of its last record when the shard was loaded */
     int32_t timeout_ms;
     int16_t epoch;           /* -1 if there is no producer yet */
     int16_t last_epoch;      /* the previous epoch, which identifies a retry; -1 if none */

@@ -31,6 +31,7 @@ static enum pst_status start_backup_service(const struct service_host *host, voi
                                              .clock = api->clock,
                                              .tier = tier_of(api),
                                              .partition_table = api->partition_table,
+                                             .logs = api->logs,
                                              .metadata = api->metadata,
                                              .files = host->log_env->files,
                                              .dir = host->metadata_dir,

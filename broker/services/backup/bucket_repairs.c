@@ -1,5 +1,7 @@
 #include "broker/services/backup/bucket_repairs.h"
 
+#include "broker/core/partition/partition_end.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/replication/partition_repair.h"
 #include "broker/services/backup/publisher.h"
@@ -22,11 +24,13 @@
 #define RECOVER_ADVICE                                                                                       \
     "stop the broker, and run penstock recover --from with the bucket's URL or a file backup"
 
+#define LOST_END (-1)
+
 struct damaged_segment {
     struct uuid topic_id;
     int32_t index;
-    int64_t offset;
-    bool is_seen; /* by the present run */
+    int64_t offset; /* LOST_END for a short log */
+    bool is_seen;   /* by the present run */
     int64_t pause_ticks;
     int64_t due_us;
 };
@@ -37,7 +41,8 @@ struct bucket_supply {
     bool is_loaded;
     const struct manifest_log *entry;
     struct tier_key prefix;
-    struct log_repair *repair;
+    struct log_repair *repair;  /* NULL while a short log is extended */
+    struct partition *extended; /* the partition of that log */
     struct buf bytes;
     struct store_error error;
 };
@@ -50,10 +55,20 @@ static enum pst_status blame_object(struct bucket_supply *supply, const char *ke
     return PST_BUSY;
 }
 
+static struct log_gap missing_offsets(const struct bucket_supply *supply)
+{
+    struct partition_end end = {.offset = INT64_MAX};
+
+    if (supply->repair != NULL)
+        return log_repair_missing(supply->repair);
+    return (struct log_gap){partition_end_of(supply->extended, &end) ? end.offset : INT64_MAX,
+                            manifest_log_saved_end(supply->entry)};
+}
+
 /* Adds the missing ones of the buffer's whole batches, and leaves only the incomplete rest in it. */
 static enum pst_status supply_whole_batches(struct bucket_supply *supply)
 {
-    struct log_gap missing = log_repair_missing(supply->repair);
+    struct log_gap missing = missing_offsets(supply);
     struct buf *bytes = &supply->bytes;
     struct record_batch_info batch;
     enum pst_status status = PST_OK;
@@ -69,10 +84,11 @@ static enum pst_status supply_whole_batches(struct bucket_supply *supply)
             reached = min_i64(batch.last_offset, missing.end - 1) + 1;
     }
     if (reached > missing.first)
-        status = log_repair_add(supply->repair, bytes->at + from, to - from);
+        status = supply->repair != NULL ? log_repair_add(supply->repair, bytes->at + from, to - from)
+                                        : partition_extend(supply->extended, bytes->at + from, to - from);
     memmove(bytes->at, bytes->at + to, bytes->length - to);
     bytes->length -= to;
-    return status == PST_CORRUPT || (status == PST_OK && log_repair_missing(supply->repair).first < reached)
+    return status == PST_CORRUPT || (status == PST_OK && missing_offsets(supply).first < reached)
                ? PST_INVALID
                : status;
 }
@@ -117,23 +133,37 @@ static enum pst_status supply_from_copy(struct bucket_supply *supply, struct log
     return status;
 }
 
-static enum pst_status supply_from_object(struct bucket_supply *supply, const struct tier_object *object,
-                                          struct log_gap gap)
+static struct tier_key key_of_supplied(const struct bucket_supply *supply, const struct tier_object *object)
 {
     char name[TIER_OBJECT_NAME_BYTES];
-    struct tier_tail tail;
-    enum pst_status status;
-    struct tier_key key;
 
     tier_object_format(object, name);
-    key = tier_key_of("%s%s", supply->prefix.text, name);
+    return tier_key_of("%s%s", supply->prefix.text, name);
+}
+
+static enum pst_status download_supplied_tail(struct bucket_supply *supply, const struct tier_object *object,
+                                              struct tier_tail *ret)
+{
+    struct tier_key key = key_of_supplied(supply, object);
+    enum pst_status status;
+
     buf_reset(&supply->bytes);
     if (store_get_bytes(supply->noted.index.store, key.text, object->log_bytes,
                         object->size_bytes - object->log_bytes, &supply->bytes, &supply->error) != PST_OK)
         return PST_BUSY;
-    status = tier_tail_decode(object, buf_view(&supply->bytes), &tail);
+    status = tier_tail_decode(object, buf_view(&supply->bytes), ret);
+    return status == PST_CORRUPT ? blame_object(supply, key.text) : status;
+}
+
+static enum pst_status supply_from_object(struct bucket_supply *supply, const struct tier_object *object,
+                                          struct log_gap gap)
+{
+    struct tier_key key = key_of_supplied(supply, object);
+    struct tier_tail tail;
+    enum pst_status status = download_supplied_tail(supply, object, &tail);
+
     if (status != PST_OK)
-        return status == PST_CORRUPT ? blame_object(supply, key.text) : status;
+        return status;
     for (unsigned i = tier_tail_find(&tail, gap.first);
          i < tail.chunk_count && tail.chunks[i].first_offset < gap.end && status == PST_OK; i++)
         status = supply_range(supply, key.text, tail.chunks[i].position, tail.chunks[i].size_bytes,
@@ -155,10 +185,11 @@ static enum pst_status supply_from_bucket(void *arg, struct log_repair *repair)
 {
     struct bucket_supply *supply = arg;
     const struct manifest_log *entry = supply->entry;
-    struct log_gap gap = log_repair_missing(repair);
     enum pst_status status = PST_OK;
+    struct log_gap gap;
 
     supply->repair = repair;
+    gap = missing_offsets(supply);
     while (gap.first < gap.end && status == PST_OK) {
         const struct tier_object *object = entry_object_with(entry, gap.first);
 
@@ -177,6 +208,82 @@ static enum pst_status supply_from_bucket(void *arg, struct log_repair *repair)
 
 /* ---- attempts ---- */
 
+/* Sets supply->entry, which is NULL if the manifest lacks the partition. Returns false if the store fails. */
+static bool find_supplied_entry(struct bucket_supply *supply, const struct partition *partition)
+{
+    if (!supply->is_loaded && publisher_load(&supply->noted, &supply->error) != PST_OK)
+        return false;
+    supply->is_loaded = true;
+    supply->entry = bucket_manifest_find(&supply->noted.last, &partition->topic_id, partition->index);
+    supply->prefix = tier_partition_prefix(supply->noted.index.cluster_id, str_of(partition->topic),
+                                           &partition->topic_id, partition->index);
+    return true;
+}
+
+static void report_repaired(struct bucket_repairs *repairs, const struct bucket_supply *supply,
+                            const struct partition *partition, struct log_gap gap)
+{
+    LOG_INFO("backup.repaired",
+             "topic=%s partition=%d first_offset=%" PRId64 " end_offset=%" PRId64 " bucket=%s",
+             partition->topic, partition->index, gap.first, gap.end, store_url(supply->noted.index.store));
+    repairs->has_repaired = true;
+}
+
+/* Moves the end of a short log past the records that it need not download, as a new follower does. Those have
+ * expired, or belong to a tiered topic, whose objects may not fit on the disk. */
+static enum pst_status skip_unneeded_records(struct bucket_supply *supply, int64_t end_offset)
+{
+    const struct manifest_log *entry = supply->entry;
+    const struct tier_object *last =
+        entry->object_count == 0 ? NULL : &entry->objects[entry->object_count - 1];
+    struct log_config config;
+    struct tier_tail tail;
+    enum pst_status status;
+
+    if (!partition_log_config(supply->extended, &config))
+        return PST_OFFLINE;
+    if (last == NULL || !config.is_tiered || last->next_offset <= max_i64(end_offset, entry->start_offset))
+        return end_offset < entry->start_offset
+                   ? partition_restart(supply->extended, entry->start_offset, NULL)
+                   : PST_OK;
+    status = download_supplied_tail(supply, last, &tail);
+    if (status != PST_OK)
+        return status;
+    status = partition_restart(supply->extended, entry->start_offset, &tail);
+    tier_tail_free(&tail);
+    return status;
+}
+
+/* Gives a short log the records that the bucket has beyond its end. Returns PST_EOF once it is served again.
+ */
+static enum pst_status extend_from_bucket(struct bucket_repairs *repairs, struct bucket_supply *supply,
+                                          struct partition *partition)
+{
+    enum pst_status status = PST_OK;
+    struct partition_end end;
+
+    if (!partition_end_of(partition, &end))
+        return PST_EOF;
+    if (!find_supplied_entry(supply, partition))
+        return PST_BUSY;
+    supply->extended = partition;
+    supply->repair = NULL;
+    if (supply->entry != NULL && manifest_log_saved_end(supply->entry) > end.offset) {
+        partition_note_reached(partition, manifest_log_saved_end(supply->entry));
+        status = skip_unneeded_records(supply, end.offset);
+        if (status == PST_OK)
+            status = supply_from_bucket(supply, NULL);
+        if (status == PST_OK)
+            report_repaired(repairs, supply, partition,
+                            (struct log_gap){end.offset, missing_offsets(supply).first});
+    }
+    if (status == PST_OK)
+        status = partition_settle_end(partition);
+    if (status == PST_OK) /* the last round has left the log out */
+        repairs->has_repaired = true;
+    return status == PST_OK ? PST_EOF : status;
+}
+
 /* Returns PST_EOF once the segment is intact. */
 static enum pst_status repair_from_bucket(struct bucket_repairs *repairs, struct bucket_supply *supply,
                                           struct partition *partition, int64_t offset)
@@ -185,21 +292,15 @@ static enum pst_status repair_from_bucket(struct bucket_repairs *repairs, struct
     struct log_gap gap = {0}, before = {-1, -1};
     enum pst_status status;
 
-    if (!supply->is_loaded && publisher_load(&supply->noted, &supply->error) != PST_OK)
+    if (offset == LOST_END)
+        return extend_from_bucket(repairs, supply, partition);
+    if (!find_supplied_entry(supply, partition))
         return PST_BUSY;
-    supply->is_loaded = true;
-    supply->entry = bucket_manifest_find(&supply->noted.last, &partition->topic_id, partition->index);
     if (supply->entry == NULL || manifest_log_saved_end(supply->entry) <= offset)
         return PST_NOT_FOUND;
-    supply->prefix = tier_partition_prefix(supply->noted.index.cluster_id, str_of(partition->topic),
-                                           &partition->topic_id, partition->index);
     while ((status = partition_repair(partition, offset, &source, &gap)) == PST_OK &&
            gap.first != before.first) {
-        LOG_INFO("backup.repaired",
-                 "topic=%s partition=%d first_offset=%" PRId64 " end_offset=%" PRId64 " bucket=%s",
-                 partition->topic, partition->index, gap.first, gap.end,
-                 store_url(supply->noted.index.store));
-        repairs->has_repaired = true;
+        report_repaired(repairs, supply, partition, gap);
         before = gap;
     }
     return status == PST_OK ? PST_AGAIN : status;
@@ -248,24 +349,35 @@ static void attempt_bucket_repair(struct bucket_repairs *repairs, struct bucket_
         clamp_i64(2 * segment->pause_ticks, 1, is_outage ? OUTAGE_TICKS_MAX : REFUSAL_TICKS_MAX);
 }
 
+/* Returns false if the list is full. */
+static bool note_damaged_segment(struct bucket_repairs *repairs, const struct partition *partition,
+                                 int64_t offset)
+{
+    size_t i = 0;
+
+    while (i < repairs->count &&
+           (repairs->segments[i].offset != offset || repairs->segments[i].index != partition->index ||
+            !uuid_equal(&repairs->segments[i].topic_id, &partition->topic_id)))
+        i++;
+    if (i == DAMAGED_SEGMENTS_MAX || !ARRAY_RESERVE(repairs->segments, repairs->capacity, i + 1))
+        return false;
+    if (i == repairs->count)
+        repairs->segments[repairs->count++] = (struct damaged_segment){
+            .topic_id = partition->topic_id, .index = partition->index, .offset = offset};
+    repairs->segments[i].is_seen = true;
+    return true;
+}
+
 static void note_damaged_segments(struct partition *partition, void *arg)
 {
-    struct bucket_repairs *repairs = arg;
+    struct partition_end end;
+    int64_t offset = -1;
 
-    for (int64_t offset = -1; (offset = partition_next_damaged(partition, offset)) >= 0;) {
-        size_t i = 0;
-
-        while (i < repairs->count &&
-               (repairs->segments[i].offset != offset || repairs->segments[i].index != partition->index ||
-                !uuid_equal(&repairs->segments[i].topic_id, &partition->topic_id)))
-            i++;
-        if (i == DAMAGED_SEGMENTS_MAX || !ARRAY_RESERVE(repairs->segments, repairs->capacity, i + 1))
-            return;
-        if (i == repairs->count)
-            repairs->segments[repairs->count++] = (struct damaged_segment){
-                .topic_id = partition->topic_id, .index = partition->index, .offset = offset};
-        repairs->segments[i].is_seen = true;
-    }
+    if (partition_end_of(partition, &end) && end.awaits_backup)
+        note_damaged_segment(arg, partition, LOST_END);
+    do
+        offset = partition_next_damaged(partition, offset);
+    while (offset >= 0 && note_damaged_segment(arg, partition, offset));
 }
 
 void bucket_repairs_run(struct bucket_repairs *repairs, int64_t tick_us)

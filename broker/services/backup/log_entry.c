@@ -3,6 +3,7 @@
 #include "broker/services/backup/backup_round.h"
 
 #include "broker/core/log/files/segment_gap.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/services/backup/copy_parts.h"
 #include "common/minmax.h"
@@ -326,6 +327,8 @@ enum pst_status backup_enter_logs(struct backup_round *round)
     enum pst_status status;
 
     backup_await_disks(round, PLAN_CAPTURED); /* after a power cut, no log may be shorter than its backup */
+    if (round->settings->logs != NULL) /* a start asks the bucket only about logs that end below these */
+        log_manager_hasten_recovery_points(round->settings->logs);
     round->writer->problem[0] = '\0';
     round->writer->unfinished = round->writer->gaps = 0;
     round->writer->has_postponed = false;

@@ -202,6 +202,22 @@ static enum pst_status keep_cut_segments(const struct partition_check *check)
     return status == PST_OK ? file_sync_dir(&posix_files, folder) : status;
 }
 
+/* A start would do the same, but only once it has asked the bucket. */
+static enum pst_status give_up_end(struct partition_check *check, struct log *log)
+{
+    struct log_gap gap = {log_offsets(log).end, log_reached_offset(log)};
+    enum pst_status status = log_settle_end(log);
+
+    if (status == PST_AGAIN) {
+        workers_drain(check->recover->workers);
+        status = log_settle_end(log);
+    }
+    if (status == PST_OK && gap.first < gap.end)
+        print_salvage(check, &(struct salvage_finding){SALVAGE_LOST, gap, true});
+    check->end_offset = log_offsets(log).end;
+    return status;
+}
+
 static enum pst_status repair_real_log(struct partition_check *check)
 {
     struct salvage salvage = {.backup = check->backup.log,
@@ -219,13 +235,16 @@ static enum pst_status repair_real_log(struct partition_check *check)
     if (status != PST_OK)
         return status;
     status = log_salvage(log, &salvage);
+    if (status == PST_OK && check->recover->accepts_loss)
+        status = give_up_end(check, log);
     closed = log_close(log);
     return status != PST_OK ? status : closed;
 }
 
-/* A start goes on without these records, so they need no command. */
-static void report_short_end(const struct partition_check *check, const struct mirror *mirror,
-                             bool lacks_segments)
+/* A start goes on without these records, so they need no command. But a file that was removed or emptied is
+ * no effect of a power cut or of a copy, and the operator may have a backup of it. */
+static void report_short_end(struct partition_check *check, const struct mirror *mirror, bool lacks_segments,
+                             bool has_lost_file)
 {
     struct log_opening opening = data_dir_opening(check->dir, check->name);
     struct log_gap gap = {check->end_offset,
@@ -245,7 +264,9 @@ static void report_short_end(const struct partition_check *check, const struct m
             "the last %lld bytes begin with an unfinished or bad batch, and recovery cuts them off%s",
             (long long)mirror->truncated_bytes,
             recover->is_member ? "" : "; it sets any later batches aside");
-    if (gap.first < gap.end)
+    if (gap.first < gap.end && has_lost_file)
+        print_salvage(check, &(struct salvage_finding){SALVAGE_LOST, gap, false});
+    else if (gap.first < gap.end)
         recover_report(recover, RECOVER_NOTE, check->name, &gap,
                        "the newest records, offsets %lld to %lld, are gone, as after a power cut. %s",
                        (long long)gap.first, (long long)gap.end - 1, advice);
@@ -271,8 +292,10 @@ static void check_records(struct partition_check *check)
                        mirror.reason, check->dir->path, check->name);
     } else {
         bool lacks_segments = log_lost_last_segments(mirror.log);
+        bool has_lost_file = log_lost_last_file(mirror.log);
         enum pst_status status;
 
+        check->needs_repair |= recover->accepts_loss && log_is_short(mirror.log);
         check->end_offset = log_offsets(mirror.log).end;
         recover->read_bytes += (uint64_t)log_size_bytes(mirror.log);
         status = log_salvage(mirror.log, &salvage);
@@ -283,7 +306,7 @@ static void check_records(struct partition_check *check)
         if (status == PST_OK && check->needs_repair)
             status = repair_real_log(check);
         if (recover_check(recover, status, check->name))
-            report_short_end(check, &mirror, lacks_segments);
+            report_short_end(check, &mirror, lacks_segments, has_lost_file);
     }
     mirror_close(&mirror);
 }
@@ -305,6 +328,8 @@ static bool restore_folder(const struct partition_check *check)
 {
     struct recover *recover = check->recover;
     struct log_opening opening = data_dir_opening(check->backup_dir, check->name);
+    struct log_opening lost = data_dir_opening(check->dir, check->name);
+    int64_t reached = max_i64(lost.recovery_point, lost.high_watermark_checkpoint);
     char path[PATH_MAX];
 
     opening.path = tree_path(check->backup_dir->path, check->name, path);
@@ -314,6 +339,11 @@ static bool restore_folder(const struct partition_check *check)
         max_i64(opening.log_start_checkpoint, data_dir_opening(check->dir, check->name).log_start_checkpoint);
     if (recover->execute &&
         !recover_check(recover, recover_install_folder(recover, check->dir, check->name, opening),
+                       check->name))
+        return false;
+    /* The start must continue above the offsets of the lost folder. */
+    if (recover->execute && reached > 0 &&
+        !recover_check(recover, data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached),
                        check->name))
         return false;
     recover_report(recover, recover->execute ? RECOVER_REPAIRED : RECOVER_REPAIRABLE, check->name, NULL,

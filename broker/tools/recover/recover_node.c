@@ -1,6 +1,7 @@
 /* penstock recover: a broker's directories, their identity and its metadata. */
 #include "broker/tools/recover/recover.h"
 
+#include "broker/core/log/files/last_boot.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
@@ -9,6 +10,15 @@
 #include <stdlib.h>
 
 /* ---- directories ---- */
+
+/* Only the directory with the metadata has the file that tells, and it may come first or last. */
+static void note_same_boot(struct recover_dirs *dirs, struct data_dir *added)
+{
+    for (struct data_dir *dir = dirs->at; dir <= added; dir++) {
+        dir->has_all_writes |= last_boot_is_current(added->path, dir->path);
+        added->has_all_writes |= last_boot_is_current(dir->path, added->path);
+    }
+}
 
 struct data_dir *recover_add_dir(struct recover *recover, struct recover_dirs *dirs, const char *path)
 {
@@ -23,8 +33,10 @@ struct data_dir *recover_add_dir(struct recover *recover, struct recover_dirs *d
         cli_error(&recover->cli, "%s: too many directories", path);
         return NULL;
     }
-    if (data_dir_open(&recover->cli, path, writes ? DATA_WRITE : DATA_READ, &dirs->at[dirs->count]))
+    if (data_dir_open(&recover->cli, path, writes ? DATA_WRITE : DATA_READ, &dirs->at[dirs->count])) {
+        note_same_boot(dirs, &dirs->at[dirs->count]);
         return &dirs->at[dirs->count++];
+    }
     data_dir_close(&dirs->at[dirs->count]);
     return NULL;
 }

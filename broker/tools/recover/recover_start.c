@@ -97,8 +97,8 @@ static void forecast_partition(struct start_forecast *forecast, const struct dat
         cli_error(&recover->cli, "%s", mirror.reason);
         recover->has_failed = true;
     } else {
-        if (mirror.log != NULL &&
-            (log_has_damage(mirror.log) || (dir->clean && log_lost_last_segments(mirror.log)))) {
+        if (mirror.log != NULL && (log_has_damage(mirror.log) || log_lost_last_file(mirror.log) ||
+                                   (dir->clean && log_lost_last_segments(mirror.log)))) {
             buf_append_text(&mirror.notes, "report missing or damaged records\n");
             forecast->has_damage = true;
         }

@@ -2,6 +2,7 @@
 
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/lost_end.h"
 #include "common/array.h"
 #include "common/minmax.h"
 
@@ -334,7 +335,8 @@ static enum pst_status salvage_segment(struct salvaging *run, const struct segme
 
 /* ---- the end of the log ---- */
 
-/* Returns the offset after the last record. The end of a lost active segment is only a guess. */
+/* Returns the offset after the last record. An earlier release has left a lost active segment as damage,
+ * whose end is only a guess. */
 static int64_t end_of_records(const struct log *log)
 {
     const struct segment *before = log->segment_count > 1 ? log->segments[log->segment_count - 2] : NULL;
@@ -345,12 +347,12 @@ static int64_t end_of_records(const struct log *log)
 }
 
 /* Reads the backup from gap->first on, and sets gap->end to the offset that its intact batches reach. */
-static enum pst_status follow_backup(struct salvaging *run, bool appends, struct log_gap *gap)
+static enum pst_status follow_backup(struct salvaging *run, bool appends, int64_t limit, struct log_gap *gap)
 {
     enum pst_status status;
 
     gap->end = gap->first;
-    while ((status = read_intact(run, run->backup, gap->end, INT64_MAX, SALVAGE_READ_BYTES)) == PST_OK) {
+    while ((status = read_intact(run, run->backup, gap->end, limit, SALVAGE_READ_BYTES)) == PST_OK) {
         struct log_replicated append = {
             .bytes = run->bytes, .size_bytes = run->length, .leader_epoch = INT32_MAX};
 
@@ -368,6 +370,7 @@ static enum pst_status follow_backup(struct salvaging *run, bool appends, struct
 static enum pst_status restore_end(struct salvaging *run, int64_t *end_offset)
 {
     struct log_gap gap = {.first = end_of_records(run->log)};
+    int64_t limit = run->backup->end_offset;
     enum pst_status status;
 
     if (differ_at(run, min_i64(gap.first, run->backup->end_offset) - 1)) {
@@ -375,14 +378,19 @@ static enum pst_status restore_end(struct salvaging *run, int64_t *end_offset)
                        (struct log_gap){run->first.base_offset, run->backup->end_offset}, false);
         return PST_OK;
     }
-    status = follow_backup(run, false, &gap);
+    /* The markers of the backup's open transactions may be among the records that stay lost. */
+    status = log_lost_last_file(run->log) && limit < log_reached_offset(run->log)
+                 ? find_decided_end(run->backup, &limit)
+                 : PST_OK;
+    if (status == PST_OK)
+        status = follow_backup(run, false, limit, &gap);
     if (status != PST_OK || gap.end <= run->log->end_offset)
         return status;
     *end_offset = gap.first;
     if (run->wanted->execute) {
         status = log_truncate(run->log, gap.first);
         if (status == PST_OK)
-            status = follow_backup(run, true, &gap);
+            status = follow_backup(run, true, limit, &gap);
         if (status == PST_OK)
             status = log_flush(run->log);
         workers_drain(run->log->env.workers);

@@ -126,7 +126,7 @@ def a_clock_that_goes_back_does_not_stretch_a_delay() -> None:
     assert counts(worker.take(1)) == [(0, 2)]
 
 
-def new_jobs_with_the_offsets_of_lost_ones_run() -> None:
+def new_jobs_after_lost_ones_run() -> None:
     worker, folder = new_queue(broker, "lost"), broker.dir + "/lost-0"
     worker.add(1)
     shutil.copytree(folder, broker.dir + ".copy")
@@ -139,13 +139,12 @@ def new_jobs_with_the_offsets_of_lost_ones_run() -> None:
     shutil.move(broker.dir + ".copy", folder)
     broker.start()
     worker.add(4)
-    assert worker.send("accept", [running])[0] == 409
     jobs = worker.take(4)
-    assert counts(jobs) == [(1, 1), (2, 1), (3, 1), (4, 1)]
-    worker.settle("accept", [kept, *jobs])
+    assert counts(jobs) == [(AFTER_GAP + i, 1) for i in range(4)]
+    worker.settle("accept", [kept, running, *jobs])
 
 
-def a_queue_is_cut_back_without_a_worker() -> None:
+def a_queue_without_a_worker_goes_on_after_lost_jobs() -> None:
     queues = [create_queue(broker, "unseen%d" % unfinished) for unfinished in range(2)]
     for unfinished, queue in enumerate(queues):
         shutil.copytree("%s/%s-0" % (broker.dir, queue.topic), broker.dir + queue.topic)
@@ -155,10 +154,9 @@ def a_queue_is_cut_back_without_a_worker() -> None:
     for queue in queues:
         shutil.rmtree(folder := "%s/%s-0" % (broker.dir, queue.topic))
         shutil.move(broker.dir + queue.topic, folder)
-    client = broker.start().client()
+    broker.start()
     for queue in queues:
         queue.put({"body": "a"}, {"body": "b"}, {"body": "c"})
-    wait_for(lambda: all(stored(client, one.group, (topic_id(client, one.topic), 0)) == (0, []) for one in queues), "the cuts")
     crash()
     assert [queue.finish(3) for queue in queues] == [["a", "b", "c"]] * 2
 
@@ -268,10 +266,11 @@ def a_full_disk_stops_deliveries() -> None:
     full.stop()
 
 
+AFTER_GAP = 2000000
 broker = Broker("queue", SMALL, http=True, faults=True).start()
 run(a_short_job_costs_one_write, a_clean_restart_repeats_no_job, long_locks_and_retry_times_outlast_a_crash,
     a_lock_that_ends_in_an_outage_can_still_be_used, a_clock_that_goes_back_does_not_stretch_a_delay,
-    new_jobs_with_the_offsets_of_lost_ones_run, a_queue_is_cut_back_without_a_worker, a_state_of_this_run_is_not_cut,
+    new_jobs_after_lost_ones_run, a_queue_without_a_worker_goes_on_after_lost_jobs, a_state_of_this_run_is_not_cut,
     a_stop_waits_for_the_kafka_consumers_of_a_queue,
     a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash, a_dead_letter_says_that_its_lock_ran_out,
     dropped_jobs_are_logged_and_counted, a_full_disk_stops_deliveries)

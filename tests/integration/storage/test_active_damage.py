@@ -8,11 +8,12 @@ from tests.harness.penstock import BUILD, Broker, run
 CORRUPT_MESSAGE = 2
 VALUES = [b"value %d " % i * 5 for i in range(3)]
 BATCH_BYTES = len(batch([VALUES[0]]))
+AFTER_GAP = 2000000
 
 
 def written(name, *ends):
     """Returns a broker with three synced batches, and their segment. Each of `ends` ends one run of the broker."""
-    broker = Broker("-".join((name, *ends))).start()
+    broker = Broker("-".join((name, *ends)), ["replica.high.watermark.checkpoint.interval.ms=3600000"]).start()
     client = broker.client()
     assert client.create_topic("t", configs=[("flush.messages", "1")])[0] == 0
     for i, value in enumerate(VALUES):
@@ -52,88 +53,84 @@ def flip(segment, position):
     segment.write_bytes(data)
 
 
+def expect_gap(broker, first, end):
+    """The broker reports the loss once, and goes on above it."""
+    for turn in range(2):
+        client = broker.start().client()
+        assert client.produce("t", batch([b"new"])) == (0, AFTER_GAP + turn)
+        assert client.read_all("t") == VALUES[:first] + [b"new"] * (turn + 1) and not broker.has_logged("log.damaged")
+        broker.kill()
+    (line,) = [line for line in broker.text().splitlines() if " log.loss " in line and "end_missing" in line]
+    assert "partition=t-0 first_offset=%d end_offset=%d " % (first, end) in line
+
+
 def the_only_segment_is_missing():
     for ends in (["stop"], ["stop", "kill"]):
         broker, segment = written("missing", *ends)
         segment.unlink()
-        expect_damage(broker, segment, 0, 2, 3)
+        assert "report missing or damaged records" in command("recover", "--dry-run", broker.dir)
+        assert "offsets 0 to 2 are missing or damaged" in command("recover", broker.dir)
+        expect_gap(broker, 0, 3)
     broker, segment = written("missing", "kill")
     for path in (segment, *Path(broker.dir).glob("*-checkpoint")):  # only the leader epoch is left
         path.unlink()
-    expect_damage(broker, segment, 0, 0, 1)
+    expect_gap(broker, 0, 1)
 
 
-def the_active_segment_is_empty():
+def the_active_segment_is_empty_or_short():
     for ends in (["stop"], ["stop", "kill"]):
-        broker, segment = written("empty", *ends)
-        os.truncate(segment, 0)
-        expect_damage(broker, segment, 0, 2, 3)
+        for kept in range(2):
+            broker, segment = written("short%d" % kept, *ends)
+            os.truncate(segment, kept * BATCH_BYTES)
+            expect_gap(broker, kept, 3)
 
 
-def the_offsets_of_a_segment_that_is_emptied_after_a_kill_are_not_used_again():
-    broker, segment = written("emptied-synced", "kill")
-    Path(broker.dir, "recovery-point-offset-checkpoint").write_text("0\n1\nt 0 3\n")
+def the_operator_can_give_up_the_end_before_the_start():
+    broker, segment = written("given-up", "stop")
     os.truncate(segment, 0)
-    expect_damage(broker, segment, 0, 2, 3)
-    broker, segment = written("emptied-unsynced", "kill")  # a power cut can do the same, so this is no damage
-    os.truncate(segment, 0)
-    Path(broker.dir, "recovery-point-offset-checkpoint").unlink(missing_ok=True)
-    Path(broker.dir, "replication-offset-checkpoint").write_text("0\n1\nt 0 3\n")
-    for turn in range(2):
-        assert "damaged" not in health(broker.start()) and "the log ends at offset 0, but had reached 3" in broker.text()
-        assert broker.client().produce("t", batch([b"new"])) == (0, 3 + turn)
-        broker.kill()
-
-
-def a_segment_that_was_copied_while_it_was_empty_is_no_damage():
-    broker, segment = written("copied-empty", "kill")
-    os.truncate(segment, 0)
-    os.utime(segment, (0, os.path.getmtime(segment) - 2))
-    Path(broker.dir, "recovery-point-offset-checkpoint").write_text("0\n1\nt 0 3\n")
-    assert "damaged" not in health(broker.start()) and broker.client().produce("t", batch([b"new"])) == (0, 3)
-    broker.kill()
-
-
-def a_segment_that_may_be_an_early_copy_is_only_reported():
-    broker, segment = written("early", "kill")
-    os.truncate(segment, BATCH_BYTES)
-    checkpoint = Path(broker.dir, "recovery-point-offset-checkpoint")
-    checkpoint.write_text("0\n1\nt 0 3\n")
-    assert "damaged" not in health(broker.start()) and "the log ends at offset 1, but had reached 3" in broker.text()
-    assert "t 0 1" in checkpoint.read_text(), "new records would count as synced"
+    assert command("recover", "--accept-loss", segment.parent) == "t-0: gave up offsets 0 to 2\n"
+    assert broker.start().client().produce("t", batch([b"new"])) == (0, AFTER_GAP) and not broker.has_logged("log.loss")
     broker.kill()
 
 
 def a_changed_batch_below_the_recovery_point_is_damage():
-    for offset in (1, 2):
-        broker, segment = written("synced%d" % offset, "stop", "kill")
-        flip(segment, (offset + 1) * BATCH_BYTES - 5)
+    for offset, position in (1, BATCH_BYTES - 5), (2, BATCH_BYTES - 5), (1, 9):  # a record, and the length
+        broker, segment = written("synced%d-%d" % (offset, position), "stop", "lose_power")
+        flip(segment, offset * BATCH_BYTES + position)
         expect_damage(broker, segment, offset, offset, 3)
+
+
+def without_a_power_loss_a_changed_batch_is_damage():
+    broker, segment = written("unsynced", "kill")
+    flip(segment, 2 * BATCH_BYTES - 5)
+    assert "set aside" not in command("recover", "--dry-run", broker.dir)
+    expect_damage(broker, segment, 1, 1, 3)
 
 
 def expect_last_batch_aside(broker, kind):
     assert "t-0: set aside" in command("recover", "--dry-run", broker.dir)
-    assert broker.start().client().read_all("t") == VALUES[:1] and "damaged" not in health(broker)
-    broker.kill()
+    expect_gap(broker, 1, 3)
     folder, = Path(broker.dir).glob("t-0.aside-%s-*" % kind)
     assert VALUES[2].decode() in command("dump", "--export", folder)
 
 
 def the_batches_after_a_cut_are_set_aside():
     for position in (9, BATCH_BYTES - 5):  # the length and a record
-        broker, segment = written("cut%d" % position, "kill")
-        Path(broker.dir, "recovery-point-offset-checkpoint").unlink(missing_ok=True)
+        broker, segment = written("cut%d" % position, "lose_power")
         flip(segment, BATCH_BYTES + position)
         expect_last_batch_aside(broker, "committed")
 
 
-def a_batch_that_was_copied_during_its_write_is_no_damage():
-    broker, segment = written("zeros", "stop", "kill")
+def a_batch_that_was_copied_before_or_during_its_write_is_no_damage():
+    broker, segment = written("zeros", "stop", "lose_power")
     segment.write_bytes(segment.read_bytes().replace(VALUES[1], bytes(len(VALUES[1]))))
+    expect_last_batch_aside(broker, "uncertain")
+    broker, segment = written("in-place", "stop", "kill")
+    data = segment.read_bytes()
+    segment.write_bytes(data[:BATCH_BYTES] + bytes(BATCH_BYTES) + data[2 * BATCH_BYTES:])
     expect_last_batch_aside(broker, "uncertain")
 
 
-run(the_only_segment_is_missing, the_active_segment_is_empty, a_segment_that_may_be_an_early_copy_is_only_reported,
-    a_changed_batch_below_the_recovery_point_is_damage, the_batches_after_a_cut_are_set_aside,
-    a_batch_that_was_copied_during_its_write_is_no_damage, the_offsets_of_a_segment_that_is_emptied_after_a_kill_are_not_used_again,
-    a_segment_that_was_copied_while_it_was_empty_is_no_damage)
+run(the_only_segment_is_missing, the_active_segment_is_empty_or_short, the_operator_can_give_up_the_end_before_the_start,
+    a_changed_batch_below_the_recovery_point_is_damage, without_a_power_loss_a_changed_batch_is_damage, the_batches_after_a_cut_are_set_aside,
+    a_batch_that_was_copied_before_or_during_its_write_is_no_damage)

@@ -1,4 +1,4 @@
-"""After a power loss, records that consumers saw may be gone. A new leader epoch begins, so that consumers can detect that."""
+"""After a power loss, records that consumers saw may be gone without a trace. A new leader epoch lets consumers detect that."""
 import glob, os
 
 from tests.harness.batches import batch
@@ -25,18 +25,19 @@ def fetch(client, offset, current_epoch, last_epoch):
 
 
 def main():
-    broker = Broker().start()
+    broker = Broker(settings=["replica.high.watermark.checkpoint.interval.ms=3600000"]).start()
     client = broker.client()
     assert client.create_topic(TOPIC)[0] == 0
-    for i in range(10):
-        assert client.produce(TOPIC, batch([b"value %d" % i])) == (0, i)
     assert leader_epoch(client) == 0
 
     broker.stop()
     broker.start()
     assert leader_epoch(broker.client()) == 0, "nothing can be missing after a clean stop"
 
-    broker.kill()
+    client = broker.client()
+    for i in range(10):
+        assert client.produce(TOPIC, batch([b"value %d" % i])) == (0, i)
+    broker.lose_power()
     segment, = glob.glob(os.path.join(broker.dir, TOPIC + "-0", "*.log"))
     whole = 10 * len(batch([b"value 0"]))
     with open(segment, "r+b") as f:  # the records that had not reached the disk

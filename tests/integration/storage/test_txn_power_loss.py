@@ -142,6 +142,28 @@ def only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics():
     broker.stop()
 
 
+def a_clock_that_is_behind_after_the_power_loss_changes_nothing():
+    """The second start stands for a crash before the coordinator has written the abort."""
+    broker = start("behind")
+    create(broker.client(), "t")
+    producer = Producer(broker.client(), "app")
+    send(producer, "t", b"debit")
+    broker.lose_power()
+    broker.shift_clock(-600000)
+    state = Path(broker.dir, STATE + "-0", "%020d.log" % 0)
+    before = state.read_bytes()
+    broker.start().wait_for_event("txn.interrupted")
+    broker.kill()
+    state.write_bytes(before)
+    producer.client = broker.start().client()
+    assert end(producer) != 0 and settled(producer.client, "t") == []
+    later = Producer(broker.client(), "app")
+    send(later, "t", b"later")
+    later.client = broker.restart().client()
+    assert end(later) == 0 and settled(later.client, "t") == [b"later"]
+    broker.stop()
+
+
 def an_added_disk_is_no_power_loss():
     broker = start("added")
     producer = Producer(broker.client(), "app")
@@ -267,6 +289,7 @@ def only_a_broker_may_have_a_producer_fenced():
 
 run(no_pair_of_lost_tails_commits_an_unfinished_transaction, forgotten_offsets_are_not_committed_by_the_next_transaction,
     a_producer_cannot_commit_the_rest_of_a_forgotten_transaction, only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics,
+    a_clock_that_is_behind_after_the_power_loss_changes_nothing,
     an_added_disk_is_no_power_loss, a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log, a_transaction_on_unsynced_topics_syncs_nothing,
     health_reports_a_transaction_that_the_broker_may_not_abort, a_new_epoch_does_not_continue_a_transaction_without_a_marker,
     a_running_broker_aborts_a_hanging_transaction_once_it_verifies,

@@ -1,11 +1,12 @@
 /* A partition's log on a disk that loses power: after every crash, all records acknowledged as durable
- * exist.
+ * exist, and the log goes on above every offset that a checkpoint has.
  *
  * One thread runs everything, including the workers' jobs, and a seed drives all decisions. The printed
  * seed repeats a run. */
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/lost_end.h"
 #include "common/minmax.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
@@ -62,6 +63,8 @@ struct run {
     int64_t published_end;
     int64_t durable_end; /* records below were acknowledged as durable */
     int64_t checkpointed_recovery_point;
+    int64_t checkpointed_end;
+    int64_t highest_end; /* of all batches that were ever sent, and of the gaps */
     int64_t checkpointed_start;
     int64_t checkpointed_cleaned;
     int64_t start; /* no recovered log start may exceed this */
@@ -74,11 +77,13 @@ struct run {
     unsigned one_in; /* a step crashes with a probability of 1 / one_in; 0: never */
     unsigned crashes;
     bool clean;
+    bool is_recovering; /* a start has not yet settled what a power loss has left */
 };
 
 /* ---- after the crash ---- */
 
-static const struct sent *find_sent(const struct run *run, int64_t offset)
+/* Returns the first batch from `offset` on, or NULL. */
+static const struct sent *next_sent(const struct run *run, int64_t offset)
 {
     unsigned low = 0;
     unsigned high = run->sent_count;
@@ -91,10 +96,11 @@ static const struct sent *find_sent(const struct run *run, int64_t offset)
         else
             high = middle;
     }
-    return low < run->sent_count && run->sent[low].offset == offset ? &run->sent[low] : NULL;
+    return low < run->sent_count ? &run->sent[low] : NULL;
 }
 
-/* Checks that the batches are consecutive and are those sent for their offsets. *ret_last is the newest. */
+/* Checks that the batches are those sent for their offsets, and that a gap hides none. *ret_last is the
+ * newest. */
 static void check_slice(const struct run *run, const struct log_slice *slice, int64_t *offset,
                         const struct sent **ret_last)
 {
@@ -105,16 +111,20 @@ static void check_slice(const struct run *run, const struct log_slice *slice, in
     assert_int_equal(pread(slice->fd, bytes, slice->length_bytes, slice->position_bytes),
                      slice->length_bytes);
     while (at < slice->length_bytes) {
-        int64_t base = (int64_t)load_be64(bytes + at);
-        const struct sent *sent = find_sent(run, base);
+        const struct sent *sent = next_sent(run, *offset);
+        struct record_batch_info batch;
 
+        assert_int_equal(record_batch_read_header(bytes + at, slice->length_bytes - at, &batch), PST_OK);
+        assert_true(sent == NULL || sent->offset >= batch.base_offset);
+        at += batch.size_bytes;
+        *offset = batch.last_offset + 1;
+        if (batch.producer_id < 0 && (batch.attributes & RECORD_BATCH_CONTROL) != 0)
+            continue; /* the end of a gap */
+        sent = next_sent(run, batch.base_offset);
         assert_non_null(sent);
-        assert_true(*offset >= base && *offset < base + sent->count);
-        assert_true(sent->size_bytes <= slice->length_bytes - at);
-        assert_memory_equal(bytes + at, sent->bytes, sent->size_bytes);
-        *offset = base + sent->count;
+        assert_int_equal(sent->size_bytes, batch.size_bytes);
+        assert_memory_equal(bytes + at - batch.size_bytes, sent->bytes, sent->size_bytes);
         *ret_last = sent;
-        at += sent->size_bytes;
     }
     free(bytes);
 }
@@ -146,7 +156,7 @@ static void check_retry(const struct sent *last, struct log *log)
 {
     struct record_batch_info info;
     struct log_append append = {
-        .origin = APPEND_FROM_CLIENT, .size_bytes = last->size_bytes, .leader_epoch = last->epoch};
+        .origin = APPEND_FROM_CLIENT, .size_bytes = last->size_bytes, .leader_epoch = log_latest_epoch(log)};
 
     assert_int_equal(record_batch_read_header(last->bytes, last->size_bytes, &info), PST_OK);
     if (info.producer_id != PRODUCER_ID)
@@ -232,7 +242,10 @@ static void check_epochs(const struct run *run, struct log *log)
             continue;
         log_epoch_end(log, run->sent[i].epoch, run->epoch + 1, &epoch, &end);
         assert_int_equal(epoch, run->sent[i].epoch);
-        assert_int_equal(end, next->offset);
+        if (next->offset == run->sent[i].offset + run->sent[i].count)
+            assert_int_equal(end, next->offset);
+        else /* the marker at the end of a gap has the new epoch */
+            assert_in_range(end, run->sent[i].offset + run->sent[i].count, next->offset);
     }
 }
 
@@ -261,9 +274,24 @@ static struct log_opening opening_of(const struct run *run, const char *path)
     return (struct log_opening){.path = path,
                                 .clean = run->clean,
                                 .recovery_point = run->checkpointed_recovery_point,
+                                .high_watermark_checkpoint = run->checkpointed_end,
                                 .log_start_checkpoint = run->checkpointed_start,
                                 .cleaner_checkpoint = run->checkpointed_cleaned,
                                 .leader_epoch = run->epoch};
+}
+
+static unsigned gap_count;
+
+/* A log leaves a gap only if it has lost something, and then goes on above all that it has ever had. */
+static void settle_end(struct run *run, struct log *log)
+{
+    if (log_is_short(log)) {
+        gap_count++;
+        assert_true(log_reached_offset(log) <= run->highest_end);
+        assert_int_equal(log_settle_end(log), PST_OK);
+        assert_true(log_offsets(log).end >= run->highest_end);
+    }
+    assert_true(log_offsets(log).end >= run->checkpointed_end);
 }
 
 static void recover(struct run *run, enum crash_kind kind)
@@ -278,6 +306,7 @@ static void recover(struct run *run, enum crash_kind kind)
 
     snprintf(path, sizeof path, "%s/topic-0", run->image);
     opening = opening_of(run, path);
+    opening.has_all_writes = kind == CRASH_KILL && !run->is_recovering;
     env.files = &unsynced_files;
     env.map_appends = false;
     assert_int_equal(workers_new("", 1, &env.workers), PST_OK);
@@ -292,8 +321,10 @@ static void recover(struct run *run, enum crash_kind kind)
     check_transactions(run, log);
     check_last_stable(run, log);
     check_epochs(run, log);
-    if (last != NULL)
+    assert_false(opening.has_all_writes && log_is_short(log));
+    if (last != NULL && !log_is_short(log))
         check_retry(last, log);
+    settle_end(run, log);
     workers_drain(env.workers);
     assert_int_equal(log_close(log), PST_OK);
     workers_free(env.workers);
@@ -363,6 +394,7 @@ static void note_sent(struct run *run, const uint8_t *batch, uint32_t size_bytes
     memcpy(sent->bytes, batch, size_bytes);
     record_batch_set_offsets(sent->bytes, sent->offset, run->epoch);
     run->sent_count++;
+    run->highest_end = max_i64(run->highest_end, sent->offset + count);
 }
 
 static uint8_t *next_batch(struct run *run, uint32_t *ret_size)
@@ -496,6 +528,7 @@ static void append_in_parts(struct run *run)
 static void checkpoint(struct run *run)
 {
     run->checkpointed_recovery_point = log_offsets(run->fixture.log).recovery_point;
+    run->checkpointed_end = log_offsets(run->fixture.log).end;
     run->checkpointed_start = log_offsets(run->fixture.log).start;
     run->checkpointed_cleaned = log_cleaned_offset(run->fixture.log);
 }
@@ -567,7 +600,7 @@ static void forget_lost(struct run *run, int64_t end)
         if (run->txns[i].marker >= end)
             run->txns[i].marker = INT64_MAX;
     run->published_end = end;
-    run->durable_end = end;
+    run->durable_end = min_i64(run->durable_end, end);
 }
 
 static void open_log(struct run *run)
@@ -579,9 +612,15 @@ static void open_log(struct run *run)
     sim_window_configure(&run->fixture, &run->dice, run->turn++, 10000 + dice_roll(&run->dice, 20000));
     run->epoch++;
     opening.leader_epoch++;
+    run->is_recovering = true;
     assert_int_equal(
         log_open(&run->fixture.env, NULL, &opening, &run->fixture.config, &run->fixture.log, &text), PST_OK);
     forget_lost(run, log_offsets(run->fixture.log).end);
+    settle_end(run, run->fixture.log);
+    run->published_end = log_offsets(run->fixture.log).end;
+    run->durable_end = run->published_end;
+    run->highest_end = max_i64(run->highest_end, run->published_end);
+    run->is_recovering = false;
 }
 
 static void close_cleanly(struct run *run)
@@ -675,6 +714,7 @@ static void acknowledged_records_survive_every_crash(void **state)
     (void)state;
     crash_disk_repeat(simulate, CRASHES_USUAL);
     sim_window_expect_coverage();
+    assert_true(gap_count > 0);
 }
 
 int main(void)

@@ -4,8 +4,10 @@
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager_internal.h"
+#include "broker/core/log/removed_active.h"
 #include "broker/core/log/repair/lost_start.h"
 #include "common/minmax.h"
 
@@ -108,10 +110,13 @@ static enum pst_status add_offset(struct offset_checkpoint *checkpoint, enum che
     int64_t offset = -1;
 
     switch (kind) {
-    case CHECKPOINT_RECOVERY_POINT:
-        return offset_checkpoint_add(checkpoint, topic, entry->partition, offsets.recovery_point);
-    case CHECKPOINT_HIGH_WATERMARK:
-        return offset_checkpoint_add(checkpoint, topic, entry->partition, offsets.high_watermark);
+    case CHECKPOINT_RECOVERY_POINT: /* without an entry, the next start asks the backup again */
+        offset = log_may_lack_synced(entry->log) ? -1 : offsets.recovery_point;
+        break;
+    case CHECKPOINT_HIGH_WATERMARK: /* the next start must find a short log short again */
+        offset = log_is_short(entry->log) ? log_reached_offset(entry->log)
+                                          : log_offsets(entry->log).high_watermark;
+        break;
     case CHECKPOINT_START_OFFSET:
         offset = offsets.local_start > 0 ? offsets.local_start : -1;
         break;
@@ -213,6 +218,13 @@ static void work_on_log(const struct log_manager *manager, enum periodic kind, s
     }
     if (manager->stopping || log_dir_is_stalled(log_dir_of(log)))
         return;
+    if (log_is_short(log)) {
+        if (kind == PERIODIC_MANIFESTS && !log_awaits_backup(log) && log_settle_end(log) == PST_NOSPACE)
+            log_dir_note_no_space(log_dir_of(log));
+        return;
+    }
+    if (kind == PERIODIC_MANIFESTS)
+        log_replace_removed_active(log);
     if (kind == PERIODIC_RETENTION)
         log_retain(log);
     else if (kind == PERIODIC_MANIFESTS)
@@ -364,6 +376,8 @@ int64_t log_manager_tick(struct log_manager *manager)
 
         if (i == PERIODIC_RETENTION && manager->has_full_dir && work->next_ms > now + TICK_MS_MAX)
             work->next_ms = now + TICK_MS_MAX; /* a lowered retention must make room soon */
+        if (i == PERIODIC_RECOVERY_POINT && manager->wants_recovery_points)
+            work->next_ms = now;
         if (work->next_ms <= now) {
             pthread_mutex_lock(&manager->mutex);
             start = !work->running && (work->kind != PERIODIC_SCRUB || log_manager_scrub_is_due(manager));
@@ -371,6 +385,8 @@ int64_t log_manager_tick(struct log_manager *manager)
             pthread_mutex_unlock(&manager->mutex);
             work->next_ms = now + work->interval_ms;
         }
+        if (start && i == PERIODIC_RECOVERY_POINT)
+            manager->wants_recovery_points = false;
         if (start) {
             work->job = (struct worker_job){.run = run_periodic};
             workers_submit(waits_for_disk(work->kind) ? manager->env.syncers : manager->env.workers,
@@ -380,6 +396,11 @@ int64_t log_manager_tick(struct log_manager *manager)
             wait_ms = work->next_ms - now;
     }
     return max_i64(wait_ms, 1);
+}
+
+void log_manager_hasten_recovery_points(struct log_manager *manager)
+{
+    manager->wants_recovery_points = true;
 }
 
 void log_manager_set_cleaner(struct log_manager *manager, const struct cleaner_settings *settings)

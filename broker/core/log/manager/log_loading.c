@@ -46,6 +46,22 @@ struct load_job {
     struct load_job *next; /* in the list of planned or finished jobs */
 };
 
+/* Returns the highest offset that a checkpoint of any directory had for the partition at the start, or -1. */
+static int64_t highest_checkpoint(const struct log_manager *manager, struct str topic, int32_t partition)
+{
+    int64_t highest = -1;
+
+    for (const struct manager_dir *dir = manager->dirs; dir < manager->dirs + manager->dir_count; dir++) {
+        const struct offset_checkpoint *all[] = {dir->recovery_points, dir->high_watermarks,
+                                                 dir->start_offsets};
+
+        for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+            if (all[i] != NULL)
+                highest = max_i64(highest, offset_checkpoint_find(all[i], topic, partition));
+    }
+    return highest;
+}
+
 /* Fills in the path and the checkpointed offsets. The caller frees *ret_path. */
 static enum pst_status describe_opening(struct load_job *job, struct log_opening *ret, char **ret_path)
 {
@@ -62,7 +78,9 @@ static enum pst_status describe_opening(struct load_job *job, struct log_opening
                                 .clean = home->clean,
                                 .log_start_checkpoint = -1,
                                 .cleaner_checkpoint = -1,
-                                .leader_epoch = job->known.leader_epoch};
+                                .leader_epoch = job->known.leader_epoch,
+                                .is_only_replica = job->known.is_only_replica,
+                                .has_all_writes = job->manager->has_all_writes};
     /* Checkpoint entries for a new log belong to a deleted log of the same name, and are ignored. */
     job->had_folder = job->name != NULL || (!job->is_new && access(*ret_path, F_OK) == 0);
     if (job->had_folder) {
@@ -71,6 +89,10 @@ static enum pst_status describe_opening(struct load_job *job, struct log_opening
         ret->cleaner_checkpoint = offset_checkpoint_find(home->cleaned_offsets, topic, partition);
         ret->high_watermark_checkpoint = offset_checkpoint_find(home->high_watermarks, topic, partition);
     }
+    ret->has_recovery_point = job->had_folder && ret->recovery_point >= 0;
+    ret->has_lost_folder = !job->had_folder && job->wanted != NULL && job->wanted->has_existed;
+    if (ret->has_lost_folder && (!job->manager->env.replicated || ret->is_only_replica))
+        ret->high_watermark_checkpoint = highest_checkpoint(job->manager, topic, partition);
     if (ret->recovery_point < 0)
         ret->recovery_point = 0;
     return PST_OK;
@@ -89,35 +111,6 @@ static enum log_loss find_loss(const struct load_job *job, const struct log_open
     return opening->clean && opening->high_watermark_checkpoint < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
 }
 
-/* This is no damage, because a power loss and a copy of a running broker's directory look the same. */
-static void report_lost_end(const struct load_job *job, const struct log_opening *opening, int64_t reached)
-{
-    int64_t end = log_offsets(job->log).end;
-
-    if (reached > end && !log_lost_last_segments(job->log))
-        LOG_ERROR("log.end.missing",
-                  "path=%s reason=\"the log ends at offset %lld, but had reached %lld\" help=\"%s; see the "
-                  "guide recovery.md\"",
-                  opening->path, (long long)end, (long long)reached,
-                  end < opening->recovery_point ? "synced records are gone, as in a restored backup"
-                                                : "a power cut takes the records that were not synced");
-}
-
-/* A standalone broker has no replica to wait for. A log without any record goes on after the offsets that it
- * had given out, unless a higher start would delete objects from the store. */
-static void settle_standalone(const struct load_job *job, const struct log_opening *opening)
-{
-    int64_t reached = max_i64(opening->recovery_point, opening->high_watermark_checkpoint);
-    struct log_offsets offsets = log_offsets(job->log);
-
-    report_lost_end(job, opening, reached);
-    if (reached > offsets.end && offsets.start == offsets.end && !job->known.config.uploads &&
-        log_restart(job->log, reached) != PST_OK)
-        LOG_WARN("log.end.missing", "path=%s reason=\"the log could not skip its lost offsets\"",
-                 opening->path);
-    log_skip_lost_start(job->log, INT64_MAX);
-}
-
 static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
 {
     struct log_manager *manager = job->manager;
@@ -133,13 +126,13 @@ static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
     job->status = log_open(&manager->env, manager->dirs[job->dir].dir, &opening, &job->known.config,
                            &job->log, &job->text);
     if (job->status == PST_OK && job->name != NULL && !manager->env.replicated)
-        settle_standalone(job, &opening);
+        log_skip_lost_start(job->log, INT64_MAX);
     free(path);
     if (job->status != PST_OK)
         return;
-    if (opening.high_watermark_checkpoint > log_offsets(job->log).end)
+    if (opening.high_watermark_checkpoint > log_reached_offset(job->log))
         atomic_store(&manager->high_watermarks_fell, true);
-    if (opening.recovery_point > log_offsets(job->log).end)
+    if (opening.recovery_point > log_offsets(job->log).end && !log_is_short(job->log))
         atomic_store(&manager->recovery_points_fell, true);
     job->loss = find_loss(job, &opening, truncated_bytes);
     log_close_files_if_crowded(job->log);
@@ -170,6 +163,11 @@ static bool finish_marked_deletion(struct log_manager *manager, struct log_dir *
         log_manager_report(manager, dir, "a deleted partition's files stay until the next start");
     free(to);
     return is_renamed;
+}
+
+void log_manager_set_has_all_writes(struct log_manager *manager)
+{
+    manager->has_all_writes = true;
 }
 
 /* Renames a directory that this broker no longer serves, to free its name for a new topic. */
@@ -702,6 +700,7 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
                              .known = {.topic_id = *topic_id,
                                        .directory = wanted->directory,
                                        .leader_epoch = wanted->leader_epoch,
+                                       .is_only_replica = wanted->is_only_replica,
                                        .config = *config}};
     count_pending_log(manager, dir, 1);
     wanted->status = PST_AGAIN;
@@ -731,9 +730,8 @@ static void keep_opened(struct log_manager *manager, struct load_job *opened)
         opened = job->next;
         count_pending_log(manager, job->dir, -1);
         remember_opened_log(job);
-        deleted_before |=
-            job->status == PST_OK && offset_checkpoint_find(manager->dirs[job->dir].recovery_points,
-                                                            job->identity.topic, job->identity.partition) > 0;
+        deleted_before |= job->status == PST_OK && !job->wanted->has_existed &&
+                          highest_checkpoint(manager, job->identity.topic, job->identity.partition) > 0;
         job->wanted->status = job->status;
         job->wanted->text = job->text;
         job->text = NULL;

@@ -58,6 +58,9 @@ MUST_CHECK enum pst_status log_manager_new(const struct log_manager_settings *se
                                            struct log_manager **ret, char **ret_text);
 /* Declares the broker standalone, whatever the settings say. Call it before the first log is opened. */
 void log_manager_set_standalone(struct log_manager *manager);
+/* Declares that the machine has kept the unsynced writes of the last run. Call it before the first log is
+ * opened. */
+void log_manager_set_has_all_writes(struct log_manager *manager);
 /* Announces the shutdown, so that long work on all logs ends early. Any thread. */
 void log_manager_begin_shutdown(struct log_manager *manager);
 /* Closes all logs in parallel, writes the checkpoints and, in each directory without errors, the
@@ -107,6 +110,7 @@ struct log_known {
     struct uuid topic_id;
     struct uuid directory; /* id of the assigned log directory; zero: unknown */
     int32_t leader_epoch;
+    bool is_only_replica;
     struct log_config config;
 };
 
@@ -139,6 +143,8 @@ struct log_wanted {
     int32_t leader_epoch;
     struct uuid directory; /* id of the assigned log directory; zero: unknown */
     bool is_new; /* the replica has just been assigned to this broker, so no folder has its records */
+    bool is_only_replica;
+    bool has_existed; /* before this start, so a missing folder is a loss */
     /* out */
     enum pst_status status;
     char *text; /* malloc'ed or NULL */
@@ -220,6 +226,8 @@ struct log_scrub_counts log_manager_scrub_counts(const struct log_manager *manag
                                                  unsigned index); /* any thread */
 /* Waits until the periodic work that is running has finished. */
 void log_manager_settle(struct log_manager *manager);
+/* Has the next tick write the checkpoint of the recovery points. Any thread; never blocks. */
+void log_manager_hasten_recovery_points(struct log_manager *manager);
 /* Writes all four offset checkpoints of every online directory now. Blocks. */
 MUST_CHECK enum pst_status log_manager_checkpoint(struct log_manager *manager);
 

@@ -578,7 +578,9 @@ static void a_single_node_does_not_reuse_the_offsets_of_its_last_segments(void *
     suffer(REMOVED, 12);
     suffer(REMOVED, 18);
     log_fixture_open(&fixture, true, END);
-    expect_hole(12, END);
+    assert_int_equal(log_offsets(fixture.log).end, 12);
+    assert_int_equal(log_settle_end(fixture.log), PST_OK);
+    assert_true(log_offsets(fixture.log).end > END);
 }
 
 static void note_gap(void *arg, const struct salvage_finding *found)

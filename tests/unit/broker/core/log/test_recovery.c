@@ -45,6 +45,16 @@ static uint32_t three_segments(struct log_fixture *fixture)
     return size;
 }
 
+/* A log with other replicas goes on where it ends, whatever it has lost. test_lost_end.c has the other case.
+ */
+static void open_as_replica(struct log_fixture *fixture, int64_t recovery_point)
+{
+    fixture->env.replicated = true;
+    log_fixture_open(fixture, false, recovery_point);
+    log_set_high_watermark(fixture->log, -1);
+    fixture->env.replicated = false;
+}
+
 static void expect_end_and_go_on(struct log_fixture *fixture, int64_t end, int64_t size_bytes)
 {
     struct log_fixture *at = fixture;
@@ -71,7 +81,7 @@ static void a_tail_torn_at_any_byte_is_truncated_to_a_whole_batch(void **state)
     assert_int_equal(length, 3 * size);
     for (size_t cut = 2 * size; cut < length; cut++) {
         file_put(path_in(fixture.path, first_log), bytes, cut);
-        log_fixture_open(&fixture, false, 0);
+        open_as_replica(&fixture, 0);
         expect_end_and_go_on(&fixture, 6, 2 * size);
     }
     free(bytes);
@@ -113,7 +123,7 @@ static void a_truncation_between_batches_after_a_clean_stop_is_noticed(void **st
         }
         log_fixture_close(&fixture);
         assert_int_equal(truncate(path_in(fixture.path, first_log), size_bytes), 0);
-        fixture.env.replicated = kept == 0; /* a standalone broker takes an emptied segment for damage */
+        fixture.env.replicated = true; /* the only copy would go on after a gap */
         log_fixture_open(&fixture, true, 24);
         for (int i = kept; i < 6; i++) {
             log_fixture_append_in_txn(&fixture, 3 * i);
@@ -145,7 +155,7 @@ static void zeros_and_garbage_after_the_end_are_truncated(void **state)
         memset(image + length, tails[i].fill, tails[i].length);
         file_put(path_in(fixture.path, first_log), image, length + tails[i].length);
         free(image);
-        log_fixture_open(&fixture, false, 0);
+        open_as_replica(&fixture, 0);
         expect_end_and_go_on(&fixture, 9, 3 * size);
     }
     free(bytes);
@@ -194,7 +204,7 @@ static void segments_after_a_torn_one_are_dropped(void **state)
     file_put(path_in(fixture.path, "00000000000000000006.log"), bytes, length);
     free(bytes);
     log_fixture_remove_manifest(&fixture);
-    log_fixture_open(&fixture, false, 6);
+    open_as_replica(&fixture, 6);
     assert_false(path_exists(path_in(fixture.path, "00000000000000000012.log")));
     assert_false(path_exists(path_in(fixture.path, "00000000000000000018.snapshot")));
     expect_end_and_go_on(&fixture, 9, 3 * size);
@@ -255,7 +265,7 @@ static void a_hole_ends_the_log_unless_compaction_made_it(void **state)
     log_fixture_close(&fixture);
     log_fixture_remove_manifest(&fixture);
     unlink(path_in(fixture.path, "00000000000000000000.index"));
-    log_fixture_open(&fixture, false, 0);
+    open_as_replica(&fixture, 0);
     expect_end_and_go_on(&fixture, 3, size);
     log_fixture_free(&fixture);
 }

@@ -1,5 +1,6 @@
 /* Indexes, snapshots and checkpoints that are older or newer than their batches. Recovery trusts the
  * batches. */
+#include "broker/core/log/lost_end.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 
@@ -71,8 +72,8 @@ static void indexes_of_an_earlier_stop_do_not_make_a_segment_whole(void **state)
     remove_file(&fixture, 6, ".snapshot");
     log_fixture_open(&fixture, false, 3);
     assert_int_equal(log_offsets(fixture.log).end, 3);
-    assert_int_equal(log_fixture_append(&fixture, &plain), 3);
-    assert_int_equal(log_fixture_read_all(&fixture), 6);
+    assert_int_equal(log_fixture_read_all(&fixture), 3);
+    assert_true(log_is_short(fixture.log));
     log_fixture_free(&fixture);
 }
 

@@ -1,0 +1,78 @@
+#include "broker/core/log/files/last_boot.h"
+
+#include "broker/core/log/files/text_file.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+
+#define LINE_BYTES_MAX 256
+
+/* ext4 and XFS create their folder in sysfs when they are mounted. A mount id would also change with each new
+ * container. Returns 0 for other file systems. */
+static uintmax_t mount_serial(dev_t device)
+{
+    static const char *const kinds[] = {"ext4", "xfs"};
+    char path[PATH_MAX], target[PATH_MAX];
+    struct stat info;
+
+    snprintf(path, sizeof path, "/sys/dev/block/%u:%u", major(device), minor(device));
+    if (realpath(path, target) == NULL)
+        return 0;
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        snprintf(path, sizeof path, "/sys/fs/%s/%.255s", kinds[i], basename(target));
+        if (stat(path, &info) == 0)
+            return info.st_ino;
+    }
+    return 0;
+}
+
+void last_boot_append_boot(struct buf *out)
+{
+    char *boot;
+    size_t length;
+
+    if (file_read_all("/proc/sys/kernel/random/boot_id", LINE_BYTES_MAX, &boot, &length) != PST_OK)
+        return;
+    buf_printf(out, "boot %s", boot);
+    free(boot);
+}
+
+void last_boot_append_dir(struct buf *out, const char *path)
+{
+    struct stat info;
+
+    if (stat(path, &info) == 0)
+        buf_printf(out, "directory %ju mount %ju\n", (uintmax_t)info.st_ino, mount_serial(info.st_dev));
+}
+
+/* Frees the line. */
+static bool take_boot_line(const char *text, size_t length, struct buf *line)
+{
+    bool is_found =
+        line->status == PST_OK && line->length > 0 && memmem(text, length, line->at, line->length) != NULL;
+
+    buf_free(line);
+    return is_found;
+}
+
+bool last_boot_is_current(const char *home_path, const char *dir_path)
+{
+    struct buf boot, dir;
+    bool is_current;
+    size_t length;
+    char *text;
+
+    if (text_file_load(home_path, LAST_BOOT_FILE, LAST_BOOT_BYTES_MAX, &text, &length, NULL) != PST_OK)
+        return false;
+    buf_init(&boot, LINE_BYTES_MAX);
+    buf_init(&dir, LINE_BYTES_MAX);
+    last_boot_append_boot(&boot);
+    last_boot_append_dir(&dir, dir_path);
+    is_current = take_boot_line(text, length, &boot);
+    is_current &= take_boot_line(text, length, &dir);
+    free(text);
+    return is_current;
+}

@@ -1,0 +1,34 @@
+/* What the start and the backup may do with a partition whose log is short, and therefore not served.
+ * log/lost_end.h has the rules and the threads. Without a log, the functions do nothing, and those with a
+ * status return PST_OFFLINE. */
+#ifndef PENSTOCK_BROKER_CORE_PARTITION_PARTITION_END_H
+#define PENSTOCK_BROKER_CORE_PARTITION_PARTITION_END_H
+
+#include "broker/core/partition/partition.h"
+
+struct tier_tail;
+
+struct partition_end {
+    int64_t offset;         /* the log's end */
+    int64_t reached_offset; /* as log_reached_offset */
+    bool is_short;
+    bool may_lack_synced;
+    bool awaits_backup;
+};
+
+/* Returns false without a log. These three never block. */
+MUST_CHECK bool partition_end_of(struct partition *partition, struct partition_end *ret);
+void partition_note_reached(struct partition *partition, int64_t offset);
+void partition_await_backup(struct partition *partition);
+
+/* Appends whole batches at their own offsets. Fails as append_outcome_status does. Blocks. */
+MUST_CHECK enum pst_status partition_extend(struct partition *partition, const uint8_t *bytes,
+                                            size_t size_bytes);
+/* Empties the log, which then begins at start_offset. With a tail, it has the store's objects up to that one.
+ * Fails as log_restart_from_tail does. Blocks. */
+MUST_CHECK enum pst_status partition_restart(struct partition *partition, int64_t start_offset,
+                                             const struct tier_tail *tail);
+/* Calls log_settle_end, after which the partition is served. Blocks. */
+MUST_CHECK enum pst_status partition_settle_end(struct partition *partition);
+
+#endif

@@ -1,0 +1,175 @@
+"""A single node's log goes on above every offset that the broker has on record, and leaves a gap only after a loss."""
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+from tests.harness.admin import create
+from tests.harness.batches import batch
+from tests.harness.groups import GroupClient
+from tests.harness.penstock import BUILD, Broker, run, wait_for
+from tests.harness.share_client import Queue, acks_of, offsets
+
+AFTER_GAP = 2000000
+KAFKA_STORAGE_ERROR = 56
+RECORD = batch([b"old"])
+NO_CHECKPOINTS = "replica.high.watermark.checkpoint.interval.ms=3600000"
+ONE_SHARD = ["offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1", "share.coordinator.state.topic.num.partitions=1"]
+
+
+def filled(name: str, *settings: str, **more) -> Broker:
+    broker = Broker(name, [*ONE_SHARD, *settings], **more).start()
+    client = broker.client()
+    create(client, "t")
+    for offset in range(10):
+        assert client.produce("t", RECORD) == (0, offset)
+    return broker
+
+
+def keep_records(broker: Broker, count: int, topic: str = "t", record: bytes = RECORD) -> None:
+    os.truncate(Path(broker.dir, topic + "-0", "%020d.log" % 0), count * len(record))
+
+
+def commit(broker: Broker, offset: int, group: str = "g") -> None:
+    client = GroupClient(broker.port)
+    client.find_coordinator(group)
+    assert client.commit(group, {("t", 0): offset}) == 0
+
+
+def losses(broker: Broker) -> list[str]:
+    return [line.partition(" partition=")[2] for line in broker.text().splitlines() if " log.loss " in line]
+
+
+def wait_for_checkpoint(broker: Broker, line: str) -> None:
+    path = Path(broker.dir, "replication-offset-checkpoint")
+    wait_for(lambda: path.exists() and line in path.read_text().splitlines(), "the checkpoint")
+
+
+def consume(broker: Broker, *flags: str) -> list[str]:
+    return broker.cli("consume", "t", "-e", "-q", "-f", "%o=%s ", *flags).split()
+
+
+def a_group_gets_every_record_that_is_written_after_a_power_loss() -> None:
+    broker = filled("group", NO_CHECKPOINTS)
+    commit(broker, 9)
+    broker.lose_power()
+    keep_records(broker, 4)
+    client = broker.start().client()
+    assert consume(broker, "-o", "9") == [], "a consumer that waits for the end passes the gap"
+    assert [client.produce("t", batch([b"new"])) for _ in range(2)] == [(0, AFTER_GAP), (0, AFTER_GAP + 1)]
+    assert consume(broker, "-o", "9") == ["%d=new" % AFTER_GAP, "%d=new" % (AFTER_GAP + 1)]
+    assert len(consume(broker, "-o", "beginning", "-X", "isolation.level=read_committed")) == 6
+    broker.lose_power()
+    assert broker.start().client().produce("t", RECORD) == (0, AFTER_GAP + 2)
+    assert losses(broker) == ["t-0 first_offset=4 end_offset=9 cause=end_missing"]
+    broker.stop()
+    subprocess.run([os.path.join(BUILD, "penstock"), "dump", "--verify", broker.dir], check=True, capture_output=True)
+
+
+def a_checkpoint_is_enough() -> None:
+    broker = filled("checkpoint", "replica.high.watermark.checkpoint.interval.ms=20")
+    wait_for_checkpoint(broker, "t 0 10")
+    broker.lose_power()
+    keep_records(broker, 0)
+    assert broker.start().client().produce("t", RECORD) == (0, AFTER_GAP)
+    assert losses(broker) == ["t-0 first_offset=0 end_offset=10 cause=end_missing"]
+    broker.kill()
+
+
+def a_group_that_was_put_beyond_the_end_causes_no_gap() -> None:
+    broker = filled("ahead")
+    commit(broker, 500)
+    assert broker.restart().client().produce("t", RECORD) == (0, 10)
+    commit(broker, 11)
+    commit(broker, 1 << 60, "far")
+    broker.lose_power()
+    assert broker.start().client().produce("t", RECORD) == (0, 11) and losses(broker) == []
+    broker.kill()
+
+
+def a_topic_does_not_inherit_the_offsets_of_a_deleted_one() -> None:
+    broker = filled("again", "replica.high.watermark.checkpoint.interval.ms=20")
+    commit(broker, 10)
+    wait_for_checkpoint(broker, "t 0 10")
+    broker.client().delete_topic("t")
+    create(broker.client(), "t")
+    broker.lose_power()
+    assert broker.start().client().produce("t", RECORD) == (0, 0) and losses(broker) == []
+    broker.kill()
+
+
+def a_share_group_gets_the_new_records() -> None:
+    broker = Broker("share", [*ONE_SHARD, NO_CHECKPOINTS]).start()
+    queue = Queue(broker, "q")
+    queue.add(1, batches=5)
+    member = queue.member()
+    member.fetch(acks_of(member.take()))
+    broker.lose_power()
+    keep_records(broker, 0, "q")
+    broker.start()
+    queue.reconnect()
+    queue.add(2)
+    member = queue.member()
+    assert offsets(wait_for(member.take, "the new records")) == [AFTER_GAP, AFTER_GAP + 1]
+    assert losses(broker) == ["q-0 first_offset=0 end_offset=5 cause=end_missing"] and not broker.has_logged("coordinator.share.cut")
+    broker.kill()
+
+
+def a_filtered_topic_has_its_source_on_record() -> None:
+    broker = filled("filtered", NO_CHECKPOINTS)
+    create(broker.client(), "copy", {"penstock.copy.of": "t"})
+    wait_for(lambda: len(broker.client().read_all("copy")) == 10, "the copies")
+    broker.lose_power()
+    keep_records(broker, 4)
+    assert broker.start().client().produce("t", batch([b"new"])) == (0, AFTER_GAP)
+    wait_for(lambda: broker.client().read_all("copy") == [b"old"] * 10 + [b"new"], "the new copy")
+    assert not broker.has_logged("relay.rewound")
+    broker.kill()
+
+
+def a_partition_whose_folder_was_deleted_goes_on_above_its_offsets() -> None:
+    for has_checkpoints in True, False:
+        broker = filled("folder%d" % has_checkpoints)
+        commit(broker, 7)
+        broker.stop()
+        shutil.rmtree(Path(broker.dir, "t-0"))
+        for path in [] if has_checkpoints else list(Path(broker.dir).glob("*-checkpoint")):
+            path.unlink()
+        assert broker.start().client().produce("t", batch([b"new"])) == (0, AFTER_GAP)
+        assert consume(broker, "-o", "7") == ["%d=new" % AFTER_GAP]
+        assert losses(broker)[-1] == "t-0 first_offset=0 end_offset=%d cause=folder_missing" % (10 if has_checkpoints else 7)
+        broker.kill()
+
+
+def a_folder_that_is_deleted_under_the_broker_is_created_again() -> None:
+    broker = filled("running")
+    folder = Path(broker.dir, "t-0")
+    shutil.rmtree(folder)
+    assert broker.client().produce("t", RECORD) == (0, 10)
+    broker.wait_for_event("log.start.missing")
+    assert broker.client().produce("t", batch([b"new"])) == (0, 11)
+    broker.restart()
+    assert consume(broker, "-o", "beginning") == ["11=new"] and Path(folder, "partition.metadata").exists()
+    broker.stop()
+
+
+def a_log_is_offline_until_the_disk_has_room_for_its_gap() -> None:
+    """Only the group knows of the loss, and the second start no longer knows of the power loss."""
+    broker = filled("full", NO_CHECKPOINTS, faults=True)
+    commit(broker, 10)
+    broker.lose_power()
+    keep_records(broker, 4)
+    broker.fail("pwritev", "t-0/0", "ENOSPC")
+    for _ in range(2):
+        client = broker.start().client()
+        assert client.produce("t", RECORD)[0] == client.fetch("t", 10)[0] == KAFKA_STORAGE_ERROR
+        broker.kill()
+    broker.start().work()
+    assert wait_for(lambda: (result := broker.client().produce("t", RECORD))[0] == 0 and result, "the gap") == (0, AFTER_GAP)
+    broker.kill()
+
+
+run(a_group_gets_every_record_that_is_written_after_a_power_loss, a_checkpoint_is_enough, a_group_that_was_put_beyond_the_end_causes_no_gap,
+    a_topic_does_not_inherit_the_offsets_of_a_deleted_one, a_share_group_gets_the_new_records, a_filtered_topic_has_its_source_on_record,
+    a_partition_whose_folder_was_deleted_goes_on_above_its_offsets, a_folder_that_is_deleted_under_the_broker_is_created_again,
+    a_log_is_offline_until_the_disk_has_room_for_its_gap)

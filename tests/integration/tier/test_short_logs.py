@@ -1,0 +1,122 @@
+"""A log that has lost its end or its folder takes the records from the bucket before it accepts new ones."""
+import os
+import shutil
+from pathlib import Path
+
+from tests.harness.admin import create
+from tests.harness.batches import batch
+from tests.harness.groups import GroupClient
+from tests.harness.penstock import run, wait_for
+from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
+from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS, value_at
+from tests.harness.transactions import Producer, read_committed
+
+AFTER_GAP = 2000000
+KAFKA_STORAGE_ERROR = 56
+SETTINGS = [*KEEP_ROUNDS, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]
+
+
+def produce_when_online(broker: BackedUpBroker, topic: str) -> int:
+    return wait_for(lambda: (result := broker.client().produce(topic, batch([b"new"])))[0] == 0 and result, "the partition")[1]
+
+
+def lose_folder(broker: BackedUpBroker, topic: str) -> None:
+    shutil.rmtree(Path(broker.dir, topic + "-0"))
+
+
+def test_lost_folders_come_back() -> None:
+    broker = BackedUpBroker("folders", SETTINGS).start()
+    broker.create_tiered("tiered")
+    create(broker.client(), "plain", SMALL_SEGMENTS)
+    create(broker.client(), "trimmed", SMALL_SEGMENTS)
+    create(broker.client(), "table", {**SMALL_SEGMENTS, "cleanup.policy": "compact", "min.compaction.lag.ms": "86400000"})
+    values = {topic: broker.fill(topic, 14) for topic in ("tiered", "plain", "trimmed", "table")}
+    broker.wait_for_offset("tiered", EARLIEST_PENDING, 12)
+    broker.client().delete_records("trimmed", 6)
+    group = GroupClient(broker.port)
+    group.find_coordinator("g")
+    assert group.commit("g", {("plain", 0): 9}) == 0
+    broker.stop()
+    for topic in *values, "__consumer_offsets":
+        lose_folder(broker, topic)
+    broker.start()
+    for topic, old in values.items():
+        start = 6 if topic == "trimmed" else 0
+        result = wait_for(lambda topic=topic: (result := broker.client().produce(topic, batch([b"new"], keys=[b"new"])))[0] == 0 and result, topic)
+        assert result == (0, 14) and broker.values(topic, start) == [*old[start:], b"new"], topic
+    assert broker.offset("trimmed", -2) == 6 and broker.segment_bases("tiered")[0] == 12, "the objects stay in the store"
+    assert GroupClient(broker.port).committed("g")["plain", 0][0] == 9
+    broker.stop()
+    assert not broker.has_logged("log.loss") and not broker.has_logged("backup.copy.kept") and broker.has_logged("backup.complete")
+    broker.come_back()
+    assert broker.values("tiered") == [*values["tiered"], b"new"]
+    broker.stop()
+
+
+def test_aborted_records_stay_hidden() -> None:
+    broker = BackedUpBroker("aborts", SETTINGS).start()
+    create(broker.client(), "t")
+    producer = Producer(broker.client(), "shop")
+    for index in range(6):
+        assert producer.send("t", [value_at(index)])[0] == producer.end(commit=index % 2 == 0) == 0
+    broker.stop()
+    os.truncate(Path(broker.dir, "t-0", "%020d.log" % 0), len(value_at(0)) + 200)
+    assert produce_when_online(broker.start(), "t") == 12
+    assert read_committed(broker.client(), "t") == [*map(value_at, range(0, 6, 2)), b"new"]
+    broker.stop()
+
+
+def test_what_the_bucket_lacks_becomes_a_gap() -> None:
+    broker = BackedUpBroker("partly", SETTINGS).start()
+    create(broker.client(), "t")
+    values = broker.fill("t", 5)
+    broker.stop()
+    os.rename(broker.bucket, broker.bucket + ".away")
+    broker.start().fill("t", 3)
+    broker.stop()
+    os.rename(broker.bucket + ".away", broker.bucket)
+    lose_folder(broker, "t")
+    assert produce_when_online(broker.start(), "t") == AFTER_GAP and broker.client().read_all("t") == [*values, b"new"]
+    assert "partition=t-0 first_offset=5 end_offset=8 cause=end_missing" in broker.text()
+    broker.stop()
+
+
+def test_the_partition_waits_for_an_intact_copy() -> None:
+    broker = BackedUpBroker("waiting", SETTINGS).start()
+    create(broker.client(), "t")
+    create(broker.client(), "other")
+    values = broker.fill("t", 5)
+    broker.stop()
+    lose_folder(broker, "t")
+    pack = max(broker.in_bucket("packs/*"), key=os.path.getmtime)
+    with changed(pack, flipped(100)):
+        for end in broker.kill, broker.stop:
+            failures = broker.text().count("backup.repair.failed")
+            client = broker.start().client()
+            wait_for(lambda failures=failures: broker.text().count("backup.repair.failed") > failures, "an attempt")
+            assert client.produce("t", batch([b"new"]))[0] == client.fetch("t", 5)[0] == KAFKA_STORAGE_ERROR
+            assert client.produce("other", batch([b"new"]))[0] == 0
+            end()
+    assert produce_when_online(broker.start(), "t") == 5 and broker.values("t") == [*values, b"new"]
+    broker.stop()
+
+
+def test_a_power_loss_needs_no_store() -> None:
+    broker = BackedUpBroker("power", [*SETTINGS, "replica.high.watermark.checkpoint.interval.ms=20"]).start()
+    create(broker.client(), "t")
+    broker.fill("t", 5)
+    wait_for(lambda: (path := Path(broker.dir, "recovery-point-offset-checkpoint")).exists() and "t 0 5\n" in path.read_text(), "a round's checkpoint")
+    broker.stop()
+    segment = Path(broker.dir, "t-0", "%020d.log" % 0)
+    synced = segment.read_bytes()
+    os.rename(broker.bucket, broker.bucket + ".away")
+    broker.start().fill("t", 3)
+    wait_for(lambda: "t 0 8\n" in Path(broker.dir, "replication-offset-checkpoint").read_text(), "the checkpoint")
+    broker.lose_power()
+    segment.write_bytes(synced)
+    assert broker.start().client().produce("t", batch([b"new"])) == (0, AFTER_GAP)
+    broker.kill()
+
+
+run(test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
+    test_a_power_loss_needs_no_store)
