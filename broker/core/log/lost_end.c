@@ -173,6 +173,8 @@ enum pst_status log_settle_end(struct log *log)
         return PST_OK;
     if (log->end.reached_offset > log->end_offset || log->end.next_offset > 0)
         status = leave_gap(log);
+    else if (log->end.has_lost_folder && log->end_offset == 0) /* nothing tells whether it had any record */
+        (void)log_dir_note_loss(log->dir, log->path, LOSS_FOLDER_MISSING, 0, -1, clock_wall_ms(log->env.clock));
     if (status == PST_OK)
         status = log_flush(log);
     if (status == PST_OK) {

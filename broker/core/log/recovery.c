@@ -46,6 +46,7 @@ struct scan {
     bool has_all_writes;   /* as in struct log_opening */
     _Atomic int64_t *verified_bytes; /* may be NULL */
     int64_t *truncated_bytes;        /* may be NULL */
+    bool has_passed_damage; /* in the current segment */
     bool has_snapshots;
     bool trusted;     /* the files are as a clean shutdown leaves them */
     bool epochs_lost; /* the epoch cache is empty or contradicts the batches */
@@ -271,6 +272,7 @@ static enum pst_status pass_damage(struct scan *scan)
     segment->damage.was_damaged = true; /* log_verify_suspects reports it */
     /* A read of the later records must not begin its search before the damage. */
     segment_note_append(segment, bad.end_offset, bad.end_position, 0, NO_TIMESTAMP, -1);
+    scan->has_passed_damage = true;
     scan->position = bad.end_position;
     scan->next_offset = bad.end_offset;
     return status;
@@ -294,6 +296,10 @@ static enum pst_status verify_segment(struct scan *scan, bool *ret_torn)
             status = pass_damage(scan);
     } while (status == PST_OK);
     *ret_torn = status == PST_CORRUPT;
+    /* A repair finds the end of a batch with a broken header only in the index's file. */
+    if (scan->has_passed_damage && segment_write_indexes(segment) == PST_IO)
+        return PST_IO;
+    scan->has_passed_damage = false;
     if (status == PST_EOF || status == PST_CORRUPT)
         return PST_OK;
     return status;

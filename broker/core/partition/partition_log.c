@@ -1,5 +1,6 @@
 #include "broker/core/partition/partition_log.h"
 
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/epoch_cache.h"
 #include "broker/core/log/log_tier.h"
@@ -24,7 +25,7 @@ bool partition_summarize_log(struct partition *partition, struct log_summary *re
     *ret = (struct log_summary){.offsets = log_offsets(log),
                                 .size_bytes = log_size_bytes(log),
                                 .dir = log_dir_of(log),
-                                .is_offline = log_is_offline(log),
+                                .is_offline = log_is_offline(log) || log_is_short(log),
                                 .is_mapped = log_is_mapped(log)};
     partition_unpin_log(partition, pin);
     return true;

@@ -4,6 +4,7 @@ from pathlib import Path
 
 from tests.harness.batches import batch, parse_batches
 from tests.harness.penstock import BUILD, Broker, run
+from tests.harness.transactions import read_committed
 
 CORRUPT_MESSAGE = 2
 VALUES = [b"value %d " % i * 5 for i in range(3)]
@@ -58,7 +59,7 @@ def expect_gap(broker, first, end):
     for turn in range(2):
         client = broker.start().client()
         assert client.produce("t", batch([b"new"])) == (0, AFTER_GAP + turn)
-        assert client.read_all("t") == VALUES[:first] + [b"new"] * (turn + 1) and not broker.has_logged("log.damaged")
+        assert read_committed(client, "t") == VALUES[:first] + [b"new"] * (turn + 1) and not broker.has_logged("log.damaged")
         broker.kill()
     (line,) = [line for line in broker.text().splitlines() if " log.loss " in line and "end_missing" in line]
     assert "partition=t-0 first_offset=%d end_offset=%d " % (first, end) in line

@@ -8,7 +8,7 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
 from tests.harness.penstock import BUILD, Broker, run, wait_for
-from tests.harness.share_client import Queue, acks_of, offsets
+from tests.harness.share_client import Queue, acks_of, offsets, read_records
 
 AFTER_GAP = 2000000
 KAFKA_STORAGE_ERROR = 56
@@ -118,11 +118,11 @@ def a_share_group_gets_the_new_records() -> None:
 def a_filtered_topic_has_its_source_on_record() -> None:
     broker = filled("filtered", NO_CHECKPOINTS)
     create(broker.client(), "copy", {"penstock.copy.of": "t"})
-    wait_for(lambda: len(broker.client().read_all("copy")) == 10, "the copies")
+    wait_for(lambda: len(read_records(broker.client(), "copy")) == 10, "the copies")
     broker.lose_power()
     keep_records(broker, 4)
     assert broker.start().client().produce("t", batch([b"new"])) == (0, AFTER_GAP)
-    wait_for(lambda: broker.client().read_all("copy") == [b"old"] * 10 + [b"new"], "the new copy")
+    wait_for(lambda: [one.value for one in read_records(broker.client(), "copy")] == [b"old"] * 10 + [b"new"], "the new copy")
     assert not broker.has_logged("relay.rewound")
     broker.kill()
 

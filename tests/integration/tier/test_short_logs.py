@@ -76,7 +76,7 @@ def test_what_the_bucket_lacks_becomes_a_gap() -> None:
     broker.stop()
     os.rename(broker.bucket + ".away", broker.bucket)
     lose_folder(broker, "t")
-    assert produce_when_online(broker.start(), "t") == AFTER_GAP and broker.client().read_all("t") == [*values, b"new"]
+    assert produce_when_online(broker.start(), "t") == AFTER_GAP and read_committed(broker.client(), "t") == [*values, b"new"]
     assert "partition=t-0 first_offset=5 end_offset=8 cause=end_missing" in broker.text()
     broker.stop()
 
