@@ -125,6 +125,16 @@ bool log_is_gap_marker(const struct record_batch_info *batch)
            batch->size_bytes == TXN_MARKER_BYTES && (batch->base_offset + 1) % MARGIN_MIN_OFFSETS == 0;
 }
 
+bool log_ends_with_gap(const struct log *log)
+{
+    const struct segment *active = log_active(log);
+    struct record_batch_info batch;
+
+    return active->size_bytes == TXN_MARKER_BYTES &&
+           segment_read_header(active, 0, active->size_bytes, true, &batch) == PST_OK &&
+           log_is_gap_marker(&batch);
+}
+
 static enum pst_status append_gap_marker(struct log *log, int64_t offset)
 {
     uint8_t marker[TXN_MARKER_BYTES];
@@ -165,6 +175,13 @@ static enum pst_status leave_gap(struct log *log)
     return PST_OK;
 }
 
+void log_repeat_gap(struct log *log, int64_t next_offset)
+{
+    log->end.first_lost_offset = log->end_offset;
+    log->end.next_offset = next_offset;
+    log_note_reached(log, next_offset);
+}
+
 enum pst_status log_settle_end(struct log *log)
 {
     enum pst_status status = PST_OK;
@@ -174,7 +191,8 @@ enum pst_status log_settle_end(struct log *log)
     if (log->end.reached_offset > log->end_offset || log->end.next_offset > 0)
         status = leave_gap(log);
     else if (log->end.has_lost_folder && log->end_offset == 0) /* nothing tells whether it had any record */
-        (void)log_dir_note_loss(log->dir, log->path, LOSS_FOLDER_MISSING, 0, -1, clock_wall_ms(log->env.clock));
+        (void)log_dir_note_loss(log->dir, log->path, LOSS_FOLDER_MISSING, 0, -1,
+                                clock_wall_ms(log->env.clock));
     if (status == PST_OK)
         status = log_flush(log);
     if (status == PST_OK) {

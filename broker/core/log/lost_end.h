@@ -35,10 +35,19 @@ void log_await_backup(struct log *log);
  * PST_NOSPACE, PST_NOMEM, PST_OFFLINE, or PST_AGAIN, which means that a segment is being sealed. */
 MUST_CHECK enum pst_status log_settle_end(struct log *log);
 
-/* Whether the log was short when it was opened, because a last file with synced records is gone or empty. */
-bool log_lost_last_file(const struct log *log);
+/* ---- for penstock recover ---- */
+
 /* Whether this is the batch that log_settle_end has put at the end of a gap. */
 bool log_is_gap_marker(const struct record_batch_info *batch);
+/* Whether the active segment has no other batch than that. The log must not be shared. Blocks. */
+bool log_ends_with_gap(const struct log *log);
+/* Makes the log short, so that log_settle_end continues it at the end of an earlier gap and reports nothing.
+ */
+void log_repeat_gap(struct log *log, int64_t next_offset);
+/* Whether the log was short when it was opened, because a last file with synced records is gone or empty. */
+bool log_lost_last_file(const struct log *log);
+
+/* ---- the manifest ---- */
 
 /* Recovery calls this if the manifest names a segment at last_offset, beyond the last file. */
 void log_note_lost_segments(struct log *log, struct log_opening *opening, int64_t last_offset);

@@ -46,7 +46,7 @@ struct scan {
     bool has_all_writes;   /* as in struct log_opening */
     _Atomic int64_t *verified_bytes; /* may be NULL */
     int64_t *truncated_bytes;        /* may be NULL */
-    bool has_passed_damage; /* in the current segment */
+    bool has_passed_damage;          /* in the current segment */
     bool has_snapshots;
     bool trusted;     /* the files are as a clean shutdown leaves them */
     bool epochs_lost; /* the epoch cache is empty or contradicts the batches */

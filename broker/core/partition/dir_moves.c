@@ -1,6 +1,7 @@
 #include "broker/core/partition/dir_moves.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/log_move.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
@@ -289,7 +290,8 @@ static enum kafka_error begin_to(struct dir_moves *moves, const struct partition
 {
     struct move *move = find_move(moves, partition);
 
-    if (partition_log(partition) == NULL || log_is_offline(partition_log(partition)))
+    if (partition_log(partition) == NULL || log_is_offline(partition_log(partition)) ||
+        log_is_short(partition_log(partition)))
         return KAFKA_KAFKA_STORAGE_ERROR;
     if (move != NULL && log_move_dir(move->copy) == dir)
         return KAFKA_NONE;

@@ -1,10 +1,10 @@
 #include "broker/core/partition/partition_log.h"
 
-#include "broker/core/log/lost_end.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/epoch_cache.h"
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/lookup/lookup.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/oldest_time.h"
 #include "broker/core/log/repair/lost_start.h"
 #include "broker/core/log/upload/remote_source.h"

@@ -73,8 +73,6 @@ struct health {
     _Atomic int state;              /* enum health_state */
     _Atomic int64_t verified_bytes; /* progress of a recovery */
     _Atomic int64_t total_bytes;
-    unsigned lost_partitions; /* sole replicas without a folder; this and the next are set before serving */
-    char first_lost_partition[272];
 };
 
 #endif

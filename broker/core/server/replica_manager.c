@@ -183,19 +183,16 @@ static const char *const loss_reasons[] = {
     [LOG_LOSS_FOLDER] = "no log directory has its folder",
 };
 
-static void report_lost_partition(const struct replica_manager *replicas, struct str topic, int32_t index,
-                                  enum log_loss loss)
+/* The log itself lists the loss, unless the backup has all its records. */
+static void report_lost_partition(struct str topic, int32_t index)
 {
-    struct health *health = replicas->env->health;
-
-    if (loss == LOG_LOSS_FOLDER && !replicas->serving && health != NULL && health->lost_partitions++ == 0)
-        snprintf(health->first_lost_partition, sizeof health->first_lost_partition, "%.*s-%d",
-                 STR_FORMAT(topic), index);
     LOG_ERROR("partition.lost",
-              "topic=%.*s partition=%d reason=\"%s\" effect=\"there is no other replica, so the "
-              "partition continues with what is left\" help=\"stop the broker, and mount the missing disk or "
-              "run penstock recover --from BACKUP on its data directories\"",
-              STR_FORMAT(topic), index, loss_reasons[loss]);
+              "topic=%.*s partition=%d reason=\"%s\" effect=\"there is no other replica, so the partition "
+              "takes what the "
+              "bucket has, or continues after its lost offsets\" help=\"if a disk is missing, stop the "
+              "broker and mount it; "
+              "see the guide recovery.md\"",
+              STR_FORMAT(topic), index, loss_reasons[LOG_LOSS_FOLDER]);
 }
 
 /* Returns the faults (enum partition_fault) that were found when the log of an existing replica was
@@ -208,8 +205,8 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
     bool is_eligible = replica_is_eligible(partition, node_id);
 
     if (partition->replica_count == 1) {
-        if (loss == LOG_LOSS_FOLDER) /* the log itself reports a lost end */
-            report_lost_partition(replicas, topic, partition->index, loss);
+        if (loss == LOG_LOSS_FOLDER)
+            report_lost_partition(topic, partition->index);
         return 0;
     }
     /* A controller without eligible leader replicas keeps the last member in the ISR, even after a crash. */
@@ -253,7 +250,7 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
                          (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
     else if (!replicas->serving && log != NULL &&
              log_manager_loss(replicas->env->logs, name, index) == LOG_LOSS_FOLDER)
-        report_lost_partition(replicas, name, index, LOG_LOSS_FOLDER); /* the log itself reports a lost end */
+        report_lost_partition(name, index);
     if (replicas->partitions != NULL && log != NULL && log_has_damage(log))
         partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);

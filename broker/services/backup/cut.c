@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
+#include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_table.h"
 #include "common/array.h"
 #include "common/minmax.h"
@@ -86,11 +87,13 @@ static enum pst_status prepare_round_log(const struct backup_round *round, struc
     struct partition *partition = log->partition;
     enum pst_status status =
         partition_is_stalled(partition) ? PST_IO : tier_view_catalog(partition, &log->catalog);
+    struct partition_end end;
     struct log_config config;
 
     log->duty = backup_logs_take_duty(round->writer->logs, partition);
     if (status == PST_OK && partition_log_config(partition, &config) &&
-        partition_summarize_log(partition, &log->summary))
+        partition_summarize_log(partition, &log->summary) && partition_end_of(partition, &end) &&
+        !end.is_short)
         log->plan = plan_round_log(round, log, &config);
     return status == PST_IO ? PST_OK : status;
 }

@@ -9,6 +9,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/recover/salvage.h"
 #include "common/minmax.h"
+#include "protocol/txn_marker.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -202,16 +203,22 @@ static enum pst_status keep_cut_segments(const struct partition_check *check)
     return status == PST_OK ? file_sync_dir(&posix_files, folder) : status;
 }
 
+static enum pst_status settle_offline_end(const struct partition_check *check, struct log *log)
+{
+    enum pst_status status = log_settle_end(log);
+
+    if (status != PST_AGAIN)
+        return status;
+    workers_drain(check->recover->workers);
+    return log_settle_end(log);
+}
+
 /* A start would do the same, but only once it has asked the bucket. */
 static enum pst_status give_up_end(struct partition_check *check, struct log *log)
 {
     struct log_gap gap = {log_offsets(log).end, log_reached_offset(log)};
-    enum pst_status status = log_settle_end(log);
+    enum pst_status status = settle_offline_end(check, log);
 
-    if (status == PST_AGAIN) {
-        workers_drain(check->recover->workers);
-        status = log_settle_end(log);
-    }
     if (status == PST_OK && gap.first < gap.end)
         print_salvage(check, &(struct salvage_finding){SALVAGE_LOST, gap, true});
     check->end_offset = log_offsets(log).end;
@@ -313,6 +320,39 @@ static void check_records(struct partition_check *check)
 
 /* ---- whole folders ---- */
 
+/* Returns the end of a log that has nothing but the gap that a start leaves for a lost folder, or else 0. */
+static int64_t end_of_bare_gap(const struct partition_check *check)
+{
+    struct mirror mirror = mirror_of_check(check);
+    int64_t end = 0;
+
+    if (mirror_open(&mirror, check->dir, check->name) && mirror.log != NULL &&
+        log_size_bytes(mirror.log) == TXN_MARKER_BYTES && log_offsets(mirror.log).start == 0 &&
+        log_ends_with_gap(mirror.log))
+        end = log_offsets(mirror.log).end;
+    mirror_close(&mirror);
+    return end;
+}
+
+/* Groups may have passed the gap, so the restored log has to reach its end too. */
+static enum pst_status repeat_gap(const struct partition_check *check, int64_t next_offset)
+{
+    struct log_opening opening = data_dir_opening(check->dir, check->name);
+    enum pst_status status, closed;
+    char path[PATH_MAX];
+    struct log *log;
+
+    opening.path = tree_path(check->dir->path, check->name, path);
+    status = recover_open_log(check->recover, check->name, &opening, &log);
+    if (status != PST_OK)
+        return status;
+    if (log_offsets(log).end < next_offset)
+        log_repeat_gap(log, next_offset);
+    status = settle_offline_end(check, log);
+    closed = log_close(log);
+    return status != PST_OK ? status : closed;
+}
+
 /* Whether the folder is missing, or as a start creates it for a lost partition. */
 static bool is_blank_partition(const struct partition_check *check)
 {
@@ -323,8 +363,8 @@ static bool is_blank_partition(const struct partition_check *check)
             listing_is_blank(tree_path(check->dir->path, check->name, path)));
 }
 
-/* Returns whether the folder is there now. */
-static bool restore_folder(const struct partition_check *check)
+/* gap_end is as end_of_bare_gap returns it. Returns whether the folder is there now. */
+static bool restore_folder(const struct partition_check *check, int64_t gap_end)
 {
     struct recover *recover = check->recover;
     struct log_opening opening = data_dir_opening(check->backup_dir, check->name);
@@ -345,6 +385,8 @@ static bool restore_folder(const struct partition_check *check)
     if (recover->execute && reached > 0 &&
         !recover_check(recover, data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached),
                        check->name))
+        return false;
+    if (recover->execute && gap_end > 0 && !recover_check(recover, repeat_gap(check, gap_end), check->name))
         return false;
     recover_report(recover, recover->execute ? RECOVER_REPAIRED : RECOVER_REPAIRABLE, check->name, NULL,
                    "%s from the backup, which ends before offset %lld; any later records are lost",
@@ -409,9 +451,14 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
         return;
     }
     if (check_topic_id(&check) && open_partition_backup(&check)) {
-        if (check.backup.log != NULL && !opens_as_replica(recover) &&
-            (!exists || log_offsets(check.backup.log).end > 0) && is_blank_partition(&check))
-            exists = restore_folder(&check);
+        bool may_restore = check.backup.log != NULL && !opens_as_replica(recover) &&
+                           (!exists || log_offsets(check.backup.log).end > 0);
+        int64_t gap_end = may_restore && exists && log_size_bytes(check.backup.log) > TXN_MARKER_BYTES
+                              ? end_of_bare_gap(&check)
+                              : 0;
+
+        if (may_restore && (gap_end > 0 || is_blank_partition(&check)))
+            exists = restore_folder(&check, gap_end);
         else if (!exists)
             give_up_folder(&check);
         if (exists)

@@ -277,7 +277,8 @@ static enum pst_status rewrite_range(struct salvaging *run, const struct segment
         log_repair_skip(repair, range.gap.end);
         status = log_repair_finish(repair);
     }
-    if (status == PST_OK)
+    if (status == PST_OK &&
+        (range.from < range.to || range.gap.first == range.gap.end)) /* a gap has no bytes to keep */
         status = keep_damaged_file(run, surveyed);
     if (status == PST_OK)
         status = log_repair_commit(log, repair);
@@ -330,6 +331,132 @@ static enum pst_status salvage_segment(struct salvaging *run, const struct segme
         log_report_damage(run->log, left_offset, true);
     free(ranges);
     log_repair_free(survey);
+    return status;
+}
+
+/* ---- the gaps that a start has left after a lost end (lost_end.h) ---- */
+
+/* Finds the first gap from `offset` on in the segment. Damage ends the search. */
+static bool find_marked_gap(struct segment *segment, int64_t offset, struct log_bad_range *ret)
+{
+    int64_t next_offset = segment->base_offset;
+    struct record_batch_info batch;
+
+    for (int64_t at = 0; segment_read_header(segment, at, segment->size_bytes, true, &batch) == PST_OK;
+         at += batch.size_bytes) {
+        *ret = (struct log_bad_range){at, at, {next_offset, batch.base_offset}};
+        if (next_offset >= offset && log_is_gap_marker(&batch))
+            return true;
+        next_offset = batch.last_offset + 1;
+    }
+    return false;
+}
+
+static enum pst_status add_epochs_of(struct epoch_cache *to, const struct epoch_cache *from,
+                                     struct log_gap offsets, int32_t epoch_max)
+{
+    enum pst_status status = PST_OK;
+    bool is_changed;
+
+    for (unsigned i = 0; i < epoch_cache_count(from) && status == PST_OK; i++) {
+        struct epoch_entry entry = epoch_cache_entry(from, i);
+        bool ends_earlier =
+            i + 1 < epoch_cache_count(from) && epoch_cache_entry(from, i + 1).start_offset <= offsets.first;
+
+        if (!ends_earlier && entry.start_offset < offsets.end && entry.epoch > epoch_cache_latest(to) &&
+            entry.epoch <= epoch_max)
+            status =
+                epoch_cache_assign(to, entry.epoch, max_i64(entry.start_offset, offsets.first), &is_changed);
+    }
+    return status;
+}
+
+/* The log has forgotten the leader epochs of the lost records, and a repair accepts no others than the log's.
+ */
+static enum pst_status adopt_backup_epochs(struct salvaging *run, struct log_gap gap)
+{
+    struct epoch_cache *epochs = epoch_cache_new(), *own = run->log->epochs;
+    enum pst_status status = epochs == NULL ? PST_NOMEM : PST_OK;
+
+    if (status == PST_OK)
+        status = add_epochs_of(epochs, own, (struct log_gap){0, gap.first}, INT32_MAX);
+    if (status == PST_OK)
+        status = add_epochs_of(epochs, run->backup->epochs, gap, epoch_cache_at(own, gap.end));
+    if (status == PST_OK)
+        status = add_epochs_of(epochs, own, (struct log_gap){gap.end, INT64_MAX}, INT32_MAX);
+    if (status != PST_OK) {
+        epoch_cache_free(epochs);
+        return status;
+    }
+    epoch_cache_free(own);
+    run->log->epochs = epochs;
+    run->log->epochs_unsaved = true;
+    return run->wanted->execute ? log_save_epochs(run->log) : PST_OK;
+}
+
+/* Finds the offsets of the gap that the backup can supply, without writing. */
+static enum pst_status plan_gap_fill(struct salvaging *run, int64_t base_offset,
+                                     const struct log_bad_range *range, struct log_gap *copied)
+{
+    struct log_repair *survey = NULL;
+    struct log_bad_range *damage = NULL;
+    size_t count;
+    enum pst_status status = adopt_backup_epochs(run, range->gap);
+
+    if (status == PST_OK)
+        status = log_repair_open(run->log, base_offset, &never_stops, &survey);
+    if (status == PST_OK)
+        status = log_repair_survey(survey, &damage, &count);
+    if (status == PST_OK) {
+        log_repair_select(survey, range);
+        status = copy_from_backup(run, survey, copied);
+    }
+    if (status == PST_OK && copied->first < copied->end)
+        status = find_decided_end(run->backup, &copied->end);
+    free(damage);
+    log_repair_free(survey);
+    return status;
+}
+
+static enum pst_status fill_marked_gap(struct salvaging *run, struct segment *segment,
+                                       const struct log_bad_range *range)
+{
+    int64_t first = max_i64(range->gap.first, max_i64(run->log->start_offset, run->backup->start_offset));
+    struct fill_plan plan = {.copied = {first, min_i64(range->gap.end, run->backup->end_offset)}};
+    enum pst_status status;
+
+    /* A backup from after the gap has nothing in it either. */
+    status = read_intact(run, run->backup, first, plan.copied.end, 1);
+    if (status != PST_OK)
+        return status == PST_NOT_FOUND ? PST_OK : status;
+    if (first < run->log->cleaned_offset || differ_at(run, range->gap.first - 1)) {
+        report_salvage(run, first < run->log->cleaned_offset ? SALVAGE_OUTDATED : SALVAGE_DIVERGED,
+                       plan.copied, false);
+        return PST_OK;
+    }
+    status = plan_gap_fill(run, segment->base_offset, range, &plan.copied);
+    if (status != PST_OK || plan.copied.first >= plan.copied.end)
+        return status;
+    if (run->wanted->execute)
+        status = rewrite_range(run, segment, *range, &plan);
+    if (status == PST_OK)
+        report_salvage(run, SALVAGE_IN_BACKUP, plan.copied, run->wanted->execute);
+    return status;
+}
+
+static enum pst_status fill_marked_gaps(struct salvaging *run, unsigned index)
+{
+    enum pst_status status = PST_OK;
+    struct log_bad_range range;
+
+    for (int64_t offset = 0; status == PST_OK && find_marked_gap(run->log->segments[index], offset, &range);
+         offset = range.gap.end + 1) {
+        struct segment *segment = run->log->segments[index];
+
+        segment_ref(segment);
+        status = fill_marked_gap(run, segment, &range);
+        segment_unref(segment);
+    }
     return status;
 }
 
@@ -412,6 +539,8 @@ enum pst_status log_salvage(struct log *log, const struct salvage *salvage)
     for (unsigned i = log_segment_index(log, log->start_offset);
          status == PST_OK && i < log->segment_count && log->segments[i]->base_offset < end_offset; i++) {
         status = salvage_segment(&run, log->segments[i]);
+        if (status == PST_OK && run.backup != NULL && !log->env.replicated)
+            status = fill_marked_gaps(&run, i);
         if (log->segments[i]->sealed)
             segment_close_files(log->segments[i]);
     }

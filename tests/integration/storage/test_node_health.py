@@ -31,7 +31,7 @@ def lost_and_stray_folders_are_reported():
     assert " %d  (stray folders)" % len(batch([b"v"])) in broker.cli("du", "-B")
     shutil.rmtree(stray)
     wait_for(lambda: not fails(broker, "stray_folders"), "the next sweep", 60)
-    assert not fails(broker.restart(), "partition_lost")
+    assert fails(broker.restart(), "partition_lost"), "a loss stays until it is dismissed"
     broker.stop()
 
 

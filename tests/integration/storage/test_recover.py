@@ -234,8 +234,36 @@ def the_end_of_a_lost_segment_comes_from_the_backup():
     for path in (segment(broker.dir, 0), *Path(broker.dir).glob("t-0/*.snapshot"), *Path(broker.dir).glob("*-checkpoint")):
         path.unlink()
     broker.start().stop()  # it knows only that there was a record
-    assert "restored offsets 0 to 4 " in recover("--from", backup, broker.dir)
+    assert "restored the partition from the backup, which ends before offset 5" in recover("--from", backup, broker.dir)
     expect(broker, range(5))
+
+
+def a_backup_fills_the_gap_that_a_start_has_left():
+    """The lost records have two leader epochs and an aborted transaction, and a new record follows the gap."""
+    for name, lose in ("end", lambda folder: os.truncate(folder / ("%020d.log" % 0), 0)), ("folder", shutil.rmtree):
+        broker = started("gap-" + name)
+        assert broker.client().produce("t", batch([b"first"]))[0] == 0
+        producer = Producer(broker.restart().client(), "app")
+        assert producer.send("t", [b"aborted"])[0] == producer.end(False) == producer.send("t", [b"second"])[0] == producer.end() == 0
+        wait_for(lambda broker=broker: broker.client().fetch("t", 0)[1] == 5, "the marker")
+        backup = back_up(broker)
+        lose(Path(broker.dir, "t-0"))
+        assert broker.start().client().produce("t", batch([b"new"])) == (0, 2000000)
+        broker.stop()
+        assert "restored offsets 0 to 4 " in recover("--from", backup, broker.dir)
+        assert "Nothing needs a repair" in recover(broker.dir)
+        assert read_committed(broker.start().client(), "t") == [b"first", b"second", b"new"] and not broker.has_logged("log.damaged")
+        broker.stop()
+
+
+def a_folder_is_restored_after_a_start_without_it():
+    broker, backup = filled("late", 25, 25)
+    shutil.rmtree(Path(broker.dir, "t-0"))
+    broker.start().stop()
+    assert "restored the partition" in recover("--from", backup, broker.dir)
+    expect(broker, range(25))
+    assert broker.start().client().produce("t", batch([b"new"])) == (0, 2000000) and broker.text().count(" log.loss ") == 1
+    broker.stop()
 
 
 def a_repair_keeps_the_bytes_that_recovery_cuts():
@@ -250,9 +278,17 @@ def a_repair_keeps_the_bytes_that_recovery_cuts():
     expect(broker, range(5))
 
 
+def erase_all_traces(broker):
+    """Lets the next start use lost offsets again, as earlier releases did."""
+    for pattern in "*-checkpoint", "t-0/*.snapshot", "t-0/leader-epoch-checkpoint":
+        for path in Path(broker.dir).glob(pattern):
+            path.unlink()
+
+
 def a_wrong_backup_is_not_used():
     broker, backup = filled("wrong", 5, 5)
     shutil.rmtree(Path(broker.dir, "t-0"))
+    erase_all_traces(broker)
     write(broker.start(), range(3), lambda offset: value(offset + 100))
     broker.stop()
     spoil(segment(broker.dir, 0), 1)
@@ -268,6 +304,7 @@ def a_backup_with_another_kind_of_batch_at_an_offset_is_not_used():
     broker, backup = filled("reused", 8, 8)
     broker.start().kill()
     os.truncate(segment(broker.dir, 0), 3 * len(batch([value(0)])))
+    erase_all_traces(broker)
     broker.start().cli("produce", "-t", "t", "-z", "gzip", stdin=value(3).decode())
     broker.stop()
     text = recover("--from", backup, broker.dir, status=None)
@@ -402,7 +439,8 @@ def folders_are_set_aside_moved_and_discarded():
 
 run(the_printed_remedies_lose_only_what_no_copy_has, a_repair_can_be_killed_or_fail_at_any_sync, a_backup_does_not_roll_back_a_compacted_topic,
     a_partial_backup_shows_no_undecided_transaction, the_end_of_a_lost_segment_comes_from_the_backup, a_wrong_backup_is_not_used,
-    a_backup_with_another_kind_of_batch_at_an_offset_is_not_used,
+    a_backup_with_another_kind_of_batch_at_an_offset_is_not_used, a_backup_fills_the_gap_that_a_start_has_left,
+    a_folder_is_restored_after_a_start_without_it,
     small_files_and_metadata_are_repaired, dump_notices_missing_segments, an_empty_disk_waits_for_the_operator,
     a_disk_that_leaves_log_dirs_is_given_up_and_can_return, folders_are_set_aside_moved_and_discarded, a_repair_keeps_the_bytes_that_recovery_cuts,
     a_smaller_file_from_before_a_compaction_is_not_served, a_dry_run_agrees_with_the_start, root_leaves_no_files_of_its_own_in_a_volume,

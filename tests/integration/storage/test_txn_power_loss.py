@@ -124,6 +124,7 @@ def a_producer_cannot_commit_the_rest_of_a_forgotten_transaction():
 
 def only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics():
     broker = start("open")
+    assert Path("/proc/sys/kernel/random/boot_id").read_text() in Path(broker.dir, "last-boot").read_text()
     for number, (loses_power, is_synced) in enumerate([(True, False), (False, False), (True, True)]):
         topic = "t%d" % number
         create(broker.client(), topic, {"flush.messages": "1"} if is_synced else {})

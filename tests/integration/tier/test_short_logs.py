@@ -72,6 +72,7 @@ def test_what_the_bucket_lacks_becomes_a_gap() -> None:
     values = broker.fill("t", 5)
     broker.stop()
     os.rename(broker.bucket, broker.bucket + ".away")
+    broker.settings.append("penstock.tier.stop.timeout.ms=1")
     broker.start().fill("t", 3)
     broker.stop()
     os.rename(broker.bucket + ".away", broker.bucket)
@@ -88,6 +89,7 @@ def test_the_partition_waits_for_an_intact_copy() -> None:
     values = broker.fill("t", 5)
     broker.stop()
     lose_folder(broker, "t")
+    broker.settings.append("penstock.tier.stop.timeout.ms=500")
     pack = max(broker.in_bucket("packs/*"), key=os.path.getmtime)
     with changed(pack, flipped(100)):
         for end in broker.kill, broker.stop:

@@ -149,10 +149,6 @@ void node_health_read(const struct api_env *api, struct node_health *health)
     find_missing_defaults(api, health);
     for (unsigned i = 0; i < log_manager_dir_count(api->logs); i++)
         find_dir_problems(log_manager_dir(api->logs, i), health);
-    if (api->health != NULL && api->health->lost_partitions > 0)
-        node_problem_add(health, CHECK_PARTITION_LOST,
-                         "partitions without a folder at the start: %u, such as %s",
-                         api->health->lost_partitions, api->health->first_lost_partition);
     find_losses(api->logs, health);
     find_failed_cleanup(api->logs, health);
     find_unenforced_acls(api, health);

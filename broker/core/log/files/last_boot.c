@@ -1,10 +1,12 @@
 #include "broker/core/log/files/last_boot.h"
 
 #include "broker/core/log/files/text_file.h"
+#include "common/uuid.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
@@ -29,15 +31,21 @@ static uintmax_t mount_serial(dev_t device)
     return 0;
 }
 
+/* The files in /proc claim a size of 0, so file_read_all would find this one empty. Without it, a random id
+ * makes every crash count as a power loss. */
 void last_boot_append_boot(struct buf *out)
 {
-    char *boot;
-    size_t length;
+    FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
+    char id[LINE_BYTES_MAX];
 
-    if (file_read_all("/proc/sys/kernel/random/boot_id", LINE_BYTES_MAX, &boot, &length) != PST_OK)
-        return;
-    buf_printf(out, "boot %s", boot);
-    free(boot);
+    if (file == NULL || fgets(id, sizeof id, file) == NULL) {
+        struct uuid random = uuid_random();
+
+        uuid_format(&random, id);
+    }
+    if (file != NULL)
+        fclose(file);
+    buf_printf(out, "boot %.*s\n", (int)strcspn(id, "\n"), id);
 }
 
 void last_boot_append_dir(struct buf *out, const char *path)

@@ -8,7 +8,7 @@
 #define LAST_BOOT_FILE      "last-boot"
 #define LAST_BOOT_BYTES_MAX (4 << 20)
 
-/* Each appends the line for the present state, or nothing if that is unknown. */
+/* Each appends the line for the present state. A directory that cannot be found has none. */
 void last_boot_append_boot(struct buf *out);
 void last_boot_append_dir(struct buf *out, const char *path);
 

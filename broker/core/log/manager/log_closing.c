@@ -2,6 +2,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/sync_batch.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 
 #include <stdlib.h>
@@ -65,6 +66,8 @@ static void begin_ending(const struct log_manager *manager, struct dir_shutdown 
             continue;
         if (entry->log->closed_end != entry->log->end_offset)
             unsettled++;
+        if (log_may_lack_synced(entry->log)) /* as in every other checkpoint of the recovery points */
+            continue;
         ending->status = offset_checkpoint_add(ending->ends, str_of_bytes(entry->topic, entry->topic_length),
                                                entry->partition, entry->log->end_offset);
     }

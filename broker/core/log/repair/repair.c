@@ -670,7 +670,8 @@ static enum pst_status new_repaired(struct log *log, struct log_repair *repair, 
 {
     int64_t size_bytes = repair->size_bytes - (repair->gap_to - repair->gap_from) + repair->added_bytes;
     unsigned aborted_count = segment_aborted_count(repair->source);
-    bool may_lack_aborts = repair->size_bytes == UNKNOWN_SEGMENT_BYTES && repair->added_txns;
+    bool may_lack_aborts = repair->added_txns && (repair->size_bytes == UNKNOWN_SEGMENT_BYTES ||
+                                                  repair->gap_from == repair->gap_to);
     enum pst_status status = new_twin(repair, size_bytes, aborted_count > 0, ret);
 
     if (status != PST_OK)
