@@ -1,5 +1,6 @@
 #include "broker/core/metadata/incarnation.h"
 
+#include "broker/core/log/files/last_boot.h"
 #include "common/buf.h"
 #include "common/os/logger.h"
 
@@ -11,7 +12,6 @@
 #include <unistd.h>
 
 #define FILE_NAME      "incarnation"
-#define BOOT_ID_PATH   "/proc/sys/kernel/random/boot_id"
 #define FILE_BYTES_MAX 8192u
 #define FILE_MODE      0644
 
@@ -26,14 +26,8 @@ static char *incarnation_path(const char *dir)
 /* Appends the file's content up to the epoch: the lines "boot ID" and "lock DEVICE INODE", then "epoch ". */
 static enum pst_status describe_lock(const struct stat *lock, struct buf *out)
 {
-    char *boot;
-    size_t length;
-    enum pst_status status = file_read_all(BOOT_ID_PATH, FILE_BYTES_MAX, &boot, &length);
-
-    if (status != PST_OK)
-        return status;
-    buf_printf(out, "boot %slock %ju %ju\nepoch ", boot, (uintmax_t)lock->st_dev, (uintmax_t)lock->st_ino);
-    free(boot);
+    last_boot_append_boot(out);
+    buf_printf(out, "lock %ju %ju\nepoch ", (uintmax_t)lock->st_dev, (uintmax_t)lock->st_ino);
     return out->status;
 }
 
