@@ -1,6 +1,7 @@
 #include "broker/core/log/log_internal.h"
 
 #include "broker/core/log/files/key_index.h"
+#include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
@@ -402,7 +403,17 @@ static void discard_key_index(struct log *log, int64_t base_offset)
     log->keys.has_gaps = true;
 }
 
-void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
+static void note_undeletable_file(struct log *log, const char *path, int error, bool may_stay)
+{
+    if (!may_stay || error == EIO || log->env.trash == NULL) {
+        log_fail(log, "deleting a file", pst_status_of_errno(error));
+        return;
+    }
+    log->has_stuck_segment |= text_ends_with(path, ".log");
+    trash_report_stuck(log->env.trash, log->dir, path, error);
+}
+
+static void discard_segment_file(struct log *log, int64_t base_offset, const char *suffix, bool may_stay)
 {
     char from[DISCARDED_PATH_BYTES];
     char to[DISCARDED_PATH_BYTES];
@@ -415,13 +426,18 @@ void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
         if (log->env.trash == NULL ||
             trash_add(log->env.trash, log->dir, to, log_config_of(log).file_delete_delay_ms) != PST_OK)
             log->env.files->unlink(to);
-    } else if (errno != ENOENT &&
-               errno != EIO) { /* the disk is full, or an earlier file of that name is stuck */
+    } else if (errno != ENOENT && errno != EIO) {
+        /* The disk may be full, or an earlier file with the new name may be stuck. */
         if (log->env.files->unlink(from) != 0 && errno != ENOENT)
-            log_fail(log, "deleting a file", pst_status_of_errno(errno));
+            note_undeletable_file(log, from, errno, may_stay);
     } else if (errno != ENOENT) {
         log_fail(log, "renaming a file for deletion", pst_status_of_errno(errno));
     }
+}
+
+void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
+{
+    discard_segment_file(log, base_offset, suffix, false);
 }
 
 struct segment **log_take_front(struct log *log, unsigned count)
@@ -440,25 +456,61 @@ struct segment **log_take_front(struct log *log, unsigned count)
     return taken;
 }
 
-void log_discard_segments(struct log *log, struct segment **taken, unsigned count)
+static void discard_segment_files(struct log *log, int64_t base_offset, bool may_stay)
 {
     static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot"};
 
+    for (size_t k = 0;
+         k < sizeof suffixes / sizeof suffixes[0] && !log->offline && !(may_stay && log->has_stuck_segment);
+         k++)
+        discard_segment_file(log, base_offset, suffixes[k], may_stay);
+}
+
+static void discard_taken_segments(struct log *log, struct segment **taken, unsigned count, bool may_stay)
+{
     for (unsigned i = 0; i < count && taken != NULL; i++) {
         segment_keep_files(taken[i]);
-        for (size_t k = 0; k < sizeof suffixes / sizeof suffixes[0] && !log->offline; k++)
-            log_discard_file(log, taken[i]->base_offset, suffixes[k]);
+        discard_segment_files(log, taken[i]->base_offset, may_stay);
         taken[i]->replaced = true; /* a late seal must not write its indexes */
         segment_unref(taken[i]);
     }
     free(taken);
 }
 
+void log_discard_segments(struct log *log, struct segment **taken, unsigned count)
+{
+    discard_taken_segments(log, taken, count, false);
+}
+
+/* Tries again to delete the segments that the log has left behind, oldest first. */
+static void discard_stuck_segments(struct log *log)
+{
+    struct segment_listing listing;
+    int64_t first_offset;
+
+    if (listing_read(log->path, &listing) != PST_OK)
+        return;
+    pthread_mutex_lock(&log->state_lock);
+    first_offset = log->segments[0]->base_offset;
+    pthread_mutex_unlock(&log->state_lock);
+    log->has_stuck_segment = false;
+    for (unsigned i = 0; i < listing.count && listing.segments[i].base_offset < first_offset; i++)
+        discard_segment_files(log, listing.segments[i].base_offset, true);
+    free(listing.segments);
+}
+
+/* A segment below the durable log start that cannot be deleted only keeps its space. The later ones stay too,
+ * because recovery would end the log at the hole. A replica may have to begin again at another offset, which
+ * leaves such a hole, so its directory fails instead, and other replicas take over. */
 void log_discard_front(struct log *log, struct segment **taken, unsigned count)
 {
+    bool was_stuck = log->has_stuck_segment;
+
     if (taken != NULL && log_save_manifest(log) != PST_OK)
         log_fail(log, "deleting segments", PST_OFFLINE); /* their files stay */
-    log_discard_segments(log, taken, count);
+    discard_taken_segments(log, taken, count, !log->env.replicated);
+    if (was_stuck && !log->paused)
+        discard_stuck_segments(log);
 }
 
 /* ---- offsets ---- */

@@ -173,6 +173,7 @@ struct log {
         seal_lock; /* held by seals and truncations; never on an event loop; taken before all other locks */
     /* ties the file names to the sealed segments; held across I/O, never on an event loop */
     pthread_mutex_t files_lock;
+    bool has_stuck_segment; /* see log_discard_front; files_lock */
     /* one fdatasync at a time; never on an event loop; only seal_lock comes before it */
     pthread_mutex_t sync_lock;
     pthread_mutex_t flush_lock;

@@ -358,9 +358,12 @@ static enum pst_status truncate_locked(struct log *log, const struct truncation_
     struct removed_segments removed = {0};
     struct truncation_save save = {0};
     struct truncation_plan plan;
-    enum pst_status status = restart ? truncation_plan_init_restart(log, request->offset, &plan)
-                                     : truncation_plan_init(log, request->offset, &plan);
+    enum pst_status status;
 
+    if (log->has_stuck_segment) /* the log would no longer follow that file */
+        return give_up_truncation(log, PST_BUSY);
+    status = restart ? truncation_plan_init_restart(log, request->offset, &plan)
+                     : truncation_plan_init(log, request->offset, &plan);
     if (status == PST_OK && request->prefix != NULL)
         status = plan_prefix(&plan, request->prefix);
     else if (status == PST_OK)

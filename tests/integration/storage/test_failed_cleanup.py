@@ -3,7 +3,7 @@ import os
 from pathlib import Path
 
 from tests.harness.batches import batch
-from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
+from tests.harness.file_systems import Disk, Unavailable, command, enter_mount_namespace
 from tests.harness.metrics import scrape
 from tests.harness.penstock import Broker, left_out, run, wait_for
 
@@ -76,9 +76,32 @@ def a_deleted_file_that_stays_stops_nothing():
     broker.stop()
 
 
+def an_expired_segment_that_stays_stops_nothing():
+    if no_mounts:
+        return left_out(no_mounts)
+    broker = Broker("expired", ["log.segment.delete.delay.ms=0", "log.retention.check.interval.ms=100"], http=True).start()
+    write(broker, "t", range(35), MB)
+    oldest = broker.dir + "/t-0/%020d.log" % 0
+    command("mount", "--bind", oldest, oldest)  # a mount point can be neither renamed nor removed
+    broker.cli("configs", "set", "-t", "t", "retention.bytes=1")
+    for _ in range(2):
+        broker.wait_for_event(" log.removal.failed ")
+        wait_for(lambda: fails(broker, "removal_failed"), "the failure", 60)
+        assert oldest + ": Device or resource busy. Correct that, and remove the file" in broker.cli("cluster", "status")
+        assert broker.cli("consume", "-t", "t", "-o", "beginning", "-e", "-f", "%o ").split() == [str(offset) for offset in range(30, 35)]
+        broker.kill()
+        broker.start()
+    broker.wait_for_event(" log.removal.failed ")
+    command("umount", oldest)
+    wait_for(lambda: len(list(Path(broker.dir, "t-0").glob("*.log"))) == 1, "the removal of all expired segments", 60)
+    assert "all is well" in broker.restart().cli("cluster", "status")
+    broker.stop()
+
+
 no_mounts = None
 try:
     enter_mount_namespace()
 except Unavailable as why:
     no_mounts = str(why)
-run(a_compaction_without_room_writes_nothing_and_blocks_no_other, a_deleted_file_that_stays_stops_nothing)
+run(a_compaction_without_room_writes_nothing_and_blocks_no_other, a_deleted_file_that_stays_stops_nothing,
+    an_expired_segment_that_stays_stops_nothing)

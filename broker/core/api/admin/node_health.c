@@ -115,9 +115,8 @@ static void find_failed_cleanup(struct log_manager *logs, struct node_health *he
     trash_count_failures(log_manager_trash(logs), &removals);
     if (removals.count > 0)
         node_problem_add(health, CHECK_REMOVAL_FAILED,
-                         "deleted files or folders that cannot be removed: %u, such as %s. Correct that, and "
-                         "the broker tries again by itself",
-                         removals.count, removals.first_text);
+                         "deleted files or folders that cannot be removed: %u, such as %s", removals.count,
+                         removals.first_text);
 }
 
 static void find_unenforced_acls(const struct api_env *api, struct node_health *health)

@@ -14,13 +14,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 struct trash_item {
     struct list link;
     struct log_dir *dir;
     int64_t due_us;
-    bool is_taken; /* a thread is removing it */
-    char *failure; /* why the last removal failed; NULL if none has */
+    int stuck_error; /* from trash_report_stuck, and the item is then only watched; otherwise 0 */
+    bool is_taken;   /* a thread is removing it */
+    char *failure;   /* why the last removal failed; NULL if none has */
     char path[];
 };
 
@@ -70,19 +72,38 @@ static int64_t due_after(const struct trash *trash, int64_t delay_ms)
     return due_us;
 }
 
-enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *path, int64_t delay_ms)
+static enum pst_status add_trash_item(struct trash *trash, struct log_dir *dir, const char *path,
+                                      int64_t delay_ms, int stuck_error)
 {
     size_t length = strlen(path) + 1;
     struct trash_item *item = malloc(sizeof *item + length);
 
     if (item == NULL)
         return PST_NOMEM;
-    *item = (struct trash_item){.dir = dir, .due_us = due_after(trash, delay_ms)};
+    *item = (struct trash_item){.dir = dir, .due_us = due_after(trash, delay_ms), .stuck_error = stuck_error};
     memcpy(item->path, path, length);
     pthread_mutex_lock(&trash->lock);
     list_push_back(&trash->items, &item->link);
     pthread_mutex_unlock(&trash->lock);
     return PST_OK;
+}
+
+enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *path, int64_t delay_ms)
+{
+    return add_trash_item(trash, dir, path, delay_ms, 0);
+}
+
+void trash_report_stuck(struct trash *trash, struct log_dir *dir, const char *path, int error)
+{
+    bool is_known = false;
+
+    pthread_mutex_lock(&trash->lock);
+    LIST_FOR_EACH (link, &trash->items)
+        is_known |= strcmp(CONTAINER_OF(link, struct trash_item, link)->path, path) == 0;
+    pthread_mutex_unlock(&trash->lock);
+    if (!is_known)
+        (void)add_trash_item(trash, dir, path, 0,
+                             error); /* without memory, the next attempt reports the file */
 }
 
 /* ---- removing a path ---- */
@@ -159,24 +180,23 @@ static void remove_tree(struct removal *removal)
         note_removal_error(removal, error);
 }
 
-static void remove_path(const struct file_ops *files, const char *path, unsigned unlink_max,
-                        struct removal *ret)
+/* Returns false if the path is too long. */
+static bool begin_removal(const struct file_ops *files, const char *path, unsigned unlink_max,
+                          struct removal *ret)
 {
     ret->files = files;
     ret->unlinks_left = unlink_max;
     ret->is_unfinished = false;
     ret->error = 0;
-    if ((size_t)snprintf(ret->path, sizeof ret->path, "%s", path) < sizeof ret->path)
-        remove_tree(ret);
-    else
-        note_removal_error(ret, ENAMETOOLONG);
+    return (size_t)snprintf(ret->path, sizeof ret->path, "%s", path) < sizeof ret->path;
 }
 
 void trash_remove_now(const struct file_ops *files, const char *path)
 {
     struct removal removal;
 
-    remove_path(files, path, UINT_MAX, &removal);
+    if (begin_removal(files, path, UINT_MAX, &removal))
+        remove_tree(&removal);
 }
 
 /* ---- working off the list ---- */
@@ -244,7 +264,12 @@ static unsigned remove_items(struct trash *trash, const char *folder_path, unsig
     unsigned left = unlink_max;
 
     while (left > 0 && (item = take_item(trash, folder_path)) != NULL) {
-        remove_path(trash->files, item->path, left, &removal);
+        if (!begin_removal(trash->files, item->path, left, &removal))
+            note_removal_error(&removal, ENAMETOOLONG);
+        else if (item->stuck_error == 0)
+            remove_tree(&removal);
+        else if (access(item->path, F_OK) == 0)
+            note_removal_error(&removal, item->stuck_error);
         left = removal.unlinks_left;
         return_item(trash, item, &removal);
     }
@@ -269,7 +294,9 @@ void trash_count_failures(struct trash *trash, struct trash_failures *ret)
         const struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
 
         if (item->failure != NULL && ret->count++ == 0)
-            snprintf(ret->first_text, sizeof ret->first_text, "%s", item->failure);
+            snprintf(ret->first_text, sizeof ret->first_text, "%.930s. %s", item->failure,
+                     item->stuck_error == 0 ? "Correct that, and the broker tries again by itself"
+                                            : "Correct that, and remove the file");
     }
     pthread_mutex_unlock(&trash->lock);
 }

@@ -35,6 +35,10 @@ void trash_free(struct trash *trash);
 MUST_CHECK enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *path,
                                      int64_t delay_ms);
 
+/* Reports a file that the caller could neither rename nor remove, with that errno, until the file is gone.
+ * The trash does not remove it, because a file that is in use may get its name. */
+void trash_report_stuck(struct trash *trash, struct log_dir *dir, const char *path, int error);
+
 /* Removes at most unlink_max files that are due, and returns their number. Runs on a worker; blocks. */
 unsigned trash_step(struct trash *trash, unsigned unlink_max);
 
@@ -43,7 +47,7 @@ unsigned trash_empty_folder(struct trash *trash, const char *folder_path);
 
 struct trash_failures {
     unsigned count;        /* of paths whose last removal has failed */
-    char first_text[1024]; /* a file that has stayed, and the error */
+    char first_text[1024]; /* a file that has stayed, the error and the remedy */
 };
 void trash_count_failures(struct trash *trash, struct trash_failures *ret); /* never blocks */
 
