@@ -43,7 +43,7 @@ static const struct {
     [LOSS_FOLDER_MISSING] = {"folder_missing", "no log directory had the partition's folder"},
     [LOSS_START_MISSING] = {"start_missing", "another program removed the oldest segments"},
     [LOSS_LOG_CUT] = {"log_cut", "recovery ended the log before a bad batch"},
-    [LOSS_DAMAGED] = {"damaged", "the records were damaged or missing"},
+    [LOSS_OTHER] = {"other", "a later release has found this loss"},
     [LOSS_TRUNCATED] = {"truncated", "the replica gave up committed records that its leader lacks"},
     [LOSS_UNLISTED] = {"unlisted", "there were more losses than the list holds"},
     [LOSS_LIST_DAMAGED] = {"list_damaged", "the list of losses was damaged, so earlier losses are unknown"},
@@ -67,7 +67,7 @@ static enum loss_cause loss_cause_named(struct str name)
     for (enum loss_cause cause = 0; cause < LOSS_CAUSE_COUNT; cause++)
         if (str_equal_text(name, loss_causes[cause].name))
             return cause;
-    return LOSS_DAMAGED;
+    return LOSS_OTHER;
 }
 
 static bool parse_loss(struct str line, struct loss *ret)

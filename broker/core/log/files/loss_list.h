@@ -32,8 +32,8 @@ enum loss_cause {
     LOSS_FOLDER_MISSING, /* no log directory had the partition's folder */
     LOSS_START_MISSING,  /* another program removed the oldest segments */
     LOSS_LOG_CUT,        /* recovery ended the log before a bad batch */
-    LOSS_DAMAGED,   /* records within the log were damaged or missing, and the log goes on without them */
-    LOSS_TRUNCATED, /* a replica gave up committed records that its leader lacks */
+    LOSS_TRUNCATED,      /* a replica gave up committed records that its leader lacks */
+    LOSS_OTHER,          /* a cause that only a later release knows */
     /* The list adds the following by itself. They have no partition and no offsets. */
     LOSS_UNLISTED,     /* there were more losses than the list holds */
     LOSS_LIST_DAMAGED, /* the file was unreadable, so earlier losses are unknown */
