@@ -157,6 +157,12 @@ static enum pst_status settle_directory(const struct log *log, const struct log_
     const char *reason = NULL;
     enum pst_status status = partition_metadata_load(log->path, &topic_id, &reason);
 
+    if (!uuid_is_zero(&opening->topic_id) &&
+        (status == PST_CORRUPT || (status == PST_OK && !uuid_equal(&topic_id, &opening->topic_id)))) {
+        status = partition_metadata_repair(log->env.files, log->path, &opening->topic_id);
+        if (status == PST_OK)
+            status = partition_metadata_load(log->path, &topic_id, &reason);
+    }
     if (status == PST_NOT_FOUND) {
         if (log->env.files->mkdir(log->path, 0755) != 0 && errno != EEXIST)
             return pst_status_of_errno(errno);

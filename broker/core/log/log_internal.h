@@ -57,7 +57,10 @@ struct manifest_state {
     bool exists;           /* files_lock */
     uint32_t crc;          /* of the file; files_lock */
     bool has_bad_summary;  /* the file of summaries has to be written anew; files_lock */
-    bool lost_end;         /* see log_lost_last_segments; constant */
+    int64_t stopped_end;   /* the log end at the clean stop, by the active segment's summary; 0: unknown */
+    int64_t checked_epochs_end; /* the summaries have confirmed the loaded epochs up to this offset */
+    bool has_wrong_epochs;      /* the epochs that were loaded disagree with the summaries; constant */
+    bool lost_end;              /* see log_lost_last_segments; constant */
 };
 
 /* The part of a log that is in the object store (remote_start.h, log_tier.h). */

@@ -81,10 +81,42 @@ static enum pst_status note_scanned_epoch(struct scan *scan, const struct record
     if (info->leader_epoch < 0 || info->leader_epoch == epoch_cache_latest(epochs))
         return PST_OK;
     if (info->leader_epoch < epoch_cache_latest(epochs)) {
-        scan->epochs_lost = true;
+        /* No CRC covers the batch's epoch, so a summary that confirms the cache outweighs it. */
+        scan->epochs_lost |= epoch_cache_entry(epochs, epoch_cache_count(epochs) - 1).start_offset >=
+                             scan->log->manifest.checked_epochs_end;
         return PST_OK;
     }
     return epoch_cache_assign(epochs, info->leader_epoch, info->base_offset, &scan->log->epochs_unsaved);
+}
+
+/* The last batch has no successor that could contradict its base offset. Returns whether a changed bit has
+ * raised that. A gap before a batch with records comes only from a leader's compaction. */
+static bool has_changed_last_offset(const struct scan *scan, const struct record_batch_info *info)
+{
+    const struct log *log = scan->log;
+    uint64_t changed = (uint64_t)info->base_offset ^ (uint64_t)scan->next_offset;
+    bool has_no_gaps = !log->env.replicated && !log->config.compact && log->cleaned_offset < 0;
+
+    return (changed & (changed - 1)) == 0 && info->record_count > 0 &&
+           info->base_offset > scan->next_offset && scan->offset_limit == INT64_MAX &&
+           (has_no_gaps || scan->published_end - scan->next_offset == (int64_t)info->last_offset_delta + 1) &&
+           segment_ends_in_zeros(scan->segment, scan->position + info->size_bytes);
+}
+
+/* No reader has the file yet, so its bytes may change (invariant 1). */
+static enum pst_status restore_last_offset(struct scan *scan, struct record_batch_info *info)
+{
+    const struct file_ops *files = scan->log->env.files;
+    enum pst_status status;
+    be64_t offset;
+
+    LOG_WARN("log.recovery.offset", "file=%s found=%" PRId64 " offset=%" PRId64, scan->segment->path,
+             info->base_offset, scan->next_offset);
+    info->base_offset = scan->next_offset;
+    info->last_offset = info->base_offset + info->last_offset_delta;
+    store_be64(&offset, (uint64_t)info->base_offset);
+    status = file_write_all(files, scan->segment->fd, &offset, sizeof offset, scan->position);
+    return status == PST_OK && files->fdatasync(scan->segment->fd) != 0 ? PST_IO : status;
 }
 
 /* Reads one batch and checks everything that a torn or stale tail could get wrong. Returns PST_EOF at the
@@ -97,6 +129,8 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
 
     if (status == PST_CORRUPT && old_format_is_at(segment->path, scan->position))
         scan->old_magic = true;
+    if (status == PST_OK && verify && has_changed_last_offset(scan, &info))
+        status = restore_last_offset(scan, &info);
     if (status != PST_OK)
         return status;
     if (info.base_offset < scan->next_offset || info.last_offset < info.base_offset ||
@@ -448,6 +482,10 @@ static enum pst_status trust_last(struct scan *scan)
     /* The segment has lost whole batches that the producer state and the transaction index still include. */
     if (status == PST_EOF && scan->snapshot_offset > scan->next_offset)
         return PST_CORRUPT;
+    /* No CRC covers the base offset of the last batch. */
+    if (status == PST_EOF && scan->log->manifest.stopped_end > 0 &&
+        scan->log->manifest.stopped_end != scan->next_offset)
+        return PST_CORRUPT;
     return status == PST_EOF ? PST_OK : status;
 }
 
@@ -663,7 +701,7 @@ static enum pst_status settle_epochs(struct scan *scan, int64_t start)
     struct log *log = scan->log;
     enum pst_status status = PST_OK;
 
-    if (scan->epochs_lost || scan->epoch > scan->stored_epoch ||
+    if (scan->epochs_lost || log->manifest.has_wrong_epochs || scan->epoch > scan->stored_epoch ||
         (!scan->trusted && epochs_begin_late(log, start)))
         status = rebuild_epochs(scan);
     log->epochs_unsaved |= epoch_cache_truncate_from_end(log->epochs, scan->next_offset);
@@ -727,7 +765,9 @@ static enum pst_status apply_saved_starts(struct scan *scan, struct log_opening 
 static int64_t highest_named_offset(const struct log *log, const struct log_opening *opening)
 {
     unsigned count = epoch_cache_count(log->epochs);
-    int64_t epoch_start = count == 0 ? 0 : epoch_cache_entry(log->epochs, count - 1).start_offset;
+    int64_t epoch_start = count == 0 || log->manifest.has_wrong_epochs
+                              ? 0
+                              : epoch_cache_entry(log->epochs, count - 1).start_offset;
 
     if (log->segment_count > 0)
         return max_i64(max_i64(opening->manifest_end, epoch_start), log_active(log)->base_offset);

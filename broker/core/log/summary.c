@@ -27,28 +27,39 @@ static bool describes_segment(const struct log *log, const struct summary_entry 
     if (segment->base_offset != entry->base_offset || segment->size_bytes != entry->summary.size_bytes)
         return false;
     if (segment == log_active(log))
-        return is_clean && entry->end_offset == 0;
-    if (entry->end_offset == 0)
+        return is_clean && entry->is_active;
+    if (entry->is_active)
         return false;
     if (!segment->end.is_read && !segment->incomplete) /* the manifest does not list it */
         segment->end = segment_read_end(log->path, segment, NULL);
     return segment->end.offset == entry->end_offset && segment->end.crc == entry->last_crc;
 }
 
-static void take_summary(struct segment *segment, const struct summary_entry *entry, bool *ret_txns_differ)
+/* The files that disagree with a segment's summary. */
+struct disagreement {
+    bool txns;
+    bool epochs;
+};
+
+static struct disagreement take_summary(const struct log *log, struct segment *segment,
+                                        const struct summary_entry *entry)
 {
+    uint32_t epochs_crc;
+    bool has_epochs = epoch_cache_crc(log->epochs, entry->base_offset, entry->end_offset, &epochs_crc);
     bool txns_match = entry->txns_crc == txn_index_crc(segment->txns) && !segment->txns_damaged;
 
     segment->summary = entry->summary;
-    segment->summary.saved_end = entry->end_offset;
+    segment->summary.saved_end = entry->is_active ? 0 : entry->end_offset;
     segment->max_timestamp_ms = entry->summary.max_timestamp_ms;
     segment->timestamp_source = TIMESTAMP_CHECKED;
     txn_index_set_checked(segment->txns, entry->has_txns_crc && txns_match);
-    *ret_txns_differ = entry->has_txns_crc && !txns_match;
+    return (struct disagreement){.txns = entry->has_txns_crc && !txns_match,
+                                 .epochs =
+                                     entry->has_epochs_crc && has_epochs && epochs_crc != entry->epochs_crc};
 }
 
 /* Later entries replace earlier ones. */
-static void take_summaries(struct log *log, struct str rest, bool is_clean, bool *txns_differ)
+static void take_summaries(struct log *log, struct str rest, bool is_clean, struct disagreement *found)
 {
     struct summary_entry entry;
     enum summary_read result;
@@ -56,9 +67,14 @@ static void take_summaries(struct log *log, struct str rest, bool is_clean, bool
     while ((result = summary_entry_next(&rest, &entry)) != SUMMARY_END) {
         unsigned index = log_segment_index(log, entry.base_offset);
 
-        if (result == SUMMARY_READ && describes_segment(log, &entry, log->segments[index], is_clean))
-            take_summary(log->segments[index], &entry, &txns_differ[index]);
         log->manifest.has_bad_summary |= result == SUMMARY_DAMAGED;
+        if (result != SUMMARY_READ || !describes_segment(log, &entry, log->segments[index], is_clean))
+            continue;
+        found[index] = take_summary(log, log->segments[index], &entry);
+        if (entry.has_epochs_crc && !found[index].epochs)
+            log->manifest.checked_epochs_end = max_i64(log->manifest.checked_epochs_end, entry.end_offset);
+        if (entry.is_active)
+            log->manifest.stopped_end = entry.end_offset;
     }
 }
 
@@ -89,16 +105,16 @@ enum pst_status log_apply_summaries(struct log *log, bool is_clean)
     enum pst_status status;
     size_t length = 0;
     char *text = NULL;
-    bool *txns_differ;
+    struct disagreement *found;
 
     if (log->segment_count == 0 || (log->segment_count == 1 && log_active(log)->size_bytes == 0))
         return PST_OK;
     status = text_file_load(log->path, SUMMARY_FILE, SUMMARY_FILE_BYTES_MAX, &text, &length, NULL);
-    txns_differ = status == PST_NOMEM ? NULL : calloc(log->segment_count, sizeof *txns_differ);
-    if (txns_differ != NULL && status == PST_OK)
-        take_summaries(log, str_of_bytes(text, length), is_clean, txns_differ);
+    found = status == PST_NOMEM ? NULL : calloc(log->segment_count, sizeof *found);
+    if (found != NULL && status == PST_OK)
+        take_summaries(log, str_of_bytes(text, length), is_clean, found);
     free(text);
-    if (txns_differ == NULL)
+    if (found == NULL)
         return PST_NOMEM;
     if (log->manifest.has_bad_summary || (status != PST_OK && status != PST_NOT_FOUND))
         LOG_WARN("log.summaries.corrupt", "path=%s effect=\"the broker reads the segments instead\"",
@@ -107,10 +123,17 @@ enum pst_status log_apply_summaries(struct log *log, bool is_clean)
     for (unsigned i = 0; i < log->segment_count && status == PST_OK; i++) {
         struct segment *segment = log->segments[i];
 
-        if (!segment->incomplete && (txns_differ[i] || may_have_lost_txns(segment)))
+        if (!segment->incomplete && (found[i].txns || may_have_lost_txns(segment)))
             status = discard_indexes(segment);
+        log->manifest.has_wrong_epochs |= found[i].epochs;
     }
-    free(txns_differ);
+    if (log->manifest.has_wrong_epochs)
+        LOG_WARN("log.epochs.corrupt",
+                 "path=%s reason=\"the epochs differ from the summaries of the segments\"", log->path);
+    /* In a compacted log, the epochs that recovery finds in the batches may begin at other offsets. */
+    log->manifest.has_bad_summary |=
+        length > 0 && (log->manifest.has_wrong_epochs || epoch_cache_count(log->epochs) == 0);
+    free(found);
     return status;
 }
 
@@ -139,6 +162,10 @@ static size_t encode_summaries(struct log *log, bool all, struct buf *to)
         if (!all && segment->summary.saved_end == segment->end.offset)
             continue;
         entry = summary_entry_of(segment);
+        entry.is_active = segment->end.offset == 0;
+        entry.end_offset = entry.is_active ? log->end_offset : entry.end_offset;
+        entry.has_epochs_crc =
+            epoch_cache_crc(log->epochs, entry.base_offset, entry.end_offset, &entry.epochs_crc);
         summary_entry_encode(&entry, to);
         segment->summary.saved_end = segment->end.offset;
     }

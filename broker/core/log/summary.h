@@ -11,8 +11,9 @@
 
 #include "broker/core/log/log.h"
 
-/* Gives the segments their saved summaries, and leaves to recovery the transaction indexes that disagree.
- * Call it after the manifest has supplied the segments' ends. Fails with PST_NOMEM, PST_NOSPACE or PST_IO. */
+/* Gives the segments their saved summaries, and leaves to recovery the transaction indexes and leader epochs
+ * that disagree. Call it after the manifest has supplied the segments' ends. Fails with PST_NOMEM,
+ * PST_NOSPACE or PST_IO. */
 MUST_CHECK enum pst_status log_apply_summaries(struct log *log, bool is_clean);
 /* Saves the summaries that the file lacks. If there is no room, the next log_refresh_manifest tries again.
  * Returns PST_OK or PST_IO. The caller holds files_lock, or is the only user of the log. */

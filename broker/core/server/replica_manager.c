@@ -1,6 +1,7 @@
 #include "broker/core/server/replica_manager.h"
 
 #include "broker/core/log/damage.h"
+#include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/configs/queue_configs.h"
@@ -871,7 +872,8 @@ static enum log_resolution resolve_log(void *arg, const struct log_identity *ide
         return LOG_UNKNOWN;
     if (topic == NULL || identity->partition >= topic->partition_count ||
         !has_replica(loading->replicas, topic->partitions[identity->partition]) ||
-        (!uuid_is_zero(&identity->topic_id) && !uuid_equal(&identity->topic_id, &topic->id))) {
+        (!uuid_is_zero(&identity->topic_id) &&
+         !partition_metadata_may_name(&identity->topic_id, &topic->id))) {
         loading->stray_count++;
         return LOG_STRAY;
     }

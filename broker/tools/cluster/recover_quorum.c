@@ -205,7 +205,8 @@ static bool is_unknown_folder(const struct quorum_recovery *recovery, const char
     partition = topic->partitions[index];
     if (!metadata_ids_have(partition->replicas, partition->replica_count, recovery->meta.node_id))
         return true;
-    return partition_metadata_load(path, &topic_id, &reason) == PST_OK && !uuid_equal(&topic_id, &topic->id);
+    return partition_metadata_load(path, &topic_id, &reason) == PST_OK &&
+           !partition_metadata_may_name(&topic_id, &topic->id);
 }
 
 /* Appends the paths to the array that is open in `json`, or prints them if that is NULL. */

@@ -292,7 +292,7 @@ bool recover_is_other_topic(const struct data_dir *dir, const char *name, const 
     struct uuid id;
 
     return partition_metadata_load(tree_path(dir->path, name, path), &id, &reason) == PST_OK &&
-           !uuid_equal(&id, topic_id);
+           !partition_metadata_may_name(&id, topic_id);
 }
 
 bool recover_is_stray(const struct recover *recover, const struct data_dir *dir, const char *name)

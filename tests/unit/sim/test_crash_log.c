@@ -252,6 +252,7 @@ static void check_epochs(const struct run *run, struct log *log)
 /* No crash leaves a summary that the batches or the index files contradict. */
 static void check_summaries(const struct log *log)
 {
+    assert_false(log->manifest.has_wrong_epochs);
     for (unsigned i = 0; i + 1 < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
         struct record_batch_info batch;

@@ -4,6 +4,8 @@
 #include "broker/core/log/files/text_line.h"
 #include "common/array.h"
 #include "common/buf.h"
+#include "common/bytes.h"
+#include "common/crc32c.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -217,6 +219,32 @@ int32_t epoch_cache_at(const struct epoch_cache *cache, int64_t offset)
     for (unsigned i = 0; i < cache->count && cache->entries[i].start_offset <= offset; i++)
         epoch = cache->entries[i].epoch;
     return epoch;
+}
+
+bool epoch_cache_crc(const struct epoch_cache *cache, int64_t offset, int64_t end_offset, uint32_t *ret)
+{
+    unsigned low = 0;
+    unsigned high = cache->count;
+
+    while (low < high) {
+        unsigned middle = low + (high - low) / 2;
+
+        if (cache->entries[middle].start_offset <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *ret = 0;
+    if (low == 0)
+        return false;
+    for (unsigned i = low - 1; i < cache->count && cache->entries[i].start_offset < end_offset; i++) {
+        uint8_t bytes[12];
+
+        store_be32(bytes, (uint32_t)cache->entries[i].epoch);
+        store_be64(bytes + 4, (uint64_t)(i < low ? offset : cache->entries[i].start_offset));
+        *ret = crc32c(*ret, bytes, sizeof bytes);
+    }
+    return true;
 }
 
 void epoch_cache_end(const struct epoch_cache *cache, int32_t epoch, int64_t log_end_offset,

@@ -59,6 +59,8 @@ bool epoch_cache_truncate_from_start(struct epoch_cache *cache, int64_t start_of
 int32_t epoch_cache_latest(const struct epoch_cache *cache); /* NO_EPOCH when empty */
 /* Returns the epoch of the record at `offset`, or NO_EPOCH if it is unknown. */
 int32_t epoch_cache_at(const struct epoch_cache *cache, int64_t offset);
+/* Computes a CRC-32C of the epochs of [offset, end_offset). Returns false if the cache begins later. */
+bool epoch_cache_crc(const struct epoch_cache *cache, int64_t offset, int64_t end_offset, uint32_t *ret);
 /* Kafka's endOffsetFor: finds where the greatest known epoch <= `epoch` ends, or (-1, -1) if that is
  * unknown. */
 void epoch_cache_end(const struct epoch_cache *cache, int32_t epoch, int64_t log_end_offset,

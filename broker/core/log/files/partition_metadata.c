@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/text_line.h"
+#include "common/os/logger.h"
 
 #include <stdlib.h>
 
@@ -57,14 +58,58 @@ enum pst_status partition_metadata_load(const char *dir_path, struct uuid *ret_t
     return status;
 }
 
+static void encode_partition_metadata(const struct uuid *topic_id, struct buf *to)
+{
+    char id[UUID_TEXT_LENGTH + 1];
+
+    uuid_format(topic_id, id);
+    buf_init(to, FILE_BYTES_MAX);
+    buf_printf(to, "version: 0\ntopic_id: %s", id);
+}
+
+static size_t count_different_bytes(const char *left, const char *right, size_t length)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < length; i++)
+        count += left[i] != right[i];
+    return count;
+}
+
+bool partition_metadata_may_name(const struct uuid *found, const struct uuid *topic_id)
+{
+    char found_text[UUID_TEXT_LENGTH + 1], text[UUID_TEXT_LENGTH + 1];
+
+    uuid_format(found, found_text);
+    uuid_format(topic_id, text);
+    return count_different_bytes(found_text, text, UUID_TEXT_LENGTH) <= 1;
+}
+
+enum pst_status partition_metadata_repair(const struct file_ops *files, const char *dir_path,
+                                          const struct uuid *topic_id)
+{
+    enum pst_status status = PST_OK;
+    struct buf text;
+    char *content;
+    size_t length;
+
+    if (text_file_load(dir_path, PARTITION_METADATA_FILE, FILE_BYTES_MAX, &content, &length, NULL) != PST_OK)
+        return PST_OK;
+    encode_partition_metadata(topic_id, &text);
+    if (length == text.length && count_different_bytes(content, buf_view(&text).at, length) == 1) {
+        LOG_WARN("log.topic_id.repaired", "file=%s/" PARTITION_METADATA_FILE, dir_path);
+        status = text_file_force(files, dir_path, PARTITION_METADATA_FILE, buf_view(&text));
+    }
+    buf_free(&text);
+    free(content);
+    return status;
+}
+
 enum pst_status partition_metadata_save(const struct file_ops *files, const char *dir_path,
                                         const struct uuid *topic_id)
 {
-    char id[UUID_TEXT_LENGTH + 1];
     struct buf text;
 
-    uuid_format(topic_id, id);
-    buf_init(&text, FILE_BYTES_MAX);
-    buf_printf(&text, "version: 0\ntopic_id: %s", id);
+    encode_partition_metadata(topic_id, &text);
     return text_file_save(files, dir_path, PARTITION_METADATA_FILE, &text);
 }

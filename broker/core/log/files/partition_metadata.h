@@ -16,6 +16,13 @@ MUST_CHECK enum pst_status partition_metadata_parse(struct str text, struct uuid
 /* Returns PST_NOT_FOUND if there is no file, PST_CORRUPT as above, or PST_IO. Blocks. */
 MUST_CHECK enum pst_status partition_metadata_load(const char *dir_path, struct uuid *ret_topic_id,
                                                    const char **ret_reason);
+/* Whether `found` is the topic's id, or differs from it in one character. Ids are random, so that is damage
+ * and not another topic. */
+bool partition_metadata_may_name(const struct uuid *found, const struct uuid *topic_id);
+/* Writes the file anew if exactly one byte differs from the text for topic_id. Returns PST_OK if there is no
+ * such damage. Blocks. */
+MUST_CHECK enum pst_status partition_metadata_repair(const struct file_ops *files, const char *dir_path,
+                                                     const struct uuid *topic_id);
 /* Writes the file durably. */
 MUST_CHECK enum pst_status partition_metadata_save(const struct file_ops *files, const char *dir_path,
                                                    const struct uuid *topic_id);

@@ -12,6 +12,8 @@
 
 #define SUMMARY_VERSION 1
 
+enum { HAS_TXNS_CRC = 1, HAS_EPOCHS_CRC = 2, IS_ACTIVE = 4 };
+
 struct stored_summary {
     be32_t version;
     be64_t base_offset;
@@ -21,9 +23,9 @@ struct stored_summary {
     be64_t max_timestamp_ms;
     be32_t offsets_crc;
     be32_t times_crc;
-    be32_t has_txns_crc;
+    be32_t flags;
     be32_t txns_crc;
-    be32_t unused;
+    be32_t epochs_crc;
     be32_t crc; /* of the bytes before it */
 };
 static_assert(sizeof(struct stored_summary) == SUMMARY_ENTRY_BYTES, "on-disk format");
@@ -50,7 +52,10 @@ void summary_entry_encode(const struct summary_entry *entry, struct buf *to)
     store_be64(&stored.max_timestamp_ms, (uint64_t)entry->summary.max_timestamp_ms);
     store_be32(&stored.offsets_crc, entry->summary.offsets_crc);
     store_be32(&stored.times_crc, entry->summary.times_crc);
-    store_be32(&stored.has_txns_crc, entry->has_txns_crc);
+    store_be32(&stored.flags, (entry->has_txns_crc ? HAS_TXNS_CRC : 0u) |
+                                  (entry->has_epochs_crc ? HAS_EPOCHS_CRC : 0u) |
+                                  (entry->is_active ? IS_ACTIVE : 0u));
+    store_be32(&stored.epochs_crc, entry->epochs_crc);
     store_be32(&stored.txns_crc, entry->txns_crc);
     store_be32(&stored.crc, crc32c(0, &stored, offsetof(struct stored_summary, crc)));
     buf_append_str(to, str_of_bytes(&stored, sizeof stored));
@@ -58,6 +63,8 @@ void summary_entry_encode(const struct summary_entry *entry, struct buf *to)
 
 static bool decode_summary(const struct stored_summary *stored, struct summary_entry *ret)
 {
+    uint32_t flags = load_be32(&stored->flags);
+
     *ret =
         (struct summary_entry){.base_offset = (int64_t)load_be64(&stored->base_offset),
                                .end_offset = (int64_t)load_be64(&stored->end_offset),
@@ -66,10 +73,13 @@ static bool decode_summary(const struct stored_summary *stored, struct summary_e
                                            .max_timestamp_ms = (int64_t)load_be64(&stored->max_timestamp_ms),
                                            .offsets_crc = load_be32(&stored->offsets_crc),
                                            .times_crc = load_be32(&stored->times_crc)},
-                               .has_txns_crc = load_be32(&stored->has_txns_crc) != 0,
+                               .has_txns_crc = (flags & HAS_TXNS_CRC) != 0,
+                               .has_epochs_crc = (flags & HAS_EPOCHS_CRC) != 0,
+                               .is_active = (flags & IS_ACTIVE) != 0,
+                               .epochs_crc = load_be32(&stored->epochs_crc),
                                .txns_crc = load_be32(&stored->txns_crc)};
     return load_be32(&stored->crc) == crc32c(0, stored, offsetof(struct stored_summary, crc)) &&
-           load_be32(&stored->version) == SUMMARY_VERSION && ret->base_offset >= 0 && ret->end_offset >= 0 &&
+           load_be32(&stored->version) == SUMMARY_VERSION && ret->base_offset >= 0 && ret->end_offset > 0 &&
            ret->summary.size_bytes > 0 && ret->summary.max_timestamp_ms >= NO_TIMESTAMP;
 }
 

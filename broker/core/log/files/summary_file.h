@@ -20,14 +20,17 @@
 
 struct summary_entry {
     int64_t base_offset;
-    int64_t end_offset; /* after the last batch; 0 for the active segment */
-    uint32_t last_crc;  /* of that batch */
+    int64_t end_offset; /* after the last batch */
+    uint32_t last_crc;  /* of that batch, unless is_active */
+    bool is_active;     /* the entry was saved for the active segment, at a clean stop */
     struct segment_summary summary;
     bool has_txns_crc; /* false: nothing vouches for the transaction index */
     uint32_t txns_crc;
+    bool has_epochs_crc;
+    uint32_t epochs_crc; /* of the leader epochs of its offsets */
 };
 
-/* Describes a segment that has a summary. */
+/* Describes a sealed segment that has a summary, without its epochs. */
 struct summary_entry summary_entry_of(const struct segment *segment);
 /* Appends the encoded entry to `to`. */
 void summary_entry_encode(const struct summary_entry *entry, struct buf *to);

@@ -219,8 +219,8 @@ static bool has_used_folder(const struct log_manager *manager, unsigned dir, con
     struct uuid id;
 
     snprintf(path, sizeof path, "%s/%s", log_dir_path(manager->dirs[dir].dir), job->name);
-    return !listing_is_blank(path) &&
-           (partition_metadata_load(path, &id, &reason) != PST_OK || uuid_equal(&id, &job->known.topic_id));
+    return !listing_is_blank(path) && (partition_metadata_load(path, &id, &reason) != PST_OK ||
+                                       partition_metadata_may_name(&id, &job->known.topic_id));
 }
 
 /* A crash at the end of a move leaves identical copies of a partition in two directories. Returns true if

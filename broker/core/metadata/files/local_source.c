@@ -1,5 +1,6 @@
 #include "broker/core/metadata/files/local_source.h"
 
+#include "broker/core/log/files/meta_properties.h"
 #include "broker/core/metadata/files/names.h"
 #include "common/minmax.h"
 
@@ -264,6 +265,27 @@ enum pst_status local_source_read_folder(const char *dir, struct local_source *s
     return status;
 }
 
+/* meta.properties has no checksum, but the copy's CRC covers the cluster id. With a changed id, the broker
+ * would lose its place in the object store, and overwrite this proof. */
+static bool find_changed_cluster_id(struct str file, const char *cluster_id, struct local_source *source)
+{
+    char other[CLUSTER_ID_LENGTH_MAX + 1];
+    struct local_copy copy;
+
+    snprintf(other, sizeof other, "%s", cluster_id);
+    for (size_t bit = 0, count = 8 * strlen(other); bit < count; bit++) {
+        other[bit / 8] ^= (char)(1 << bit % 8);
+        if (local_copy_parse(file, other, &copy)) {
+            snprintf(source->fault, sizeof source->fault,
+                     "one bit of " META_PROPERTIES_FILE " has changed; correct its line to cluster.id=%.100s",
+                     other);
+            return true;
+        }
+        other[bit / 8] ^= (char)(1 << bit % 8);
+    }
+    return false;
+}
+
 enum pst_status local_source_read_copy(const char *dir, const char *cluster_id, struct local_source *source)
 {
     struct local_copy copy;
@@ -272,6 +294,8 @@ enum pst_status local_source_read_copy(const char *dir, const char *cluster_id, 
 
     source->exists = status != PST_NOT_FOUND;
     if (!local_copy_parse(file, cluster_id, &copy)) {
+        if (find_changed_cluster_id(file, cluster_id, source))
+            return PST_INVALID;
         note_damaged_byte(source, METADATA_COPY_FILE, 0);
         return status == PST_NOMEM ? PST_NOMEM : PST_OK;
     }
