@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from tests import ROOT
 from tests.clients import applications, cleaners, comparisons, decoders, exactly_once, members, old_clients, own_settings, queues, secured, sign_on, turns
-from tests.clients import streams_groups
+from tests.clients import gaps, streams_groups
 from tests.clients.connect_guide import connect_guide
 from tests.clients.generated_clients import generated_python, generated_typescript
 from tests.clients.install import INSTALL, Failure, Skip, command, go, java, java_client, librdkafka, need, node, python, tail
@@ -524,6 +524,7 @@ KAFKA_SUITES = {
     "same-tools": comparisons.tools,
     "apache-kafka": apache_kafka,
     "cleaners": cleaners.cleaners,
+    "gaps-kafka": gaps.gaps_in_kafka,
     **queues.KAFKA_SUITES,
     "streams-kafka": streams_groups.interchange,
     "streams-tool": streams_groups.tool,
@@ -545,6 +546,7 @@ SUITES = {
                                runs=PLATFORMATIC_RUNS),
     "groups-mixed": mixed,
     "resets": resets,
+    "gaps": gaps.gaps,
     "generated-typescript": generated_typescript,
     "decoders": decoders.decoders,
     "secured": secured.secured,

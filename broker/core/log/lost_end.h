@@ -1,4 +1,4 @@
-/* Keeps a log from giving out an offset twice (invariant 16).
+/* Keeps a log from giving out an offset twice (invariant 19).
  *
  * Whatever has an offset of the log on record passes it to log_note_reached before the first append. If the
  * log ends below such an offset, it is short: it refuses appends, and its partition is not served. The backup

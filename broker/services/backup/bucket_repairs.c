@@ -6,6 +6,7 @@
 #include "broker/core/replication/partition_repair.h"
 #include "broker/services/backup/publisher.h"
 #include "broker/services/tier/tier.h"
+#include "broker/services/tier/tier_catalogs.h"
 #include "common/array.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
@@ -231,18 +232,27 @@ static void report_repaired(struct bucket_repairs *repairs, const struct bucket_
 
 /* Moves the end of a short log past the records that it need not download, as a new follower does. Those have
  * expired, or belong to a tiered topic, whose objects may not fit on the disk. */
-static enum pst_status skip_unneeded_records(struct bucket_supply *supply, int64_t end_offset)
+static enum pst_status skip_unneeded_records(struct bucket_supply *supply)
 {
     const struct manifest_log *entry = supply->entry;
     const struct tier_object *last =
         entry->object_count == 0 ? NULL : &entry->objects[entry->object_count - 1];
+    struct log_summary summary;
     struct log_config config;
     struct tier_tail tail;
     enum pst_status status;
+    int64_t end_offset;
+    bool needs_tail;
 
-    if (!partition_log_config(supply->extended, &config))
+    if (!partition_log_config(supply->extended, &config) ||
+        !partition_summarize_log(supply->extended, &summary))
         return PST_OFFLINE;
-    if (last == NULL || !config.is_tiered || last->next_offset <= max_i64(end_offset, entry->start_offset))
+    end_offset = summary.offsets.end;
+    /* An empty log that begins just after the objects may have lost their epochs and producers. */
+    needs_tail =
+        last != NULL && config.is_tiered && last->next_offset > entry->start_offset &&
+        (last->next_offset > end_offset || (last->next_offset == end_offset && summary.size_bytes == 0));
+    if (!needs_tail)
         return end_offset < entry->start_offset
                    ? partition_restart(supply->extended, entry->start_offset, NULL)
                    : PST_OK;
@@ -268,20 +278,26 @@ static enum pst_status extend_from_bucket(struct bucket_repairs *repairs, struct
         return PST_BUSY;
     supply->extended = partition;
     supply->repair = NULL;
-    if (supply->entry != NULL && manifest_log_saved_end(supply->entry) > end.offset) {
+    if (supply->entry != NULL && manifest_log_saved_end(supply->entry) >= end.offset) {
         partition_note_reached(partition, manifest_log_saved_end(supply->entry));
-        status = skip_unneeded_records(supply, end.offset);
+        status = skip_unneeded_records(supply);
         if (status == PST_OK)
             status = supply_from_bucket(supply, NULL);
-        if (status == PST_OK)
+        if (status == PST_OK && missing_offsets(supply).first > end.offset)
             report_repaired(repairs, supply, partition,
                             (struct log_gap){end.offset, missing_offsets(supply).first});
     }
     if (status == PST_OK)
         status = partition_settle_end(partition);
-    if (status == PST_OK) /* the last round has left the log out */
-        repairs->has_repaired = true;
-    return status == PST_OK ? PST_EOF : status;
+    if (status != PST_OK)
+        return status;
+    /* The survey and the last round have left the log out. */
+    if (supply->entry != NULL &&
+        !tier_offer_objects(partition, supply->entry->objects, supply->entry->object_count,
+                            supply->entry->start_offset))
+        return PST_NOMEM;
+    repairs->has_repaired = true;
+    return PST_EOF;
 }
 
 /* Returns PST_EOF once the segment is intact. */

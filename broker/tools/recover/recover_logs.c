@@ -108,6 +108,13 @@ static bool open_partition_backup(struct partition_check *check)
 
 /* ---- records ---- */
 
+static int64_t checkpointed_end(const struct partition_check *check)
+{
+    struct log_opening opening = data_dir_opening(check->dir, check->name);
+
+    return max_i64(opening.recovery_point, opening.high_watermark_checkpoint);
+}
+
 static const char *effect_of_loss(const struct partition_check *check)
 {
     if (text_starts_with(check->name, "__consumer_offsets-"))
@@ -253,9 +260,7 @@ static enum pst_status repair_real_log(struct partition_check *check)
 static void report_short_end(struct partition_check *check, const struct mirror *mirror, bool lacks_segments,
                              bool has_lost_file)
 {
-    struct log_opening opening = data_dir_opening(check->dir, check->name);
-    struct log_gap gap = {check->end_offset,
-                          max_i64(opening.recovery_point, opening.high_watermark_checkpoint)};
+    struct log_gap gap = {check->end_offset, checkpointed_end(check)};
     struct recover *recover = check->recover;
     const char *advice =
         recover->is_member ? "The broker copies what the leader has"
@@ -368,8 +373,7 @@ static bool restore_folder(const struct partition_check *check, int64_t gap_end)
 {
     struct recover *recover = check->recover;
     struct log_opening opening = data_dir_opening(check->backup_dir, check->name);
-    struct log_opening lost = data_dir_opening(check->dir, check->name);
-    int64_t reached = max_i64(lost.recovery_point, lost.high_watermark_checkpoint);
+    int64_t reached = checkpointed_end(check);
     char path[PATH_MAX];
 
     opening.path = tree_path(check->backup_dir->path, check->name, path);
@@ -398,6 +402,7 @@ static bool restore_folder(const struct partition_check *check, int64_t gap_end)
 static void give_up_folder(const struct partition_check *check)
 {
     struct recover *recover = check->recover;
+    int64_t reached = checkpointed_end(check);
     enum pst_status status = PST_OK;
     char path[PATH_MAX];
 
@@ -410,6 +415,11 @@ static void give_up_folder(const struct partition_check *check)
         status = pst_status_of_errno(errno);
     if (status == PST_OK)
         status = file_sync_dir(&posix_files, check->dir->path);
+    /* The start still asks the bucket, and continues above the folder's offsets. */
+    if (status == PST_OK && reached > 0 && !opens_as_replica(recover))
+        status = data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached);
+    if (status == PST_OK && !opens_as_replica(recover))
+        status = data_dir_set_offset(check->dir, DATA_RECOVERY_POINT, check->name, -1);
     if (recover_check(recover, status, path))
         recover_report(recover, RECOVER_GIVEN_UP, check->name, NULL,
                        "gave up all records; the partition starts empty in %s", check->dir->path);

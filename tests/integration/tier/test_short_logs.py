@@ -82,6 +82,42 @@ def test_what_the_bucket_lacks_becomes_a_gap() -> None:
     broker.stop()
 
 
+def test_a_log_with_a_gap_is_tiered_restored_and_undeleted() -> None:
+    broker = BackedUpBroker("gap", SETTINGS).start()
+    broker.create_tiered("t")
+    values = broker.fill("t", 2)
+    broker.stop()
+    checkpoint = Path(broker.dir, "replication-offset-checkpoint")
+    checkpoint.write_text("0\n1\nt 0 5\n")
+    assert produce_when_online(broker.start(), "t") == AFTER_GAP
+    broker.stop()
+    broker.come_back()
+    assert read_committed(broker.client(), "t") == [*values, b"new"]
+    values += [b"new", *broker.fill("t", 10)]
+    wait_for(lambda: broker.segment_bases("t")[0] > AFTER_GAP, "local retention")
+    assert broker.cli("consume", "t", "-o", "beginning", "-e", "-q").encode().splitlines() == values
+    broker.stop()
+    broker.look("verify")
+    broker.start().client().delete_topic("t")
+    broker.undelete("t")
+    assert broker.cli("consume", "t", "-o", "beginning", "-e", "-q").encode().splitlines() == values
+    broker.stop()
+
+
+def test_a_folder_that_was_given_up_keeps_its_tiered_records() -> None:
+    broker = BackedUpBroker("accepted", [*SETTINGS, "penstock.tier.backup=false"]).start()
+    broker.create_tiered("t")
+    values = broker.fill("t", 14)
+    wait_for(lambda: broker.segment_bases("t") == [12], "local retention")
+    broker.stop()
+    lose_folder(broker, "t")
+    broker.offline("recover", "--accept-loss", broker.dir)
+    broker.offline("recover", broker.dir)
+    assert produce_when_online(broker.start(), "t") == AFTER_GAP
+    assert broker.cli("consume", "t", "-o", "beginning", "-e", "-q").encode().splitlines() == [*values[:12], b"new"]
+    broker.stop()
+
+
 def test_the_partition_waits_for_an_intact_copy() -> None:
     broker = BackedUpBroker("waiting", SETTINGS).start()
     create(broker.client(), "t")
@@ -121,4 +157,4 @@ def test_a_power_loss_needs_no_store() -> None:
 
 
 run(test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
-    test_a_power_loss_needs_no_store)
+    test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store)
