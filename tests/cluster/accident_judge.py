@@ -7,6 +7,7 @@ import time
 import urllib.request
 from collections import Counter
 from collections.abc import Callable
+from pathlib import Path
 
 from tests.cluster.accident_load import PARTITIONS, Acknowledged, Commits, PipelinedWriter, Record, SlowTransactions, Surveys, TableWriter
 from tests.cluster.history import read_replica
@@ -92,6 +93,22 @@ def check_records(routes: Routes, writer: PipelinedWriter, survey: Survey) -> li
                 what, writer.name, node_id, len(wrong), len(wanted), wrong[0].offset, wrong[0].record, wrong[-1].offset, survey.describe(writer.name))
             assert log and wrong[0].offset < log[-1].end, text  # the high watermark may still rise
             return [text]
+    return []
+
+
+def checkpointed_ends(disks: list[str]) -> dict[str, int]:
+    """Returns the high watermarks that a stopped node has on record, by the name of the partition's folder."""
+    paths = [path for disk in disks for path in Path(disk).glob("replication-offset-checkpoint")]
+    rows = [line.split() for path in paths for line in path.read_text().splitlines()[2:]]
+    return {"%s-%s" % (topic, partition): int(offset) for topic, partition, offset in rows}
+
+
+def check_offsets(writer: PipelinedWriter, on_record: int) -> list[str]:
+    """A single node gives no offset below its checkpoint to two records, even if the first one is excused."""
+    records: dict[int, Record] = {}
+    for entry in writer.acknowledged.copy():
+        if entry.offset < on_record and records.setdefault(entry.offset, entry.record) != entry.record:
+            return ["reused: %s has given offset %d to %r and to %r" % (writer.name, entry.offset, records[entry.offset], entry.record)]
     return []
 
 

@@ -32,7 +32,8 @@ class SingleNode(penstock.Broker):
     """A standalone broker with two log directories. For the clients it also stands in for a Cluster."""
 
     def __init__(self) -> None:
-        super().__init__("node", [*SETTINGS, "node.id=%d" % NODE, "auto.create.topics.enable=false", "log.retention.check.interval.ms=1000"],
+        super().__init__("node", [*SETTINGS, "node.id=%d" % NODE, "auto.create.topics.enable=false", "log.retention.check.interval.ms=1000",
+                                  "replica.high.watermark.checkpoint.interval.ms=500"],
                          faults=True)
         self.node_id, self.expected = NODE, False
         self.port = self.fixed_port = free_ports(1)[0]
@@ -124,6 +125,7 @@ class SingleTrial:
         self.spoil_metadata(accident)
         self.spoil_records(accident)
         after = self.survey(self.daemon.disks)
+        self.on_record = judge.checkpointed_ends(self.daemon.disks)
         self.copy_disks("after-accident")
         operator = self.recover(accident, backups)
         self.excuse(accident, operator, before, after)
@@ -337,5 +339,6 @@ class SingleTrial:
     def check(self, survey: Survey) -> list[str]:
         routes = self.bed.routes
         checks = [lambda writer=writer: judge.check_records(routes, writer, survey) for writer in self.writers]
+        checks += [lambda writer=writer: judge.check_offsets(writer, self.on_record.get(writer.name, 0)) for writer in self.writers]
         checks += [lambda: judge.check_commits(routes, self.commits), *(LedgerCheck(routes, ledger) for ledger in self.ledgers)]
         return next(filter(None, map(self.bed.verdict, checks)), [])
