@@ -73,6 +73,14 @@ bool unfinished_remove(struct unfinished *set, int64_t offset, uint32_t generati
     struct unfinished_range *range;
     size_t at;
 
+    if (set->head < set->end) { /* records tend to finish in order, which needs no search and no memory */
+        range = &set->ranges[set->head];
+        if (offset == range->first && generation == range->generation) {
+            set->has_single_marks = true;
+            set->head += range->first++ == range->last;
+            return true;
+        }
+    }
     if (!reserve_range(set))
         return false;
     set->has_single_marks = true;
@@ -81,7 +89,7 @@ bool unfinished_remove(struct unfinished *set, int64_t offset, uint32_t generati
     if (at == set->end || offset < range->first ||
         (generation != GENERATION_ANY && generation != range->generation))
         return true;
-    if (range->first == range->last) { /* records tend to finish in order, so few ranges precede this one */
+    if (range->first == range->last) { /* few ranges precede this one */
         memmove(set->ranges + set->head + 1, set->ranges + set->head, (at - set->head) * sizeof *range);
         set->head++;
     } else if (offset == range->first) {
