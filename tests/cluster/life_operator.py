@@ -270,6 +270,8 @@ class LifeOperator(Operator):
             self.must(printed_lines(steps, 1)[0][0])
             for node, line in zip(nodes, printed_lines(steps, 2)[0], strict=True):
                 shutil.copy(shlex.split(line)[2], node.file)
+                # The printed files lack the store. The node would refuse the tiered topic and ask for this line, at the cost of another start.
+                node.add_settings("penstock.tier.url=" + site.bucket)
         else:
             shared, *own = printed_lines(steps, 1)
             for node in nodes[1:]:
@@ -279,12 +281,6 @@ class LifeOperator(Operator):
         site.is_combined = True
         site.start(1, 2, 3)
         self.wait_for_brokers()
-        if "set penstock.tier.url" in self.daemon.text(self.daemon.log_offset):
-            for node in nodes:
-                node.add_settings("penstock.tier.url=" + site.bucket)
-            site.stop_all()
-            site.start(1, 2, 3)
-            self.wait_for_brokers()
         for line in printed_lines(steps, 3)[0]:
             self.insist(line)
         self.wait_until_well()
