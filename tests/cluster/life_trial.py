@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from tests.cluster import life_history
 from tests.cluster.accident_trial import without_interruption
 from tests.cluster.cluster_faults import say
-from tests.cluster.drives import can_mount
+from tests.cluster.drives import can_mount, copy_folder
 from tests.cluster.life_accidents import Accidents
 from tests.cluster.life_apps import PARTITIONS, Apps
 from tests.cluster.life_history import ACCIDENTS, Step
@@ -109,7 +109,7 @@ class LifeTrial:
             yield seed
 
     def run(self) -> list[str]:
-        """Returns the violations. Each ends its life, and a long run goes on with the next one."""
+        """Returns the violations. A life goes on after one, unless it is stuck."""
         found = [violation for seed in self.seeds() for violation in self.live(seed)]
         for name, seeds in sorted(self.known.items()):
             print("known: %s (seeds %s)" % (name, ", ".join(map(str, sorted(seeds)))))
@@ -119,14 +119,15 @@ class LifeTrial:
         return dict(self.counts)
 
     def live(self, seed: int) -> list[str]:
-        life, found = Life(seed, self.options.patience, self.has_loop_devices), ["the run was interrupted"]
+        life, found, is_interrupted = Life(seed, self.options.patience, self.has_loop_devices), [], True
         self.counts["lives"] += 1
         try:
-            found = next(filter(None, (self.play(life, number, step) for number, step in enumerate([Step("install", {}), *life_history.draw(seed)])
-                                       if not life.is_over)), [])
+            for number, step in enumerate([Step("install", {}), *life_history.draw(seed)]):
+                found += [] if life.is_over else self.play(life, number, step)
+            is_interrupted = False
         finally:
             with without_interruption():
-                found += life.close(keep=bool(found))
+                found += life.close(keep=is_interrupted or bool(found))
         self.counts.update(life.judge.counts)
         return found
 
@@ -141,4 +142,6 @@ class LifeTrial:
             else:
                 violations.append("seed %d, %s: rule %s: %s" % (life.seed, where, *finding))
             say("%s: rule %s: %s" % ("known as " + name if name else "violation", *finding))
+        for node in life.site.daemons.values() if violations else []:
+            copy_folder(node.disks[0], life.site.path("after-step-%d/node%d" % (number, node.node_id)))
         return violations
