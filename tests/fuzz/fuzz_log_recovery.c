@@ -153,9 +153,13 @@ static void compact(struct log *log)
         struct compaction_result result;
         struct log_dirty_range dirt;
         enum pst_status status;
+        unsigned tries = 0;
 
-        log_measure_dirty_range(log, &dirt);
-        status = log_compact(log, &dirt, &settings, &result);
+        do { /* a round first waits for the segments without a summary */
+            workers_drain(fixture.workers);
+            log_measure_dirty_range(log, &dirt);
+            status = log_compact(log, &dirt, &settings, &result);
+        } while (status == PST_AGAIN && ++tries <= log->segment_count);
         BUG_ON(status != PST_OK && status != PST_CORRUPT && status != PST_FULL);
         BUG_ON(status != PST_OK && result.text[0] == '\0');
     }

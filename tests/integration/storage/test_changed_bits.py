@@ -123,13 +123,13 @@ def is_known(path):
 
 
 class Node(BackedUpBroker):
-    def __init__(self):
-        super().__init__("data", [
+    def __init__(self, name="data", settings=()):
+        super().__init__(name, [
             "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
             "metadata.log.max.record.bytes.between.snapshots=1500", "log.cleaner.backoff.ms=20", "log.cleaner.min.cleanable.ratio=1",
             "log.index.interval.bytes=1",
             "log.flush.start.offset.checkpoint.interval.ms=200", "replica.high.watermark.checkpoint.interval.ms=200",
-            "log.flush.offset.checkpoint.interval.ms=200", "penstock.log.scrub.interval.ms=1000"], http=True)
+            "log.flush.offset.checkpoint.interval.ms=200", "penstock.log.scrub.interval.ms=1000", *settings], http=True)
 
     def files(self):
         return sorted(str(path.relative_to(self.dir)) for path in Path(self.dir).rglob("*") if path.is_file() and path.suffix != ".tmp")
@@ -376,6 +376,30 @@ def no_bit_does_harm_with_two_directories():
         node.stop()
 
 
+def summaries_come_along_in_a_restore_and_a_move():
+    def expect_summary(folder):
+        """The broker logs this event for a changed index only if the segment has a summary."""
+        change_bit(Path(folder, "events-0", "%020d.timeindex" % 0), -5, 3)
+        assert len(node.start().client().read_all("events")) == 12 and node.has_logged("log.index.rebuilt")
+
+    node = Node("restored", ["penstock.log.scrub.bytes.per.second=0"]).start()
+    create(node.client(), "events", SEGMENTED)
+    node.append("events", 0, 12)
+    wait_for(lambda: len(node.objects("events")) == 2, "the uploads")
+    node.stop()
+    node.lose_disk()
+    node.restore("--download")
+    expect_summary(node.dir)
+    node.stop()
+    other = node.dir + ".other"
+    node.settings.append("log.dirs=%s,%s" % (node.dir, other))
+    ask(node.start().client(), "AlterReplicaLogDirs", 1, {"dirs": [{"path": other, "topics": [{"name": "events", "partitions": [0]}]}]})
+    wait_for(lambda: not Path(node.dir, "events-0").exists(), "the move")
+    node.stop()
+    expect_summary(other)
+    node.stop()
+
+
 def the_previous_release_opens_the_directory_and_leaves_no_stale_summary():
     if not has_commit(PREVIOUS_RELEASE):
         left_out("going back needs the commit of the previous release")
@@ -399,4 +423,4 @@ def the_previous_release_opens_the_directory_and_leaves_no_stale_summary():
 broker = Node()
 write_directory(broker)
 run(every_kind_of_file_has_a_case, no_bit_does_harm_after_a_clean_stop, no_bit_does_harm_after_a_kill, no_bit_does_harm_with_two_directories,
-    the_previous_release_opens_the_directory_and_leaves_no_stale_summary)
+    summaries_come_along_in_a_restore_and_a_move, the_previous_release_opens_the_directory_and_leaves_no_stale_summary)

@@ -73,7 +73,7 @@ static void take_turn(struct index_entry *entry)
         shrink_index(entry, !entry->is_sample);
 }
 
-/* Another log's locks come before cache_lock, so its entry is passed over if they are taken. */
+/* Another log's locks come before cache_lock, so its entry is skipped if they are taken. */
 static void take_turn_if_free(struct index_entry *entry)
 {
     struct index_owner *owner = entry->owner;

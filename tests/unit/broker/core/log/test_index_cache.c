@@ -167,6 +167,30 @@ static void readers_go_on_when_their_indexes_do_not_fit(void **state)
     assert_int_equal(log_newest_time(fixtures[0].log), FIXTURE_NOW_MS + 3999);
 }
 
+static void *read_again_and_again(void *fixture)
+{
+    for (unsigned i = 0; i < 20; i++) {
+        assert_int_equal(log_fixture_read_all(fixture), 100);
+        log_expire_indexes(((struct log_fixture *)fixture)->log);
+    }
+    return NULL;
+}
+
+static void logs_take_room_from_each_other_at_the_same_time(void **state)
+{
+    pthread_t threads[LOG_COUNT];
+
+    (void)state;
+    memory_budget_set(4096);
+    for (unsigned i = 0; i < LOG_COUNT; i++)
+        fill(&fixtures[i], 10, 10);
+    for (unsigned i = 0; i < LOG_COUNT; i++)
+        assert_int_equal(pthread_create(&threads[i], NULL, read_again_and_again, &fixtures[i]), 0);
+    for (unsigned i = 0; i < LOG_COUNT; i++)
+        assert_int_equal(pthread_join(threads[i], NULL), 0);
+    assert_int_equal(heap_bytes(), index_cache_bytes());
+}
+
 static void idle_indexes_are_freed(void **state)
 {
     struct log_slice slice;
@@ -190,6 +214,7 @@ int main(void)
         cmocka_unit_test_teardown(a_time_to_live_loads_only_the_segment_where_it_ends, free_logs),
         cmocka_unit_test_teardown(all_logs_share_one_limit, free_logs),
         cmocka_unit_test_teardown(readers_go_on_when_their_indexes_do_not_fit, free_logs),
+        cmocka_unit_test_teardown(logs_take_room_from_each_other_at_the_same_time, free_logs),
         cmocka_unit_test_teardown(idle_indexes_are_freed, free_logs),
     };
 

@@ -222,13 +222,14 @@ static void a_full_disk_does_not_stop_retention_without_summaries(void **state)
     assert_false(log_is_offline(fixture.log));
 }
 
-static void a_folder_with_only_the_segments_gets_its_aborts_back(void **state)
+static void a_folder_without_indexes_gets_its_aborts_back(void **state)
 {
     char command[600];
 
     (void)state;
     for (int clean = 0; clean < 2; clean++) {
-        snprintf(command, sizeof command, "find '%s' -type f ! -name '*.log' -delete", fixture.path);
+        snprintf(command, sizeof command, "find '%s' -type f ! -name '*.log' ! -name '*.snapshot' -delete",
+                 fixture.path);
         assert_int_equal(system(command), 0);
         reopen(clean);
         expect_aborts();
@@ -391,8 +392,7 @@ int main(void)
         cmocka_unit_test(retention_checks_an_active_segment_without_a_summary),
         cmocka_unit_test_setup_teardown(a_full_disk_does_not_stop_retention_without_summaries, fill_log,
                                         free_log),
-        cmocka_unit_test_setup_teardown(a_folder_with_only_the_segments_gets_its_aborts_back, fill_log,
-                                        free_log),
+        cmocka_unit_test_setup_teardown(a_folder_without_indexes_gets_its_aborts_back, fill_log, free_log),
         cmocka_unit_test_setup_teardown(the_scrub_derives_each_summary_once, fill_log, free_log),
         cmocka_unit_test_setup_teardown(compaction_checks_the_aborts_first, fill_log, free_log),
         cmocka_unit_test_setup_teardown(compaction_checks_the_lag_first, fill_log, free_log),
