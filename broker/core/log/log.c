@@ -409,17 +409,30 @@ static void discard_key_index(struct log *log, int64_t base_offset)
     log->keys.has_gaps = true;
 }
 
-static void note_undeletable_file(struct log *log, const char *path, int error, bool may_stay)
+static int64_t first_base_offset(struct log *log)
 {
-    if (!may_stay || error == EIO || log->env.trash == NULL) {
+    int64_t offset;
+
+    pthread_mutex_lock(&log->state_lock);
+    offset = log->segments[0]->base_offset;
+    pthread_mutex_unlock(&log->state_lock);
+    return offset;
+}
+
+/* Recovery ignores the files below the log's first segment, so those only keep their space. It would take any
+ * other file for a part of the log, which is harmless only for the snapshot of a merged segment. */
+static void note_undeletable_file(struct log *log, int64_t base_offset, const char *path, int error)
+{
+    if (error == EIO || (base_offset >= first_base_offset(log) && !text_ends_with(path, ".snapshot"))) {
         log_fail(log, "deleting a file", pst_status_of_errno(error));
         return;
     }
-    log->has_stuck_segment |= text_ends_with(path, ".log");
-    trash_report_stuck(log->env.trash, log->dir, path, error);
+    log->has_leftover_segments |= text_ends_with(path, ".log");
+    if (log->env.trash != NULL)
+        trash_report_stuck(log->env.trash, log->dir, path, error);
 }
 
-static void discard_segment_file(struct log *log, int64_t base_offset, const char *suffix, bool may_stay)
+bool log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
 {
     char from[DISCARDED_PATH_BYTES];
     char to[DISCARDED_PATH_BYTES];
@@ -434,16 +447,15 @@ static void discard_segment_file(struct log *log, int64_t base_offset, const cha
             log->env.files->unlink(to);
     } else if (errno != ENOENT && errno != EIO) {
         /* The disk may be full, or an earlier file with the new name may be stuck. */
-        if (log->env.files->unlink(from) != 0 && errno != ENOENT)
-            note_undeletable_file(log, from, errno, may_stay);
+        if (log->env.files->unlink(from) != 0 && errno != ENOENT) {
+            note_undeletable_file(log, base_offset, from, errno);
+            return false;
+        }
     } else if (errno != ENOENT) {
         log_fail(log, "renaming a file for deletion", pst_status_of_errno(errno));
+        return false;
     }
-}
-
-void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
-{
-    discard_segment_file(log, base_offset, suffix, false);
+    return true;
 }
 
 struct segment **log_take_front(struct log *log, unsigned count)
@@ -462,61 +474,48 @@ struct segment **log_take_front(struct log *log, unsigned count)
     return taken;
 }
 
-static void discard_segment_files(struct log *log, int64_t base_offset, bool may_stay)
+/* A segment that stays keeps its other files, so that the next attempt finds them. */
+static void discard_segment_files(struct log *log, int64_t base_offset)
 {
-    static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot"};
+    static const char *const suffixes[] = {".index", ".timeindex", ".txnindex", ".snapshot"};
 
-    for (size_t k = 0;
-         k < sizeof suffixes / sizeof suffixes[0] && !log->offline && !(may_stay && log->has_stuck_segment);
-         k++)
-        discard_segment_file(log, base_offset, suffixes[k], may_stay);
+    if (log->offline || !log_discard_file(log, base_offset, ".log"))
+        return;
+    for (size_t k = 0; k < sizeof suffixes / sizeof suffixes[0] && !log->offline; k++)
+        log_discard_file(log, base_offset, suffixes[k]);
 }
 
-static void discard_taken_segments(struct log *log, struct segment **taken, unsigned count, bool may_stay)
+void log_discard_segments(struct log *log, struct segment **taken, unsigned count)
 {
     for (unsigned i = 0; i < count && taken != NULL; i++) {
         segment_keep_files(taken[i]);
-        discard_segment_files(log, taken[i]->base_offset, may_stay);
+        discard_segment_files(log, taken[i]->base_offset);
         taken[i]->replaced = true; /* a late seal must not write its indexes */
         segment_unref(taken[i]);
     }
     free(taken);
 }
 
-void log_discard_segments(struct log *log, struct segment **taken, unsigned count)
-{
-    discard_taken_segments(log, taken, count, false);
-}
-
-/* Tries again to delete the segments that the log has left behind, oldest first. */
-static void discard_stuck_segments(struct log *log)
+void log_discard_leftovers(struct log *log)
 {
     struct segment_listing listing;
     int64_t first_offset;
 
-    if (listing_read(log->path, &listing) != PST_OK)
+    if (!log->has_leftover_segments || log->paused || listing_read(log->path, &listing) != PST_OK)
         return;
-    pthread_mutex_lock(&log->state_lock);
-    first_offset = log->segments[0]->base_offset;
-    pthread_mutex_unlock(&log->state_lock);
-    log->has_stuck_segment = false;
+    first_offset = first_base_offset(log);
+    log->has_leftover_segments = false;
     for (unsigned i = 0; i < listing.count && listing.segments[i].base_offset < first_offset; i++)
-        discard_segment_files(log, listing.segments[i].base_offset, true);
+        discard_segment_files(log, listing.segments[i].base_offset);
     free(listing.segments);
 }
 
-/* A segment below the durable log start that cannot be deleted only keeps its space. The later ones stay too,
- * because recovery would end the log at the hole. A replica may have to begin again at another offset, which
- * leaves such a hole, so its directory fails instead, and other replicas take over. */
 void log_discard_front(struct log *log, struct segment **taken, unsigned count)
 {
-    bool was_stuck = log->has_stuck_segment;
-
     if (taken != NULL && log_save_manifest(log) != PST_OK)
         log_fail(log, "deleting segments", PST_OFFLINE); /* their files stay */
-    discard_taken_segments(log, taken, count, !log->env.replicated);
-    if (was_stuck && !log->paused)
-        discard_stuck_segments(log);
+    log_discard_segments(log, taken, count);
+    log_discard_leftovers(log);
 }
 
 /* ---- offsets ---- */

@@ -176,7 +176,7 @@ struct log {
         seal_lock; /* held by seals and truncations; never on an event loop; taken before all other locks */
     /* ties the file names to the sealed segments; held across I/O, never on an event loop */
     pthread_mutex_t files_lock;
-    bool has_stuck_segment; /* see log_discard_front; files_lock */
+    bool has_leftover_segments; /* the folder has deleted segments below the first one; files_lock */
     /* one fdatasync at a time; never on an event loop; only seal_lock comes before it */
     pthread_mutex_t sync_lock;
     pthread_mutex_t flush_lock;
@@ -241,12 +241,15 @@ void log_cancel_seals(struct log *log, int64_t end);
 struct segment **log_take_front(struct log *log, unsigned count);
 /* Renames the files of these segments, to be unlinked later, and frees the array, which may be NULL. The
  * caller has held files_lock since it took them, but does not hold append_lock, because the disk may be
- * slow. After an error the remaining files stay, so that a truncation leaves no hole. */
+ * slow. If the log fails, the remaining files stay, so that a truncation leaves no hole. */
 void log_discard_segments(struct log *log, struct segment **taken, unsigned count);
 /* Like log_discard_segments for the result of log_take_front, once the new log start is durable. */
 void log_discard_front(struct log *log, struct segment **taken, unsigned count);
-/* Renames one file of a segment to "….deleted" and hands it to the trash. A missing file is not an error. */
-void log_discard_file(struct log *log, int64_t base_offset, const char *suffix);
+/* Tries again to delete the segments that have stayed below the first one. The caller holds files_lock. */
+void log_discard_leftovers(struct log *log);
+/* Renames one file of a segment to "….deleted" and hands it to the trash. A missing file is not an error.
+ * Returns false if the file stays. That fails the log, unless the file can only take up space. */
+bool log_discard_file(struct log *log, int64_t base_offset, const char *suffix);
 /* Writes the producer state as the snapshot for `offset`. The caller holds append_lock or is the only user
  * of the log. */
 MUST_CHECK enum pst_status log_write_snapshot(struct log *log, int64_t offset);

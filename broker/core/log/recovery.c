@@ -760,6 +760,21 @@ static enum pst_status apply_saved_starts(struct scan *scan, struct log_opening 
     return status;
 }
 
+/* A crash, or a file that cannot be removed, may leave segments below the log start, with holes between them.
+ * They must not decide where the log ends, or what its producers have done. Retention deletes them. */
+static void ignore_leftover_segments(struct log *log, int64_t start_offset)
+{
+    unsigned count = log_segment_index(log, start_offset);
+
+    if (count == 0)
+        return;
+    for (unsigned i = 0; i < count; i++)
+        segment_unref(log->segments[i]);
+    log->segment_count -= count;
+    memmove(log->segments, log->segments + count, log->segment_count * sizeof(struct segment *));
+    log->has_leftover_segments = true;
+}
+
 /* Returns the offset that the manifest, the segments' names and the leader epochs show the log to have
  * reached. */
 static int64_t highest_named_offset(const struct log *log, const struct log_opening *opening)
@@ -806,7 +821,7 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
     if (status == PST_OK && listing.left_over) {
         free(listing.segments);
         listing.segments = NULL;
-        status = swap_recover(log->env.files, log->path);
+        status = swap_recover(log);
         if (status == PST_OK)
             status = listing_read(log->path, &listing);
     }
@@ -819,8 +834,10 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
         status = log_load_remote_start(log, &scan.epochs_lost);
     if (status == PST_OK)
         status = apply_saved_starts(&scan, opening);
-    if (status == PST_OK)
+    if (status == PST_OK) {
+        ignore_leftover_segments(log, opening->log_start_checkpoint);
         log_find_emptied(log, opening);
+    }
     is_new = log->segment_count == 0;
     scan.named_offset = max_i64(highest_named_offset(log, opening), listing.last_snapshot_offset);
     if (status == PST_OK && is_new)

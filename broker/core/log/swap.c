@@ -12,6 +12,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -54,9 +55,64 @@ static void replace_in_list(struct log *log, unsigned at, unsigned count, struct
     atomic_fetch_add(&log->size_bytes, grown);
 }
 
-/* Does the renames. A failure before *ret_begun is set has changed nothing that recovery would use. */
+struct swap_progress {
+    bool has_begun; /* until then, nothing has changed that recovery would use */
+    char *text;     /* for the file that cannot be renamed */
+    size_t text_bytes;
+};
+
+/* Renames the files of a source from segment_suffixes[next] on, and gives them their names back in reverse
+ * order, because recovery expects no index without its .log. Returns PST_DENIED for a file that has to stay,
+ * such as an immutable one or a mount point, and PST_IO if a file has not got its name back. */
+static enum pst_status try_renames(const struct log *log, int64_t base_offset, unsigned next,
+                                   struct swap_progress *progress)
+{
+    char path[PATH_MAX + NAME_MAX], other[sizeof path + 32];
+    enum pst_status status;
+    bool is_renamed;
+
+    if (next == SEGMENT_FILE_COUNT)
+        return PST_OK;
+    snprintf(path, sizeof path, "%s/%020" PRId64 "%s", log->path, base_offset, segment_suffixes[next]);
+    snprintf(other, sizeof other, "%s.trial" DELETED_FILE_SUFFIX, path);
+    is_renamed = log->env.files->rename(path, other) == 0;
+    if (!is_renamed && errno != ENOENT) {
+        if (errno != EPERM && errno != EACCES && errno != EBUSY) /* log_discard_file deals with the others */
+            return PST_OK;
+        snprintf(progress->text, progress->text_bytes, "%.400s cannot be replaced: %s", path,
+                 strerror(errno));
+        return PST_DENIED;
+    }
+    status = try_renames(log, base_offset, next + 1, progress);
+    if (is_renamed && status != PST_IO && log->env.files->rename(other, path) != 0)
+        return PST_IO;
+    return status;
+}
+
+/* Once one source is gone, the swap can be neither undone nor left half done. So all files are tried first,
+ * but after the commit point, because a crash may come between the two renames. */
+static enum pst_status try_source_files(const struct log *log, struct segment *const *sources, unsigned count,
+                                        struct swap_progress *progress)
+{
+    enum pst_status status = PST_OK;
+
+    for (unsigned i = 0; i < count && status == PST_OK; i++) {
+        segment_keep_files(sources[i]);
+        status = try_renames(log, sources[i]->base_offset, 0, progress);
+    }
+    return status;
+}
+
+/* Goes back before the commit point. The sources must have their names durably by then. */
+static bool undo_swap(const struct log *log, struct segment *cleaned)
+{
+    return file_sync_dir(log->env.files, log->path) == PST_OK &&
+           segment_rename(cleaned, CLEANED_FILE_SUFFIX) == PST_OK &&
+           file_sync_dir(log->env.files, log->path) == PST_OK;
+}
+
 static enum pst_status swap_files(struct log *log, struct segment *const *sources, unsigned count,
-                                  struct segment *cleaned, bool *ret_begun)
+                                  struct segment *cleaned, struct swap_progress *progress)
 {
     enum pst_status status = segment_rename(cleaned, SWAP_FILE_SUFFIX);
 
@@ -64,9 +120,11 @@ static enum pst_status swap_files(struct log *log, struct segment *const *source
         status = file_sync_dir(log->env.files, log->path);
     if (status != PST_OK)
         return status;
-    *ret_begun = true;
+    status = try_source_files(log, sources, count, progress);
+    progress->has_begun = status != PST_DENIED || !undo_swap(log, cleaned);
+    if (status != PST_OK)
+        return status;
     for (unsigned i = 0; i < count; i++) {
-        segment_keep_files(sources[i]);
         for (unsigned k = 0; k < SEGMENT_FILE_COUNT; k++)
             log_discard_file(log, sources[i]->base_offset, segment_suffixes[k]);
         if (i > 0)
@@ -94,10 +152,10 @@ static void remove_renamed(struct log *log, struct segment *cleaned)
 }
 
 enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned count,
-                            struct segment *cleaned)
+                            struct segment *cleaned, char *text, size_t text_bytes)
 {
+    struct swap_progress progress = {.text = text, .text_bytes = text_bytes};
     enum pst_status status = PST_AGAIN;
-    bool begun = false;
     bool listed;
     unsigned at;
 
@@ -108,7 +166,7 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
     if (listed)
         status = log_save_manifest_for(log, cleaned, count);
     if (status == PST_OK)
-        status = swap_files(log, sources, count, cleaned, &begun);
+        status = swap_files(log, sources, count, cleaned, &progress);
     if (status == PST_OK) {
         pthread_mutex_lock(&log->append_lock);
         pthread_mutex_lock(&log->state_lock);
@@ -121,10 +179,10 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
         log_refresh_manifest(log);
         return log_is_offline(log) ? PST_OFFLINE : PST_OK;
     }
-    if (!begun)
+    if (!progress.has_begun)
         remove_renamed(log, cleaned);
     segment_unref(cleaned);
-    if (!begun && status != PST_IO)
+    if (!progress.has_begun && status != PST_IO)
         return status;
     log_fail(log, "swapping in a compacted segment", status);
     return PST_OFFLINE;
@@ -151,6 +209,7 @@ static struct leftover classify(const char *name)
 }
 
 struct swap_recovery {
+    const struct log *log;
     const struct file_ops *files;
     const char *dir_path;
     int64_t first_cleaned; /* smallest base offset of a "….cleaned" file */
@@ -197,8 +256,9 @@ static enum pst_status remove_unfinished(struct swap_recovery *recovery, const c
         leftover->base_offset < recovery->first_cleaned)
         recovery->first_cleaned = leftover->base_offset;
     /* Nothing reads a deleted file, so one that stays does not keep the log closed. */
-    if (strcmp(leftover->ending, DELETED_FILE_SUFFIX) == 0 && remove_file(recovery, path) != PST_OK)
-        LOG_WARN("log.removal.failed", "reason=\"%s: %s\"", path, strerror(errno));
+    if (strcmp(leftover->ending, DELETED_FILE_SUFFIX) == 0 && remove_file(recovery, path) != PST_OK &&
+        recovery->log->env.trash != NULL)
+        return trash_add(recovery->log->env.trash, recovery->log->dir, path, 0);
     if (strcmp(leftover->ending, CLEANED_FILE_SUFFIX) != 0 &&
         (strcmp(leftover->ending, ".tmp") != 0 || leftover->base_offset < 0))
         return PST_OK;
@@ -295,10 +355,11 @@ static enum pst_status put_in_place(struct swap_recovery *recovery, const char *
     return status;
 }
 
-enum pst_status swap_recover(const struct file_ops *files, const char *dir_path)
+enum pst_status swap_recover(struct log *log)
 {
-    struct swap_recovery recovery = {.files = files,
-                                     .dir_path = dir_path,
+    struct swap_recovery recovery = {.log = log,
+                                     .files = log->env.files,
+                                     .dir_path = log->path,
                                      .first_cleaned = INT64_MAX,
                                      .replaced_from = INT64_MAX,
                                      .replaced_before = -1};
@@ -311,5 +372,5 @@ enum pst_status swap_recover(const struct file_ops *files, const char *dir_path)
     status = each_name(&recovery, remove_replaced);
     if (status == PST_OK)
         status = each_name(&recovery, put_in_place);
-    return status == PST_OK ? file_sync_dir(files, dir_path) : status;
+    return status == PST_OK ? file_sync_dir(log->env.files, log->path) : status;
 }

@@ -7,10 +7,9 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_SWAP_H
 #define PENSTOCK_BROKER_CORE_LOG_SWAP_H
 
-#include "common/os/file_ops.h"
 #include "common/status.h"
 
-#include <stdbool.h>
+#include <stddef.h>
 
 struct log;
 struct segment;
@@ -19,12 +18,13 @@ struct segment;
  * the swap does not begin. Runs on a worker. Errors:
  * - PST_AGAIN: the sources are no longer in the log
  * - PST_NOSPACE, PST_NOMEM: nothing has changed
+ * - PST_DENIED: a file of the sources cannot be renamed, and nothing has changed; `text` names it
  * - PST_OFFLINE: the swap failed midway; the log is offline, and the next start finishes the swap */
 MUST_CHECK enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned count,
-                                       struct segment *cleaned);
+                                       struct segment *cleaned, char *text, size_t text_bytes);
 
 /* Finishes an interrupted swap: removes "….deleted" and "….cleaned" files and renames "….swap" files. Call
- * it before the log is opened. */
-MUST_CHECK enum pst_status swap_recover(const struct file_ops *files, const char *dir_path);
+ * it before the log has segments. A "….deleted" file that stays goes to the trash. */
+MUST_CHECK enum pst_status swap_recover(struct log *log);
 
 #endif

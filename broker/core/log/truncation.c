@@ -178,8 +178,14 @@ static enum pst_status remove_files(const struct truncation_plan *plan, bool res
     removed->segments = NULL;
     if (log->offline)
         return PST_IO;
-    status = producer_snapshot_remove(log->env.files, log->path,
-                                      restart && plan->prefix == NULL ? 0 : snapshots_from, INT64_MAX);
+    if (restart && plan->prefix == NULL) {
+        /* Recovery ignores a snapshot from before the first segment, so one that stays does no harm. */
+        status = producer_snapshot_remove(log->env.files, log->path, 0, base_offset);
+        if (status != PST_OK && status != PST_DENIED && status != PST_BUSY)
+            return status;
+        snapshots_from = base_offset;
+    }
+    status = producer_snapshot_remove(log->env.files, log->path, snapshots_from, INT64_MAX);
     return status == PST_OK ? file_sync_dir(log->env.files, log->path) : status;
 }
 
@@ -239,6 +245,9 @@ static enum pst_status change_files(struct truncation_plan *plan, bool restart,
             put_copy(log, plan->txns_copy, kept->base_offset, ".txnindex", txn_index_count(kept->txns) == 0);
     if (status == PST_OK && renames)
         status = file_sync_dir(log->env.files, log->path);
+    /* Only the saved log start tells recovery that a leftover segment is no part of the log. */
+    if (status == PST_OK && restart && log->has_leftover_segments && !log_try_save_manifest(log))
+        status = PST_IO;
     if (status != PST_OK || !seal_later)
         return status;
     status = begin_segment(log);
@@ -360,7 +369,9 @@ static enum pst_status truncate_locked(struct log *log, const struct truncation_
     struct truncation_plan plan;
     enum pst_status status;
 
-    if (log->has_stuck_segment) /* the log would no longer follow that file */
+    log_discard_leftovers(log);
+    /* If the log began again below a leftover segment, recovery would take that for a part of it. */
+    if (log->has_leftover_segments && restart && request->offset < log->start_offset)
         return give_up_truncation(log, PST_BUSY);
     status = restart ? truncation_plan_init_restart(log, request->offset, &plan)
                      : truncation_plan_init(log, request->offset, &plan);

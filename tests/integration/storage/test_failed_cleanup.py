@@ -61,7 +61,6 @@ def a_deleted_file_that_stays_stops_nothing():
         write(broker, topic, [0], MB)
     os.makedirs(broker.dir + "/gone-0/foreign/folder")
     Path(broker.dir, "gone-0/foreign/stuck").touch()
-    Path(broker.dir, "kept-0/stuck.log.deleted").touch()
     broker.fail("unlink", "stuck", "EIO")
     broker.cli("topics", "delete", "gone")
     for _ in range(2):
@@ -70,6 +69,9 @@ def a_deleted_file_that_stays_stops_nothing():
         assert [path.name for path in Path(broker.dir).glob("gone-0*/**/*")] == ["foreign", "stuck"]
         assert broker.client().produce("kept", batch([b"v"]))[0] == 0
         broker.restart()
+    Path(broker.dir, "kept-0/stuck.log.deleted").touch()
+    broker.restart()
+    wait_for(lambda: "cannot be removed: 2," in broker.cli("cluster", "status"), "the file that the start has found", 60)
     broker.work()
     broker.restart()
     wait_for(lambda: not list(Path(broker.dir).glob("gone-0*")) and not fails(broker, "removal_failed"), "the removal", 60)
@@ -89,6 +91,7 @@ def an_expired_segment_that_stays_stops_nothing():
         wait_for(lambda: fails(broker, "removal_failed"), "the failure", 60)
         assert oldest + ": Device or resource busy. Correct that, and remove the file" in broker.cli("cluster", "status")
         assert broker.cli("consume", "-t", "t", "-o", "beginning", "-e", "-f", "%o ").split() == [str(offset) for offset in range(30, 35)]
+        wait_for(lambda: len(list(Path(broker.dir, "t-0").glob("*.log"))) == 2, "the removal of the later segments", 60)
         broker.kill()
         broker.start()
     broker.wait_for_event(" log.removal.failed ")
@@ -98,10 +101,29 @@ def an_expired_segment_that_stays_stops_nothing():
     broker.stop()
 
 
+def a_segment_that_compaction_cannot_replace_stops_nothing():
+    if no_mounts:
+        return left_out(no_mounts)
+    broker = Broker("replaced", QUICK, http=True).start()
+    for topic in "stuck", "other":
+        write(broker, topic, [0] * 25, MB)
+    oldest = broker.dir + "/stuck-0/%020d.log" % 0
+    command("mount", "--bind", oldest, oldest)
+    compact(broker, "stuck")
+    wait_for(lambda: fails(broker, "compaction_failed"), "the failure", 60)
+    assert oldest + " cannot be replaced: Device or resource busy" in broker.cli("cluster", "status")
+    compact(broker, "other")
+    wait_for(lambda: compactions(broker, "other") > 0, "the compaction of the other topic", 60)
+    assert len(broker.cli("consume", "-t", "stuck", "-o", "beginning", "-e", "-f", "%o ").split()) == 25
+    command("umount", oldest)
+    wait_for(lambda: compactions(broker, "stuck") > 0 and not fails(broker, "compaction_failed"), "the next attempt", 60)
+    broker.stop()
+
+
 no_mounts = None
 try:
     enter_mount_namespace()
 except Unavailable as why:
     no_mounts = str(why)
 run(a_compaction_without_room_writes_nothing_and_blocks_no_other, a_deleted_file_that_stays_stops_nothing,
-    an_expired_segment_that_stays_stops_nothing)
+    an_expired_segment_that_stays_stops_nothing, a_segment_that_compaction_cannot_replace_stops_nothing)

@@ -470,7 +470,8 @@ static enum pst_status clean_group(struct compaction_round *round, struct segmen
     if (status == PST_OK) {
         round->result->segments_before += count;
         round->result->segments_after++;
-        return log_swap_in(log, sources, count, cleaned); /* takes ownership of `cleaned` */
+        /* takes ownership of `cleaned` */
+        return log_swap_in(log, sources, count, cleaned, round->result->text, sizeof round->result->text);
     }
     if (cleaned != NULL)
         segment_remove(cleaned);

@@ -51,13 +51,13 @@ struct compaction_result {
     int64_t segments_before;
     int64_t segments_after;
     int64_t wanted_bytes; /* for PST_NOSPACE: find_room has refused this many; 0: a write has failed */
-    char text[512];       /* the error and its location, for PST_CORRUPT and PST_FULL */
+    char text[512]; /* the error and its location, for PST_CORRUPT and PST_FULL; otherwise maybe empty */
 };
 
 /* Runs one round. Results:
  * - PST_OK: everything below the new log_cleaned_offset() is compacted
  * - PST_AGAIN: abandoned, because segments were deleted or truncated, or the log is closing
- * - PST_NOSPACE, PST_NOMEM: nothing is lost; retry later
+ * - PST_NOSPACE, PST_NOMEM, PST_DENIED: nothing is lost; retry later
  * - PST_CORRUPT, PST_FULL: a retry would fail the same way; see ret->text
  * - PST_OFFLINE: an I/O error has taken the log offline */
 MUST_CHECK enum pst_status log_compact(struct log *log, const struct log_dirty_range *range,

@@ -268,13 +268,14 @@ static void postpone_rounds(struct cleaner *cleaner, struct manager_log *entry, 
 static void note_failed_round(struct cleaner *cleaner, struct manager_log *entry, enum pst_status status,
                               const struct compaction_result *result)
 {
-    char reason[128];
+    char reason[sizeof result->text];
 
     if (result->wanted_bytes > 0)
         snprintf(reason, sizeof reason, "the disk has no room for %" PRId64 " bytes of compacted records",
                  result->wanted_bytes);
     else
-        snprintf(reason, sizeof reason, "%s", pst_status_text(status));
+        snprintf(reason, sizeof reason, "%s",
+                 result->text[0] != '\0' ? result->text : pst_status_text(status));
     LOG_WARN("log.compaction.failed", "path=%s reason=\"%s\"", log_path(entry->log), reason);
     postpone_rounds(cleaner, entry, reason, false);
 }
