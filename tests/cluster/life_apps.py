@@ -59,7 +59,7 @@ class App:
             self.started = time.monotonic()
             with open(self.output, "a") as output, open(self.site.path(self.name + ".log"), "a") as log:
                 self.process = subprocess.Popen(self.words(), stdin=subprocess.DEVNULL, stdout=output, stderr=log, env=self.site.environment(),
-                                                cwd=self.site.folder, start_new_session=True)
+                                                cwd=self.site.folder, process_group=0)
 
     def signal(self, number: signal.Signals) -> None:
         if self.is_running():
