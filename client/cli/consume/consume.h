@@ -31,7 +31,11 @@ struct consumed_partition {
     uint32_t last_stamp; /* the low bits of that record's timestamp */
     bool resumes;        /* it was revoked, and may not be committed up to `next`; see consume_skip_printed */
     int64_t resumed_at;  /* the first offset that was polled since; -1: none */
+    /* The last run of offsets whose records went to this command's output and to no other member.  own_end is
+     * INT64_MAX while the run goes on.  A commit may reach own_end, because it passes transaction markers. */
+    int64_t own_start, own_end;
     int64_t unread; /* the first offset that was committed but that a dead reader did not take; -1: none */
+    int64_t unread_end; /* the offset after the last of those records */
 
     char topic[];
 };
@@ -163,6 +167,8 @@ void consume_forget_printed(struct consumed_partition *part);
 /* Lets the library commit the records that the reader has taken since the last call.  Returns their number.
  */
 size_t consume_mark_taken(struct consume *consume);
+/* Forgets the printed records of which no byte is written yet. */
+void consume_drop_unwritten(struct consume *consume);
 /* Call before the last commit of the partitions that are no longer `assigned`, or with `is_end` before that
  * of all.  If the reader is alive, their records in the pipe count as delivered, and those that are not
  * written yet are dropped. */

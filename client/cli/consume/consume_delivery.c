@@ -6,6 +6,7 @@
  * living reader.  It cannot wait for that reader, who may be waiting for the command's exit. consume_rewind.c
  * undoes such a commit if the reader dies after all. */
 #include "client/cli/consume/consume.h"
+#include "common/minmax.h"
 
 void consume_forget_printed(struct consumed_partition *part)
 {
@@ -24,8 +25,12 @@ void consume_track(struct consume *consume, struct consumed_partition *part,
                                                        .offset = message->offset,
                                                        .stamp = (uint32_t)message->timestamp_ms,
                                                        .generation = part->generation});
-    if (part->first < 0)
+    if (part->first < 0) {
         part->first = message->offset;
+        if (message->offset < part->own_start || message->offset > part->own_end)
+            part->own_start = message->offset;
+    }
+    part->own_end = INT64_MAX;
     part->next = message->offset + 1;
 }
 
@@ -58,9 +63,22 @@ size_t consume_mark_taken(struct consume *consume)
     return count;
 }
 
-static bool is_revoked(const void *part)
+static bool drop_record(const struct output_tracker_record *record)
 {
-    return !((const struct consumed_partition *)part)->assigned;
+    struct consumed_partition *part = record->owner;
+
+    part->own_end = min_i64(part->own_end, record->offset);
+    return true;
+}
+
+static bool drop_revoked_record(const struct output_tracker_record *record)
+{
+    return !((const struct consumed_partition *)record->owner)->assigned && drop_record(record);
+}
+
+void consume_drop_unwritten(struct consume *consume)
+{
+    consume->printed -= (int64_t)output_tracker_discard(&consume->tracker, drop_record);
 }
 
 void consume_mark_written(struct consume *consume, bool is_end)
@@ -71,7 +89,7 @@ void consume_mark_written(struct consume *consume, bool is_end)
     consume_mark_taken(consume);
     if (output_tracker_pending(tracker) == 0 || !output_tracker_has_reader(tracker))
         return;
-    consume->printed -= (int64_t)output_tracker_discard(tracker, is_end ? NULL : is_revoked);
+    consume->printed -= (int64_t)output_tracker_discard(tracker, is_end ? drop_record : drop_revoked_record);
     for (size_t i = 0; i < output_tracker_pending(tracker); i++) {
         struct output_tracker_record *record = output_tracker_pending_at(tracker, i);
 
@@ -85,6 +103,9 @@ void consume_mark_written(struct consume *consume, bool is_end)
     for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;) {
         if (!is_end && part->assigned)
             continue;
+        if (part->own_end == INT64_MAX &&
+            pst_consumer_position(consume->consumer, part->topic, part->partition, &part->own_end, NULL) != 0)
+            part->own_end = part->delivered;
         part->next = part->delivered;
         mark_delivered(consume, part);
     }

@@ -193,7 +193,7 @@ int consume_read(struct consume *consume)
         output_tracker_grow_pipe(tracker);
     ok = read_all(consume);
     if (consume->commits) {
-        consume->printed -= (int64_t)output_tracker_discard(tracker, NULL);
+        consume_drop_unwritten(consume);
         if (!output_tracker_write(tracker, LAST_WAIT_MS) && !tracker->failed)
             cli_error(&consume->cli, "the output is full; waiting to write the rest of the last record");
     }

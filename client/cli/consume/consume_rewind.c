@@ -1,6 +1,7 @@
 /* penstock consume: sets the group back if the reader dies before it has taken records that are committed.
  * consume_delivery.c explains why there are such records. */
 #include "client/cli/consume/consume.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <errno.h>
@@ -14,18 +15,25 @@
 #define MEMBERS_RETRY_MS  200
 #define INHERITED_FDS_MAX 1024 /* for a kernel without close_range */
 
-/* Sets `unread` in the partitions.  Returns whether any has such records. */
+/* Sets `unread` and `unread_end` in the partitions.  Returns whether any has such records. */
 static bool find_unread_records(struct consume *consume)
 {
+    struct consumed_partition *part;
     bool has_any = false;
 
     consume_mark_taken(consume);
-    for (size_t i = output_tracker_pending(&consume->tracker); i-- > 0;) {
+    for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
+        part->unread = -1;
+    for (size_t i = 0; i < output_tracker_pending(&consume->tracker); i++) {
         const struct output_tracker_record *record = output_tracker_pending_at(&consume->tracker, i);
 
-        if (record->is_committed)
-            ((struct consumed_partition *)record->owner)->unread = record->offset;
-        has_any |= record->is_committed;
+        if (!record->is_committed)
+            continue;
+        part = record->owner;
+        if (part->unread < 0)
+            part->unread = record->offset;
+        part->unread_end = record->offset + 1;
+        has_any = true;
     }
     return has_any;
 }
@@ -57,15 +65,14 @@ static void report_unread_records(const struct consume *consume, const struct co
         (long long)part->unread);
 }
 
-/* Returns UNKNOWN_MEMBER_ID, and prints nothing, if the group has members.  `left` has the offsets as the
- * command left them, or is NULL.  An offset that has changed since then belongs to a later run or to an
- * operator. */
-static pst_err_t rewind_partition(struct consume *consume, struct consumed_partition *part,
-                                  const struct pst_group_offsets *left)
+/* Returns UNKNOWN_MEMBER_ID, and prints nothing, if the group has members.  If the committed offset is not
+ * the one that this command has left, it belongs to another member, a later run or an operator, and stays. */
+static pst_err_t rewind_partition(struct consume *consume, struct consumed_partition *part)
 {
     const char *group = pst_config_get(consume->cli.config, "group.id");
     const struct pst_partition_name name = {part->topic, part->partition};
-    struct pst_commit commit = {part->topic, part->partition, part->unread, -1, NULL, {0}};
+    struct pst_commit commit = {
+        part->topic, part->partition, max_i64(part->unread, part->own_start), -1, NULL, {0}};
     const struct pst_group_offsets *found;
     pst_err_t code = pst_group_offsets(consume->cli.client, group, &name, 1, CLI_TIMEOUT_MS, &found, NULL);
     int64_t committed;
@@ -76,24 +83,28 @@ static pst_err_t rewind_partition(struct consume *consume, struct consumed_parti
     pst_result_free(found);
     if (committed <= part->unread)
         return 0;
-    if (left != NULL && committed != consume_find_committed(left, part->topic, part->partition)) {
+    if (committed < part->unread_end || committed > part->own_end || commit.offset >= part->unread_end) {
         report_unread_records(consume, part, "the group has moved on");
         return 0;
     }
     code = pst_alter_group_offsets(consume->cli.client, group, &commit, 1, CLI_TIMEOUT_MS, NULL);
-    return code != 0 ? code : commit.outcome.code;
+    if (code == 0)
+        code = commit.outcome.code;
+    if (code == 0 && commit.offset > part->unread)
+        report_unread_records(consume, part,
+                              "another member has handled some of the records that follow them");
+    return code;
 }
 
 /* Only a group without members can be set back.  It waits until `until_us` for members to leave. */
-static void rewind_group(struct consume *consume, const struct pst_group_offsets *left, int64_t until_us)
+static void rewind_group(struct consume *consume, int64_t until_us)
 {
     struct consumed_partition *part;
 
     for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;) {
         pst_err_t code = 0;
 
-        while (part->unread >= 0 &&
-               (code = rewind_partition(consume, part, left)) == KAFKA_UNKNOWN_MEMBER_ID &&
+        while (part->unread >= 0 && (code = rewind_partition(consume, part)) == KAFKA_UNKNOWN_MEMBER_ID &&
                cli_now_us() < until_us)
             poll(NULL, 0, MEMBERS_RETRY_MS);
         if (code != 0)
@@ -121,7 +132,7 @@ static void keep_only_output(void)
 }
 
 /* The signal that ends a whole pipeline must not end this process first.  It ends when its reader does. */
-static _Noreturn void watch_reader(struct consume *consume, const struct pst_group_offsets *left)
+static _Noreturn void watch_reader(struct consume *consume)
 {
     const struct pst_group_offsets *unused;
 
@@ -137,34 +148,27 @@ static _Noreturn void watch_reader(struct consume *consume, const struct pst_gro
     while (!output_tracker_drain(&consume->tracker, CONSUME_POLL_MS) && !consume->tracker.failed)
         continue;
     if (find_unread_records(consume))
-        rewind_group(consume, left, cli_now_us() + CLI_TIMEOUT_MS * 1000);
+        rewind_group(consume, cli_now_us() + CLI_TIMEOUT_MS * 1000);
     _exit(CLI_OK);
 }
 
 void consume_rewind_later(struct consume *consume)
 {
-    struct consumed_partition *part;
-    const struct pst_group_offsets *left = NULL;
     pid_t watcher;
 
     if (consume->has_rewound) {
-        rewind_group(consume, NULL, 0);
+        rewind_group(consume, 0);
         return;
     }
     if (!consume->commits || consume->commits_unread || !find_unread_records(consume))
         return;
-    for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
-        part->unread = -1; /* the reader may yet take them */
-    pst_group_offsets(consume->cli.client, pst_config_get(consume->cli.config, "group.id"), NULL, 0,
-                      CLI_CONNECT_MS, &left, NULL);
     cli_disconnect(&consume->cli); /* which ends the other threads */
     pst_config_on_event(consume->cli.config, NULL, NULL);
     watcher = fork();
     if (watcher == 0)
-        watch_reader(consume, left);
+        watch_reader(consume);
     if (watcher < 0)
         cli_error(&consume->cli,
                   "the records in the pipe are lost if their reader dies, because fork has failed: %s",
                   strerror(errno));
-    pst_result_free(left);
 }

@@ -194,7 +194,8 @@ bool output_tracker_has_reader(struct output_tracker *tracker)
     return !tracker->failed;
 }
 
-size_t output_tracker_discard(struct output_tracker *tracker, bool (*is_unwanted)(const void *owner))
+size_t output_tracker_discard(struct output_tracker *tracker,
+                              bool (*is_unwanted)(const struct output_tracker_record *))
 {
     size_t kept = find_record_beyond(tracker, tracker->written), count = tracker->count;
     int64_t from, to;
@@ -208,7 +209,7 @@ size_t output_tracker_discard(struct output_tracker *tracker, bool (*is_unwanted
         struct output_tracker_record record = tracker->records[i];
         int64_t size = record.end - from;
 
-        if (is_unwanted != NULL && !is_unwanted(record.owner)) {
+        if (is_unwanted != NULL && !is_unwanted(&record)) {
             memmove(tracker->out.at + (to - tracker->start), tracker->out.at + (from - tracker->start),
                     (size_t)size);
             record.end = to += size;

@@ -50,9 +50,10 @@ bool output_tracker_write(struct output_tracker *tracker, int timeout_ms);
 bool output_tracker_drain(struct output_tracker *tracker, int timeout_ms);
 /* Returns false, and sets `failed`, if the reader has exited and has left some output.  Does not wait. */
 bool output_tracker_has_reader(struct output_tracker *tracker);
-/* Forgets those noted records of which no byte is written yet, and for whose owner `is_unwanted` is true or
+/* Forgets those noted records of which no byte is written yet, and for which `is_unwanted` is true or
  * NULL.  Returns their number. */
-size_t output_tracker_discard(struct output_tracker *tracker, bool (*is_unwanted)(const void *owner));
+size_t output_tracker_discard(struct output_tracker *tracker,
+                              bool (*is_unwanted)(const struct output_tracker_record *));
 /* Returns the records that the reader has taken since the last call, oldest first.  They are valid until the
  * next record is noted. */
 const struct output_tracker_record *output_tracker_taken(struct output_tracker *tracker, size_t *ret_count);

@@ -1,9 +1,9 @@
 """`consume -G` counts its output as delivered, unless the reader dies before taking it."""
-import os, signal, socket, subprocess, threading
+import os, pathlib, signal, socket, subprocess, threading
 
-from tests.harness.penstock import Broker, run, wait_for
-from tests.integration.cli.pipelines import (ASSIGNORS, QUICK, QUICK_BROKER, SECONDS, await_message, command, committed, content, fill,
-                                             members, next_line, numbers, penstock, running, unread)
+from tests.harness.penstock import TMP, Broker, run, wait_for
+from tests.integration.cli.pipelines import (ASSIGNORS, QUICK, QUICK_BROKER, SECONDS, await_message, command, committed,
+                                             content, fill, members, next_line, numbers, penstock, running, unread)
 
 MANY = 40000  # more than a pipe holds
 broker = Broker("pipes", QUICK_BROKER).start()
@@ -115,6 +115,40 @@ def a_reader_that_dies_after_the_exit_loses_nothing():
         assert committed("asked") == [100] and committed("reset") == [50]
 
 
+def a_transaction_marker_does_not_prevent_the_rewind():
+    """A commit passes the markers behind its last record."""
+    fill("marked")
+    for _ in range(3):
+        penstock("produce -t marked -X transactional.id=marked", b"x" * 39999 + b"\n")
+    wait_for(lambda: len(content("marked")) == 120000, "the last marker", SECONDS)
+    with running("consume -G marked marked -o beginning -e") as process:
+        assert process.wait(SECONDS) == 0 and committed("marked") == [6]
+        process.stdout.close()
+        wait_for(lambda: committed("marked") == [0], "the rewind", SECONDS)
+
+
+def a_late_rewind_passes_no_record_of_another_member():
+    for group, goes_on in ("passed", False), ("continued", True):
+        fill(group, 3)
+        line = "consume -G {0} {0} -o beginning {1} -X client.id=".format(group, QUICK)  # the first member by name gets the partition
+        errors = pathlib.Path(TMP, group + ".errors")
+        with running(line + "b 2> " + errors.name) as process:
+            read_lines(process, 1)
+            with running(line + "a -c 2") as other:
+                wait_for(lambda group=group: committed(group) == [3], "the rebalance", SECONDS)
+                penstock("produce -t " + group, numbers(3, 5))
+                assert other.communicate(timeout=SECONDS)[0] == numbers(3, 5)
+            if goes_on:
+                penstock("produce -t " + group, numbers(5, 7))
+                wait_for(lambda process=process: unread(process.stdout) == 8, "the next records", SECONDS)
+            process.terminate()
+            assert process.wait(SECONDS) == 0
+            process.stdout.close()
+            wait_for(lambda errors=errors, group=group: b"--to-offset 1 " in errors.read_bytes() or committed(group) == [1], "the report", SECONDS)
+            wait_for(lambda group=group: committed(group) != [7], "the rewind", SECONDS)
+            assert committed(group) == [5]
+
+
 def a_reader_that_dies_after_a_rebalance_loses_nothing():
     fill("returns", 100)
     fill("aside")
@@ -154,6 +188,7 @@ try:
     run(a_parent_may_read_after_the_exit, a_socket_may_be_read_after_the_exit, a_socket_may_be_closed_after_the_last_record,
         a_slow_reader_outlasts_the_poll_interval, a_second_member_repeats_nothing, a_signal_leaves_the_pipe_to_a_living_reader,
         a_kill_commits_only_what_was_taken, a_reader_that_dies_after_the_exit_loses_nothing,
+        a_transaction_marker_does_not_prevent_the_rewind, a_late_rewind_passes_no_record_of_another_member,
         a_reader_that_dies_after_a_rebalance_loses_nothing, a_rewind_that_another_member_prevents_is_reported,
         a_share_group_keeps_unread_records_locked)
     broker.stop()
