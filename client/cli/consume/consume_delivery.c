@@ -3,8 +3,9 @@
  *
  * While the command has a partition, it commits only what the reader has taken, so that a kill loses nothing.
  * When it gives the partition up, at a rebalance or at its end, it also commits what is in the pipe of a
- * living reader.  It cannot wait for that reader, who may be waiting for the command's exit. consume_rewind.c
- * undoes such a commit if the reader dies after all. */
+ * living reader.  Waiting for that reader would hold up the group, and at the end the reader may be waiting
+ * for the command's exit; see await_output_reader.  consume_rewind.c undoes such a commit if the reader dies
+ * after all. */
 #include "client/cli/consume/consume.h"
 #include "common/minmax.h"
 

@@ -1,5 +1,6 @@
 /* penstock consume: polls records and prints them, as fast as the reader of standard output takes them. */
 #include "client/cli/consume/consume.h"
+#include "client/cli/consume/pipeline.h"
 #include "client/cli/core/interrupt.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
@@ -169,19 +170,32 @@ static bool read_all(struct consume *consume)
     return !consume->has_failed;
 }
 
-/* Stays while the reader is busy taking the last records, so that the exit status can tell whether it has
- * died. What a reader takes later is delivered all the same. */
+/* A shell waits for the last stage of a pipeline anyway, and its exit may end a container with all its
+ * processes.  So in a pipeline, the command stays until the reader has emptied the pipe or has died.  Any
+ * other reader may be waiting for the command's exit, so the command stays only while that reader takes
+ * records. */
 static void await_output_reader(struct consume *consume)
 {
     struct output_tracker *tracker = &consume->tracker;
+    bool is_in_pipeline = false, has_explained = false;
     struct pst_message none;
 
     consume_pause(consume, true);
-    while (!output_tracker_drain(tracker, LAST_WAIT_MS) && !tracker->failed &&
-           consume_mark_taken(consume) > 0 && interrupt_signal() == 0 && !consume->has_failed &&
-           !consume->commits_unread && consume->timeout_ms == 0)
+    while (!output_tracker_drain(tracker, LAST_WAIT_MS) && !tracker->failed && !consume->commits_unread) {
+        bool is_reading = consume_mark_taken(consume) > 0;
+
+        is_in_pipeline = is_in_pipeline || pipeline_has_next_stage();
+        if (!is_in_pipeline &&
+            (!is_reading || interrupt_signal() != 0 || consume->has_failed || consume->timeout_ms > 0))
+            return;
+        if (interrupt_signal() != 0 && !has_explained) {
+            cli_error(&consume->cli, "waiting for the reader to empty the pipe; after a second signal, the "
+                                     "next run may repeat records");
+            has_explained = true;
+        }
         if (consume->is_paused)
             pst_consumer_poll(consume->consumer, 0, &none, NULL);
+    }
 }
 
 int consume_read(struct consume *consume)

@@ -148,7 +148,8 @@ static bool pass_share_records(struct share_reader *reader)
             return false;
         }
         if (!consume_is_endless(consume) && !output_tracker_was_read(tracker) && cli_now_us() >= warning_us) {
-            cli_error(&consume->cli, "waiting for the output to be read, so that it can be acknowledged");
+            cli_error(&consume->cli, "waiting for the output to be read, so that it can be acknowledged; a "
+                                     "program that reads only after the exit must send the output to a file");
             warning_us = INT64_MAX;
         }
         renew_share_records(reader);

@@ -1,8 +1,8 @@
 """`consume -G` counts its output as delivered, unless the reader dies before taking it."""
-import os, pathlib, signal, socket, subprocess, threading
+import contextlib, os, pathlib, signal, socket, subprocess, threading
 
 from tests.harness.penstock import TMP, Broker, run, wait_for
-from tests.integration.cli.pipelines import (ASSIGNORS, QUICK, QUICK_BROKER, SECONDS, await_message, command, committed,
+from tests.integration.cli.pipelines import (ASSIGNORS, PROGRAM, QUICK, QUICK_BROKER, SECONDS, await_message, command, committed,
                                              content, fill, members, next_line, numbers, penstock, running, unread)
 
 MANY = 40000  # more than a pipe holds
@@ -149,6 +149,25 @@ def a_late_rewind_passes_no_record_of_another_member():
             assert committed(group) == [5]
 
 
+def a_pipeline_commits_only_what_its_reader_has_taken():
+    """The end of a pipeline may be the end of its container, so no process could set the group back afterwards."""
+    fill("piped", 100)
+    script = 'set -o pipefail; exec 3<&0; %s "$0" consume piped -o beginning -G %s %s | { read -r; echo; read -r <&3; }'
+    cases = ("", "piped", "-e"), ("timeout 600", "wrapped", "-e"), ("sh -c 'echo $$ > piped.pid; exec \"$0\" \"$@\"'", "terminated", "")
+    with contextlib.ExitStack() as stack:
+        shells = {case[1]: stack.enter_context(subprocess.Popen(["bash", "-c", script % case, PROGRAM], stdin=subprocess.PIPE, bufsize=0,
+                                                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, cwd=TMP)) for case in cases}
+        for shell in shells.values():
+            next_line(shell.stdout)
+        os.kill(int(pathlib.Path(TMP, "piped.pid").read_text()), signal.SIGTERM)
+        await_message(shells["terminated"], "waiting for the reader")
+        penstock("consume piped --timeout 500ms")  # which only lets time pass
+        for group, shell in shells.items():
+            assert members(group) == [1]
+            shell.communicate(b"\n", timeout=SECONDS)
+            assert shell.returncode == 1 and committed(group) == [1]
+
+
 def a_reader_that_dies_after_a_rebalance_loses_nothing():
     fill("returns", 100)
     fill("aside")
@@ -189,6 +208,7 @@ try:
         a_slow_reader_outlasts_the_poll_interval, a_second_member_repeats_nothing, a_signal_leaves_the_pipe_to_a_living_reader,
         a_kill_commits_only_what_was_taken, a_reader_that_dies_after_the_exit_loses_nothing,
         a_transaction_marker_does_not_prevent_the_rewind, a_late_rewind_passes_no_record_of_another_member,
+        a_pipeline_commits_only_what_its_reader_has_taken,
         a_reader_that_dies_after_a_rebalance_loses_nothing, a_rewind_that_another_member_prevents_is_reported,
         a_share_group_keeps_unread_records_locked)
     broker.stop()
