@@ -83,11 +83,12 @@ def jobs_with_the_offsets_of_lost_ones_are_delivered() -> None:
     bed.start(1)
     bed.wait_until_in_sync()
     client = Client(bed.node(1).port, 120)
-    bed.wait(lambda: client.produce("lossy", batch([b"new"] * 4), partition[1])[0] == 0, "the new records")
+    # They follow a gap if a checkpoint has come before the kill.
+    _, first = bed.wait(lambda: (result := client.produce("lossy", batch([b"new"] * 4), partition[1]))[0] == 0 and result, "the new records")
     for coordinator in 3, 2:
         bed.make_leader(coordinator, STATE_TOPIC)
     delivered = offsets(Member(client, "lossy", [partition], "next").take())
-    assert delivered == [2, 3, 4, 5], delivered
+    assert delivered == list(range(first, first + 4)), delivered
 
 
 def create_again(group: str, partition: Partition) -> None:

@@ -5,6 +5,7 @@
  * Input: flags, the recovery point, then files: kind and base offset (one byte each), int16 length, bytes. */
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/lost_end.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/log_fixture.h"
@@ -17,7 +18,7 @@
 
 #define READ_BYTES_MAX 65536u
 
-enum flags { STOPPED_CLEANLY = 1, SEAL_BATCHES = 2 };
+enum flags { STOPPED_CLEANLY = 1, SEAL_BATCHES = 2, KEPT_POWER = 4 };
 
 static struct log_fixture fixture;
 static bool all_verified; /* if false, readers may meet damage, which is reported and not truncated */
@@ -114,10 +115,13 @@ static void read_all(struct log *log)
         BUG_ON(offset >= offsets.end);
 }
 
-static struct log *open_log(bool clean, int64_t recovery_point)
+static struct log *open_log(unsigned flags, int64_t recovery_point)
 {
-    struct log_opening opening = {
-        .path = fixture.path, .clean = clean, .recovery_point = recovery_point, .log_start_checkpoint = -1};
+    struct log_opening opening = {.path = fixture.path,
+                                  .clean = (flags & STOPPED_CLEANLY) != 0,
+                                  .has_all_writes = (flags & KEPT_POWER) != 0,
+                                  .recovery_point = recovery_point,
+                                  .log_start_checkpoint = -1};
     struct log *log = NULL;
     char *text = NULL;
     enum pst_status status = log_open(&fixture.env, NULL, &opening, &fixture.config, &log, &text);
@@ -149,6 +153,7 @@ static void compact(struct log *log)
     pthread_mutex_lock(&log->append_lock);
     BUG_ON(log_active(log)->size_bytes > 0 && log_roll(log) != PST_OK);
     pthread_mutex_unlock(&log->append_lock);
+    workers_drain(fixture.workers); /* compaction waits for the seal */
     for (int round = 0; round < 2; round++) {
         struct compaction_result result;
         struct log_dirty_range dirt;
@@ -183,20 +188,23 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     write_files(&reader, (flags & SEAL_BATCHES) != 0);
     all_verified = (flags & STOPPED_CLEANLY) == 0 && recovery_point == 0;
-    log = open_log((flags & STOPPED_CLEANLY) != 0, recovery_point);
+    log = open_log(flags, recovery_point);
     if (log != NULL) {
         all_verified &= !log->segments[0]->missing; /* other files have shown that a segment is lost */
+        all_verified &= (flags & KEPT_POWER) == 0;  /* a bad batch may have stayed as damage */
         read_all(log);
+        while (log_settle_end(log) == PST_AGAIN)
+            workers_drain(fixture.workers);
         append_one(log);
         end = log_offsets(log).end;
         BUG_ON(log_close(log) != PST_OK);
-        log = open_log(true, end);
+        log = open_log(STOPPED_CLEANLY, end);
         BUG_ON(log == NULL || log_offsets(log).end != end);
         read_all(log);
         compact(log);
         read_all(log);
         BUG_ON(log_close(log) != PST_OK);
-        log = open_log(true, end);
+        log = open_log(STOPPED_CLEANLY, end);
         BUG_ON(log == NULL || log_offsets(log).end != end);
         BUG_ON(log_close(log) != PST_OK);
     }

@@ -1,12 +1,14 @@
 """A broker that tiers within milliseconds, and waits for what it does."""
 import glob
 import os
+import shutil
+import subprocess
 import time
 
 from tests.harness.admin import BROKER, alter, create
 from tests.harness.batches import batch, parse_batches
 from tests.harness.messages import ask
-from tests.harness.penstock import TMP, Broker, wait_for
+from tests.harness.penstock import BUILD, TMP, Broker, wait_for
 
 LATEST, EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING = -1, -2, -4, -5, -6
 QUICK = ["remote.log.manager.task.interval.ms=20", "log.retention.check.interval.ms=20", "log.segment.delete.delay.ms=0",
@@ -97,6 +99,13 @@ class TieredBroker(Broker):
         now_ms = time.time() * 1000
         later = wait_for(lambda: [name for name in self.manifests() if int(name[:13]) > now_ms and not name.endswith("-1")], "a round")
         return later[0][:13]
+
+    def give_up_folders(self, *topics: str) -> None:
+        """The stopped broker loses partition 0 of these topics, and will not ask the bucket for their records."""
+        for topic in topics:
+            shutil.rmtree(folder := os.path.join(self.dir, topic + "-0"))
+            os.mkdir(folder)
+            subprocess.run([os.path.join(BUILD, "penstock"), "recover", "--accept-loss", folder], check=True, capture_output=True)
 
     def resume_cleanup(self) -> None:
         self.wait_for_event(" log.cleanup.paused ")

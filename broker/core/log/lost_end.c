@@ -11,7 +11,7 @@
 
 /* The offsets on record can be a few seconds old, so the gap also covers what may have been appended since. A
  * busy log has high offsets, so that margin is as large as the offset, within these bounds. */
-#define MARGIN_MIN_OFFSETS INT64_C(1000000)
+#define MARGIN_MIN_OFFSETS LOG_GAP_MIN_OFFSETS
 #define MARGIN_MAX_OFFSETS INT64_C(100000000)
 /* No log gets this far, so a higher offset comes from a damaged file. */
 #define REACHED_OFFSET_MAX (INT64_MAX / 2)

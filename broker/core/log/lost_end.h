@@ -16,6 +16,8 @@
 
 struct record_batch_info;
 
+#define LOG_GAP_MIN_OFFSETS INT64_C(1000000)
+
 /* Notes that the log once had the records below `offset`. Never blocks. */
 void log_note_reached(struct log *log, int64_t offset);
 /* Recovery calls this once the log has its end, with the highest offset that the folder's files name. */
@@ -35,7 +37,7 @@ void log_await_backup(struct log *log);
  * PST_NOSPACE, PST_NOMEM, PST_OFFLINE, or PST_AGAIN, which means that a segment is being sealed. */
 MUST_CHECK enum pst_status log_settle_end(struct log *log);
 
-/* ---- for penstock recover ---- */
+/* ---- for the backup and penstock recover ---- */
 
 /* Whether this is the batch that log_settle_end has put at the end of a gap. */
 bool log_is_gap_marker(const struct record_batch_info *batch);

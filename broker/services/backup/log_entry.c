@@ -5,6 +5,7 @@
 #include "broker/core/log/files/segment_gap.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/quorum_state.h"
+#include "broker/core/partition/partition_end.h"
 #include "broker/services/backup/copy_parts.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -29,7 +30,7 @@ static bool continues_entry(struct partition *partition, const struct manifest_l
     last_epoch = entry->has_copy && entry->copy.end_offset == end
                      ? entry->copy.last_epoch
                      : entry->objects[entry->object_count - 1].last_epoch;
-    if (end > offsets.end)
+    if (end > offsets.end || partition_has_gap_at(partition, end - 1))
         return false;
     return last_epoch < 0 || !partition_epoch_end(partition, last_epoch, -1, &epoch, &epoch_end) ||
            (epoch == last_epoch && epoch_end >= end);

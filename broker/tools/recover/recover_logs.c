@@ -67,13 +67,27 @@ static void note_first_loss(void *arg, const struct salvage_finding *finding)
         *offset = min_i64(*offset, finding->gap.first);
 }
 
-/* Returns the first offset that a backup could supply, or -1 without a readable log. */
+/* Returns the end of a log that has nothing but the gap that a start leaves for a lost folder, or else 0. */
+static int64_t end_of_bare_gap(const struct partition_check *check)
+{
+    struct mirror mirror = mirror_of_check(check);
+    int64_t end = 0;
+
+    if (mirror_open(&mirror, check->dir, check->name) && mirror.log != NULL &&
+        log_size_bytes(mirror.log) == TXN_MARKER_BYTES && log_offsets(mirror.log).start == 0 &&
+        log_ends_with_gap(mirror.log))
+        end = log_offsets(mirror.log).end;
+    mirror_close(&mirror);
+    return end;
+}
+
+/* Returns the first offset that a backup could supply, or -1 without a readable log that has records. */
 static int64_t first_lacking_offset(const struct partition_check *check)
 {
     struct mirror mirror = mirror_of_check(check);
     int64_t offset = -1;
 
-    if (mirror_open(&mirror, check->dir, check->name) && mirror.log != NULL) {
+    if (end_of_bare_gap(check) == 0 && mirror_open(&mirror, check->dir, check->name) && mirror.log != NULL) {
         offset = mirror.is_replica ? INT64_MAX : log_offsets(mirror.log).end;
         if (log_salvage(mirror.log, &(struct salvage){.report = note_first_loss, .arg = &offset}) != PST_OK)
             offset = -1;
@@ -324,20 +338,6 @@ static void check_records(struct partition_check *check)
 }
 
 /* ---- whole folders ---- */
-
-/* Returns the end of a log that has nothing but the gap that a start leaves for a lost folder, or else 0. */
-static int64_t end_of_bare_gap(const struct partition_check *check)
-{
-    struct mirror mirror = mirror_of_check(check);
-    int64_t end = 0;
-
-    if (mirror_open(&mirror, check->dir, check->name) && mirror.log != NULL &&
-        log_size_bytes(mirror.log) == TXN_MARKER_BYTES && log_offsets(mirror.log).start == 0 &&
-        log_ends_with_gap(mirror.log))
-        end = log_offsets(mirror.log).end;
-    mirror_close(&mirror);
-    return end;
-}
 
 /* Groups may have passed the gap, so the restored log has to reach its end too. */
 static enum pst_status repeat_gap(const struct partition_check *check, int64_t next_offset)

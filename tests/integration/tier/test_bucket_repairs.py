@@ -10,7 +10,7 @@ from tests.harness.penstock import TMP, run, wait_for
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.stores import HELD, SLOW_DOWN, S3Mock
 from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker, value_at
-from tests.harness.transactions import Producer
+from tests.harness.transactions import Producer, read_committed
 
 TABLE = {**SMALL_SEGMENTS, "cleanup.policy": "compact", "min.compaction.lag.ms": "86400000", "min.cleanable.dirty.ratio": "0"}
 SETTINGS = [*KEEP_ROUNDS, "log.cleaner.backoff.ms=20"]
@@ -119,10 +119,10 @@ def test_recover_repairs_segments_ends_and_folders() -> None:
     head = broker.heads()[-1]
     shutil.rmtree(broker.dir + "/plain-0")
     recover(broker)
-    shutil.rmtree(broker.dir + "/table-0")
+    broker.give_up_folders("table")
     broker.start().stop()
     recover(broker, "--head", head)
-    assert broker.start().values("plain") == broker.values("table") == values
+    assert broker.start().values("plain") == read_committed(broker.client(), "table") == values
     broker.stop()
 
 

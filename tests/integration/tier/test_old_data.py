@@ -47,24 +47,24 @@ def a_log_without_checkpoint_and_manifest_keeps_its_start():
 
 
 def an_emptied_folder_deletes_no_object():
-    broker, _ = with_history("emptied")
+    broker, values = with_history("emptied")
     shutil.rmtree(broker.dir + "/t-0")
     os.mkdir(broker.dir + "/t-0")
     for _ in range(2):
         broker.restart().let_rounds_pass()
         assert len(broker.objects("t")) == 3
-    assert " backup.copy.kept " in broker.text()
+    assert broker.cli("consume", "t", "-o", "beginning", "-e", "-q").encode().splitlines() == values[:12]
     broker.stop()
 
 
-def a_lost_folder_is_reported_and_changes_nothing():
+def a_folder_that_was_given_up_is_reported_and_changes_nothing():
     broker, _ = with_history("folder", http=True)
     before = broker.objects("t", pattern="*")
-    shutil.rmtree(broker.dir + "/t-0")
+    broker.give_up_folders("t")
     broker.start()
     wait_for(lambda: "stray_objects" in [one["check"] for one in broker.get("/dirs")["store"]["problems"]], "the health check")
     broker.let_rounds_pass()
-    assert broker.objects("t", pattern="*") == before
+    assert set(broker.objects("t", pattern="*")) >= set(before) and " backup.copy.kept " in broker.text()
     broker.stop()
 
 
@@ -142,6 +142,6 @@ def a_pause_also_holds_back_delete_on_disable():
     broker.stop()
 
 
-run(a_log_without_checkpoint_and_manifest_keeps_its_start, an_emptied_folder_deletes_no_object, a_lost_folder_is_reported_and_changes_nothing,
+run(a_log_without_checkpoint_and_manifest_keeps_its_start, an_emptied_folder_deletes_no_object, a_folder_that_was_given_up_is_reported_and_changes_nothing,
     an_outdated_retention_waits_for_the_operator, a_later_manifest_pauses_retention, a_restored_log_that_is_not_tiered_keeps_its_start,
     a_backup_outlives_the_first_segment_and_the_manifest, a_pause_also_holds_back_delete_on_disable)

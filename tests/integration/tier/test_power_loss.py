@@ -156,7 +156,9 @@ class Trial:
     def check_records(self, topic, may_lose_tail):
         assert self.broker.offset(topic, EARLIEST) == 0
         found = {offset: value for data in self.broker.batches(topic) for offset, _, value in parse_batches(data, False)}
-        assert sorted(found) == list(range(len(found))), topic
+        after_gaps = [later for earlier, later in itertools.pairwise([-1, *sorted(found)]) if later != earlier + 1]
+        assert all("log.end.missing path=%s/%s-0 " % (self.broker.dir, topic) in self.broker.text() and
+                   " next_offset=%d " % (marker + 1) in self.broker.text() for marker in after_gaps), (topic, after_gaps)
         for offset, value in list(self.acknowledged[topic].items()):
             if found.get(offset) != value:
                 assert may_lose_tail and offset >= self.durable_end[topic], (topic, offset)

@@ -140,8 +140,7 @@ def test_a_kept_round_has_what_a_lost_folder_held():
     create(broker.client(), "table", NEVER_CLEANED)
     wanted = {"orders": orders, "table": broker.fill("table", 9)}
     broker.stop()
-    for topic in wanted:
-        shutil.rmtree("%s/%s-0" % (broker.dir, topic))
+    broker.give_up_folders(*wanted)
     broker.start()
     for topic in wanted:
         broker.fill(topic, 1, tag=b"new")

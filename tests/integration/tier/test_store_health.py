@@ -118,7 +118,7 @@ def stray_objects_and_a_rival_are_reported():
     broker.shift_clock(60000)  # leader epochs come from the clock
     assert "another copy of the data" in await_problem(broker.start(), "bucket_taken")
     broker.stop()
-    shutil.rmtree(broker.dir + "/t-0")
+    broker.give_up_folders("t")
     await_problem(broker.start(), "stray_objects")
     broker.stop()
 

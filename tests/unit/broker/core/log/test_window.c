@@ -227,7 +227,8 @@ static void a_slow_log_is_mapped_from_its_third_append_on(void **state)
         log_fixture_open(&fixture, true, 0);
         assert_int_equal(append_paced(&fixture, &small, 200, apart_ms[i]), 198);
         batch_bytes = log_active(fixture.log)->size_bytes / 200;
-        assert_int_equal(failing.pwritev_calls, 2);
+        /* The slowest log lives long enough for a sync, which saves its leader epochs. */
+        assert_int_equal(failing.pwritev_calls, apart_ms[i] == 20000 ? 3 : 2);
         assert_int_equal(write_total_bytes(WRITE_MMAP) - mapped_before, 198 * batch_bytes);
         assert_int_equal(write_total_bytes(WRITE_PWRITEV) - written_before, 2 * batch_bytes);
         if (apart_ms[i] >= 50)
