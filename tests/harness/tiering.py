@@ -101,11 +101,11 @@ class TieredBroker(Broker):
         return later[0][:13]
 
     def give_up_folders(self, *topics: str) -> None:
-        """The stopped broker loses partition 0 of these topics, and will not ask the bucket for their records."""
+        """The stopped broker loses partition 0 of these topics. After the second command, it no longer asks the bucket for them."""
         for topic in topics:
-            shutil.rmtree(folder := os.path.join(self.dir, topic + "-0"))
-            os.mkdir(folder)
-            subprocess.run([os.path.join(BUILD, "penstock"), "recover", "--accept-loss", folder], check=True, capture_output=True)
+            shutil.rmtree(os.path.join(self.dir, topic + "-0"))
+        for _ in range(2):
+            subprocess.run([os.path.join(BUILD, "penstock"), "recover", "--accept-loss", self.dir], check=True, capture_output=True)
 
     def resume_cleanup(self) -> None:
         self.wait_for_event(" log.cleanup.paused ")

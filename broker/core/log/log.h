@@ -116,6 +116,7 @@ struct log_opening {
     bool has_recovery_point;           /* the checkpoint has an entry for the log */
     bool has_lost_folder;              /* the partition existed, but no log directory has it */
     bool is_only_replica;              /* with log_env.replicated: no other broker has the partition */
+    bool is_being_restored;            /* the caller decides where the log ends, so it is never short */
     bool has_all_writes;  /* the process has ended, but the machine has kept its unsynced writes */
     int64_t manifest_end; /* used by recovery: the offset that the manifest shows the log to have reached */
     _Atomic int64_t *verified_bytes; /* recovery adds the bytes it has verified; may be NULL */

@@ -38,6 +38,8 @@ void log_check_end(struct log *log, const struct log_opening *opening, int64_t n
                           !opening->has_lost_folder && !log->manifest.lost_end;
     end->has_lost_file = end->is_only_copy && opening->recovery_point > log->end_offset &&
                          (log_active(log)->size_bytes == 0 || (opening->clean && log->manifest.lost_end));
+    if (opening->is_being_restored)
+        return;
     log_note_reached(log, named_offset);
     log_note_reached(log, opening->recovery_point);
     log_note_reached(log, opening->high_watermark_checkpoint);

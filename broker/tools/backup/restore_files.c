@@ -403,6 +403,7 @@ static enum pst_status open_restored_log(struct restore_writer *writer,
 {
     struct log_opening opening = {.path = path,
                                   .topic_id = history->topic->id,
+                                  .is_being_restored = true,
                                   .log_start_checkpoint = -1,
                                   .cleaner_checkpoint = restored_cleaned_offset(history),
                                   .leader_epoch = writer->files->leader_epoch};

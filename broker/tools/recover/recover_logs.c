@@ -420,6 +420,8 @@ static void give_up_folder(const struct partition_check *check)
         status = data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached);
     if (status == PST_OK && !opens_as_replica(recover))
         status = data_dir_set_offset(check->dir, DATA_RECOVERY_POINT, check->name, -1);
+    if (status == PST_OK && !opens_as_replica(recover)) /* of a tiered log, it is only the local start */
+        status = data_dir_set_offset(check->dir, DATA_LOG_START, check->name, -1);
     if (recover_check(recover, status, path))
         recover_report(recover, RECOVER_GIVEN_UP, check->name, NULL,
                        "gave up all records; the partition starts empty in %s", check->dir->path);
