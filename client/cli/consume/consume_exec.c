@@ -28,6 +28,9 @@ int consume_exec_open(struct consume *consume)
     consume->jobs = max_i64(consume->jobs, 1);
     if (consume->printer.delimiter == NULL)
         consume->printer.after_value.length = 0;
+    /* The file of an application that commits by itself turns this off, and no record would be finished. */
+    if (consume->share == NULL && !cli_override(cli, "enable.auto.commit", "true", "with --exec"))
+        return CLI_FAILED;
     /* An acknowledgement waits for the fetch before it, and a kill repeats the work since the last commit. */
     if (!cli_has_setting(cli, key) && (consume->share == NULL || consume->jobs > 1) &&
         !cli_set(cli, key, "100"))

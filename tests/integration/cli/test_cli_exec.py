@@ -49,6 +49,13 @@ def each_record_runs_once():
         assert penstock(line + " -e" + executing(PRINT)) == b""
 
 
+def the_file_of_an_application_does_not_prevent_commits():
+    fill("configured", 3)
+    pathlib.Path(TMP, "app.properties").write_text("enable.auto.commit=false\n")
+    assert penstock("consume -G configured configured -o beginning -e -F app.properties" + executing(PRINT)) == numbers(3)
+    assert committed("configured") == [3]
+
+
 def a_failure_stops_a_group_at_its_record():
     fill("fails", 5)
     line = "consume -G fails fails -o beginning -e"
@@ -223,7 +230,8 @@ def mistakes_are_explained():
 
 
 try:
-    run(each_record_runs_once, a_failure_stops_a_group_at_its_record, the_record_is_on_standard_input_and_in_the_environment,
+    run(each_record_runs_once, the_file_of_an_application_does_not_prevent_commits,
+        a_failure_stops_a_group_at_its_record, the_record_is_on_standard_input_and_in_the_environment,
         a_command_need_not_read_its_input, a_slow_command_holds_up_no_other, a_signal_lets_the_running_commands_finish,
         a_killed_worker_ends_its_command_and_loses_nothing, a_rebalance_waits_for_the_running_commands, a_long_command_keeps_its_partition,
         a_lock_is_extended_even_while_the_output_is_full, an_expired_lock_is_reported, the_last_output_is_the_reason_of_a_dead_letter,
