@@ -75,6 +75,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports stored ACLs that no authorizer enforces"
           action: Every client may do everything. Set authorizer.class.name and super.users, and restart the broker.
+      - alert: PenstockRetentionMissing
+        expr: penstock_health_problems{check="default_missing"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} keeps old data, because a retention setting has gone missing"
+          action: Run `penstock cluster status`. Set the option that it names, or confirm the built-in default.
       - alert: PenstockFilesNotRemoved
         expr: penstock_health_problems{check="removal_failed"} > 0
         for: 10m

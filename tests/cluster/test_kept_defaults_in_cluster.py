@@ -1,16 +1,20 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """A new broker without a retention setting gets the replicas of a broker that has kept its records for longer."""
 import os
+import time
 
 from tests.cluster.nodes import Broker, Cluster, eventually
 from tests.harness.admin import create
 from tests.harness.ageing import (FREQUENT_CHECKS, NINETY_DAYS, confirm_as_the_status_says, days_ago, first_offset, let_retention_run,
-                                  missing_defaults)
+                                  missing_defaults, write_aged)
 from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.messages import ask
 from tests.harness.penstock import run
+from tests.harness.permissions import SETTINGS, acl_filter, creation
 from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
+
+DENY = 2
 
 
 def fill_and_move(port: int, topic: str, source: int, target: Broker, days: int) -> None:
@@ -32,18 +36,63 @@ def warnings_of(broker: Broker) -> list[str]:
     return [line for line in missing_defaults(broker) if line.startswith("broker %d " % broker.node_id)]
 
 
-def the_age_of_the_records_counts_while_a_broker_cannot_be_asked() -> None:
+def replay_expires(broker: Broker) -> None:
+    topic = "replayed-%d" % time.monotonic_ns()
+    create(broker.client(), topic, partitions=[[broker.node_id]])
+    write_aged(broker, topic, 30)
+    eventually(lambda: first_offset(broker, topic) == 1, what="the expiry of a record with an old timestamp")
+    assert not warnings_of(broker)
+
+
+def set_denied(broker: Broker, operation: str, is_denied: bool) -> None:
+    acl = creation(operation + " Cluster", "*") | {"permissionType": DENY}
+    if is_denied:
+        (result,) = ask(broker.client(), "CreateAcls", 3, {"creations": [acl]})["results"]
+    else:
+        denial = acl_filter("*") | {"operation": acl["operation"], "permissionType": DENY}
+        (result,) = ask(broker.client(), "DeleteAcls", 3, {"filters": [denial]})["filterResults"]
+    assert result["errorCode"] == 0
+
+
+def a_broker_that_is_switched_off_holds_nothing_up() -> None:
     start_previous_release(1).stop()
-    source = start_previous_release(2, "log.retention.check.interval.ms=36000000")
-    target = cluster.add(3, [FREQUENT_CHECKS]).start()
-    fill_and_move(source.port, "unexplained", 2, target, 30)
-    assert first_offset(target, "unexplained") == 0 and "nothing expires" in warnings_of(target)[0]
-    source.stop()
+    broker = cluster.add(2, [FREQUENT_CHECKS]).start()
+    replay_expires(broker)
+    broker.stop()
+
+
+def retention_goes_on_without_the_permissions() -> None:
+    old = start_previous_release(1, *SETTINGS)
+    assert ask(old.client(), "CreateAcls", 3, {"creations": [creation("ALL Cluster", "*")]})["results"][0]["errorCode"] == 0
+    for operation in "DESCRIBE_CONFIGS", "ALTER_CONFIGS":
+        set_denied(old, operation, True)
+    broker = cluster.add(3, [FREQUENT_CHECKS, *SETTINGS]).start().wait_for_event(" options.unrecorded ")
+    replay_expires(broker)
+    assert broker.text().count(" options.unrecorded ") == 1
+    broker.stop()
+
+    set_denied(old, "ALTER_CONFIGS", False)
+    replay_expires(broker.start().wait_for_event(" options.unrecorded "))
+    old.stop()
+    old.settings.append("offsets.retention.minutes=20000")
+    set_denied(old.start(), "DESCRIBE_CONFIGS", False)
+    eventually(lambda: "offsets.retention.minutes=20000." in "".join(warnings_of(broker)), 120, "a later attempt")
+    old.stop()
     for node_id in 1, 2:
-        assert ask(target.client(), "UnregisterBroker", 0, {"brokerId": node_id})["errorCode"] == 0
-    eventually(lambda: warnings_of(target), 60)
-    confirm_as_the_status_says(target)
-    eventually(lambda: first_offset(target, "unexplained") == 1 and not missing_defaults(target), 60)
+        assert ask(broker.client(), "UnregisterBroker", 0, {"brokerId": node_id})["errorCode"] == 0
+    eventually(lambda: warnings_of(broker), 60)
+    confirm_as_the_status_says(broker)
+    eventually(lambda: not missing_defaults(broker), 60)
+
+
+def a_dynamic_value_counts_for_others_until_it_is_deleted() -> None:
+    first, second = cluster.brokers[3], cluster.add(8, [FREQUENT_CHECKS]).start()
+    first.cli("configs", "set", "-n", "3", "log.retention.ms=50d")
+    eventually(lambda: "log.retention.ms=4320000000." in "".join(warnings_of(second)), 60)
+    first.cli("configs", "delete", "-n", "3", "log.retention.ms")
+    eventually(lambda: not missing_defaults(second), 60)
+    replay_expires(second)
+    second.stop()
 
 
 def the_defaults_of_kafkas_broker_outlast_it() -> None:
@@ -66,5 +115,8 @@ def the_defaults_of_kafkas_broker_outlast_it() -> None:
     assert warnings_of(later) and not warnings_of(target), "the confirmation holds only for the brokers that lacked the setting"
 
 
-with Cluster() as cluster:
-    run(the_age_of_the_records_counts_while_a_broker_cannot_be_asked, the_defaults_of_kafkas_broker_outlast_it)
+cluster = Cluster()
+cluster.controllers[0].configure(SETTINGS)
+with cluster:
+    run(a_broker_that_is_switched_off_holds_nothing_up, retention_goes_on_without_the_permissions, a_dynamic_value_counts_for_others_until_it_is_deleted,
+        the_defaults_of_kafkas_broker_outlast_it)

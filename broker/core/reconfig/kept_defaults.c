@@ -121,14 +121,15 @@ bool kept_defaults_are_confirmed(const struct metadata_image *image)
 
 /* ---- what the operator has written ---- */
 
-static struct str own_dynamic_value(const struct kept_defaults *kept, const struct option_row *row)
+static struct str dynamic_value_of_broker(const struct metadata_image *image, int32_t node_id,
+                                          const struct option_row *row)
 {
     char name[16];
 
     if ((row->flags & DYNAMIC) != DYNAMIC)
         return str_null();
-    snprintf(name, sizeof name, "%" PRId32, kept->node_id);
-    return metadata_config_get(metadata_configs_find(kept->image, METADATA_RESOURCE_BROKER, str_of(name)),
+    snprintf(name, sizeof name, "%" PRId32, node_id);
+    return metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_BROKER, str_of(name)),
                                str_of(row->key));
 }
 
@@ -143,7 +144,8 @@ bool kept_default_is_written(const struct kept_defaults *kept, const char *key)
 {
     const struct option_row *row = options_find(key);
 
-    return is_set_in_any_unit(kept->file, row) || !str_is_null(own_dynamic_value(kept, row)) ||
+    return is_set_in_any_unit(kept->file, row) ||
+           !str_is_null(dynamic_value_of_broker(kept->image, kept->node_id, row)) ||
            ((row->flags & DYNAMIC) == DYNAMIC &&
             !str_is_null(metadata_config_get(cluster_defaults_of(kept->image), str_of(key))));
 }
@@ -167,17 +169,17 @@ static bool keeps_more_than_built_in(const struct option_row *row, struct str va
 enum own_default kept_default_of_broker(const struct kept_defaults *kept, const char *key, struct buf *out)
 {
     const struct option_row *row = options_find(key);
-    struct str dynamic = own_dynamic_value(kept, row);
+    struct str dynamic = dynamic_value_of_broker(kept->image, kept->node_id, row);
 
-    if (extra_value_has_reference(dynamic)) /* Kafka's nodes would try to resolve it in the record too */
-        buf_append_text(out, KEPT_UNKNOWN);
-    else if (!str_is_null(dynamic))
-        buf_append_str(out, properties_trim(dynamic));
+    if (!str_is_null(dynamic))
+        buf_append_text(out, KEPT_DYNAMIC);
     else if (is_set_in_any_unit(kept->file, row))
         options_format(kept->file, row, out);
     else
         return OWN_DEFAULT_NOT_SET;
-    return keeps_more_than_built_in(row, buf_view(out)) ? OWN_DEFAULT_KEEPS_MORE : OWN_DEFAULT_KEEPS_NO_MORE;
+    return keeps_more_than_built_in(row, str_is_null(dynamic) ? buf_view(out) : dynamic)
+               ? OWN_DEFAULT_KEEPS_MORE
+               : OWN_DEFAULT_KEEPS_NO_MORE;
 }
 
 /* ---- what has gone missing ---- */
@@ -212,11 +214,22 @@ static void merge_kept_limit(const struct option_row *row, const struct kept_rec
     ret->is_unknown = !str_parse_i64(record->value, &number);
 }
 
+/* Replaces KEPT_DYNAMIC by the setting's value, or by KEPT_CONFIRMED if the setting was deleted. */
+static struct str resolve_kept_value(const struct metadata_image *image, int32_t node_id,
+                                     const struct option_row *row, struct str value)
+{
+    if (!str_equal_text(value, KEPT_DYNAMIC))
+        return value;
+    value = dynamic_value_of_broker(image, node_id, row);
+    return str_is_null(value) ? STR_LITERAL(KEPT_CONFIRMED) : properties_trim(value);
+}
+
 static bool find_missing_default(const struct kept_defaults *kept, const char *key,
                                  struct missing_default *ret)
 {
     const struct option_row *row = options_find(key);
-    struct str own = kept_record_value(kept->image, kept->node_id, key);
+    struct str own = resolve_kept_value(kept->image, kept->node_id, row,
+                                        kept_record_value(kept->image, kept->node_id, key));
     struct kept_record record;
     bool is_missing = false;
 
@@ -225,8 +238,10 @@ static bool find_missing_default(const struct kept_defaults *kept, const char *k
         kept_defaults_are_confirmed(kept->image))
         return false;
     for (unsigned cursor = 0; kept_record_next(kept->image, &cursor, &record);) {
-        if (!str_equal_text(record.key, key) || str_equal_text(record.value, KEPT_CONFIRMED) ||
-            !keeps_more_than_built_in(row, record.value))
+        if (!str_equal_text(record.key, key))
+            continue;
+        record.value = resolve_kept_value(kept->image, record.node_id, row, record.value);
+        if (str_equal_text(record.value, KEPT_CONFIRMED) || !keeps_more_than_built_in(row, record.value))
             continue;
         if (strcmp(key, POLICY_KEY) == 0)
             merge_kept_policy(own, &record, !is_missing, ret);

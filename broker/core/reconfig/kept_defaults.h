@@ -24,6 +24,9 @@ struct kept_defaults {
 #define KEPT_UNKNOWN       "unknown"
 /* The record of a broker for which the operator has confirmed the built-in default. */
 #define KEPT_CONFIRMED     "confirmed"
+/* The record of a broker whose dynamic setting has the value. A dynamic setting cannot go missing, so its
+ * deletion confirms the built-in default for that broker. */
+#define KEPT_DYNAMIC       "dynamic"
 /* Takes the place of an option's key in the record that says how much is known of a broker's defaults. */
 #define KEPT_STATE_KEY     "state"
 #define KEPT_NAME_BYTES    128
@@ -37,7 +40,8 @@ bool kept_default_is_written(const struct kept_defaults *kept, const char *key);
 enum own_default { OWN_DEFAULT_NOT_SET, OWN_DEFAULT_KEEPS_NO_MORE, OWN_DEFAULT_KEEPS_MORE };
 
 /* Compares the value of the broker's own dynamic setting, or else of its file, with the built-in default.
- * `out` must be empty, and gets that value. A cluster default needs no record, because the metadata has it.
+ * `out` must be empty, and gets the record's value. A cluster default needs no record, because the metadata
+ * has it.
  */
 enum own_default kept_default_of_broker(const struct kept_defaults *kept, const char *key, struct buf *out);
 

@@ -56,6 +56,7 @@ struct isolation {
 /* The state of server/old_records.h. */
 struct old_records {
     _Atomic bool is_checking;
+    _Atomic bool are_disks_checked;   /* only the object store is left */
     _Atomic bool are_found;           /* and the metadata does not say so yet */
     _Atomic int64_t store_checked_us; /* when the first tiered log was checked; monotonic; 0: never */
     int64_t stopped_for_ms;           /* before this start */

@@ -15,6 +15,7 @@
 
 #define RETRY_US_MIN       500000
 #define RETRY_US_MAX       60000000
+#define REFUSED_US_MAX     INT64_C(3600000000) /* between retries, each of which an authorizer logs */
 #define ROUND_BYTES_MAX    (16u << 20)
 #define RECORD_BYTES_MAX   32768
 #define ASKED_KEYS_MAX     16
@@ -44,14 +45,17 @@ struct recorder_round { /* it lives in its arena */
     unsigned write_count;
     unsigned write_room;
     bool has_work_left;
+    bool has_refused_question;
     bool is_out_of_memory;
     struct metadata_op op;
 };
 
 static void end_recorder_round(struct defaults_recorder *recorder, bool has_work_left)
 {
+    int64_t longest_us = recorder->was_refused ? REFUSED_US_MAX : RETRY_US_MAX;
+
     recorder->retry_us =
-        has_work_left ? min_i64(max_i64(2 * recorder->retry_us, RETRY_US_MIN), RETRY_US_MAX) : 0;
+        has_work_left ? min_i64(max_i64(2 * recorder->retry_us, RETRY_US_MIN), longest_us) : 0;
     recorder->retry_at_us = has_work_left ? clock_monotonic_us(recorder->api->clock) + recorder->retry_us : 0;
     recorder->is_busy = false;
     if (recorder->is_wanted_again)
@@ -145,12 +149,29 @@ static void plan_confirmation(struct recorder_round *round)
     plan_setting(round, STR_LITERAL(CLEANUP_CONFIRMED_KEY), str_null());
 }
 
-static bool has_unknown_broker(const struct api_env *api, const struct metadata_image *image)
+static bool has_refused_to_answer(const struct recorder_round *round, int32_t id)
 {
-    for (unsigned i = 0; !metadata_is_standalone(api->metadata) && i < metadata_broker_count(image); i++) {
-        int32_t id = metadata_broker_at(image, i)->id;
+    for (size_t i = 0; i < round->calls.count; i++) {
+        const struct describe_configs_response *response = &round->asked[i].response;
 
-        if (id != api->node_id && str_is_null(recorded_state(image, id)))
+        if (round->calls.at[i].broker_id == id && round->calls.at[i].status == PST_OK)
+            return response->results_count == 1 &&
+                   response->results[0].error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    }
+    return false;
+}
+
+/* A broker that is fenced sends no records. One that refuses to answer may do so for ever. */
+static bool awaits_other_broker(const struct recorder_round *round)
+{
+    const struct api_env *api = round->recorder->api;
+    const struct metadata_image *image = round->kept.image;
+
+    for (unsigned i = 0; !metadata_is_standalone(api->metadata) && i < metadata_broker_count(image); i++) {
+        const struct metadata_broker *other = metadata_broker_at(image, i);
+
+        if (other->id != api->node_id && !other->fenced && str_is_null(recorded_state(image, other->id)) &&
+            !has_refused_to_answer(round, other->id))
             return true;
     }
     return false;
@@ -164,8 +185,7 @@ static void plan_own_records(struct recorder_round *round)
     const char *key;
 
     /* While another broker is unknown, retention checks each log, and a survey could not end the check. */
-    if (old->is_checking && !has_unknown_broker(api, round->kept.image) && old_records_check_all(api) &&
-        !old->are_found)
+    if (old->is_checking && !awaits_other_broker(round) && old_records_check_all(api) && !old->are_found)
         old_records_end(api);
     are_old_found = old->is_checking && old->are_found;
     for (unsigned i = 0; (key = kept_default_key(i)) != NULL; i++) {
@@ -229,6 +249,7 @@ static void plan_answer(struct recorder_round *round, const struct peer_call *ca
         plan_record(round, call->broker_id, KEPT_STATE_KEY, str_of(state));
     } else {
         round->has_work_left = true;
+        round->has_refused_question |= has_refused_to_answer(round, call->broker_id);
     }
     options_free(&file);
 }
@@ -239,15 +260,21 @@ static void defaults_recorded(struct metadata_op *op)
 {
     struct recorder_round *round = CONTAINER_OF(op, struct recorder_round, op);
     struct defaults_recorder *recorder = round->recorder;
-    bool has_failed = op->error != KAFKA_NONE;
+    enum kafka_error error = op->error == KAFKA_NONE && round->has_refused_question
+                                 ? KAFKA_CLUSTER_AUTHORIZATION_FAILED
+                                 : op->error;
+    bool has_failed = error != KAFKA_NONE;
     bool has_work_left = has_failed || round->has_work_left;
 
+    recorder->was_refused = error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    /* A check whose end cannot be recorded would stop retention for any record with an old timestamp. */
+    if (op->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+        old_records_end(recorder->api);
     if (has_failed && !recorder->has_warned && recorder->api->health->state != HEALTH_STOPPING)
-        LOG_WARN(
-            "options.unrecorded",
-            "error=%s effect=\"the metadata lacks this broker's retention defaults until a later attempt "
-            "succeeds, so the broker may not notice if one goes missing\"",
-            kafka_error_name(op->error));
+        LOG_WARN("options.unrecorded",
+                 "error=%s effect=\"the metadata lacks a broker's retention defaults until a later attempt "
+                 "succeeds, so the broker may not notice if one goes missing\"",
+                 kafka_error_name(error));
     recorder->has_warned = has_failed;
     arena_free(round->arena);
     end_recorder_round(recorder, has_work_left);
@@ -437,7 +464,7 @@ enum pst_status defaults_recorder_start(struct defaults_recorder *recorder, cons
     const struct metadata_image *image = metadata_acquire(api->metadata);
     enum pst_status status = metadata_subscribe(api->metadata, follow_recorded_defaults, recorder);
 
-    if (are_own_defaults_known(api, image))
+    if (are_own_defaults_known(api, image) || kept_defaults_are_confirmed(image))
         old_records_end(api);
     metadata_release(image);
     if (status != PST_OK)

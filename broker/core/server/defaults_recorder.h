@@ -2,8 +2,8 @@
  *
  * - this broker's own defaults, whenever they change;
  * - those of brokers that write no records, such as Apache Kafka's, which it asks with DescribeConfigs;
- * - the finding of old_records.h. That check runs until the defaults of all registered brokers are known, and
- *   all replicas of this broker have passed it;
+ * - the finding of old_records.h. That check runs until the defaults of all running brokers are known, and
+ *   all replicas of this broker have passed it. It also ends if the brokers' user lacks the permissions;
  * - the operator's confirmation, whose setting it then removes, so that the confirmation counts only once.
  *
  * Each round compares the metadata with what it should contain, so a failed write is simply repeated.
@@ -20,7 +20,8 @@ struct defaults_recorder { /* begins zeroed; all fields are private */
     struct worker_job job;
     bool is_busy;
     bool is_wanted_again;
-    bool has_warned; /* of a failed write, since the last one that succeeded */
+    bool has_warned;  /* of a failed write, since the last one that succeeded */
+    bool was_refused; /* the last round lacked a permission */
     struct worker_job retry;
     int64_t retry_us; /* doubles with each round that leaves work */
     _Atomic bool is_retry_queued;

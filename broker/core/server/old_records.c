@@ -15,8 +15,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#define OVERDUE_MS     86400000             /* how long a segment must have been due for deletion */
-#define STORE_CHECK_US INT64_C(86400000000) /* from the first tiered log that was checked to the last one */
+#define OVERDUE_MS     86400000               /* how long a segment must have been due for deletion */
+#define PLAUSIBLE_MS   INT64_C(1000000000000) /* the year 2001 */
+#define STORE_CHECK_US INT64_C(86400000000)   /* from the first tiered log that was checked to the last one */
 
 /* Every broker, Apache Kafka's too, rewrites the checkpoint of the high watermarks every few seconds. */
 static int64_t stopped_for_ms(const struct api_env *api)
@@ -87,22 +88,33 @@ static bool can_judge_replica(const struct api_env *api, struct partition *parti
            !log.is_offline;
 }
 
-static void judge_segment_age(const struct api_env *api, int64_t newest_ms)
+/* A producer whose clock is not set, or that sends seconds, keeps adding records that are overdue at once.
+ * They prove nothing if retention has removed the earlier ones. */
+static bool has_wrong_timestamps(struct partition *partition, int64_t newest_ms)
+{
+    struct log_offsets offsets;
+
+    return newest_ms < PLAUSIBLE_MS && partition_offsets(partition, &offsets) && offsets.start > 0;
+}
+
+static void judge_segment_age(const struct api_env *api, struct partition *partition, int64_t newest_ms)
 {
     struct old_records *old = &api->health->old_records;
     int64_t due_ms =
         clock_wall_ms(api->clock) - old->stopped_for_ms - options_find(KEPT_RETENTION_KEY)->initial;
 
-    if (newest_ms >= 0 && newest_ms < due_ms - OVERDUE_MS)
+    if (newest_ms >= 0 && newest_ms < due_ms - OVERDUE_MS && !has_wrong_timestamps(partition, newest_ms))
         old->are_found = true;
 }
 
 /* Returns false if the replica cannot be judged yet. */
 static bool judge_replica_age(const struct api_env *api, struct partition *partition)
 {
+    if (api->health->old_records.are_disks_checked)
+        return true;
     if (!can_judge_replica(api, partition))
         return false;
-    judge_segment_age(api, partition_oldest_time(partition));
+    judge_segment_age(api, partition, partition_oldest_time(partition));
     return true;
 }
 
@@ -128,7 +140,7 @@ bool old_records_may_expire(const struct api_env *api, struct partition *partiti
 
     if (!is_checking_ages(api) || !has_built_in_retention(api, partition))
         return true;
-    judge_segment_age(api, newest_ms);
+    judge_segment_age(api, partition, newest_ms);
     atomic_compare_exchange_strong(&api->health->old_records.store_checked_us, &never,
                                    clock_monotonic_us(api->clock));
     return !api->health->old_records.are_found;
@@ -136,7 +148,8 @@ bool old_records_may_expire(const struct api_env *api, struct partition *partiti
 
 struct age_survey {
     const struct api_env *api;
-    bool is_complete;
+    bool awaits_replica;
+    bool awaits_store;
 };
 
 /* Only the tier service knows the age of the objects, and only once the store has listed them. */
@@ -153,15 +166,17 @@ static void survey_replica(struct partition *partition, void *arg)
 {
     struct age_survey *survey = arg;
 
-    if (has_built_in_retention(survey->api, partition) &&
-        (!judge_replica_age(survey->api, partition) || awaits_store(survey->api, partition)))
-        survey->is_complete = false;
+    if (!has_built_in_retention(survey->api, partition))
+        return;
+    survey->awaits_replica |= !judge_replica_age(survey->api, partition);
+    survey->awaits_store |= awaits_store(survey->api, partition);
 }
 
 bool old_records_check_all(const struct api_env *api)
 {
-    struct age_survey survey = {api, true};
+    struct age_survey survey = {.api = api};
 
     partition_table_each(api->partition_table, survey_replica, &survey);
-    return survey.is_complete;
+    api->health->old_records.are_disks_checked = !survey.awaits_replica;
+    return !survey.awaits_replica && !survey.awaits_store;
 }

@@ -20,7 +20,8 @@ void old_records_begin(const struct api_env *api);
 /* Ends the check, and forgets its finding. Does not block. */
 void old_records_end(const struct api_env *api);
 /* Checks all replicas. Returns false if one of them cannot be judged yet. A finding is in
- * api->health->old_records. */
+ * api->health->old_records. Once all are judged, only the object store is still checked, so call it only when
+ * no unknown broker can send records. */
 bool old_records_check_all(const struct api_env *api);
 
 /* Returns false if retention must leave the log alone for now. `api` is the struct api_env. */

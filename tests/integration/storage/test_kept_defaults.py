@@ -82,6 +82,18 @@ def a_written_value_is_obeyed_at_once():
     broker.stop()
 
 
+def deleting_a_dynamic_value_needs_no_confirmation():
+    broker = with_history("dynamic", ages=())
+    broker.cli("configs", "set", "-n", "1", "log.retention.ms=90d")
+    wait_for(lambda: b"defaults.1.log.retention.ms" in Path(broker.dir, "metadata.copy").read_bytes(), "the record")
+    write_aged(broker, "history", 30, 1)
+    assert start_after_retention(broker.restart()) == 0
+    broker.cli("configs", "delete", "-n", "1", "log.retention.ms")
+    assert start_after_retention(broker) == 1 and not missing_defaults(broker.restart())
+    assert "options.missing" not in broker.text()
+    broker.stop()
+
+
 def a_reload_is_like_a_restart():
     file = Path(TMP, "reloaded.properties")
     file.write_text("")
@@ -204,6 +216,30 @@ def old_objects_show_it_too():
     broker.stop()
 
 
+def a_producer_with_an_unset_clock_proves_nothing():
+    broker = with_history("unset", program=previous_daemon(), ages=(30,))
+    wait_for(lambda: first_offset(broker, "history") == 1, "retention")
+    broker.stop()
+    restart_with(broker, "log.retention.check.interval.ms=36000000")
+    assert broker.client().produce("history", batch([b"v"], 1000))[0] == 0
+    assert start_after_retention(upgrade(broker)) == 2 and not missing_defaults(broker)
+    broker.stop()
+
+
+def a_replay_expires_while_the_store_is_still_checked():
+    broker = TieredBroker("replayed", [FREQUENT_CHECKS])
+    broker.program = previous_daemon()
+    broker.start().create_tiered("tiered")
+    broker.fill("tiered", 6)
+    broker.wait_for_offset("tiered", EARLIEST_LOCAL, 4)
+    broker.stop()
+    broker.program = "penstockd"
+    create(broker.start().client(), "history")
+    write_aged(broker, "history", 30)
+    assert start_after_retention(broker) == 1 and not missing_defaults(broker)
+    broker.stop()
+
+
 def a_user_who_set_nothing_sees_nothing():
     broker = with_history("absent", program=previous_daemon(), ages=(6,), faults=True)
     broker.shift_clock(14 * DAY_MS)
@@ -216,8 +252,9 @@ def a_user_who_set_nothing_sees_nothing():
 
 
 run(a_missing_line_waits_for_the_confirmation, a_written_value_is_obeyed_at_once, a_reload_is_like_a_restart, every_default_that_deletes_is_kept,
-    the_record_survives_a_full_disk_and_a_changed_bit, a_restore_brings_the_default_along)
+    the_record_survives_a_full_disk_and_a_changed_bit, a_restore_brings_the_default_along, deleting_a_dynamic_value_needs_no_confirmation)
 if has_commit(PREVIOUS_RELEASE):
-    run(old_records_show_that_the_line_went_missing_in_an_upgrade, old_objects_show_it_too, a_user_who_set_nothing_sees_nothing)
+    run(old_records_show_that_the_line_went_missing_in_an_upgrade, old_objects_show_it_too, a_user_who_set_nothing_sees_nothing,
+        a_producer_with_an_unset_clock_proves_nothing, a_replay_expires_while_the_store_is_still_checked)
 else:
     left_out("the upgrade needs the commit of the previous release")
