@@ -355,7 +355,8 @@ struct dropped_partition {
     struct partition *partition;
     struct log *log;
     bool is_copied_again;
-    bool is_awaited; /* by a new replica of the same name */
+    bool is_awaited;   /* by a new replica of the same name */
+    bool is_postponed; /* it is unpinned, but its disk hangs */
     struct pin_wait pins;
 };
 
@@ -541,24 +542,6 @@ static void open_missing(struct worker_job *job)
     free(control);
 }
 
-void replica_manager_tick(struct replica_manager *replicas)
-{
-    struct control_job *control;
-
-    replica_dirs_tick(&replicas->dirs);
-    if (clock_monotonic_us(replicas->env->clock) < atomic_load(&replicas->reopen_at_us) &&
-        (!atomic_load(&replicas->logs_missing) || !log_manager_has_room(replicas->env->logs, 1)))
-        return;
-    control = calloc(1, sizeof *control);
-    if (control == NULL)
-        return;
-    atomic_store(&replicas->logs_missing, false);
-    atomic_store(&replicas->reopen_at_us, INT64_MAX);
-    control->job.run = open_missing;
-    control->replicas = replicas;
-    workers_submit(replicas->env->control, &control->job);
-}
-
 /* ---- deleting replicas ---- */
 
 static void delete_dropped_log(const struct dropped_partition *dropped)
@@ -603,13 +586,24 @@ static void free_dropped_partition(struct dropped_partition *dropped)
     free(dropped);
 }
 
+/* Returns true if the log stays for now, because the control thread would hang in its deletion. */
+static bool postpone_drop(struct dropped_partition *dropped)
+{
+    dropped->is_postponed =
+        dropped->log != NULL && log_manager_deletion_would_hang(dropped->replicas->env->logs, dropped->log);
+    if (dropped->is_postponed)
+        atomic_store(&dropped->replicas->has_postponed_drops, true);
+    return dropped->is_postponed;
+}
+
 static void finish_drop(struct pin_wait *wait)
 {
     struct dropped_partition *dropped = CONTAINER_OF(wait, struct dropped_partition, pins);
 
+    if (postpone_drop(dropped))
+        return;
     list_remove(&dropped->link);
     delete_dropped_log(dropped);
-    log_manager_forget_deleted(dropped->replicas->env->logs);
     if (dropped->is_awaited || dropped->is_copied_again)
         create_successor(dropped);
     free_dropped_partition(dropped);
@@ -617,11 +611,10 @@ static void finish_drop(struct pin_wait *wait)
 
 enum drop_cause { DROP_TOPIC_DELETED, DROP_REASSIGNED, DROP_COPIED_AGAIN };
 
-/* Takes over the partition table's reference. Deletes the log at once, or else as soon as it is unpinned.
- * Unless the replica is copied again, the caller then calls log_manager_forget_deleted. */
+/* Takes over the partition table's reference. Deletes the log as soon as it is unpinned and its disk
+ * responds. */
 static void begin_drop(struct replica_manager *replicas, struct partition *partition, enum drop_cause cause)
 {
-    bool is_copied_again = cause == DROP_COPIED_AGAIN;
     struct dropped_partition *dropped = malloc(sizeof *dropped);
 
     ASSERT_OWNER(replicas->env->metadata);
@@ -630,7 +623,7 @@ static void begin_drop(struct replica_manager *replicas, struct partition *parti
     *dropped = (struct dropped_partition){.replicas = replicas,
                                           .partition = partition,
                                           .log = partition_exchange_log(partition, NULL),
-                                          .is_copied_again = is_copied_again,
+                                          .is_copied_again = cause == DROP_COPIED_AGAIN,
                                           .pins = {.pool = replicas->env->control, .done = finish_drop}};
     list_push_back(&replicas->dropped, &dropped->link);
     if (!partition_await_unpinned(partition, &dropped->pins)) {
@@ -638,13 +631,22 @@ static void begin_drop(struct replica_manager *replicas, struct partition *parti
             log_manager_mark_deleted(replicas->env->logs, dropped->log);
         return;
     }
-    if (is_copied_again) {
-        finish_drop(&dropped->pins);
-        return;
+    finish_drop(&dropped->pins);
+}
+
+static void retry_postponed_drops(struct worker_job *job)
+{
+    struct control_job *control = CONTAINER_OF(job, struct control_job, job);
+    struct list *head = &control->replicas->dropped;
+
+    for (struct list *link = head->next, *next; link != head; link = next) {
+        struct dropped_partition *dropped = CONTAINER_OF(link, struct dropped_partition, link);
+
+        next = link->next;
+        if (dropped->is_postponed)
+            finish_drop(&dropped->pins);
     }
-    list_remove(&dropped->link);
-    delete_dropped_log(dropped);
-    free_dropped_partition(dropped);
+    free(control);
 }
 
 static void drop_partition(struct partition *partition, void *arg)
@@ -679,6 +681,29 @@ static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *top
              "and copied from the leader\"",
              partition->topic, index);
     begin_drop(replicas, partition, DROP_COPIED_AGAIN);
+}
+
+void replica_manager_tick(struct replica_manager *replicas)
+{
+    struct control_job *control;
+
+    replica_dirs_tick(&replicas->dirs);
+    if (atomic_load(&replicas->has_postponed_drops) && (control = malloc(sizeof *control)) != NULL) {
+        atomic_store(&replicas->has_postponed_drops, false);
+        *control = (struct control_job){.job.run = retry_postponed_drops, .replicas = replicas};
+        workers_submit(replicas->env->control, &control->job);
+    }
+    if (clock_monotonic_us(replicas->env->clock) < atomic_load(&replicas->reopen_at_us) &&
+        (!atomic_load(&replicas->logs_missing) || !log_manager_has_room(replicas->env->logs, 1)))
+        return;
+    control = calloc(1, sizeof *control);
+    if (control == NULL)
+        return;
+    atomic_store(&replicas->logs_missing, false);
+    atomic_store(&replicas->reopen_at_us, INT64_MAX);
+    control->job.run = open_missing;
+    control->replicas = replicas;
+    workers_submit(replicas->env->control, &control->job);
 }
 
 struct reconfiguring {

@@ -27,6 +27,7 @@ struct replica_manager {
     struct list pending;          /* partitions of large topics that have yet to be created, in order */
     struct worker_job making;     /* queued while that list is not empty */
     struct list dropped;          /* partitions whose logs are deleted once they are unpinned */
+    _Atomic bool has_postponed_drops; /* some of those wait for a hanging disk */
     struct topic_creation_progress progress;
     struct replica_dirs dirs;
 };
@@ -37,8 +38,8 @@ void replica_manager_init(struct replica_manager *replicas, const struct api_env
 MUST_CHECK enum pst_status replica_manager_load(struct replica_manager *replicas);
 /* Applies changed broker options to the topics that do not override them. */
 void replica_manager_reconfigure(struct replica_manager *replicas, const struct metadata_image *image);
-/* Retries failed attempts to open logs and to report their directories. Call it about once a second, from
- * any thread. */
+/* Retries failed attempts to open or delete logs and to report their directories. Call it about once a
+ * second, from any thread. */
 void replica_manager_tick(struct replica_manager *replicas);
 
 #endif

@@ -3,6 +3,7 @@
 The broker has one event loop, one worker and one syncer, so one thread that hangs would stop all. The file operations
 of penstockd-faults hang for any user; fsfreeze needs root."""
 import contextlib, os, subprocess
+from pathlib import Path
 
 from tests.harness.admin import BROKER, alter
 from tests.harness.batches import batch
@@ -155,6 +156,34 @@ def topics_are_created_beside_a_hanging_disk():
     broker.stop()
 
 
+def listed_in_checkpoints(directory):
+    return "".join(path.read_text() for path in Path(directory).glob("*-offset-checkpoint"))
+
+
+def topics_are_deleted_beside_a_hanging_disk():
+    """The periodic checkpoints hang too. No later creation may wait behind a deletion."""
+    broker = Node("deleting", os.path.join(TMP, "deleting-slow"), "replica.high.watermark.checkpoint.interval.ms=50").start()
+    for topic, where in ("early", broker.good_dir), ("late", broker.good_dir), ("stuck", broker.slow_dir), ("reused", broker.slow_dir):
+        broker.create(topic, where)
+        assert broker.client().produce(topic, batch([b"old"]))[0] == 0
+    broker.stop()
+    broker.start().cli("configs", "delete", "-n", "1", "cordoned.log.dirs")
+    broker.fail("*", broker.slow_dir, "HOLD")
+    assert broker.client().delete_topic("early") == 0
+    client = broker.wait_for_event(" log.dir.stalled ").client()
+    for topic in "late", "stuck", "reused":
+        assert client.delete_topic(topic) == 0
+    assert "late" not in listed_in_checkpoints(broker.good_dir)
+    assert client.create_topic("late", 1)[0] == 0 and client.produce("late", batch([b"new"])) == (0, 0)
+    assert client.create_topic("reused", 1)[0] == 0
+    broker.work()
+    wait_for(lambda: broker.client().produce("reused", batch([b"new"]))[0] == 0, "the successor of the log on the hanging disk")
+    wait_for(lambda: not folders_of(broker.slow_dir, "stuck") and "stuck" not in listed_in_checkpoints(broker.slow_dir), "the deletion")
+    assert [broker.restart().client().read_all("late"), broker.client().read_all("reused")] == [[b"new"]] * 2
+    assert "-stray" not in broker.text()
+    broker.stop()
+
+
 def a_frozen_file_system():
     if no_mounts:
         return left_out(no_mounts)
@@ -188,5 +217,5 @@ try:
     enter_mount_namespace()
 except Unavailable as why:
     no_mounts = str(why)
-run(calls_that_hang, producers_go_on_while_only_syncs_hang, topics_are_created_beside_a_hanging_disk, a_frozen_file_system,
-    an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards)
+run(calls_that_hang, producers_go_on_while_only_syncs_hang, topics_are_created_beside_a_hanging_disk,
+    topics_are_deleted_beside_a_hanging_disk, a_frozen_file_system, an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards)

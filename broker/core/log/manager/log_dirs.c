@@ -182,6 +182,7 @@ static enum pst_status lock_dirs(struct log_manager *manager, char **ret_text)
             status = dir->dir == NULL ? PST_NOMEM : PST_OK;
         }
         if (status == PST_OK) {
+            pthread_mutex_init(&dir->checkpoint_lock, NULL);
             manager->dir_count++;
             log_dir_on_failed(dir->dir, dir_failed, manager);
             free(text);

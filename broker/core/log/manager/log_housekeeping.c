@@ -72,7 +72,9 @@ void log_manager_plan_work(struct log_manager *manager)
     manager->work[PERIODIC_SCRUB].next_ms = now_ms(manager) + log_manager_scrub_delay_ms(manager);
 }
 
-struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count)
+/* Holds the logs that are in the directory or moving there, or all logs if `dir` is -1. A job that may hang
+ * on one disk must not hold the logs of the others, because their deletion would wait for it. */
+static struct manager_log **hold_logs(struct log_manager *manager, int dir, size_t *ret_count)
 {
     struct manager_log **entries;
     size_t cursor = 0;
@@ -84,7 +86,7 @@ struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *r
     while (entries != NULL && hashmap_next(manager->logs, &cursor, NULL, &value)) {
         struct manager_log *entry = value;
 
-        if (entry->hidden)
+        if (entry->hidden || (dir >= 0 && (int)entry->dir != dir && entry->copied_to != dir))
             continue;
         entry->users++;
         entries[count++] = entry;
@@ -92,6 +94,11 @@ struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *r
     pthread_mutex_unlock(&manager->mutex);
     *ret_count = count;
     return entries;
+}
+
+struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count)
+{
+    return hold_logs(manager, -1, ret_count);
 }
 
 void log_manager_release(struct log_manager *manager, struct manager_log *entry)
@@ -146,68 +153,99 @@ static void note_starts(struct log_manager *manager, struct manager_log *const *
     pthread_mutex_unlock(&manager->mutex);
 }
 
-enum pst_status log_manager_write_checkpoints(struct log_manager *manager, enum checkpoint_kind kind)
+static enum pst_status write_dir_checkpoint(struct log_manager *manager, unsigned dir,
+                                            enum checkpoint_kind kind)
 {
-    enum pst_status result = PST_OK;
-    size_t count;
+    struct manager_dir *home = &manager->dirs[dir];
+    struct offset_checkpoint *checkpoint = offset_checkpoint_new();
     struct manager_log **entries;
+    enum pst_status status;
+    size_t count;
 
-    pthread_mutex_lock(&manager->checkpoint_lock);
-    entries = log_manager_hold_all(manager, &count);
-    if (entries == NULL)
-        result = PST_NOMEM;
-    for (unsigned d = 0; d < manager->dir_count && entries != NULL; d++) {
-        struct offset_checkpoint *checkpoint = offset_checkpoint_new();
-        enum pst_status status = checkpoint == NULL ? PST_NOMEM : PST_OK;
-
-        for (size_t i = 0; i < count && status == PST_OK; i++) {
-            if (entries[i]->dir == d || entries[i]->copied_to == (int)d)
-                status = add_offset(checkpoint, kind, entries[i]);
-        }
-        if (status == PST_OK && !log_dir_is_offline(manager->dirs[d].dir)) {
-            offset_checkpoint_sort(checkpoint);
-            status = offset_checkpoint_save(checkpoint, manager->env.files,
-                                            log_dir_path(manager->dirs[d].dir), checkpoint_files[kind]);
-            if (status == PST_IO)
-                log_dir_fail(manager->dirs[d].dir, "writing a checkpoint failed");
-            if (status == PST_OK && kind == CHECKPOINT_START_OFFSET)
-                note_starts(manager, entries, count, d, checkpoint);
-        }
-        offset_checkpoint_free(checkpoint);
-        if (status != PST_OK)
-            result = status;
+    pthread_mutex_lock(&home->checkpoint_lock);
+    entries = hold_logs(manager, (int)dir, &count);
+    status = checkpoint == NULL || entries == NULL ? PST_NOMEM : PST_OK;
+    for (size_t i = 0; i < count && status == PST_OK; i++)
+        status = add_offset(checkpoint, kind, entries[i]);
+    if (status == PST_OK && !log_dir_is_offline(home->dir)) {
+        offset_checkpoint_sort(checkpoint);
+        status = offset_checkpoint_save(checkpoint, manager->env.files, log_dir_path(home->dir),
+                                        checkpoint_files[kind]);
+        if (status == PST_IO)
+            log_dir_fail(home->dir, "writing a checkpoint failed");
+        if (status == PST_OK && kind == CHECKPOINT_START_OFFSET)
+            note_starts(manager, entries, count, dir, checkpoint);
     }
     for (size_t i = 0; i < count; i++)
         log_manager_release(manager, entries[i]);
+    pthread_mutex_unlock(&home->checkpoint_lock);
     free(entries);
-    pthread_mutex_unlock(&manager->checkpoint_lock);
+    offset_checkpoint_free(checkpoint);
+    return status;
+}
+
+enum pst_status log_manager_write_checkpoints(struct log_manager *manager, enum checkpoint_kind kind)
+{
+    enum pst_status result = PST_OK;
+
+    for (unsigned d = 0; d < manager->dir_count; d++) {
+        enum pst_status status = write_dir_checkpoint(manager, d, kind);
+
+        if (status != PST_OK)
+            result = status;
+    }
     return result;
+}
+
+static enum pst_status write_all_dir_checkpoints(struct log_manager *manager, unsigned dir)
+{
+    unsigned departures = manager->dirs[dir].departures;
+    enum pst_status status = PST_OK;
+
+    for (size_t kind = 0; kind < sizeof checkpoint_files / sizeof checkpoint_files[0] && status == PST_OK;
+         kind++)
+        status = write_dir_checkpoint(manager, dir, (enum checkpoint_kind)kind);
+    if (status == PST_OK)
+        manager->dirs[dir].saved_departures = departures;
+    return status;
 }
 
 enum pst_status log_manager_checkpoint(struct log_manager *manager)
 {
-    enum pst_status status = log_manager_write_checkpoints(manager, CHECKPOINT_RECOVERY_POINT);
+    enum pst_status result = PST_OK;
 
-    if (status == PST_OK)
-        status = log_manager_write_checkpoints(manager, CHECKPOINT_START_OFFSET);
-    if (status == PST_OK)
-        status = log_manager_write_checkpoints(manager, CHECKPOINT_HIGH_WATERMARK);
-    if (status == PST_OK)
-        status = log_manager_write_checkpoints(manager, CHECKPOINT_CLEANED_OFFSET);
-    return status;
+    for (unsigned d = 0; d < manager->dir_count; d++) {
+        enum pst_status status = write_all_dir_checkpoints(manager, d);
+
+        if (status != PST_OK)
+            result = status;
+    }
+    return result;
 }
 
-void log_manager_forget_deleted(struct log_manager *manager)
+static void report_unwritten_checkpoint(struct log_manager *manager, enum pst_status status)
 {
-    manager->has_forgotten_deleted = log_manager_checkpoint(manager) == PST_OK;
-    if (!manager->has_forgotten_deleted)
+    if (status != PST_OK)
         log_manager_report(manager, NULL,
                            "a checkpoint could not be written; it is retried at the next interval");
 }
 
+void log_manager_forget_deleted_in(struct log_manager *manager, unsigned dir)
+{
+    if (manager->dirs[dir].departures != manager->dirs[dir].saved_departures)
+        report_unwritten_checkpoint(manager, write_all_dir_checkpoints(manager, dir));
+}
+
+void log_manager_forget_deleted(struct log_manager *manager)
+{
+    for (unsigned d = 0; d < manager->dir_count; d++)
+        if (!manager_dir_hangs(&manager->dirs[d]))
+            log_manager_forget_deleted_in(manager, d);
+}
+
 void log_manager_rewrite_checkpoints(void *manager)
 {
-    log_manager_forget_deleted(manager);
+    report_unwritten_checkpoint(manager, log_manager_checkpoint(manager));
 }
 
 static void work_on_log(const struct log_manager *manager, enum periodic kind, struct log *log)
@@ -250,15 +288,17 @@ static bool may_retain_log(const struct log_manager *manager, const struct manag
 
 static void for_each_log(struct log_manager *manager, enum periodic kind)
 {
-    size_t count;
-    struct manager_log **entries = log_manager_hold_all(manager, &count);
+    for (unsigned d = 0; d < manager->dir_count; d++) {
+        size_t count;
+        struct manager_log **entries = hold_logs(manager, (int)d, &count);
 
-    for (size_t i = 0; entries != NULL && i < count; i++) {
-        if (kind != PERIODIC_RETENTION || may_retain_log(manager, entries[i]))
-            work_on_log(manager, kind, entries[i]->log);
-        log_manager_release(manager, entries[i]);
+        for (size_t i = 0; i < count; i++) {
+            if (entries[i]->dir == d && (kind != PERIODIC_RETENTION || may_retain_log(manager, entries[i])))
+                work_on_log(manager, kind, entries[i]->log);
+            log_manager_release(manager, entries[i]);
+        }
+        free(entries);
     }
-    free(entries);
 }
 
 void log_manager_keep_set_aside(struct log_manager *manager, int64_t retention_ms)
@@ -334,6 +374,7 @@ static void run_periodic(struct worker_job *job)
         for_each_log(manager, work->kind);
         break;
     case PERIODIC_SET_ASIDE:
+        log_manager_forget_deleted(manager);
         log_manager_sweep_set_aside(manager, false);
         if (manager->has_begun)
             log_manager_save_losses(manager);
@@ -346,9 +387,8 @@ static void run_periodic(struct worker_job *job)
             log_dir_report_syncs(manager->dirs[i].dir);
         break;
     default:
-        if (log_manager_write_checkpoints(manager, (enum checkpoint_kind)work->kind) != PST_OK)
-            log_manager_report(manager, NULL,
-                               "a checkpoint could not be written; it is retried at the next interval");
+        report_unwritten_checkpoint(manager,
+                                    log_manager_write_checkpoints(manager, (enum checkpoint_kind)work->kind));
         break;
     }
     pthread_mutex_lock(&manager->mutex);

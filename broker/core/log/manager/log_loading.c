@@ -32,13 +32,15 @@ struct load_job {
     struct worker_job job;
     struct log_manager *manager;
     struct open_waiter *opening; /* NULL at startup */
-    struct log_wanted *wanted;   /* receives the outcome */
+    struct log_wanted *wanted;   /* receives the outcome; invalid once the creation is abandoned */
     unsigned dir;
     char *name;  /* directory name; NULL if the directory may not exist yet */
     bool is_new; /* the directory was just created */
     struct log_identity identity;
     struct log_known known;
     struct log *log;
+    bool has_existed;      /* as in struct log_wanted */
+    bool follows_deletion; /* see late_deletions */
     bool had_folder;
     enum log_loss loss;
     enum pst_status status;
@@ -90,7 +92,7 @@ static enum pst_status describe_opening(struct load_job *job, struct log_opening
         ret->high_watermark_checkpoint = offset_checkpoint_find(home->high_watermarks, topic, partition);
     }
     ret->has_recovery_point = job->had_folder && ret->recovery_point >= 0;
-    ret->has_lost_folder = !job->had_folder && job->wanted != NULL && job->wanted->has_existed;
+    ret->has_lost_folder = !job->had_folder && job->has_existed;
     if (ret->has_lost_folder && (!job->manager->env.replicated || ret->is_only_replica))
         ret->high_watermark_checkpoint = highest_checkpoint(job->manager, topic, partition);
     if (ret->recovery_point < 0)
@@ -104,7 +106,7 @@ static enum log_loss find_loss(const struct load_job *job, const struct log_open
     int64_t end = log_offsets(job->log).end;
 
     if (!job->had_folder)
-        return LOG_LOSS_FOLDER;
+        return job->follows_deletion ? LOG_LOSS_NONE : LOG_LOSS_FOLDER;
     if (opening->high_watermark_checkpoint > end || log_lost_last_segments(job->log) ||
         (opening->clean && (truncated_bytes > 0 || opening->recovery_point > end)))
         return LOG_LOSS_TAIL;
@@ -162,6 +164,12 @@ static bool finish_marked_deletion(struct log_manager *manager, struct log_dir *
     if (is_renamed && trash_add(manager->env.trash, dir, to, 0) != PST_OK)
         log_manager_report(manager, dir, "a deleted partition's files stay until the next start");
     free(to);
+    if (manager->late_deletions == NULL)
+        manager->late_deletions = hashmap_new();
+    if (manager->late_deletions == NULL ||
+        hashmap_put(manager->late_deletions, str_of(strrchr(path, '/') + 1), manager) != PST_OK)
+        log_manager_report(manager, dir,
+                           "out of memory; a new topic of the same name may be reported as lost");
     return is_renamed;
 }
 
@@ -678,6 +686,7 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
                                   const struct log_config *config, struct log_wanted *wanted)
 {
     unsigned dir = choose_dir(manager, topic, wanted);
+    char name[LOG_NAME_BYTES_MAX];
     struct load_job *job;
 
     wanted->text = NULL;
@@ -702,6 +711,13 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
                                        .leader_epoch = wanted->leader_epoch,
                                        .is_only_replica = wanted->is_only_replica,
                                        .config = *config}};
+    job->follows_deletion =
+        wanted->has_existed && manager->late_deletions != NULL &&
+        hashmap_get(manager->late_deletions, log_name(topic, wanted->partition, name)) != NULL;
+    job->has_existed = wanted->has_existed && !job->follows_deletion;
+    if (!job->has_existed && highest_checkpoint(manager, topic, wanted->partition) > 0)
+        for (unsigned i = 0; i < manager->dir_count; i++)
+            manager->dirs[i].departures++; /* a log of that name may have been deleted before this start */
     count_pending_log(manager, dir, 1);
     wanted->status = PST_AGAIN;
     return job;
@@ -722,23 +738,17 @@ static void sync_parents(struct log_manager *manager, const struct load_job *ope
 
 static void keep_opened(struct log_manager *manager, struct load_job *opened)
 {
-    bool deleted_before = false;
-
     while (opened != NULL) {
         struct load_job *job = opened;
 
         opened = job->next;
         count_pending_log(manager, job->dir, -1);
         remember_opened_log(job);
-        deleted_before |= job->status == PST_OK && !job->wanted->has_existed &&
-                          highest_checkpoint(manager, job->identity.topic, job->identity.partition) > 0;
         job->wanted->status = job->status;
         job->wanted->text = job->text;
         job->text = NULL;
         load_job_free(job);
     }
-    if (deleted_before && !manager->has_forgotten_deleted)
-        log_manager_forget_deleted(manager);
 }
 
 /* Creates the directories of the planned logs that go to `dir` in one batch, if that pays. */
@@ -775,17 +785,17 @@ static void create_directories(struct log_manager *manager, unsigned dir, struct
     free(dirs);
 }
 
-/* Does all the work on the disks. Returns the jobs, in another order. */
+/* Does all the work on the disk, for jobs of one directory. Returns the jobs, in another order. */
 static struct load_job *open_planned(struct log_manager *manager, struct load_job *planned)
 {
-    bool is_alone = planned != NULL && planned->next == NULL;
+    bool is_alone = planned->next == NULL;
     struct load_job *opened = NULL;
     unsigned under_way = 0;
     struct open_waiter opening;
 
     opening_init(&opening);
-    for (unsigned i = 0; i < manager->dir_count; i++)
-        create_directories(manager, i, planned);
+    log_manager_forget_deleted_in(manager, planned->dir);
+    create_directories(manager, planned->dir, planned);
     while (planned != NULL || under_way > 0) {
         struct load_job *job;
 

@@ -47,11 +47,12 @@ void log_manager_free(struct log_manager *manager)
         offset_checkpoint_free(manager->dirs[i].start_offsets);
         offset_checkpoint_free(manager->dirs[i].cleaned_offsets);
         offset_checkpoint_free(manager->dirs[i].high_watermarks);
+        pthread_mutex_destroy(&manager->dirs[i].checkpoint_lock);
         log_dir_close(manager->dirs[i].dir);
     }
     trash_free(manager->env.trash);
     hashmap_free(manager->logs);
-    pthread_mutex_destroy(&manager->checkpoint_lock);
+    hashmap_free(manager->late_deletions);
     pthread_mutex_destroy(&manager->mutex);
     pthread_cond_destroy(&manager->idle);
     sem_destroy(&manager->creation_news);
@@ -72,7 +73,6 @@ enum pst_status log_manager_new(const struct log_manager_settings *settings, str
     manager->settings = *settings;
     manager->env = *settings->env;
     atomic_init(&manager->broker_epoch, settings->broker_epoch);
-    pthread_mutex_init(&manager->checkpoint_lock, NULL);
     pthread_mutex_init(&manager->mutex, NULL);
     pthread_cond_init(&manager->idle, NULL);
     sem_init(&manager->creation_news, 0, 0);
@@ -355,6 +355,7 @@ void log_manager_unhide(struct log_manager *manager, struct manager_log *entry, 
 {
     pthread_mutex_lock(&manager->mutex);
     manager->dirs[entry->dir].partitions--;
+    manager->dirs[entry->dir].departures++;
     manager->dirs[dir].partitions++;
     entry->log = log;
     entry->dir = dir;
@@ -362,12 +363,21 @@ void log_manager_unhide(struct log_manager *manager, struct manager_log *entry, 
     pthread_mutex_unlock(&manager->mutex);
 }
 
+bool log_manager_deletion_would_hang(const struct log_manager *manager, const struct log *log)
+{
+    for (unsigned i = 0; i < manager->dir_count && manager->dir_count > 1; i++)
+        if (manager->dirs[i].dir == log_dir_of(log))
+            return manager_dir_hangs(&manager->dirs[i]);
+    return false;
+}
+
 void log_manager_mark_deleted(struct log_manager *manager, const struct log *log)
 {
     char path[PATH_MAX];
     int fd;
 
-    if (log_is_offline(log) || log_dir_is_stalled(log_dir_of(log)))
+    if (log_is_offline(log) || log_dir_is_stalled(log_dir_of(log)) ||
+        log_manager_deletion_would_hang(manager, log))
         return;
     snprintf(path, sizeof path, "%s/" TOPIC_DELETED_FILE, log_path(log));
     fd = manager->env.files->open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
@@ -380,7 +390,7 @@ enum pst_status log_manager_delete(struct log_manager *manager, struct log *log)
     struct manager_log *entry = log_manager_take(manager, log);
     enum pst_status status = log_delete(log);
 
-    manager->has_forgotten_deleted = false;
+    manager->dirs[entry->dir].departures++;
     log_manager_entry_free(entry);
     return status;
 }

@@ -169,8 +169,12 @@ void log_manager_mark_deleted(struct log_manager *manager, const struct log *log
  * another broker. Waits for the log's retention and flush jobs. The files are removed after
  * file.delete.delay.ms. Blocks. */
 MUST_CHECK enum pst_status log_manager_delete(struct log_manager *manager, struct log *log);
-/* Call this once after a series of deletions. It removes the deleted logs from the checkpoint files, where
- * a new partition of the same name would find their offsets after a crash. Blocks. */
+/* Whether the log's disk hangs while the broker has other directories. The caller should then call
+ * log_manager_delete later. Does not block. */
+bool log_manager_deletion_would_hang(const struct log_manager *manager, const struct log *log);
+/* Removes deleted and moved logs from the checkpoint files, where a new partition of the same name would find
+ * their offsets after a crash. It skips the directories that hang. The manager also does this every few
+ * seconds, and before it creates a log in such a directory. Blocks. */
 void log_manager_forget_deleted(struct log_manager *manager);
 
 /* Notes whether the directory is stalled, or its disk has completed nothing for a few seconds, which is known

@@ -49,6 +49,12 @@ struct manager_dir {
     struct offset_checkpoint *start_offsets;
     struct offset_checkpoint *cleaned_offsets;
     struct offset_checkpoint *high_watermarks;
+    /* Serializes the writes of its checkpoints. Taken before any other lock, and in the directories' order.
+     */
+    pthread_mutex_t checkpoint_lock;
+    /* The checkpoints may list a log that has left the directory while these two counts differ. */
+    _Atomic unsigned departures;
+    _Atomic unsigned saved_departures;
     struct dir_scrub scrub;
     bool closed; /* all its logs are closed and durable */
     struct interrupted_move *moves;
@@ -135,16 +141,17 @@ struct log_manager {
     _Atomic int64_t broker_epoch;      /* for the clean-shutdown file */
     struct manager_dir *dirs;
     unsigned dir_count;
-    pthread_mutex_t checkpoint_lock; /* serializes checkpoint writes; taken before any other lock */
     pthread_mutex_t mutex;
     pthread_cond_t idle;
     sem_t creation_news;  /* wakes log_manager_open: a creation has ended, or a disk's silence has begun or
                              ended */
     struct hashmap *logs; /* "topic-N" -> struct manager_log */
+    /* The names of the folders whose deletion this start has finished. A new topic of the same name has
+     * waited for that, so it has not lost a folder. May be NULL; only for the thread that opens logs. */
+    struct hashmap *late_deletions;
     struct periodic_work work[PERIODIC_COUNT];
     unsigned removal_jobs; /* that empty the trash, queued or running; mutex */
     struct files_bound files;
-    _Atomic bool has_forgotten_deleted; /* the checkpoint files name only logs that are open */
     _Atomic bool stopping;
     _Atomic bool has_full_dir; /* at the last tick */
     bool awaits_disk;          /* some logs are offline because an empty directory may lack its disk */
@@ -184,8 +191,10 @@ void log_manager_discard_copy(struct log_manager *manager, struct log_dir *dir, 
 
 /* Closes the least recently used files if too many are open. The caller holds no lock of a log. Blocks. */
 void log_manager_bound_files(void *manager);
-/* log_manager_forget_deleted in the form that log_env needs. */
+/* log_manager_checkpoint in the form that log_env needs. */
 void log_manager_rewrite_checkpoints(void *manager);
+/* Like log_manager_forget_deleted for one directory, and waits even if that hangs. */
+void log_manager_forget_deleted_in(struct log_manager *manager, unsigned dir);
 /* Syncs the directory's whole file system. Returns false if each file has to be synced separately. After
  * an error that is permanent, because only a sync of each file shows which one failed. */
 bool log_manager_sync_dir(const struct log_manager *manager, struct manager_dir *dir);

@@ -156,6 +156,7 @@ void log_move_free(struct log_move *move, bool go_on_later)
         pthread_cond_broadcast(&manager->idle);
         pthread_mutex_unlock(&manager->mutex);
     }
+    manager->dirs[move->to].departures++; /* its checkpoints have listed the copy */
     if (!move->done && !go_on_later)
         log_manager_discard_copy(manager, target(move), move->copy_path);
     move_free(move);
@@ -556,12 +557,16 @@ enum pst_status log_move_finish(struct log_move *move, const struct uuid *topic_
                                 struct log **ret, char **ret_text)
 {
     struct log_manager *manager = move->manager;
+    unsigned first = move->from < move->to ? move->from : move->to;
+    unsigned second = move->from < move->to ? move->to : move->from;
     struct manager_log *entry;
     enum pst_status status;
 
     *ret_text = NULL;
-    /* no checkpoint may be written while the entry is hidden */
-    pthread_mutex_lock(&manager->checkpoint_lock);
+    /* neither directory's checkpoints may be written while the entry is hidden */
+    pthread_mutex_lock(&manager->dirs[first].checkpoint_lock);
+    if (second != first)
+        pthread_mutex_lock(&manager->dirs[second].checkpoint_lock);
     entry = log_manager_hide(manager, move->log);
     status = log_pause(move->log);
     if (status == PST_OK) {
@@ -581,7 +586,9 @@ enum pst_status log_move_finish(struct log_move *move, const struct uuid *topic_
     } else {
         log_manager_unhide(manager, entry, move->log, move->from);
     }
-    pthread_mutex_unlock(&manager->checkpoint_lock);
+    if (second != first)
+        pthread_mutex_unlock(&manager->dirs[second].checkpoint_lock);
+    pthread_mutex_unlock(&manager->dirs[first].checkpoint_lock);
     if (status != PST_OK && status != PST_AGAIN) /* PST_AGAIN is not an error */
         LOG_ERROR("log.move.failed", "path=%s to=%s reason=\"%s\"", move->old_path, move->new_path,
                   *ret_text != NULL ? *ret_text : pst_status_text(status));

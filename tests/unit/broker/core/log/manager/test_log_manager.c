@@ -127,6 +127,33 @@ static void the_files_of_many_deleted_partitions_go_at_once(void **state)
     log_fixture_free(&fixture);
 }
 
+static void a_new_log_never_finds_the_checkpoint_of_a_deleted_one(void **state)
+{
+    struct log_fixture fixture;
+    struct log_manager *manager;
+    size_t length;
+    char *content;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    manager = quiet_manager_new(&fixture, (const char *const[]){fixture.root}, 1, NULL);
+    open_some(&fixture, manager, "again", PST_OK);
+    assert_int_equal(log_manager_checkpoint(manager), PST_OK);
+    log_manager_set_silent(manager, 0, true);
+    for (int32_t i = 0; i < PARTITIONS; i++)
+        assert_int_equal(log_manager_delete(manager, log_manager_find(manager, str_of("again"), i)), PST_OK);
+    log_manager_forget_deleted(manager);
+    content = file_get(path_in(fixture.root, CHECKPOINT_RECOVERY_POINT_FILE), &length);
+    assert_non_null(strstr(content, "again")); /* the silent directory was skipped */
+    free(content);
+    open_some(&fixture, manager, "again", PST_OK);
+    content = file_get(path_in(fixture.root, CHECKPOINT_RECOVERY_POINT_FILE), &length);
+    assert_null(strstr(content, "again"));
+    free(content);
+    assert_int_equal(log_manager_close(manager), PST_OK);
+    log_fixture_free(&fixture);
+}
+
 static sem_t began, may_unlink;
 
 static int held_unlink(const char *path)
@@ -376,6 +403,7 @@ int main(void)
         cmocka_unit_test(a_new_directory_joins_the_cluster_that_is_there),
         cmocka_unit_test(a_high_watermark_above_the_log_is_corrected_before_anything_is_served),
         cmocka_unit_test(the_files_of_many_deleted_partitions_go_at_once),
+        cmocka_unit_test(a_new_log_never_finds_the_checkpoint_of_a_deleted_one),
         cmocka_unit_test(slow_removals_get_all_threads_but_one),
     };
 
