@@ -5,6 +5,7 @@
  * crash in between leaves more records than requested, and recovery then verifies the last segment. */
 #include "broker/core/log/truncation.h"
 
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/remote_start.h"
 #include "broker/core/log/truncation_plan.h"
@@ -347,6 +348,16 @@ static enum pst_status save_removed(struct truncation_plan *plan, const struct t
     return status;
 }
 
+static void report_saved_records(struct truncation_save *save)
+{
+    const struct log *log = save->log;
+
+    if (save->path != NULL && save->kind == SET_ASIDE_COMMITTED)
+        log_dir_note_loss(log->dir, log->path, LOSS_TRUNCATED, save->from_offset, save->end_offset,
+                          clock_wall_ms(log->env.clock));
+    truncation_save_finish(save);
+}
+
 /* Returns the status for a failure that has left the log unchanged. */
 static enum pst_status give_up_truncation(struct log *log, enum pst_status status)
 {
@@ -387,7 +398,7 @@ static enum pst_status truncate_locked(struct log *log, const struct truncation_
         truncation_plan_discard(&plan);
         return give_up_truncation(log, status);
     }
-    truncation_save_finish(&save);
+    report_saved_records(&save);
     *ret_lowered = recovery_point > plan.end || before.local_start > plan.end ||
                    before.high_watermark > plan.end || cleaned > plan.kept->base_offset;
     LOG_INFO("log.truncated", "path=%s end=%" PRId64 " segments=%u", log->path, plan.end, removed.count);
@@ -412,7 +423,7 @@ static enum pst_status save_locked(struct log *log, const struct truncation_requ
         return PST_OK;
     save.end_offset = log_end_of_segment(log, save.end_index - 1);
     status = truncation_save_write(&save);
-    truncation_save_finish(&save);
+    report_saved_records(&save);
     return status == PST_OK ? PST_OK : give_up_truncation(log, status);
 }
 

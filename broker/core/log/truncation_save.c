@@ -162,11 +162,6 @@ enum pst_status truncation_save_write(struct truncation_save *save)
 
 void truncation_save_finish(struct truncation_save *save)
 {
-    const struct log *log = save->log;
-
-    if (save->path != NULL && save->kind == SET_ASIDE_COMMITTED)
-        log_dir_note_loss(log->dir, log->path, log->env.replicated ? LOSS_TRUNCATED : LOSS_LOG_CUT,
-                          save->from_offset, save->end_offset, clock_wall_ms(log->env.clock));
     if (save->path != NULL)
         set_aside_announce(save->log->dir, save->path, save->kind, save->from_offset, save->end_offset);
     free(save->path);

@@ -22,8 +22,8 @@ struct truncation_save {
 /* Makes the folder durable. After a failure there is none. A segment that is saved from position 0 may
  * share its file with the folder, so the log must not shorten that file. */
 MUST_CHECK enum pst_status truncation_save_write(struct truncation_save *save);
-/* One of these follows. The first reports the folder, and lists committed records as a loss. The second
- * removes it, because the log keeps the records after all. */
+/* One of these follows. The first reports the folder. The second removes it, because the log keeps the
+ * records after all. */
 void truncation_save_finish(struct truncation_save *save);
 void truncation_save_undo(struct truncation_save *save);
 

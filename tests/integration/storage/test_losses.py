@@ -59,6 +59,23 @@ def a_loss_stays_until_the_operator_dismisses_it():
     broker.stop()
 
 
+def a_cut_at_a_bad_batch_is_one_loss():
+    broker = Broker("cut", http=True).start()
+    client = broker.client()
+    assert client.create_topic("t")[0] == 0
+    for offset in range(3):
+        assert client.produce("t", batch([b"value %d" % offset])) == (0, offset)
+    broker.lose_power()
+    Path(broker.dir, "recovery-point-offset-checkpoint").unlink(missing_ok=True)
+    segment, = Path(broker.dir, "t-0").glob("*.log")
+    with segment.open("r+b") as file:
+        file.seek(file.read(4096).index(b"value 1"))
+        file.write(b"V")
+    losses = broker.start().get("/losses")["losses"]
+    assert [(loss["cause"], loss["first_offset"], loss["end_offset"]) for loss in losses] == [("end_missing", 1, 3)], losses
+    broker.stop()
+
+
 def a_damaged_list_is_a_loss():
     broker = Broker("damaged").start()
     broker.stop()
@@ -99,5 +116,5 @@ def dismissing_needs_alter_on_the_cluster():
     broker.stop()
 
 
-run(a_loss_stays_until_the_operator_dismisses_it, a_damaged_list_is_a_loss, a_dismissal_that_cannot_be_written_fails,
-    dismissing_needs_alter_on_the_cluster)
+run(a_loss_stays_until_the_operator_dismisses_it, a_cut_at_a_bad_batch_is_one_loss, a_damaged_list_is_a_loss,
+    a_dismissal_that_cannot_be_written_fails, dismissing_needs_alter_on_the_cluster)

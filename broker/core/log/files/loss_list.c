@@ -42,7 +42,6 @@ static const struct {
     [LOSS_END_MISSING] = {"end_missing", "the log had lost its end, as after a power cut"},
     [LOSS_FOLDER_MISSING] = {"folder_missing", "no log directory had the partition's folder"},
     [LOSS_START_MISSING] = {"start_missing", "another program removed the oldest segments"},
-    [LOSS_LOG_CUT] = {"log_cut", "recovery ended the log before a bad batch"},
     [LOSS_OTHER] = {"other", "a later release has found this loss"},
     [LOSS_TRUNCATED] = {"truncated", "the replica gave up committed records that its leader lacks"},
     [LOSS_UNLISTED] = {"unlisted", "there were more losses than the list holds"},

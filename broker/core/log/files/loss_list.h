@@ -31,7 +31,6 @@ enum loss_cause {
     LOSS_END_MISSING,    /* the log ended below an offset that it had reached */
     LOSS_FOLDER_MISSING, /* no log directory had the partition's folder */
     LOSS_START_MISSING,  /* another program removed the oldest segments */
-    LOSS_LOG_CUT,        /* recovery ended the log before a bad batch */
     LOSS_TRUNCATED,      /* a replica gave up committed records that its leader lacks */
     LOSS_OTHER,          /* a cause that only a later release knows */
     /* The list adds the following by itself. They have no partition and no offsets. */

@@ -37,8 +37,8 @@ export function Losses() {
     ${found.losses.length > 0 && html`<section>
       <h2>Lost records</h2>
       <p class="note bad">These records are gone from their partitions. Write them again if you can, and then dismiss this report.</p>
-      <${Table} caption="Lost records" columns=${COLUMNS} rows=${found.losses} id=${keyOf} />
       ${mayDismiss && html`<div class="tools"><button type="button" onClick=${() => open(found)}>Dismiss</button></div>`}
+      <${Table} caption="Lost records" columns=${COLUMNS} rows=${found.losses} id=${keyOf} />
     </section>`}`;
   return html`
     <${Loaded} from=${polled}>${show}<//>
