@@ -6,6 +6,7 @@
 #include "protocol/api.h"
 #include "tests/support/message_fill.h"
 
+#include "msg/alter_replica_log_dirs.h"
 #include "msg/describe_log_dirs.h"
 
 #include <setjmp.h>
@@ -155,6 +156,18 @@ static void one_hidden_topic_or_an_unknown_api_refuses_the_request(void **state)
                      PST_DENIED);
 }
 
+static void a_dismissal_of_losses_needs_alter_on_the_cluster(void **state)
+{
+    int64_t id = 1;
+    const struct alter_replica_log_dirs_request request = {.dismiss_losses = &id, .dismiss_losses_count = 1};
+
+    (void)state;
+    grant((struct grant){ACL_ALTER, ACL_TOPIC}, (struct grant){ACL_DESCRIBE, ACL_CLUSTER});
+    assert_int_equal(admit(API_ALTER_REPLICA_LOG_DIRS, 2, &request), PST_DENIED);
+    grant((struct grant){ACL_ALTER, ACL_CLUSTER}, nothing);
+    assert_int_equal(admit(API_ALTER_REPLICA_LOG_DIRS, 2, &request), PST_OK);
+}
+
 static void responses_hide_what_the_user_may_not_describe(void **state)
 {
     static const struct {
@@ -200,6 +213,7 @@ int main(void)
         cmocka_unit_test(requests_need_kafkas_permissions),
         cmocka_unit_test(offset_requests_with_topic_ids_are_refused),
         cmocka_unit_test(one_hidden_topic_or_an_unknown_api_refuses_the_request),
+        cmocka_unit_test(a_dismissal_of_losses_needs_alter_on_the_cluster),
         cmocka_unit_test(responses_hide_what_the_user_may_not_describe),
     };
     int failed;
