@@ -13,9 +13,10 @@
 #include <stdlib.h>
 
 /* A topic name has at most 249 characters, a partition 10, an offset 19. */
-#define LINE_BYTES_MAX (249u + 1u + 10u + 1u + 19u + 1u)
-#define FILE_BYTES_MAX ((size_t)CHECKPOINT_COUNT_MAX * LINE_BYTES_MAX)
-#define CRC_ENTRY_NAME "#crc32c"
+#define LINE_BYTES_MAX  (249u + 1u + 10u + 1u + 19u + 1u)
+#define FILE_BYTES_MAX  ((size_t)CHECKPOINT_COUNT_MAX * LINE_BYTES_MAX)
+#define CRC_ENTRY_NAME  "#crc32c"
+#define CRC_ENTRY_START CRC_ENTRY_NAME " 00 "
 
 struct stored_entry {
     size_t topic_at; /* position in `names` */
@@ -165,7 +166,7 @@ static enum pst_status parse_line(struct offset_checkpoint *checkpoint, struct s
         *ret_reason = "an entry is not \"<topic> <partition> <offset>\"";
         return PST_CORRUPT;
     }
-    if (str_equal_text(topic, CRC_ENTRY_NAME)) /* an earlier `penstock recover` has put an entry before it */
+    if (str_equal_text(topic, CRC_ENTRY_NAME)) /* another program has rewritten the file */
         return PST_OK;
     return offset_checkpoint_add(checkpoint, topic, (int32_t)partition, offset);
 }
@@ -196,21 +197,15 @@ static enum pst_status parse_checkpoint_entries(struct offset_checkpoint *checkp
 }
 
 /* Takes the entry with the CRC from the `*count` entries in *rest, if there is one. Returns false if the CRC
- * does not match. An earlier `penstock recover` keeps the entry when it removes another one, so the CRC
- * counts only together with the number of entries. */
+ * does not match. */
 static bool take_crc_entry(struct str *rest, int64_t *count)
 {
-    struct str after = *rest;
-    struct str line, name;
-    int64_t covered, crc;
+    int64_t crc;
 
-    if (*count == 0 || !text_line_next(&after, &line) || !text_word_next(&line, &name) ||
-        !str_equal_text(name, CRC_ENTRY_NAME) || !text_number_next(&line, 0, INT32_MAX, &covered) ||
-        !text_number_next(&line, 0, INT64_MAX, &crc))
+    if (*count == 0 || !str_take_prefix(rest, CRC_ENTRY_START))
         return true;
-    *rest = after;
     --*count;
-    return covered != *count || crc == crc32c(0, after.at, after.length);
+    return text_line_number(rest, 0, UINT32_MAX, &crc) && crc == crc32c(0, rest->at, rest->length);
 }
 
 enum pst_status offset_checkpoint_parse(struct str text, struct offset_checkpoint **ret,
@@ -278,8 +273,7 @@ enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoin
     buf_init(&text, FILE_BYTES_MAX);
     buf_printf(&text, "0\n%u\n", checkpoint->count == 0 ? 0 : checkpoint->count + 1);
     if (checkpoint->count > 0) {
-        buf_printf(&text, CRC_ENTRY_NAME " %u %" PRIu32 "\n", checkpoint->count,
-                   crc32c(0, entries.at, entries.length));
+        buf_printf(&text, CRC_ENTRY_START "%" PRIu32 "\n", crc32c(0, entries.at, entries.length));
         buf_append_str(&text, buf_view(&entries));
     }
     buf_free(&entries);

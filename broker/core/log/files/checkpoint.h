@@ -4,9 +4,10 @@
  * <partition> <offset>" per partition. It is written to X.tmp, synced and renamed, so a crash leaves the
  * old or the new file.
  *
- * The format has no checksum, so the first entry is "#crc32c <number of other entries> <their CRC-32C>". No
- * topic can have that name. Apache Kafka and earlier releases ignore the entry like that of any unknown
- * partition, and drop it when they save the file. A file without it is trusted.
+ * The format has no checksum, so the first entry is "#crc32c 00 <CRC-32C of the others>". No topic can
+ * have that name. Apache Kafka and earlier releases ignore the entry like that of any unknown partition. When
+ * they save the file, they drop the entry or write its partition as "0", so a CRC counts only after "00". A
+ * file without such a CRC is trusted.
  *
  * Threads: one thread owns a checkpoint at a time. Loading and saving block. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_CHECKPOINT_H

@@ -93,7 +93,7 @@ static void expect_with_crc_entry(struct str got, struct str kafkas, unsigned co
     if (count == 0)
         buf_append_str(&want, kafkas);
     else
-        buf_printf(&want, "0\n%u\n#crc32c %u %u\n%s", count + 1, count, crc32c(0, entries, strlen(entries)),
+        buf_printf(&want, "0\n%u\n#crc32c 00 %u\n%s", count + 1, crc32c(0, entries, strlen(entries)),
                    entries);
     assert_true(str_equal(got, buf_view(&want)));
     buf_free(&want);
@@ -101,7 +101,6 @@ static void expect_with_crc_entry(struct str got, struct str kafkas, unsigned co
 
 static void no_changed_bit_changes_an_offset(void **state)
 {
-    static const char edited[] = "0\n3\nb 0 7\n#crc32c 2 1\na 0 12\n"; /* by an earlier penstock recover */
     struct offset_checkpoint *checkpoint = offset_checkpoint_new();
     char *dir = temp_dir_make();
     size_t length;
@@ -122,11 +121,26 @@ static void no_changed_bit_changes_an_offset(void **state)
         }
         text[bit / 8] ^= (char)(1 << bit % 8);
     }
-    assert_int_equal(offset_checkpoint_parse(str_of(edited), &checkpoint, NULL), PST_OK);
-    assert_int_equal(offset_checkpoint_count(checkpoint), 2);
-    offset_checkpoint_free(checkpoint);
     free(text);
     temp_dir_remove(dir);
+}
+
+/* Kafka keeps the entry when a truncation lowers a cleaner's offset, and so does an earlier penstock recover.
+ */
+static void a_crc_that_another_program_has_kept_does_not_count(void **state)
+{
+    static const char *const rewritten[] = {"0\n2\n#crc32c 0 1\na 0 12\n", "0\n2\n#crc32c 1 1\na 0 12\n",
+                                            "0\n2\na 0 12\n#crc32c 0 1\n"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rewritten / sizeof rewritten[0]; i++) {
+        struct offset_checkpoint *checkpoint;
+
+        assert_int_equal(offset_checkpoint_parse(str_of(rewritten[i]), &checkpoint, NULL), PST_OK);
+        assert_int_equal(offset_checkpoint_count(checkpoint), 1);
+        assert_int_equal(offset_checkpoint_find(checkpoint, str_of("a"), 0), 12);
+        offset_checkpoint_free(checkpoint);
+    }
 }
 
 static void kafkas_own_checkpoints_are_written_back_with_a_crc(void **state)
@@ -318,6 +332,7 @@ int main(void)
         cmocka_unit_test(partitions_are_found_and_others_are_not),
         cmocka_unit_test(kafkas_own_checkpoints_are_written_back_with_a_crc),
         cmocka_unit_test(no_changed_bit_changes_an_offset),
+        cmocka_unit_test(a_crc_that_another_program_has_kept_does_not_count),
         cmocka_unit_test(the_marker_of_a_clean_stop_comes_and_goes),
         cmocka_unit_test(partition_metadata_of_another_form_is_refused),
         cmocka_unit_test(partition_metadata_is_kafkas_byte_for_byte),
