@@ -205,6 +205,7 @@ struct batch_scan {
     bool reached_end;     /* the headers lead to the end of the segment */
     bool is_intact;       /* and every batch has its CRC and plausible offsets */
     bool has_txns;
+    int64_t newest_ms; /* of the batches whose CRC matches */
 };
 
 static enum pst_status begin_batch_scan(const struct log *log, const struct segment *segment, bool may_stop,
@@ -212,7 +213,7 @@ static enum pst_status begin_batch_scan(const struct log *log, const struct segm
 {
     struct listed_segment listed = {.base_offset = segment->base_offset, .size_bytes = segment->size_bytes};
 
-    *ret = (struct batch_scan){.may_stop = may_stop};
+    *ret = (struct batch_scan){.may_stop = may_stop, .newest_ms = NO_TIMESTAMP};
     return segment_new_listed(log->env.files, log->path, &listed, 0, &ret->twin);
 }
 
@@ -223,6 +224,8 @@ static enum pst_status next_scanned_batch(struct batch_scan *scan, struct segmen
     const uint8_t *bytes;
     enum pst_status status = segment_reader_next(reader, ret, &bytes);
 
+    if (status == PST_OK)
+        scan->newest_ms = max_i64(scan->newest_ms, ret->max_timestamp_ms);
     if (status != PST_CORRUPT)
         return status;
     scan->is_intact = false;
@@ -424,7 +427,7 @@ int64_t log_claimed_timestamp(struct log *log, struct segment *segment)
 static bool note_scanned_timestamp(struct log *log, struct segment *segment, const struct batch_scan *scan)
 {
     int64_t claimed_ms = log_claimed_timestamp(log, segment);
-    int64_t found_ms = scan->twin->max_timestamp_ms;
+    int64_t found_ms = scan->newest_ms;
     bool is_exact;
 
     if (!scan->is_intact && claimed_ms == NO_TIMESTAMP) /* the time of the file has to serve */
