@@ -90,16 +90,14 @@ static enum pst_status note_scanned_epoch(struct scan *scan, const struct record
 }
 
 /* The last batch has no successor that could contradict its base offset. Returns whether a changed bit has
- * raised that. A gap before a batch with records comes only from a leader's compaction. */
+ * raised that. A follower's copy of a compacted log has gaps, so only a checkpoint can show the change. */
 static bool has_changed_last_offset(const struct scan *scan, const struct record_batch_info *info)
 {
-    const struct log *log = scan->log;
     uint64_t changed = (uint64_t)info->base_offset ^ (uint64_t)scan->next_offset;
-    bool has_no_gaps = !log->env.replicated && !log->config.compact && log->cleaned_offset < 0;
 
     return (changed & (changed - 1)) == 0 && info->record_count > 0 &&
            info->base_offset > scan->next_offset && scan->offset_limit == INT64_MAX &&
-           (has_no_gaps || scan->published_end - scan->next_offset == (int64_t)info->last_offset_delta + 1) &&
+           scan->published_end - scan->next_offset == (int64_t)info->last_offset_delta + 1 &&
            segment_ends_in_zeros(scan->segment, scan->position + info->size_bytes);
 }
 

@@ -222,6 +222,49 @@ static void a_full_disk_does_not_stop_retention_without_summaries(void **state)
     assert_false(log_is_offline(fixture.log));
 }
 
+/* The changed bit moves the first batch 70 years into the future. */
+static void a_damaged_timestamp_does_not_keep_a_log_for_ever(void **state)
+{
+    (void)state;
+    remove_summaries();
+    flip(file_of(0, ".log"), offsetof(struct record_batch_header, max_timestamp) + 2, 1);
+    reopen(true);
+    assert_int_equal(log_retain(fixture.log), 0);
+    manual_clock_advance_ms(&fixture.clock, 2 * HOUR_MS);
+    assert_int_equal(log_retain(fixture.log), 3);
+}
+
+/* A follower has copied a compacted log. The offline tools do not always know that, and a topic's policy can
+ * change. */
+static void a_gap_before_the_last_batch_is_no_changed_bit(void **state)
+{
+    (void)state;
+    for (int64_t recovery_point = 0; recovery_point <= 10; recovery_point += 10) {
+        struct log_opening opening = {.path = fixture.path,
+                                      .recovery_point = recovery_point,
+                                      .log_start_checkpoint = -1,
+                                      .cleaner_checkpoint = -1};
+        struct log_replicated append = {0};
+        char *text;
+        uint32_t size_bytes;
+        uint8_t *bytes = batch_make(&plain, &size_bytes);
+
+        begin_log();
+        log_fixture_append(&fixture, &plain);
+        record_batch_set_offsets(bytes, 7, 0);
+        append.bytes = bytes;
+        append.size_bytes = size_bytes;
+        log_append_replicated(fixture.log, &append);
+        free(bytes);
+        assert_int_equal(append.end_offset, 10);
+        log_fixture_close(&fixture);
+        assert_int_equal(log_open(&fixture.env, NULL, &opening, &fixture.config, &fixture.log, &text),
+                         PST_OK);
+        assert_int_equal(log_offsets(fixture.log).end, 10);
+        log_fixture_free(&fixture);
+    }
+}
+
 static void a_folder_without_indexes_gets_its_aborts_back(void **state)
 {
     char command[600];
@@ -392,6 +435,8 @@ int main(void)
         cmocka_unit_test(retention_checks_an_active_segment_without_a_summary),
         cmocka_unit_test_setup_teardown(a_full_disk_does_not_stop_retention_without_summaries, fill_log,
                                         free_log),
+        cmocka_unit_test_setup_teardown(a_damaged_timestamp_does_not_keep_a_log_for_ever, fill_log, free_log),
+        cmocka_unit_test(a_gap_before_the_last_batch_is_no_changed_bit),
         cmocka_unit_test_setup_teardown(a_folder_without_indexes_gets_its_aborts_back, fill_log, free_log),
         cmocka_unit_test_setup_teardown(the_scrub_derives_each_summary_once, fill_log, free_log),
         cmocka_unit_test_setup_teardown(compaction_checks_the_aborts_first, fill_log, free_log),
