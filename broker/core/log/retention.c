@@ -402,16 +402,27 @@ static unsigned apply_local_retention(struct log *log)
     return count;
 }
 
-unsigned log_retain(struct log *log)
+unsigned log_retain_step(struct log *log, bool *has_more)
 {
-    bool has_more = true;
-    unsigned count = 0;
+    bool has_unread;
+    unsigned count;
 
     if (log_is_offline(log) || log->deleted)
         return 0;
-    while (has_more)
-        count += apply_total_retention(log, &has_more);
+    count = apply_total_retention(log, &has_unread);
     count += apply_local_retention(log);
     log_expire_producers(log);
+    *has_more |= has_unread;
+    return count;
+}
+
+unsigned log_retain(struct log *log)
+{
+    unsigned count = 0;
+
+    for (bool has_more = true; has_more;) {
+        has_more = false;
+        count += log_retain_step(log, &has_more);
+    }
     return count;
 }

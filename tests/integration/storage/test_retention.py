@@ -1,5 +1,5 @@
 """Disk space is freed as the topic's settings require: by age, by size, on request, and together with compaction."""
-import glob, os, time
+import glob, os, re, time
 
 from tests.harness.admin import TOPIC, replace
 from tests.harness.batches import batch, parse_batches
@@ -109,5 +109,26 @@ def what_is_gone_stays_gone():
     broker.stop()
 
 
+def partitions_take_turns_while_old_segments_are_checked():
+    """After an upgrade, retention reads each segment before it deletes it. Sparse files stand for full segments."""
+    node = Broker("upgraded", ["log.retention.check.interval.ms=3600000"]).start()
+    for topic in "a", "b":
+        assert node.client().create_topic(topic, configs=[("segment.ms", "1000"), ("retention.ms", str(HOUR))])[0] == 0
+        for age in 4, 3, 2, 0:
+            assert node.client().produce(topic, batch([b"x"], NOW - age * HOUR))[0] == 0
+    node.stop()
+    for topic in "a", "b":
+        for name in ".manifest.deleted", ".summaries.deleted":
+            os.unlink("%s/%s-0/%s" % (node.dir, topic, name))
+        for offset in range(3):
+            os.truncate("%s/%s-0/%020d.log" % (node.dir, topic, offset), 1 << 30)
+    node.settings = ["log.retention.check.interval.ms=50"]
+    node.start()
+    deletions = lambda: re.findall(r"log.segments.deleted path=\S*/(.)-0 ", node.text())
+    wait_for(lambda: len(deletions()) == 6, "the deletions")
+    assert "".join(deletions()) in ("ababab", "bababa"), deletions()
+    node.stop()
+
+
 run(old_segments_go_by_age, old_segments_go_by_size, deleted_files_wait_for_their_delay, records_are_deleted_on_request,
-    compaction_and_age_work_together, what_is_gone_stays_gone)
+    compaction_and_age_work_together, what_is_gone_stays_gone, partitions_take_turns_while_old_segments_are_checked)

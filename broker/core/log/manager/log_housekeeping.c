@@ -9,6 +9,7 @@
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "broker/core/log/removed_active.h"
 #include "broker/core/log/repair/lost_start.h"
+#include "broker/core/log/retention.h"
 #include "common/minmax.h"
 
 #include <stdlib.h>
@@ -248,7 +249,8 @@ void log_manager_rewrite_checkpoints(void *manager)
     report_unwritten_checkpoint(manager, log_manager_checkpoint(manager));
 }
 
-static void work_on_log(const struct log_manager *manager, enum periodic kind, struct log *log)
+static void work_on_log(const struct log_manager *manager, enum periodic kind, struct log *log,
+                        bool *has_more)
 {
     if (kind == PERIODIC_TICK) {
         log_tick(log);
@@ -264,7 +266,7 @@ static void work_on_log(const struct log_manager *manager, enum periodic kind, s
     if (kind == PERIODIC_MANIFESTS)
         log_replace_removed_active(log);
     if (kind == PERIODIC_RETENTION)
-        log_retain(log);
+        log_retain_step(log, has_more);
     else if (kind == PERIODIC_MANIFESTS)
         log_refresh_manifest(log);
     else if (kind == PERIODIC_FILE_CHECK)
@@ -286,19 +288,23 @@ static bool may_retain_log(const struct log_manager *manager, const struct manag
                                 entry->partition);
 }
 
-static void for_each_log(struct log_manager *manager, enum periodic kind)
+/* Returns whether a log has left work for another round. */
+static bool for_each_log(struct log_manager *manager, enum periodic kind)
 {
+    bool has_more = false;
+
     for (unsigned d = 0; d < manager->dir_count; d++) {
         size_t count;
         struct manager_log **entries = hold_logs(manager, (int)d, &count);
 
         for (size_t i = 0; i < count; i++) {
             if (entries[i]->dir == d && (kind != PERIODIC_RETENTION || may_retain_log(manager, entries[i])))
-                work_on_log(manager, kind, entries[i]->log);
+                work_on_log(manager, kind, entries[i]->log, &has_more);
             log_manager_release(manager, entries[i]);
         }
         free(entries);
     }
+    return has_more;
 }
 
 void log_manager_keep_set_aside(struct log_manager *manager, int64_t retention_ms)
@@ -371,7 +377,8 @@ static void run_periodic(struct worker_job *job)
     case PERIODIC_RETENTION:
     case PERIODIC_MANIFESTS:
     case PERIODIC_FILE_CHECK:
-        for_each_log(manager, work->kind);
+        while (for_each_log(manager, work->kind))
+            continue;
         break;
     case PERIODIC_SET_ASIDE:
         log_manager_forget_deleted(manager);
