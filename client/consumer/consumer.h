@@ -78,6 +78,7 @@ struct pst_consumer {
     uint32_t generation;      /* the last one that a cursor got */
     struct cursor *last_read; /* its unfinished records are done at the next poll; may be NULL */
     struct list revoked;      /* cursors that are no longer assigned, and whose records still await marks */
+    size_t revoked_bytes;     /* the memory of all that were added to `revoked` since it was last dropped */
     bool has_revoked_records; /* a cursor with pending records was unassigned */
     bool has_failed_records;  /* pst_consumer_mark_failed was called */
     bool is_waiting;          /* the application's thread waits for marks or positions */
@@ -103,6 +104,7 @@ struct pst_consumer {
     pst_rebalance_fn on_rebalance;
     void *on_rebalance_arg;
     struct partition_list paused; /* partitions that were paused when a rebalance took them; sorted */
+    bool has_transactions;        /* the application has passed the consumer to a producer's transaction */
     bool has_stale_offsets;       /* see note_stale_offsets in consumer_group.c */
     uint64_t stale_at_polls;      /* `polls` when pst_consumer_membership reported that; 0 before */
 
@@ -233,14 +235,14 @@ struct pst_consumer *consumer_of_listener(struct cluster_listener *listener);
 
 /* ---- consumer_group.c; the application's thread ---- */
 
-/* The generation in the result of pst_consumer_membership after polled records were revoked. */
-#define GENERATION_STALE INT32_MAX
-
 /* Checks that a public function has an open consumer with a group.id, and that it may block. */
 pst_err_t consumer_check_blocking(const struct pst_consumer *consumer, struct pst_error *error);
 /* Gets the consumer's current identity, whatever it has polled.  Free it with pst_result_free. */
 pst_err_t consumer_membership(struct pst_consumer *consumer, struct pst_membership **ret,
                               struct pst_error *error);
+/* Returns true if pst_consumer_membership made `group` after a rebalance had taken polled records.  Any
+ * thread. */
+bool consumer_membership_is_stale(const struct pst_membership *group);
 /* Applies assignment changes and runs callbacks.  The poll returns any error, with *ret_topic. */
 pst_err_t consumer_handle_events(struct pst_consumer *consumer, const char **ret_topic,
                                  struct pst_error *error);

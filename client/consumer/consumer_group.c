@@ -57,7 +57,7 @@ static void add_fresh_partitions(struct pst_consumer *consumer, const struct par
 
         if (cursor == NULL)
             continue; /* out of memory: the partition stays unread until the next rebalance */
-        cursor->paused =
+        cursor->paused = cursor->is_pause_kept =
             partition_list_has(&consumer->paused, fresh->items[i].topic, fresh->items[i].partition);
         pthread_mutex_lock(&consumer->lock);
         if (cursors_reserve(consumer, 1))
@@ -96,6 +96,8 @@ pst_err_t pst_consumer_assignment(struct pst_consumer *consumer, const struct ps
     }
     *result = (struct pst_partitions){copies, list.count};
     partition_list_free(&list);
+    /* An application that resumes its assignment during a rebalance would miss the revoked partitions. */
+    partition_list_free(&consumer->paused);
     *ret = result;
     return PST_ERR_NONE;
 }
@@ -175,8 +177,8 @@ static pst_err_t prepare_commit(struct pst_consumer *consumer, const struct pst_
     forget_polled(consumer);
     consumer->has_stale_offsets = false;
     pthread_mutex_lock(&consumer->lock);
-    consumer_drop_revoked(
-        consumer); /* the application uses no transactions, and need not mark their records */
+    if (!consumer->has_transactions) /* the application need not mark the records of revoked partitions */
+        consumer_drop_revoked(consumer);
     pthread_mutex_unlock(&consumer->lock);
     *ret = commits == NULL ? pending_commit_of_progress(consumer) : pending_commit_new(commits, count);
     if (*ret == NULL)
@@ -274,7 +276,7 @@ static void call_rebalance(struct pst_consumer *consumer, enum pst_rebalance eve
 
 /* An application without a rebalance callback does not learn that a rebalance has taken the records that it
  * is processing.  The coordinator would accept their offsets with the consumer's next generation, although
- * the records are read again.  So pst_consumer_membership reports GENERATION_STALE instead. */
+ * the records are read again.  So pst_consumer_membership marks its result as stale. */
 static void note_stale_offsets(struct pst_consumer *consumer)
 {
     if (consumer->on_rebalance != NULL || !consumer->subscribed ||
@@ -324,6 +326,23 @@ static pst_err_t give_up_partitions(struct pst_consumer *consumer, const struct 
     return code;
 }
 
+/* An application that has forgotten its pause at the revocation would otherwise stall without a word. */
+static void report_kept_pauses(struct pst_consumer *consumer, const struct partition_list *fresh)
+{
+    pthread_mutex_lock(&consumer->lock);
+    for (size_t i = 0; i < fresh->count; i++) {
+        const struct cursor *cursor = cursor_find(consumer, fresh->items[i].topic, fresh->items[i].partition);
+
+        if (cursor != NULL && cursor->is_pause_kept)
+            events_emit(
+                &consumer->client->events, cursor_event(cursor, PST_EVENT_STILL_PAUSED, PST_ERR_NONE, -1, -1),
+                "%s-%d is still paused after a rebalance, and is not read until the application calls "
+                "pst_consumer_resume",
+                cursor->topic->name, cursor->partition);
+    }
+    pthread_mutex_unlock(&consumer->lock);
+}
+
 struct change_end {
     struct group_client *group;
     uint64_t number;
@@ -353,6 +372,7 @@ static void apply_assignment_change(struct pst_consumer *consumer, enum membersh
             if (owned->count > 0) /* a member that joins again may first get an empty assignment */
                 partition_list_free(&consumer->paused);
             call_rebalance(consumer, PST_REBALANCE_ASSIGNED, &fresh);
+            report_kept_pauses(consumer, &fresh);
             consumer->is_rebalancing = false;
         }
     }
@@ -576,10 +596,27 @@ pst_err_t pst_consumer_committed(struct pst_consumer *consumer, const struct pst
     return code;
 }
 
+/* What the library allocates for a struct pst_membership.  The public struct cannot grow, because
+ * applications also fill it in themselves.  Its group_id points to the end of this one, which tells the two
+ * apart. */
+struct membership_result {
+    struct pst_membership identity;
+    uint32_t mark; /* STALE_MARK or 0 */
+    char group_id[];
+};
+
+#define STALE_MARK 0xf57a1e0fu
+
+bool consumer_membership_is_stale(const struct pst_membership *group)
+{
+    return (uintptr_t)group->group_id == (uintptr_t)group + offsetof(struct membership_result, group_id) &&
+           ((const struct membership_result *)group)->mark == STALE_MARK;
+}
+
 struct identity_query {
     const struct group_client *group;
     struct arena *arena;
-    struct pst_membership *result;
+    struct membership_result *result;
 };
 
 static void copy_group_identity(void *arg)
@@ -587,8 +624,8 @@ static void copy_group_identity(void *arg)
     struct identity_query *query = arg;
     struct group_identity identity = group_client_identity(query->group);
 
-    *query->result =
-        (struct pst_membership){.group_id = arena_str_dup(query->arena, str_of(identity.group_id)),
+    query->result->identity =
+        (struct pst_membership){.group_id = query->result->group_id,
                                 .member_id = arena_str_dup(query->arena, str_of(identity.member_id)),
                                 .instance_id = arena_str_dup(query->arena, str_of(query->group->instance_id)),
                                 .generation = identity.generation};
@@ -597,14 +634,16 @@ static void copy_group_identity(void *arg)
 pst_err_t consumer_membership(struct pst_consumer *consumer, struct pst_membership **ret,
                               struct pst_error *error)
 {
+    size_t id_bytes = strlen(consumer->group->group_id) + 1;
     struct identity_query query;
 
     query.group = consumer->group;
-    query.result = result_new(sizeof *query.result, &query.arena);
+    query.result = result_new(sizeof *query.result + id_bytes, &query.arena);
     if (query.result == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
+    memcpy(query.result->group_id, consumer->group->group_id, id_bytes);
     reactor_run(&consumer->client->reactor, copy_group_identity, &query);
-    *ret = query.result;
+    *ret = &query.result->identity;
     return PST_ERR_NONE;
 }
 
@@ -629,7 +668,7 @@ pst_err_t pst_consumer_membership(struct pst_consumer *consumer, const struct ps
         return code;
     forget_polled(consumer);
     if (report_stale_offsets(consumer))
-        membership->generation = GENERATION_STALE;
+        CONTAINER_OF(membership, struct membership_result, identity)->mark = STALE_MARK;
     *ret = membership;
     return PST_ERR_NONE;
 }

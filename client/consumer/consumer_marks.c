@@ -7,6 +7,10 @@
 
 #include <stdlib.h>
 
+/* An application may never mark the records of revoked partitions, if it tracks offsets itself.  So until it
+ * has used the consumer in a transaction, their cursors are dropped when they exceed this size. */
+#define REVOKED_BYTES_MAX ((size_t)8 << 20)
+
 enum mark_kind { MARK_ONE, MARK_THROUGH, MARK_FAILED };
 
 /* The caller holds the lock. */
@@ -100,6 +104,9 @@ void consumer_keep_unmarked(struct pst_consumer *consumer, struct cursor *cursor
     if (client_option(consumer->client, OPTION_AUTO_STORE) ||
         client_option(consumer->client, OPTION_AUTO_COMMIT) || unfinished_first(&cursor->unfinished) == NULL)
         return;
+    if (!consumer->has_transactions && consumer->revoked_bytes > REVOKED_BYTES_MAX)
+        consumer_drop_revoked(consumer);
+    consumer->revoked_bytes += sizeof *cursor + cursor->unfinished.capacity * sizeof(struct unfinished_range);
     cursor->references++;
     list_push_back(&consumer->revoked, &cursor->link);
 }
@@ -110,6 +117,7 @@ void consumer_drop_revoked(struct pst_consumer *consumer)
         list_remove(link);
         cursor_drop(CONTAINER_OF(link, struct cursor, link));
     }
+    consumer->revoked_bytes = 0;
 }
 
 /* The caller holds the lock.  Returns a cursor with unfinished records, or NULL.  The assigned cursors below

@@ -16,6 +16,8 @@
 
 #include <stdlib.h>
 
+#define FLUSH_INTERVAL_US 10000
+
 static struct transaction copy_transaction(struct pst_producer *producer)
 {
     struct transaction copy = {0};
@@ -40,8 +42,8 @@ static pst_err_t fail_transaction(struct pst_producer *producer, pst_err_t code,
 
 /* ---- offsets that the library tracks ---- */
 
-static pst_err_t check_pair(struct pst_producer *producer, const struct pst_consumer *consumer,
-                            struct pst_error *error)
+static pst_err_t pair_up(struct pst_producer *producer, struct pst_consumer *consumer,
+                         struct pst_error *error)
 {
     pst_err_t code = producer_check_blocking_call(producer, error);
 
@@ -56,6 +58,7 @@ static pst_err_t check_pair(struct pst_producer *producer, const struct pst_cons
         return error_set(error, PST_ERR_INVALID_ARGUMENT,
                          "this producer has used pst_transaction_send_offsets, so end its transactions with "
                          "pst_transaction_commit or pst_transaction_abort");
+    consumer->has_transactions = true;
     return PST_ERR_NONE;
 }
 
@@ -65,19 +68,22 @@ static int64_t left_ms(const struct pst_producer *producer, int64_t deadline_us)
                                     : max_i64(0, (deadline_us - client_now_us(producer->client)) / 1000);
 }
 
-/* After pst_producer_fd, delivery callbacks run only on this thread, and they may be what marks records. */
+/* Delivery callbacks may be what marks records, and the workers go on producing during the wait.  Their
+ * records would stay in a batch for linger.ms, and after pst_producer_fd only this thread runs the callbacks.
+ * So the wait flushes the producer again and again. */
 static pst_err_t await_workers(struct pst_producer *producer, struct pst_consumer *consumer,
                                int64_t deadline_us, struct pst_error *error)
 {
-    pst_err_t code = PST_ERR_NONE;
-    bool is_polled;
+    struct pst_error why;
+    int64_t until_us = 0;
 
-    pthread_mutex_lock(&producer->lock);
-    is_polled = producer->ready.is_open;
-    pthread_mutex_unlock(&producer->lock);
-    if (is_polled)
-        code = pst_producer_flush(producer, left_ms(producer, deadline_us), error);
-    return code != PST_ERR_NONE ? code : consumer_await_marks(consumer, deadline_us, error);
+    while (consumer_await_marks(consumer, until_us, &why) != PST_ERR_NONE) {
+        if (until_us == deadline_us)
+            return error_set(error, why.code, "%s", why.text);
+        until_us = min_i64(deadline_us, client_now_us(producer->client) + FLUSH_INTERVAL_US);
+        pst_producer_flush(producer, left_ms(producer, until_us), NULL);
+    }
+    return PST_ERR_NONE;
 }
 
 /* Fails the transaction if its output does not match the pending records. */
@@ -192,7 +198,7 @@ static void note_committed(struct pst_consumer *consumer)
 pst_err_t pst_transaction_commit_consumed(struct pst_producer *producer, struct pst_consumer *consumer,
                                           int64_t timeout_ms, struct pst_error *error)
 {
-    pst_err_t code = check_pair(producer, consumer, error);
+    pst_err_t code = pair_up(producer, consumer, error);
     struct pst_error why;
     int64_t deadline_us;
 
@@ -236,7 +242,7 @@ static void rewind_pending(struct pst_consumer *consumer)
 pst_err_t pst_transaction_abort_and_rewind(struct pst_producer *producer, struct pst_consumer *consumer,
                                            int64_t timeout_ms, struct pst_error *error)
 {
-    pst_err_t code = check_pair(producer, consumer, error);
+    pst_err_t code = pair_up(producer, consumer, error);
     int64_t deadline_us;
 
     if (code != PST_ERR_NONE)
@@ -283,7 +289,8 @@ static bool is_subscribed_to(const struct group_client *group, const char *topic
 }
 
 /* Reactor's thread, on which no consumer can be freed meanwhile.  A coordinator accepts offsets for any
- * partition from a member of the current generation. */
+ * partition from a member of the current generation.  While the rebalance callbacks run, the member has both
+ * its old and its new partitions. */
 static void find_revoked_commit(void *arg)
 {
     struct ownership_query *query = arg;
@@ -297,6 +304,8 @@ static void find_revoked_commit(void *arg)
         pthread_mutex_lock(&consumer->lock);
         for (const struct pst_commit *it = query->commits; it < query->commits + query->count; it++)
             if (cursor_find(consumer, it->topic, it->partition) == NULL &&
+                !partition_list_has(membership_owned(&consumer->group->membership), it->topic,
+                                    it->partition) &&
                 is_subscribed_to(consumer->group, it->topic))
                 query->revoked = it;
         pthread_mutex_unlock(&consumer->lock);
@@ -309,7 +318,7 @@ static pst_err_t refuse_stale_offsets(struct pst_producer *producer, const struc
     struct ownership_query query = {producer->client, group, commits, count, NULL};
     struct pst_error why;
 
-    if (group->generation == GENERATION_STALE)
+    if (consumer_membership_is_stale(group))
         return fail_transaction(producer, KAFKA_ILLEGAL_GENERATION, pst_err_text(PST_ERR_REVOKED), error);
     reactor_run(&producer->client->reactor, find_revoked_commit, &query);
     if (query.revoked == NULL)

@@ -36,6 +36,8 @@ const char *pst_event_name(enum pst_event_type type)
         return "ignored-setting";
     case PST_EVENT_REQUEST:
         return "request";
+    case PST_EVENT_STILL_PAUSED:
+        return "still-paused";
     }
     return "unknown";
 }

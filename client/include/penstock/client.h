@@ -47,18 +47,18 @@ PST_PUBLIC bool pst_config_describe(size_t index, const char **ret_key, const ch
 
 /* Later releases may add types. */
 enum pst_event_type {
-    PST_EVENT_CONNECTED = 1,     /* a connection is ready for requests */
-    PST_EVENT_DISCONNECTED = 2,  /* a connection broke, or an attempt to connect failed */
-    PST_EVENT_REFUSED = 3,       /* a login or a request failed, and may need a person's help */
-    PST_EVENT_THROTTLED = 4,     /* a quota makes the client wait for duration_ms */
-    PST_EVENT_COMMIT_FAILED = 5, /* an automatic commit or an acknowledgement failed */
-    PST_EVENT_OFFSET_RESET = 6,  /* auto.offset.reset moved a position from offset to new_offset */
-    PST_EVENT_TRUNCATED =
-        7,               /* the log has lost consumed or acknowledged records, from new_offset to offset */
-    PST_EVENT_GROUP = 8, /* a consumer's membership or assignment changed */
-    PST_EVENT_FATAL = 9, /* a producer or consumer has stopped; see pst_err_is_fatal */
+    PST_EVENT_CONNECTED = 1,        /* a connection is ready for requests */
+    PST_EVENT_DISCONNECTED = 2,     /* a connection broke, or an attempt to connect failed */
+    PST_EVENT_REFUSED = 3,          /* a login or a request failed, and may need a person's help */
+    PST_EVENT_THROTTLED = 4,        /* a quota makes the client wait for duration_ms */
+    PST_EVENT_COMMIT_FAILED = 5,    /* an automatic commit or an acknowledgement failed */
+    PST_EVENT_OFFSET_RESET = 6,     /* auto.offset.reset moved a position from offset to new_offset */
+    PST_EVENT_TRUNCATED = 7,        /* the log has lost the records from new_offset to offset */
+    PST_EVENT_GROUP = 8,            /* a consumer's membership or assignment changed */
+    PST_EVENT_FATAL = 9,            /* a producer or consumer has stopped; see pst_err_is_fatal */
     PST_EVENT_IGNORED_SETTING = 10, /* one of librdkafka's settings has no effect in this library */
     PST_EVENT_REQUEST = 11,         /* a response arrived after duration_ms; only with debug=protocol */
+    PST_EVENT_STILL_PAUSED = 12,    /* a warning: a partition has come back from a rebalance paused */
 };
 
 /* Only the library allocates this struct, and later releases may append fields. */

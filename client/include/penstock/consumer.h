@@ -87,8 +87,10 @@ PST_PUBLIC pst_err_t pst_consumer_bounds(struct pst_consumer *consumer, const ch
 /* A paused partition is not fetched, and poll returns none of its records.  Paused partitions keep
  * up to half of fetch.max.bytes of prefetched records, and fetch the rest again when they resume.
  *
- * A partition stays paused if a rebalance takes it and gives it back.  The rebalance callback may resume it.
- * If the member gets other partitions instead, or unsubscribes, the pause ends. */
+ * A partition stays paused if a rebalance takes it and gives it back.  Unless the rebalance callback then
+ * pauses or resumes it, that causes PST_EVENT_STILL_PAUSED.  While the partition is away, its pause ends if
+ * you resume it (which returns PST_ERR_UNKNOWN_PARTITION), call pst_consumer_assignment or unsubscribe, or if
+ * the member gets other partitions instead. */
 PST_PUBLIC pst_err_t pst_consumer_pause(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                         struct pst_error *error);
 PST_PUBLIC pst_err_t pst_consumer_resume(struct pst_consumer *consumer, const char *topic, int32_t partition,
@@ -316,8 +318,9 @@ struct pst_membership {
 
 /* Gets the identity to pass to pst_transaction_send_offsets.  Free it with pst_result_free.
  *
- * A consumer without a rebalance callback may have lost records to a rebalance since your last call, commit
- * or seek.  The generation is then INT32_MAX until the next poll, so that their offsets are refused. */
+ * A consumer without a rebalance callback may have lost records to a rebalance since your last call or
+ * commit.  Until the next poll, pst_transaction_send_offsets then refuses the result, though not a copy of
+ * it. */
 PST_PUBLIC pst_err_t pst_consumer_membership(struct pst_consumer *consumer, const struct pst_membership **ret,
                                              struct pst_error *error);
 

@@ -190,7 +190,7 @@ PST_PUBLIC pst_err_t pst_transaction_commit_consumed(struct pst_producer *produc
  *
  * With enable.auto.offset.store=false, the call waits until every polled record is marked as done or as
  * failed, also those of revoked partitions.  No worker can then add old output to the next transaction.
- * After an error that is not fatal, repeat the call. */
+ * After any error, the next transaction can begin only when a repeated call has succeeded. */
 PST_PUBLIC pst_err_t pst_transaction_abort_and_rewind(struct pst_producer *producer,
                                                       struct pst_consumer *consumer, int64_t timeout_ms,
                                                       struct pst_error *error);

@@ -340,10 +340,32 @@ static void a_pause_outlasts_a_rebalance_until_the_application_resumes(void **st
     join(&run); /* an eager rebalance */
     WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_ASSIGNED] == 2));
     assert_true(is_paused(&run));
+    WAIT_FOR(stage_events[PST_EVENT_STILL_PAUSED].count == 1);
     proxy_set_hook(stage->proxy, break_joins, NULL);
     join(&run);
     WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_REVOKED] == 2));
     MUST_FAIL(PST_ERR_UNKNOWN_PARTITION, pst_consumer_resume(run.consumer, run.topic, 0, &error));
+    proxy_set_hook(stage->proxy, NULL, NULL);
+    take(&run, messages, 1, 2);
+    end(&run);
+}
+
+static void resuming_the_assignment_during_a_rebalance_ends_the_pause(void **state)
+{
+    struct run run = begin(state, 3, NULL, NULL);
+    const struct pst_partitions *assignment;
+    struct pst_message messages[3];
+    struct stage *stage = *state;
+
+    join(&run);
+    take(&run, messages, 0, 0);
+    MUST(pst_consumer_pause(run.consumer, run.topic, 0, &error));
+    proxy_set_hook(stage->proxy, break_joins, NULL);
+    join(&run);
+    WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_REVOKED] == 1));
+    MUST(pst_consumer_assignment(run.consumer, &assignment, &error));
+    assert_int_equal(assignment->count, 0); /* the application finds nothing to resume */
+    pst_result_free(assignment);
     proxy_set_hook(stage->proxy, NULL, NULL);
     take(&run, messages, 1, 2);
     end(&run);
@@ -488,6 +510,7 @@ int main(int argc, char **argv)
         TEST(the_descriptor_asks_for_a_poll_before_the_member_expires),
         TEST(a_commit_after_a_seek_has_the_new_position_or_fails),
         TEST(a_pause_outlasts_a_rebalance_until_the_application_resumes),
+        TEST(resuming_the_assignment_during_a_rebalance_ends_the_pause),
         TEST(a_reset_by_duration_starts_at_the_recent_records),
         TEST(a_missing_permission_is_reported_and_waited_for),
         TEST(failed_commits_are_reported_also_by_close),

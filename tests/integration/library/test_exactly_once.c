@@ -1,4 +1,5 @@
 /* Transactions that commit a consumer's offsets: each input record must reach the output once. */
+#include "client/consumer/consumer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "tests/support/stage.h"
@@ -327,6 +328,46 @@ static void a_commit_waits_for_the_workers(void **state)
     leave(&member);
 }
 
+/* The first record's report stands for a worker that produces after the commit has begun to wait. */
+static void produce_then_mark(const struct pst_delivery *delivery, void *arg)
+{
+    const struct late_job *job = arg;
+
+    if (delivery->tag == NULL)
+        pst_produce(job->member->producer, &(struct pst_record){.topic = output}, arg, NULL);
+    else
+        pst_consumer_mark(job->member->consumer, job->message, NULL);
+}
+
+static void a_commit_gets_the_delivery_reports_that_mark_records(void **state)
+{
+    (void)state;
+    for (int has_fd = 0; has_fd < 2; has_fd++) {
+        struct member member;
+        struct late_job job = {.member = &member};
+        struct pst_client *client;
+        char id[96];
+        int fd;
+
+        make_topics();
+        join(&member, EAGER, MARKS, NULL);
+        pst_producer_free(member.producer);
+        snprintf(id, sizeof id, "transactional.id=%s", topic_name());
+        client = client_open(stage, id, has_fd ? "linger.ms=5" : "linger.ms=80000", NULL);
+        MUST(pst_producer_new(client, produce_then_mark, &job, &member.producer, &error));
+        if (has_fd)
+            MUST(pst_producer_fd(member.producer, &fd, &error));
+        MUST(pst_transactions_init(member.producer, STAGE_WAIT_MS, &error));
+        MUST(pst_transaction_begin(member.producer, &error));
+        job.message = hold_next(&member);
+        MUST(pst_produce(member.producer, &(struct pst_record){.topic = output}, NULL, &error));
+        MUST(commit(&member, STAGE_WAIT_MS));
+        pst_message_release(job.message);
+        leave(&member);
+        pst_client_free(client);
+    }
+}
+
 static void a_rewind_waits_for_the_workers_of_revoked_partitions(void **state)
 {
     const struct pst_message *held;
@@ -340,6 +381,7 @@ static void a_rewind_waits_for_the_workers_of_revoked_partitions(void **state)
     MUST(pst_consumer_subscribe(member.consumer, &(const char *){input}, 1, NULL, NULL, &error));
     process_next(&member, RECORDS); /* the same partitions have come back */
     MUST_FAIL(PST_ERR_REVOKED, commit(&member, STAGE_WAIT_MS));
+    MUST(pst_consumer_commit(member.consumer, &(struct pst_commit){0}, 0, STAGE_WAIT_MS, &error));
     MUST(pst_transaction_abort(member.producer, STAGE_WAIT_MS, &error));
     MUST_FAIL(PST_ERR_TIMED_OUT, rewind_member(&member, 100));
     assert_int_equal(process(&member, held), KAFKA_INVALID_TXN_STATE);
@@ -465,6 +507,7 @@ static pst_err_t send_all_offsets(struct member *member)
     pst_err_t code;
 
     MUST(pst_consumer_membership(member->consumer, &group, &error));
+    assert_in_range(group->generation, 1, 100); /* applications also use it as a fencing token */
     code = pst_transaction_send_offsets(member->producer, group, commits, PARTITIONS, STAGE_WAIT_MS, &error);
     pst_result_free(group);
     return code;
@@ -528,6 +571,71 @@ static void own_offsets_after_a_rebalance_callback_need_only_their_partitions(vo
     leave(&first);
 }
 
+/* Does what an assignment, a poll and a revocation do to a cursor.  Returns how many cursors await marks. */
+static size_t revoke_unmarked(struct pst_consumer *consumer, size_t times)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < times; i++) {
+        struct cursor *cursor = cursor_new(consumer, output, 0);
+
+        assert_true(unfinished_add(&cursor->unfinished, &(struct pst_message){.generation = 1}, 1));
+        pthread_mutex_lock(&consumer->lock);
+        assert_true(cursors_reserve(consumer, 1));
+        cursor_assign(consumer, cursor, 1);
+        cursor_unassign(consumer, cursor);
+        pthread_mutex_unlock(&consumer->lock);
+    }
+    LIST_FOR_EACH (link, &consumer->revoked)
+        count++;
+    return count;
+}
+
+static void an_application_that_never_marks_keeps_few_revoked_partitions(void **state)
+{
+    enum { MANY = 50000 };
+    struct member member;
+    size_t kept;
+
+    (void)state;
+    make_topics();
+    join(&member, EAGER, MARKS, NULL);
+    kept = revoke_unmarked(member.consumer, MANY);
+    assert_in_range(kept, 1, MANY - 1);
+    MUST_FAIL(PST_ERR_TIMED_OUT, commit(&member, 0));
+    assert_int_equal(revoke_unmarked(member.consumer, MANY), kept + MANY);
+    leave(&member);
+}
+
+/* A cooperative member owns its revoked partitions until its callbacks have returned. */
+static void commit_after_revocation(struct pst_consumer *consumer, enum pst_rebalance event,
+                                    const struct pst_partition_name *partitions, size_t count, void *arg)
+{
+    struct member *member = arg;
+
+    (void)consumer, (void)partitions, (void)count;
+    if (event != PST_REBALANCE_ASSIGNED || partition_count(member) != 1 || committed_count() > 0)
+        return;
+    MUST(send_all_offsets(member));
+    MUST(pst_transaction_commit(member->producer, STAGE_WAIT_MS, &error));
+}
+
+static void own_offsets_are_accepted_until_the_member_has_released_their_partitions(void **state)
+{
+    const char *cooperative = "partition.assignment.strategy=cooperative-sticky";
+    struct member first, second;
+
+    (void)state;
+    make_topics();
+    join(&first, cooperative, NO_MARKS, commit_after_revocation);
+    process_next(&first, RECORDS);
+    join(&second, cooperative, NO_MARKS, NULL);
+    await_balance(&first, &second);
+    expect_each_record_once();
+    leave(&first);
+    leave(&second);
+}
+
 int main(int argc, char **argv)
 {
 #define TEST(f) cmocka_unit_test_teardown(f, stage_reset)
@@ -536,6 +644,7 @@ int main(int argc, char **argv)
         TEST(a_commit_in_the_rebalance_callback_keeps_the_work),
         TEST(the_coordinator_refuses_a_member_that_has_not_seen_its_loss),
         TEST(a_commit_waits_for_the_workers),
+        TEST(a_commit_gets_the_delivery_reports_that_mark_records),
         TEST(a_rewind_waits_for_the_workers_of_revoked_partitions),
         TEST(a_failed_record_fails_its_transaction_and_comes_again),
         TEST(no_other_commit_passes_a_failed_record),
@@ -545,6 +654,8 @@ int main(int argc, char **argv)
         TEST(automatic_commits_are_refused),
         TEST(own_offsets_are_refused_if_their_records_were_read_twice),
         TEST(own_offsets_after_a_rebalance_callback_need_only_their_partitions),
+        TEST(an_application_that_never_marks_keeps_few_revoked_partitions),
+        TEST(own_offsets_are_accepted_until_the_member_has_released_their_partitions),
     };
 
     if (argc > 1)
