@@ -1,6 +1,6 @@
 """Backups of a running broker, made and restored as the manual says.  Each holds what was acknowledged before the copy began, exactly
 once, and the restored broker stores new records.  The snapshot needs root."""
-import itertools, os, shutil, subprocess, threading, time
+import itertools, os, re, shutil, subprocess, threading, time
 
 from tests.harness.batches import batch, parse_batches, raw_batches
 from tests.harness.file_systems import Disk, Unavailable, command, enter_mount_namespace
@@ -120,7 +120,8 @@ def read_from_start(client, topic):
         assert error == 0, (topic, offset, error)
         if offset == end:
             return records
-        records += [record for record in parse_batches(data) if record[0] >= offset]
+        batches = [raw.data for raw in raw_batches(data) if not raw.attributes & 0x20]  # a gap after a lost end has a marker
+        records += [record for record in parse_batches(b"".join(batches)) if record[0] >= offset]
         before, offset = offset, max((raw.end for raw in raw_batches(data)), default=offset)
         assert offset > before, (topic, offset)
 
@@ -152,7 +153,7 @@ def restore_and_judge(directory, steps):
         assert [Idempotent(client).send("orders", b"new") for _ in range(3)] == [end, end + 1, end + 2]
         broker.stop()
         # A segment that was started or extended during the copy is reported as a missing end.
-        assert not [line for line in broker.text().splitlines() if " ERROR " in line and ".end.missing" not in line], broker.text()
+        assert not [line for line in broker.text().splitlines() if " ERROR " in line and not re.search(r"\.end\.missing |=end_missing", line)], broker.text()
     finally:
         broker.kill()
 

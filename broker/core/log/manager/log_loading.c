@@ -178,6 +178,15 @@ void log_manager_set_has_all_writes(struct log_manager *manager)
     manager->has_all_writes = true;
 }
 
+static void note_deleted_at_start(struct log_manager *manager, const char *name)
+{
+    if (manager->deleted_at_start == NULL)
+        manager->deleted_at_start = hashmap_new();
+    if (manager->deleted_at_start == NULL ||
+        hashmap_put(manager->deleted_at_start, str_of(name), manager) != PST_OK)
+        log_manager_report(manager, NULL, "out of memory; a topic that was created again may report a loss");
+}
+
 /* Renames a directory that this broker no longer serves, to free its name for a new topic. */
 static void rename_to_stray(struct log_manager *manager, struct log_dir *dir, const char *path,
                             const char *reason)
@@ -185,8 +194,10 @@ static void rename_to_stray(struct log_manager *manager, struct log_dir *dir, co
     char text[1024];
     char *to;
 
-    if (finish_marked_deletion(manager, dir, path))
+    if (finish_marked_deletion(manager, dir, path)) {
+        note_deleted_at_start(manager, strrchr(path, '/') + 1);
         return;
+    }
     to = log_dir_unique_path(path, "-stray");
     if (to != NULL && set_aside_rename(manager->env.files, path, to) == 0)
         snprintf(text, sizeof text, "partition %s was renamed to %s: %s", strrchr(path, '/') + 1,
@@ -691,6 +702,9 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
 
     wanted->text = NULL;
     wanted->status = PST_OFFLINE;
+    if (manager->deleted_at_start != NULL &&
+        hashmap_get(manager->deleted_at_start, log_name(topic, wanted->partition, name)) != NULL)
+        wanted->has_existed = false;
     if (dir == manager->dir_count && is_absent_dir(manager, &wanted->directory)) {
         manager->awaits_disk = find_unmounted(manager) != NULL;
         wanted->text = explain_absent_dir(manager, &wanted->directory);
