@@ -4,6 +4,7 @@ Usage: life_clients.py ROLE SETTINGS_FILE ARGUMENT...
 
 An application prints "TOPIC PARTITION OFFSET VALUE" for each record that was acknowledged or delivered to it. It exits after an error
 that its library calls fatal, and the run starts it again. A value is the time at which it was sent, and begins with its key if it has one."""
+import contextlib
 import http.client
 import itertools
 import json
@@ -66,7 +67,9 @@ def transact(settings: dict[str, str], topic: str) -> None:
 
 
 def consume(settings: dict[str, str], group: str, *topics: str) -> None:
-    consumer = Consumer({**settings, "group.id": group})
+    """By default, librdkafka 2.0.2 has committed past a transaction's record that it never returned, when it was closed at that moment.
+    So this consumer stores each offset itself, and leaves only the commits to the library."""
+    consumer = Consumer({**settings, "group.id": group, "enable.auto.offset.store": False})
     signal.signal(signal.SIGTERM, lambda *_: topics_left.clear())
     topics_left = list(topics)
     consumer.subscribe(topics_left)
@@ -76,6 +79,8 @@ def consume(settings: dict[str, str], group: str, *topics: str) -> None:
             print(record.error(), file=sys.stderr)
         elif record is not None:
             report_record(record)
+            with contextlib.suppress(KafkaException):  # the partition has been revoked
+                consumer.store_offsets(record)
     consumer.close()
 
 
