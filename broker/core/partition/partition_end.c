@@ -3,9 +3,7 @@
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/truncation.h"
-#include "broker/core/partition/batch_reader.h"
 #include "broker/core/partition/partition_internal.h"
-#include "broker/core/partition/partition_log.h"
 
 #include <stdlib.h>
 
@@ -45,22 +43,6 @@ void partition_await_backup(struct partition *partition)
         return;
     log_await_backup(log);
     partition_unpin_log(partition, pin);
-}
-
-bool partition_has_gap_at(struct partition *partition, int64_t offset)
-{
-    struct batch_reader reader = BATCH_READER(.partition = partition, .view = VIEW_END, .may_block = true,
-                                              .reads_headers = true, .offset = offset);
-    struct log_offsets offsets;
-    bool is_in_gap;
-
-    if (!partition_offsets(partition, &offsets) || offset < offsets.local_start ||
-        offsets.end - offset < LOG_GAP_MIN_OFFSETS)
-        return false;
-    is_in_gap = batch_reader_open(&reader, 1) == PST_OK && batch_reader_next(&reader) == PST_OK &&
-                log_is_gap_marker(&reader.batch) && reader.batch.base_offset > offset;
-    batch_reader_free(&reader);
-    return is_in_gap;
 }
 
 enum pst_status partition_extend(struct partition *partition, const uint8_t *bytes, size_t size_bytes)

@@ -21,9 +21,6 @@ MUST_CHECK bool partition_end_of(struct partition *partition, struct partition_e
 void partition_note_reached(struct partition *partition, int64_t offset);
 void partition_await_backup(struct partition *partition);
 
-/* Whether the offset lies in a gap that a lost end has left in the local log. Any thread; blocks. */
-bool partition_has_gap_at(struct partition *partition, int64_t offset);
-
 /* Appends whole batches at their own offsets. Fails as append_outcome_status does. Blocks. */
 MUST_CHECK enum pst_status partition_extend(struct partition *partition, const uint8_t *bytes,
                                             size_t size_bytes);

@@ -3,9 +3,10 @@
 #include "broker/services/backup/backup_round.h"
 
 #include "broker/core/log/files/segment_gap.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/quorum_state.h"
-#include "broker/core/partition/partition_end.h"
+#include "broker/core/partition/batch_reader.h"
 #include "broker/services/backup/copy_parts.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -16,6 +17,23 @@
 #include <sys/stat.h>
 
 /* ---- losses ---- */
+
+/* Whether the offset lies in a gap that a lost end has left in the local log. */
+static bool is_in_marked_gap(struct partition *partition, int64_t offset)
+{
+    struct batch_reader reader = BATCH_READER(.partition = partition, .view = VIEW_END, .may_block = true,
+                                              .reads_headers = true, .offset = offset);
+    struct log_offsets offsets;
+    bool is_in_gap;
+
+    if (!partition_offsets(partition, &offsets) || offset < offsets.local_start ||
+        offsets.end - offset < LOG_GAP_MIN_OFFSETS)
+        return false;
+    is_in_gap = batch_reader_open(&reader, 1) == PST_OK && batch_reader_next(&reader) == PST_OK &&
+                log_is_gap_marker(&reader.batch) && reader.batch.base_offset > offset;
+    batch_reader_free(&reader);
+    return is_in_gap;
+}
 
 /* Whether the log has the history that the entry has saved. A log that has just gone offline has lost
  * nothing. */
@@ -30,7 +48,7 @@ static bool continues_entry(struct partition *partition, const struct manifest_l
     last_epoch = entry->has_copy && entry->copy.end_offset == end
                      ? entry->copy.last_epoch
                      : entry->objects[entry->object_count - 1].last_epoch;
-    if (end > offsets.end || partition_has_gap_at(partition, end - 1))
+    if (end > offsets.end || is_in_marked_gap(partition, end - 1))
         return false;
     return last_epoch < 0 || !partition_epoch_end(partition, last_epoch, -1, &epoch, &epoch_end) ||
            (epoch == last_epoch && epoch_end >= end);

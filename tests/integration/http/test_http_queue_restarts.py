@@ -10,7 +10,7 @@ from tests.harness.client import Closed
 from tests.harness.http_workers import HttpWorker, counts, new_queue
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.queue_client import create_queue
-from tests.harness.share_client import ACCEPT, SETTINGS, Member, initialize, read_records, state, state_call, stored, topic_id
+from tests.harness.share_client import ACCEPT, SETTINGS, Member, initialize, read_records, state, state_call, topic_id
 
 STATE_TOPIC = "__share_group_state"
 SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "penstock.log.append.mode=write",

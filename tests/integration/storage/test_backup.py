@@ -153,7 +153,8 @@ def restore_and_judge(directory, steps):
         assert [Idempotent(client).send("orders", b"new") for _ in range(3)] == [end, end + 1, end + 2]
         broker.stop()
         # A segment that was started or extended during the copy is reported as a missing end.
-        assert not [line for line in broker.text().splitlines() if " ERROR " in line and not re.search(r"\.end\.missing |=end_missing", line)], broker.text()
+        errors = [line for line in broker.text().splitlines() if " ERROR " in line]
+        assert all(re.search(r"\.end\.missing |=end_missing", line) for line in errors), errors
     finally:
         broker.kill()
 
