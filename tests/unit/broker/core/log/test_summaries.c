@@ -234,6 +234,35 @@ static void a_damaged_timestamp_does_not_keep_a_log_for_ever(void **state)
     assert_int_equal(log_retain(fixture.log), 3);
 }
 
+static void a_wrong_index_or_a_lost_file_does_not_keep_a_log_for_ever(void **state)
+{
+    (void)state;
+    remove_summaries();
+    flip(file_of(0, ".timeindex"), 2 - (long)sizeof(struct time_index_entry), 1);
+    reopen(true);
+    assert_int_equal(unlink(file_of(6, ".log")), 0);
+    manual_clock_advance_ms(&fixture.clock, 2 * HOUR_MS);
+    assert_int_equal(log_retain(fixture.log), 3);
+}
+
+static void a_segment_does_not_expire_because_its_newest_batch_is_damaged(void **state)
+{
+    int64_t read_bytes = 0;
+
+    (void)state;
+    begin_log();
+    log_fixture_append(&fixture,
+                       &(struct batch_spec){.count = 3, .timestamp_ms = FIXTURE_NOW_MS - 2 * HOUR_MS});
+    log_fixture_append(&fixture, &plain);
+    roll();
+    log_fixture_close(&fixture);
+    remove_summaries();
+    flip(file_of(0, ".log"), -3, 0);
+    log_fixture_open(&fixture, true, 6);
+    assert_int_equal(log_check_segment(fixture.log, fixture.log->segments[0], &read_bytes), PST_OK);
+    assert_int_equal(log_retain(fixture.log), 0);
+}
+
 /* A follower has copied a compacted log. The offline tools do not always know that, and a topic's policy can
  * change. */
 static void a_gap_before_the_last_batch_is_no_changed_bit(void **state)
@@ -436,6 +465,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_disk_does_not_stop_retention_without_summaries, fill_log,
                                         free_log),
         cmocka_unit_test_setup_teardown(a_damaged_timestamp_does_not_keep_a_log_for_ever, fill_log, free_log),
+        cmocka_unit_test_setup_teardown(a_wrong_index_or_a_lost_file_does_not_keep_a_log_for_ever, fill_log,
+                                        free_log),
+        cmocka_unit_test_teardown(a_segment_does_not_expire_because_its_newest_batch_is_damaged, free_log),
         cmocka_unit_test(a_gap_before_the_last_batch_is_no_changed_bit),
         cmocka_unit_test_setup_teardown(a_folder_without_indexes_gets_its_aborts_back, fill_log, free_log),
         cmocka_unit_test_setup_teardown(the_scrub_derives_each_summary_once, fill_log, free_log),
