@@ -32,9 +32,10 @@ def test_readers_that_were_ahead_skip_no_new_record():
     queue.add(8)
     assert (broker.positions("ahead"), broker.positions("behind")) == ({("jobs", 0): 4}, {("jobs", 0): 2})
     member, delivered = queue.member(), []
-    while 11 not in delivered:
+    new = range(2000000, 2000008)  # the filtered topic has the lost offsets on record, so a gap follows them
+    while new[-1] not in delivered:
         delivered += offsets(member.take())
-    assert sorted(delivered) == [2, *range(4, 12)], delivered
+    assert sorted(delivered) == [2, *new], delivered
     broker.wait_for_offset("derived", LATEST, 18)
     assert sorted((line["group"], line["offset"]) for line in moved) == [("ahead", 4), ("jobs", 4)]
     broker.kill()
