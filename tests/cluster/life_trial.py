@@ -9,6 +9,7 @@ import shutil
 import signal
 import time
 import tomllib
+import traceback
 from collections.abc import Iterator
 
 from tests.cluster import life_history
@@ -102,11 +103,13 @@ class LifeTrial:
         self.known: dict[str, set[int]] = collections.defaultdict(set)  # the seeds that have met each known fault
 
     def seeds(self) -> Iterator[int]:
+        """A seed has the same history with and without --single, which passes over the seeds whose lives have a promotion."""
         seed, end = self.options.seed, time.monotonic() + self.options.seconds
-        yield from IN_CI if self.options.ci else [seed]
-        while time.monotonic() < end:
+        yield from IN_CI if self.options.ci else []
+        while not self.counts["lives"] or time.monotonic() < end:
+            if not (self.options.single and any(step.name == "promote" for step in life_history.draw(seed))):
+                yield seed
             seed = random.Random("after %d" % seed).randrange(1 << 32)
-            yield seed
 
     def run(self) -> list[str]:
         """Returns the violations. A life goes on after one, unless it is stuck."""
@@ -125,6 +128,9 @@ class LifeTrial:
             for number, step in enumerate([Step("install", {}), *life_history.draw(seed)]):
                 found += [] if life.is_over else self.play(life, number, step)
             is_interrupted = False
+        except Exception as error:  # a mistake of the test must not cost a long run its other lives, or its summary
+            traceback.print_exc()
+            found.append("seed %d: the test itself has failed: %r" % (seed, error))
         finally:
             with without_interruption():
                 found += life.close(keep=is_interrupted or bool(found))
