@@ -7,7 +7,7 @@
 
 #define REPORT_INTERVAL_MS 10000
 
-static void count_share_loss(struct share_partition *share, enum loss_cause cause, int64_t count)
+static void count_share_loss(struct share_partition *share, enum share_loss_cause cause, int64_t count)
 {
     struct share_counts *counts = share->flight.counts;
 
@@ -18,7 +18,7 @@ static void count_share_loss(struct share_partition *share, enum loss_cause caus
         counts->expired += (uint64_t)count;
 }
 
-void losses_add_dropped(struct share_partition *share, enum loss_cause cause, int64_t count)
+void losses_add_dropped(struct share_partition *share, enum share_loss_cause cause, int64_t count)
 {
     share->unreported_losses[cause] += count;
     share->flight.dropped[CAUSE_UNKNOWN] += count;
@@ -38,7 +38,7 @@ void losses_collect_dropped(struct share_partition *share)
     }
 }
 
-static void skip_lost_offsets(struct share_partition *share, enum loss_cause cause, int64_t first,
+static void skip_lost_offsets(struct share_partition *share, enum share_loss_cause cause, int64_t first,
                               int64_t last)
 {
     int64_t count = in_flight_skip(&share->flight, first, last);

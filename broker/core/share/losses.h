@@ -21,7 +21,7 @@ void losses_skip_expired(struct share_partition *share);
 bool losses_give_up_expired(struct share_partition *share, int64_t wall_ms);
 
 /* Counts records that are gone without a dead letter. */
-void losses_add_dropped(struct share_partition *share, enum loss_cause cause, int64_t count);
+void losses_add_dropped(struct share_partition *share, enum share_loss_cause cause, int64_t count);
 /* Counts those that the in-flight records have dropped since the last call. */
 void losses_collect_dropped(struct share_partition *share);
 

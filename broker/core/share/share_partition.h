@@ -35,7 +35,7 @@ struct verified_range {
     bool awaits_repair; /* the batch is damaged, and another replica may have it */
 };
 
-enum loss_cause {
+enum share_loss_cause {
     LOSS_RETENTION,
     LOSS_TOPIC_TTL,
     LOSS_RECORD_TTL,
