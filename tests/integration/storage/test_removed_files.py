@@ -30,8 +30,7 @@ def open_segments_are_read_without_their_directory():
     values = broker.client().read_all("t")
     assert len(values) == COUNT
     shutil.rmtree(directory)
-    assert broker.client().read_all("t") == values  # the indexes of the first segments had been unloaded
-    assert "log.index.unsaved file=%s/%s" % (directory, segment(0)) in broker.text()
+    assert broker.client().read_all("t") == values
     broker.kill()
 
 

@@ -207,6 +207,19 @@ static void idle_indexes_are_freed(void **state)
     segment_unref(slice.segment); /* a slice outlives its log */
 }
 
+static void freed_indexes_are_rebuilt_from_open_segments_without_their_folder(void **state)
+{
+    (void)state;
+    fill(&fixtures[0], 5, 10);
+    assert_int_equal(log_fixture_read_all(&fixtures[0]), 50);
+    log_expire_indexes(fixtures[0].log);
+    log_expire_indexes(fixtures[0].log);
+    assert_int_equal(count_loaded(fixtures[0].log), 0);
+    temp_dir_remove(strdup(fixtures[0].path));
+    assert_int_equal(log_fixture_read_all(&fixtures[0]), 50);
+    assert_int_equal(count_loaded(fixtures[0].log), 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -216,6 +229,8 @@ int main(void)
         cmocka_unit_test_teardown(readers_go_on_when_their_indexes_do_not_fit, free_logs),
         cmocka_unit_test_teardown(logs_take_room_from_each_other_at_the_same_time, free_logs),
         cmocka_unit_test_teardown(idle_indexes_are_freed, free_logs),
+        cmocka_unit_test_teardown(freed_indexes_are_rebuilt_from_open_segments_without_their_folder,
+                                  free_logs),
     };
 
     files_without_syncs = posix_files;
