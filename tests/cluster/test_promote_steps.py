@@ -245,4 +245,5 @@ def a_new_secured_cluster_admits_only_its_own() -> None:
 
 TESTS = (a_plain_node_becomes_a_cluster, a_secured_node_becomes_a_cluster, a_node_joins_external_controllers_of_kafka_4_0,
          a_node_joins_external_controllers_of_kafka_4_3, a_node_joins_external_controllers_of_kafka_4_4, a_new_secured_cluster_admits_only_its_own)
-run(*(test for test in TESTS if all(word in test.__name__ for word in sys.argv[1:])))
+if __name__ == "__main__":
+    run(*(test for test in TESTS if all(word in test.__name__ for word in sys.argv[1:])))
