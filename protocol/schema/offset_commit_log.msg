@@ -11,4 +11,6 @@ message OffsetCommitValue value 1 0-4 flexible 4+ {
     commitTimestamp int64 0+
     expireTimestamp int64 1 default -1 ignorable
     topicId uuid 4+ tag 0 ignorable
+    # A Penstock extension: the partition's log on this broker had reached the offset when it was committed.
+    wasReached bool 4+ tag 1000 ignorable
 }

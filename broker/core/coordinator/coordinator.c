@@ -2,6 +2,8 @@
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
+#include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_table.h"
 #include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "common/os/logger.h"
@@ -37,6 +39,21 @@ static void run_task(struct worker_job *job)
     if (!atomic_load_explicit(&task->thread->coordinator->stopping, memory_order_relaxed))
         task->run(task);
     mailbox_post(task->thread->box, &task->mail);
+}
+
+static bool has_partition_reached(void *arg, const struct uuid *topic_id, int32_t index, int64_t offset)
+{
+    const struct coordinator *coordinator = arg;
+    struct partition *partition;
+    struct log_offsets offsets;
+    bool has_reached;
+
+    if (partition_table_find_by_id(coordinator->settings.partition_table, topic_id, index, &partition) !=
+        PST_OK)
+        return false;
+    has_reached = partition_offsets(partition, &offsets) && offset <= offsets.end;
+    partition_unref(partition);
+    return has_reached;
 }
 
 static void start_task(void *arg, int32_t partition, struct shard_task *task)
@@ -380,6 +397,7 @@ enum pst_status coordinator_start(const struct coordinator_settings *settings, s
                                           .options = settings->options,
                                           .write = slot_write,
                                           .is_writable = slot_is_writable,
+                                          .has_reached = has_partition_reached,
                                           .start_task = start_task,
                                           .write_marker = slot_write_marker,
                                           .context = settings->context,

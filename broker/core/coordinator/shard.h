@@ -68,6 +68,8 @@ struct shard_env {
                               uint32_t txn_guard);
     /* Returns true if the ISR is large enough to commit a write now. If NULL, it always is. */
     bool (*is_writable)(void *arg, const struct shard *shard);
+    /* Returns true if this broker has a log of that partition which has reached the offset. May be NULL. */
+    bool (*has_reached)(void *arg, const struct uuid *topic_id, int32_t partition, int64_t offset);
     void (*start_task)(void *arg, int32_t partition, struct shard_task *task);
     /* Like `write`, for a transaction marker. */
     enum kafka_error (*write_marker)(void *arg, struct shard *shard, const struct txn_marker *marker);

@@ -26,14 +26,12 @@
 #include <stdlib.h>
 
 #define SLICE_BYTES          (4u << 20)
-/* A client may commit any number. A log is synced at least every 2^31 offsets, when it rolls, so a position
- * further beyond its synced records was never reached. */
-#define UNSYNCED_OFFSETS_MAX (INT64_C(1) << 32)
+/* A position that no broker has compared with the log is believed up to here. */
+#define UNCHECKED_OFFSET_MAX (INT64_C(1) << 32)
 
 struct end_search {
     const struct api_env *api;
     const struct metadata_image *image;
-    bool may_have_lost_writes;
     bool has_loss;               /* a log has ended below an offset on record */
     struct arena *scratch;       /* for one record */
     struct hashmap *positions;   /* struct group_position, by the record's key without its type */
@@ -54,22 +52,19 @@ struct group_position {
 /* An offset that a group has on record. */
 struct recorded_offset {
     int64_t offset;
-    bool was_delivered; /* a partition's leader has written it, so no client has chosen it */
+    bool was_reached; /* the broker that has written it saw the log reach it */
 };
 
-/* A group can be ahead of a log that has lost nothing, because a client or an operator has put it there. Such
- * a position counts only if there is another reason to expect a loss. */
-static bool is_sign_of_loss(const struct end_search *search, struct partition *partition,
-                            struct recorded_offset recorded)
+/* A group can be ahead of a log that has lost nothing, because a client or an operator has put it there. So
+ * an unchecked position counts only for a lost folder whose checkpoints are gone too. */
+static bool is_sign_of_loss(struct partition *partition, struct recorded_offset recorded)
 {
     struct partition_end end;
 
     if (!partition_end_of(partition, &end) || recorded.offset <= end.reached_offset)
         return false;
-    if (end.is_short && end.reached_offset == 0) /* the checkpoints are gone with the folder */
-        return true;
-    return (recorded.was_delivered || search->may_have_lost_writes || end.is_short) &&
-           recorded.offset - end.reached_offset <= UNSYNCED_OFFSETS_MAX;
+    return recorded.was_reached ||
+           (end.is_short && end.reached_offset == 0 && recorded.offset <= UNCHECKED_OFFSET_MAX);
 }
 
 static void forget_group_position(struct end_search *search, struct str key)
@@ -93,14 +88,14 @@ static enum pst_status raise_group_position(struct end_search *search, struct st
     enum pst_status status = PST_OK;
 
     if (position != NULL) {
-        if (is_sign_of_loss(search, position->partition, recorded))
+        if (is_sign_of_loss(position->partition, recorded))
             position->offset = max_i64(position->offset, recorded.offset);
         return PST_OK;
     }
     if (topic == NULL ||
         partition_table_find_by_id(search->api->partition_table, &topic->id, index, &partition) != PST_OK)
         return PST_OK;
-    if (is_sign_of_loss(search, partition, recorded)) {
+    if (is_sign_of_loss(partition, recorded)) {
         position = malloc(sizeof *position);
         status = position == NULL ? PST_NOMEM : hashmap_put(search->positions, key, position);
         if (status == PST_OK)
@@ -138,7 +133,7 @@ static enum pst_status read_group_record(struct end_search *search, struct coord
     topic = uuid_is_zero(&value.topic_id) ? metadata_topic_find(search->image, key.topic)
                                           : metadata_topic_find_by_id(search->image, &value.topic_id);
     return raise_group_position(search, record->key, topic, key.partition,
-                                (struct recorded_offset){value.offset, false});
+                                (struct recorded_offset){value.offset, value.was_reached});
 }
 
 static struct recorded_offset share_offset_of(int64_t start_offset, int64_t last_offset, int32_t writer_epoch)
@@ -280,7 +275,7 @@ static void note_copied_offsets(const struct end_search *search, const struct me
         if (partition_table_find_by_id(table, &source->id, i, &original) == PST_OK &&
             partition_table_find_by_id(table, &derived->id, i % derived->partition_count, &copy) == PST_OK &&
             copy_position_read(copy, &(struct copy_source){source->id, i}, INT32_MAX, &last) == PST_OK &&
-            is_sign_of_loss(search, original, (struct recorded_offset){last.offset + 1, true}))
+            is_sign_of_loss(original, (struct recorded_offset){last.offset + 1, true}))
             partition_note_reached(original, last.offset + 1);
         partition_unref(copy);
         partition_unref(original);
@@ -365,10 +360,8 @@ static bool settle_short_partitions(struct end_search *search, bool only_interna
 }
 
 /* An ordinary start does not read the coordinators' topics twice. */
-static void note_other_partitions(struct end_search *search, bool has_short)
+static void note_other_partitions(struct end_search *search, bool may_have_loss)
 {
-    bool may_have_loss = has_short || search->may_have_lost_writes;
-
     if (!may_have_loss && log_manager_was_closed(search->api->logs))
         return;
     note_filtered_topics(search);
@@ -380,7 +373,7 @@ static void note_other_partitions(struct end_search *search, bool has_short)
 
 enum pst_status log_ends_settle(const struct api_env *api, bool may_have_lost_writes, bool *ret_has_loss)
 {
-    struct end_search search = {.api = api, .may_have_lost_writes = may_have_lost_writes};
+    struct end_search search = {.api = api};
     bool has_short;
 
     search.scratch = arena_new(SIZE_MAX);
@@ -389,7 +382,7 @@ enum pst_status log_ends_settle(const struct api_env *api, bool may_have_lost_wr
     search.image = metadata_acquire(api->metadata);
     has_short = settle_short_partitions(&search, true); /* a short log cannot be read */
     if (!in_cluster(api->peers)) /* in a cluster, those partitions may be on any broker */
-        note_other_partitions(&search, has_short);
+        note_other_partitions(&search, has_short || may_have_lost_writes);
     has_short |= settle_short_partitions(&search, false);
     /* The recovery points must not stay above the logs, and a log that is still short must stay so. */
     if (has_short && log_manager_checkpoint(api->logs) == PST_NOMEM)

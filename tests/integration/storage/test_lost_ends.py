@@ -8,7 +8,7 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
 from tests.harness.penstock import BUILD, Broker, run, wait_for
-from tests.harness.share_client import Queue, acks_of, offsets, read_records
+from tests.harness.share_client import Queue, acks_of, initialize, offsets, read_records, topic_id
 
 AFTER_GAP = 2000000
 KAFKA_STORAGE_ERROR = 56
@@ -77,13 +77,17 @@ def a_checkpoint_is_enough() -> None:
 
 
 def a_group_that_was_put_beyond_the_end_causes_no_gap() -> None:
-    broker = filled("ahead")
-    commit(broker, 500)
-    assert broker.restart().client().produce("t", RECORD) == (0, 10)
-    commit(broker, 11)
-    commit(broker, 1 << 60, "far")
+    broker = filled("ahead", "replica.high.watermark.checkpoint.interval.ms=20")
+    for group, offset in ("near", 11), ("ahead", 500), ("far", 1 << 31), ("farthest", 1 << 60):
+        commit(broker, offset, group)
+    initialize(broker.client(), "share", (topic_id(broker.client(), "t"), 0), 500)
     broker.lose_power()
-    assert broker.start().client().produce("t", RECORD) == (0, 11) and losses(broker) == []
+    assert broker.start().client().produce("t", RECORD) == (0, 10) and losses(broker) == []
+    wait_for_checkpoint(broker, "t 0 11")
+    broker.lose_power()
+    keep_records(broker, 4)
+    assert broker.start().client().produce("t", RECORD) == (0, AFTER_GAP), "nor does it widen the gap of a real loss"
+    assert losses(broker) == ["t-0 first_offset=4 end_offset=11 cause=end_missing"]
     broker.kill()
 
 

@@ -66,6 +66,9 @@ static void write_commit(struct shard *shard, struct str group, struct str topic
     value.commit_timestamp = committed->commit_ms;
     value.expire_timestamp = committed->expire_ms;
     value.topic_id = committed->topic_id;
+    value.was_reached =
+        shard->env->has_reached != NULL && shard->env->has_reached(shard->env->arg, &committed->topic_id,
+                                                                   committed->partition, committed->offset);
     shard_write(shard, RECORD_OFFSET_COMMIT, &offset_commit_key_schema, &key, &offset_commit_value_schema,
                 committed->expire_ms >= 0 ? VALUE_VERSION_EXPIRING : VALUE_VERSION, &value);
 }
