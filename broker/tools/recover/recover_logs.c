@@ -4,9 +4,11 @@
 
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/partition_metadata.h"
+#include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/services/backup/bucket_note.h"
 #include "broker/tools/recover/salvage.h"
 #include "common/minmax.h"
 #include "protocol/txn_marker.h"
@@ -269,6 +271,14 @@ static enum pst_status repair_real_log(struct partition_check *check)
     return status != PST_OK ? status : closed;
 }
 
+static bool has_bucket(const struct recover *recover)
+{
+    for (unsigned i = 0; i < recover->dirs.count; i++)
+        if (text_file_find(recover->dirs.at[i].path, BUCKET_NOTE_FILE) == PST_OK)
+            return true;
+    return false;
+}
+
 /* A start goes on without these records, so they need no command. But a file that was removed or emptied is
  * no effect of a power cut or of a copy, and the operator may have a backup of it. */
 static void report_short_end(struct partition_check *check, const struct mirror *mirror, bool lacks_segments,
@@ -277,7 +287,9 @@ static void report_short_end(struct partition_check *check, const struct mirror 
     struct log_gap gap = {check->end_offset, checkpointed_end(check)};
     struct recover *recover = check->recover;
     const char *advice =
-        recover->is_member ? "The broker copies what the leader has"
+        recover->is_member    ? "The broker copies what the leader has"
+        : has_bucket(recover) ? "If its bucket may have them, the broker keeps the partition offline until "
+                                "it has asked the store; to go on without them, use --accept-loss"
         : recover->backup_path_count > 0
             ? "The broker goes on without them"
             : "The broker goes on without them; if a backup has them, use --from before you start it";

@@ -139,12 +139,29 @@ def test_the_partition_waits_for_an_intact_copy() -> None:
     broker.stop()
 
 
+def test_the_operator_need_not_wait_for_the_store() -> None:
+    broker = BackedUpBroker("outage", SETTINGS).start()
+    create(broker.client(), "t")
+    broker.fill("t", 5)
+    broker.stop()
+    lose_folder(broker, "t")
+    os.rename(broker.bucket, broker.bucket + ".away")
+    broker.start().wait_for_event("backup.repair.failed").kill()
+    assert "to go on without them, use --accept-loss" in broker.offline("recover", broker.dir).stdout
+    broker.offline("recover", "--accept-loss", broker.dir)
+    assert broker.start().client().produce("t", batch([b"new"])) == (0, AFTER_GAP)
+    broker.kill()
+
+
 def test_a_power_loss_needs_no_store() -> None:
-    broker = BackedUpBroker("power", [*SETTINGS, "replica.high.watermark.checkpoint.interval.ms=20"]).start()
+    broker = BackedUpBroker("power", [*SETTINGS, "replica.high.watermark.checkpoint.interval.ms=20"])
+    broker.settings.append("penstock.tier.backup.interval.ms=100")  # the first round may come before the last record
+    broker.start()
     create(broker.client(), "t")
     broker.fill("t", 5)
     wait_for(lambda: (path := Path(broker.dir, "recovery-point-offset-checkpoint")).exists() and "t 0 5\n" in path.read_text(), "a round's checkpoint")
     broker.stop()
+    broker.settings.pop()
     segment = Path(broker.dir, "t-0", "%020d.log" % 0)
     synced = segment.read_bytes()
     os.rename(broker.bucket, broker.bucket + ".away")
@@ -157,4 +174,5 @@ def test_a_power_loss_needs_no_store() -> None:
 
 
 run(test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
-    test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store)
+    test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
+    test_the_operator_need_not_wait_for_the_store)
