@@ -150,11 +150,8 @@ class Broker:
     def lose_power(self):
         """Kills the broker, and makes its next start take the machine for rebooted. The test removes the lost writes itself."""
         self.kill()
-        path = os.path.join(self.dir, "last-boot")
-        with open(path) as file:
-            text = file.read()
-        with open(path, "w") as file:
-            file.write(text.replace("boot ", "boot 0"))
+        for path in filter(Path.exists, (Path(self.dir, "last-boot"), Path(self.dir, "boot-id"))):
+            path.write_text("0" + path.read_text())
 
     def restart(self):
         self.kill()

@@ -23,15 +23,15 @@ static char *incarnation_path(const char *dir)
     return asprintf(&path, "%s/" FILE_NAME, dir) < 0 ? NULL : path;
 }
 
-/* Appends the file's content up to the epoch: the lines "boot ID" and "lock DEVICE INODE", then "epoch ". */
+/* Appends the file's content up to the epoch. Earlier releases compare all of it, and write no id after
+ * "boot". */
 static enum pst_status describe_lock(const struct stat *lock, struct buf *out)
 {
-    last_boot_append_boot(out);
-    buf_printf(out, "lock %ju %ju\nepoch ", (uintmax_t)lock->st_dev, (uintmax_t)lock->st_ino);
+    buf_printf(out, "boot lock %ju %ju\nepoch ", (uintmax_t)lock->st_dev, (uintmax_t)lock->st_ino);
     return out->status;
 }
 
-int64_t incarnation_dead_epoch(const char *dir, const struct stat *lock)
+int64_t incarnation_dead_epoch(const char *home_path, const char *dir, const struct stat *lock)
 {
     char *path = incarnation_path(dir);
     int64_t epoch = -1;
@@ -40,7 +40,8 @@ int64_t incarnation_dead_epoch(const char *dir, const struct stat *lock)
     size_t length;
 
     buf_init(&ours, FILE_BYTES_MAX);
-    if (path != NULL && file_read_all(path, FILE_BYTES_MAX, &text, &length) == PST_OK) {
+    if (path != NULL && last_boot_compare(home_path, NULL) != BOOT_OTHER &&
+        file_read_all(path, FILE_BYTES_MAX, &text, &length) == PST_OK) {
         if (describe_lock(lock, &ours) != PST_OK || length <= ours.length || text[length - 1] != '\n' ||
             memcmp(text, ours.at, ours.length) != 0 ||
             !str_parse_i64(str_of_bytes(text + ours.length, length - ours.length - 1), &epoch))

@@ -5,9 +5,10 @@
  * controllers check for an unclean shutdown and assign a new broker epoch.
  *
  * While a process is registered, the file contains its broker epoch and identifies the lock that it holds:
- * the machine's boot id, and the device and inode of the locked file. A later process that holds the very
- * same lock knows that the earlier process is dead. A copy of the directory, another machine or a replaced
- * lock file proves nothing: the earlier process may still be running.
+ * the device and inode of the locked file. A later process that holds the very
+ * same lock in the same boot (log/files/last_boot.h) knows that the earlier process is dead. A copy of the
+ * directory, another machine or a replaced lock file proves nothing: the earlier process may still be
+ * running.
  *
  * Thread: control. */
 #ifndef PENSTOCK_BROKER_CORE_METADATA_INCARNATION_H
@@ -20,8 +21,9 @@
 #include <sys/stat.h>
 
 /* Returns the broker epoch of the process that held `lock` before the caller, or -1 if that process is
- * unknown or not provably dead. */
-int64_t incarnation_dead_epoch(const char *dir, const struct stat *lock);
+ * unknown or not provably dead. home_path is the directory with "boot-id", which this start must not have
+ * replaced yet. */
+int64_t incarnation_dead_epoch(const char *home_path, const char *dir, const struct stat *lock);
 /* Records that the holder of `lock` has registered. Logs a failure. */
 void incarnation_save(const struct file_ops *files, const char *dir, const struct stat *lock, int64_t epoch);
 /* Creates the file in `dir`, or empties it. Logs a failure. */

@@ -212,9 +212,10 @@ static void quorum_register(struct metadata *md, const struct metadata_registrat
                             struct metadata_op *op)
 {
     struct quorum_metadata *quorum = quorum_metadata_of(md);
-    int64_t dead_epoch = registration->lock.st_ino == 0 || quorum->has_registration_result
-                             ? -1
-                             : incarnation_dead_epoch(quorum->copy_dir, &registration->lock);
+    int64_t dead_epoch =
+        registration->lock.st_ino == 0 || quorum->has_registration_result
+            ? -1
+            : incarnation_dead_epoch(md->settings.dir, quorum->copy_dir, &registration->lock);
 
     /* Only one start tries to fence the predecessor, because each attempt prolongs the session that the
      * new incarnation must wait out. */

@@ -5,6 +5,7 @@
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/options/options.h"
 #include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
@@ -16,10 +17,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Appends the file's content up to the time. */
-static void describe_boot(struct log_manager *logs, struct buf *out)
+/* Appends the content of "last-boot" up to the time. Earlier releases write no id after the first word, and
+ * take any other text for a reboot. */
+static void describe_mounts(struct log_manager *logs, struct buf *out)
 {
-    last_boot_append_boot(out);
+    buf_printf(out, "boot ");
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++)
         last_boot_append_dir(out, log_dir_path(log_manager_dir(logs, i)));
     buf_printf(out, "loss ");
@@ -35,22 +37,34 @@ static bool was_stopped_cleanly(const struct log_manager *logs, const char *last
     return log_manager_was_closed(logs) || (listed > 0 && log_manager_closed_count(logs) >= listed);
 }
 
-/* Parses "TIME [END]...". A release that wrote only the time has left no ends. Returns PST_CORRUPT otherwise.
- */
-static enum pst_status parse_boot_loss(struct power_loss *loss, struct str text)
+/* Parses the line "TIME [END]..." of "boot-id". The ends count only if they belong to the loss that
+ * "last-boot" names. */
+static enum pst_status parse_txn_ends(struct power_loss *loss, struct str line)
 {
+    struct str text = str_of_bytes(line.at, line.length - (line.length > 0)), word;
     size_t capacity = 0;
-    struct str word;
+    int64_t loss_ms;
 
-    if (!str_next_part(&text, ' ', &word) || !str_parse_i64(word, &loss->loss_ms))
-        return PST_CORRUPT;
+    if (!str_next_part(&text, ' ', &word) || !str_parse_i64(word, &loss_ms) || loss_ms != loss->loss_ms)
+        return PST_OK;
     while (text.length > 0 && str_next_part(&text, ' ', &word)) {
         if (!ARRAY_RESERVE(loss->txn_ends, capacity, (size_t)loss->txn_end_count + 1))
             return PST_NOMEM;
-        if (!str_parse_i64(word, &loss->txn_ends[loss->txn_end_count++]))
-            return PST_CORRUPT;
+        if (!str_parse_i64(word, &loss->txn_ends[loss->txn_end_count++])) {
+            loss->txn_end_count = 0;
+            break;
+        }
     }
     return PST_OK;
+}
+
+/* An earlier release has noted only the time of a loss. Once the transactions of that time have timed out,
+ * the loss is no reason to abort the open ones. */
+static void forget_old_loss(struct power_loss *loss, const struct api_env *api)
+{
+    if (loss->txn_end_count == 0 &&
+        loss->loss_ms < clock_wall_ms(api->clock) - OPTION_NOW(api->options, transaction_max_timeout_ms))
+        loss->loss_ms = 0;
 }
 
 void power_loss_assume(struct power_loss *loss, const struct clock *clock)
@@ -61,8 +75,9 @@ void power_loss_assume(struct power_loss *loss, const struct clock *clock)
 
 enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *api, const char *dir)
 {
-    enum pst_status status = PST_CORRUPT;
-    struct buf ours;
+    enum pst_status status = PST_OK;
+    enum boot_match boot = BOOT_OTHER;
+    struct buf ours, ends;
     size_t length;
     char *text;
 
@@ -70,20 +85,24 @@ enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *a
     if (text_file_load(dir, LAST_BOOT_FILE, LAST_BOOT_BYTES_MAX, &text, &length, NULL) != PST_OK)
         return PST_OK;
     buf_init(&ours, LAST_BOOT_BYTES_MAX);
-    describe_boot(api->logs, &ours);
-    if (ours.status == PST_OK && length > ours.length && memcmp(text, ours.at, ours.length) == 0)
-        status = parse_boot_loss(loss, str_of_bytes(text + ours.length, length - ours.length - 1));
-    loss->is_same_boot = status == PST_OK;
-    loss->may_have_lost_writes = !loss->is_same_boot && !was_stopped_cleanly(api->logs, text);
-    if (!loss->is_same_boot) {
+    buf_init(&ends, LAST_BOOT_BYTES_MAX);
+    describe_mounts(api->logs, &ours);
+    if (ours.status == PST_OK && length > ours.length && memcmp(text, ours.at, ours.length) == 0 &&
+        str_parse_i64(str_of_bytes(text + ours.length, length - ours.length - 1), &loss->loss_ms))
+        boot = last_boot_compare(dir, &ends);
+    loss->is_same_boot = boot == BOOT_SAME;
+    loss->may_have_lost_writes = boot == BOOT_OTHER && !was_stopped_cleanly(api->logs, text);
+    if (boot == BOOT_SAME)
+        status = parse_txn_ends(loss, buf_view(&ends));
+    if (boot == BOOT_OTHER)
         loss->loss_ms = 0;
-        loss->txn_end_count = 0;
-    }
+    forget_old_loss(loss, api);
     if (loss->may_have_lost_writes)
         power_loss_assume(loss, api->clock);
+    buf_free(&ends);
     buf_free(&ours);
     free(text);
-    return status == PST_NOMEM ? status : PST_OK;
+    return status;
 }
 
 /* All records of a partition without a log may be from before the loss. */
@@ -113,6 +132,16 @@ static enum pst_status note_txn_ends(struct power_loss *loss, const struct api_e
     return PST_OK;
 }
 
+/* Frees the text. */
+static bool save_boot_file(const struct file_ops *files, const char *dir, const char *name, struct buf *text)
+{
+    enum pst_status status = text_file_save(files, dir, name, text);
+
+    if (status != PST_OK)
+        LOG_WARN("boot.unsaved", "path=%s/%s reason=\"%s\"", dir, name, pst_status_text(status));
+    return status == PST_OK;
+}
+
 enum pst_status power_loss_save(struct power_loss *loss, const struct api_env *api,
                                 const struct file_ops *files, const char *dir)
 {
@@ -123,13 +152,16 @@ enum pst_status power_loss_save(struct power_loss *loss, const struct api_env *a
     if (status != PST_OK || (loss->is_same_boot && !lacks_ends))
         return status;
     buf_init(&text, LAST_BOOT_BYTES_MAX);
-    describe_boot(api->logs, &text);
+    describe_mounts(api->logs, &text);
+    buf_printf(&text, "%" PRId64 "\n", loss->loss_ms);
+    if (!save_boot_file(files, dir, LAST_BOOT_FILE, &text)) /* the old boot id must go on showing the loss */
+        return PST_OK;
+    buf_init(&text, LAST_BOOT_BYTES_MAX);
+    last_boot_append_boot(&text);
     buf_printf(&text, "%" PRId64, loss->loss_ms);
     for (int32_t i = 0; i < loss->txn_end_count; i++)
         buf_printf(&text, " %" PRId64, loss->txn_ends[i]);
     buf_append_text(&text, "\n");
-    status = text_file_save(files, dir, LAST_BOOT_FILE, &text);
-    if (status != PST_OK)
-        LOG_WARN("boot.unsaved", "path=%s/" LAST_BOOT_FILE " reason=\"%s\"", dir, pst_status_text(status));
+    save_boot_file(files, dir, BOOT_ID_FILE, &text);
     return PST_OK;
 }

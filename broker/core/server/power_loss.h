@@ -1,9 +1,12 @@
 /* Tells a power loss, which takes unsynced writes, from a crash of the process, which takes none.
  *
- * The file "last-boot" names the boot of the machine, the log directories and the mounts of their file
- * systems. An unclean start under other names may have lost writes. That includes a start from a backup of a
- * running broker. The file then also notes where the partitions of the transaction coordinator ended, because
- * the clocks of two boots cannot be compared.
+ * The file "last-boot" names the log directories and the mounts of their file systems, and "boot-id" names
+ * the boot of the machine. An unclean start under other names may have lost writes. That includes a start
+ * from a backup of a running broker. "boot-id" then also notes where the partitions of the transaction
+ * coordinator ended, because the clocks of two boots cannot be compared.
+ *
+ * There are two files because earlier releases know only "last-boot", and compare all of it. After a run of
+ * such a release, the mounts alone decide whether open transactions are aborted.
  *
  * Thread: control. The functions block. */
 #ifndef PENSTOCK_BROKER_CORE_SERVER_POWER_LOSS_H
@@ -30,13 +33,13 @@ struct power_loss {
     int64_t loss_ms; /* the wall-clock time of that start, or 0 */
 };
 
-/* Reads the file in `dir`. Call it before the logs are opened. Fails with PST_NOMEM. */
+/* Reads the files in `dir`. Call it before the logs are opened. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *api,
                                            const char *dir);
 /* Treats this start like one after a power loss, because a log has lost its end in some other way. */
 void power_loss_assume(struct power_loss *loss, const struct clock *clock);
-/* Updates the file, and logs a failure to write it. Call it once the logs have their final ends. Fails with
- * PST_NOMEM. */
+/* Updates the files, and logs a failure to write them. Call it once the logs have their final ends. Fails
+ * with PST_NOMEM. */
 MUST_CHECK enum pst_status power_loss_save(struct power_loss *loss, const struct api_env *api,
                                            const struct file_ops *files, const char *dir);
 

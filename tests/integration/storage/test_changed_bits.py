@@ -84,6 +84,7 @@ CASES = [
     ("meta.properties", 0, [after(b"\ncluster.id=", 3), after(b"node.id=", bit=1), after(b"directory.id=", 3)]),
     (".kafka_cleanshutdown", 0, [at(-2)]),
     ("last-boot", 0, [at(5)]),
+    ("boot-id", 0, [at(5)]),
     ("metadata.copy", 0, [at(200)]),
     ("penstock-bucket", 0, [at(5), at(30)]),
     ("penstock-last-schema-id", 0, [at(0, 1)]),

@@ -5,7 +5,8 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.batches import raw_batches
 from tests.harness.messages import ask
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import Broker, left_out, run, wait_for
+from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
 from tests.harness.transactions import Producer, fetch, patient, read_committed
 
 STATE, OFFSETS = "__transaction_state", "__consumer_offsets"
@@ -27,8 +28,9 @@ def keep_batches(broker, partition, count):
 
 
 def reboot(broker):
-    for path in Path(broker.dir).glob("last-boot"):
-        path.write_text(path.read_text().replace("boot ", "boot 0"))
+    """The mounts of two boots can look alike, so only the id changes."""
+    path = Path(broker.dir, "boot-id")
+    path.write_text("0" + path.read_text())
 
 
 def commit_offset(producer, topic, offset):
@@ -124,7 +126,7 @@ def a_producer_cannot_commit_the_rest_of_a_forgotten_transaction():
 
 def only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics():
     broker = start("open")
-    assert Path("/proc/sys/kernel/random/boot_id").read_text() in Path(broker.dir, "last-boot").read_text()
+    assert Path("/proc/sys/kernel/random/boot_id").read_text() in Path(broker.dir, "boot-id").read_text()
     for number, (loses_power, is_synced) in enumerate([(True, False), (False, False), (True, True)]):
         topic = "t%d" % number
         create(broker.client(), topic, {"flush.messages": "1"} if is_synced else {})
@@ -162,6 +164,28 @@ def a_clock_that_is_behind_after_the_power_loss_changes_nothing():
     send(later, "t", b"later")
     later.client = broker.restart().client()
     assert end(later) == 0 and settled(later.client, "t") == [b"later"]
+    broker.stop()
+
+
+def a_change_of_release_after_a_kill_is_no_power_loss():
+    """The machine has lost power long ago, and the previous release has noted the time."""
+    if not has_commit(PREVIOUS_RELEASE):
+        left_out("the upgrade needs the commit of the previous release")
+        return
+    previous = os.path.abspath(os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd"))
+    broker = Broker("releases", ["transaction.state.log.num.partitions=1"])
+    broker.program = previous
+    create(broker.start().client(), "t")
+    for program in "penstockd", previous, "penstockd":
+        producer = Producer(broker.client(), "app")
+        send(producer, "t", b"debit")
+        broker.kill()
+        path = Path(broker.dir, "last-boot")
+        path.write_text(path.read_text().replace("loss 0", "loss 1700000000000"))
+        broker.program = program
+        producer.client = broker.start().client()
+        assert end(producer) == 0, program
+    assert settled(broker.client(), "t") == [b"debit"] * 3
     broker.stop()
 
 
@@ -290,7 +314,7 @@ def only_a_broker_may_have_a_producer_fenced():
 
 run(no_pair_of_lost_tails_commits_an_unfinished_transaction, forgotten_offsets_are_not_committed_by_the_next_transaction,
     a_producer_cannot_commit_the_rest_of_a_forgotten_transaction, only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics,
-    a_clock_that_is_behind_after_the_power_loss_changes_nothing,
+    a_clock_that_is_behind_after_the_power_loss_changes_nothing, a_change_of_release_after_a_kill_is_no_power_loss,
     an_added_disk_is_no_power_loss, a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log, a_transaction_on_unsynced_topics_syncs_nothing,
     health_reports_a_transaction_that_the_broker_may_not_abort, a_new_epoch_does_not_continue_a_transaction_without_a_marker,
     a_running_broker_aborts_a_hanging_transaction_once_it_verifies,

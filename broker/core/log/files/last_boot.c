@@ -45,7 +45,7 @@ void last_boot_append_boot(struct buf *out)
     }
     if (file != NULL)
         fclose(file);
-    buf_printf(out, "boot %.*s\n", (int)strcspn(id, "\n"), id);
+    buf_printf(out, "%.*s\n", (int)strcspn(id, "\n"), id);
 }
 
 void last_boot_append_dir(struct buf *out, const char *path)
@@ -56,31 +56,42 @@ void last_boot_append_dir(struct buf *out, const char *path)
         buf_printf(out, "directory %ju mount %ju\n", (uintmax_t)info.st_ino, mount_serial(info.st_dev));
 }
 
-/* Frees the line. */
-static bool take_boot_line(const char *text, size_t length, struct buf *line)
+enum boot_match last_boot_compare(const char *home_path, struct buf *rest)
 {
-    bool is_found =
-        line->status == PST_OK && line->length > 0 && memmem(text, length, line->at, line->length) != NULL;
+    struct buf line;
+    size_t length;
+    bool is_same;
+    char *text;
+    enum pst_status status =
+        text_file_load(home_path, BOOT_ID_FILE, LAST_BOOT_BYTES_MAX, &text, &length, NULL);
 
-    buf_free(line);
-    return is_found;
+    if (status != PST_OK)
+        return status == PST_NOT_FOUND ? BOOT_UNKNOWN : BOOT_OTHER;
+    buf_init(&line, LINE_BYTES_MAX);
+    last_boot_append_boot(&line);
+    is_same = line.status == PST_OK && length >= line.length && memcmp(text, line.at, line.length) == 0;
+    if (is_same && rest != NULL)
+        buf_append(rest, text + line.length, length - line.length);
+    buf_free(&line);
+    free(text);
+    return is_same ? BOOT_SAME : BOOT_OTHER;
 }
 
 bool last_boot_is_current(const char *home_path, const char *dir_path)
 {
-    struct buf boot, dir;
+    struct buf line;
     bool is_current;
     size_t length;
     char *text;
 
-    if (text_file_load(home_path, LAST_BOOT_FILE, LAST_BOOT_BYTES_MAX, &text, &length, NULL) != PST_OK)
+    if (last_boot_compare(home_path, NULL) != BOOT_SAME ||
+        text_file_load(home_path, LAST_BOOT_FILE, LAST_BOOT_BYTES_MAX, &text, &length, NULL) != PST_OK)
         return false;
-    buf_init(&boot, LINE_BYTES_MAX);
-    buf_init(&dir, LINE_BYTES_MAX);
-    last_boot_append_boot(&boot);
-    last_boot_append_dir(&dir, dir_path);
-    is_current = take_boot_line(text, length, &boot);
-    is_current &= take_boot_line(text, length, &dir);
+    buf_init(&line, LINE_BYTES_MAX);
+    last_boot_append_dir(&line, dir_path);
+    is_current =
+        line.status == PST_OK && line.length > 0 && memmem(text, length, line.at, line.length) != NULL;
+    buf_free(&line);
     free(text);
     return is_current;
 }

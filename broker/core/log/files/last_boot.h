@@ -1,18 +1,30 @@
-/* The lines of the file "last-boot" that name the boot of the machine and the mounts of the log directories.
- * server/power_loss.h explains the file. Any thread; the functions block. */
+/* The files "last-boot" and "boot-id", which name the mounts of the log directories and the boot of the
+ * machine. server/power_loss.h explains them. Any thread; the functions block. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_LAST_BOOT_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_LAST_BOOT_H
 
 #include "common/buf.h"
 
 #define LAST_BOOT_FILE      "last-boot"
+#define BOOT_ID_FILE        "boot-id"
 #define LAST_BOOT_BYTES_MAX (4 << 20)
 
-/* Each appends the line for the present state. A directory that cannot be found has none. */
+enum boot_match {
+    BOOT_UNKNOWN, /* the file is missing, as after a run of an earlier release */
+    BOOT_SAME,
+    BOOT_OTHER
+};
+
+/* Appends the first line of "boot-id" for the present boot. */
 void last_boot_append_boot(struct buf *out);
+/* Appends a directory's line of "last-boot". A directory that cannot be found has none. */
 void last_boot_append_dir(struct buf *out, const char *path);
 
-/* Whether the file in home_path has both lines, so that the directory has all that the broker has written. */
+/* Compares "boot-id" in home_path with the present boot. With BOOT_SAME, it appends the rest of the file to
+ * `rest`, which may be NULL. */
+enum boot_match last_boot_compare(const char *home_path, struct buf *rest);
+/* Whether the files in home_path name this boot and this mount, so that the directory has all that the broker
+ * has written. */
 bool last_boot_is_current(const char *home_path, const char *dir_path);
 
 #endif
