@@ -93,6 +93,7 @@ class Judge:
 
     def begin_step(self) -> None:
         self.remains: dict[Partition, Remains] = {}
+        self.outages: list[Finding] = []
         self.reused: dict[Partition, set[int]] = collections.defaultdict(set)
         self.repeated: dict[Partition, list[Line]] = collections.defaultdict(list)
 
@@ -123,6 +124,17 @@ class Judge:
         self.listen()
         self.owed[partition] = {key: line._replace(offset=-1) for key, line in self.owed[partition].items() if line.offset < saved_below}
         self.names[partition] = {}
+
+    def note_new_name(self, partition: Partition, topic: str) -> bool:
+        """The operator has brought a deleted topic back under another name. The records that it serves are no longer owed under the old one."""
+        self.routes.forget()
+        moved = set(read_partition(self.routes, topic, partition[1]).readable.values())
+        self.owed[partition] = {key: line for key, line in self.owed[partition].items() if line.value not in moved}
+        return True
+
+    def note_outage(self, partition: Partition, remedy: str) -> None:
+        """The operator has followed the manual, and yet had to do more before the partition could be read."""
+        self.outages.append(Finding("record", "%s-%d could not be read until the operator %s" % (*partition, remedy)))
 
     # ---- the verdict ----
 
@@ -159,6 +171,7 @@ class Judge:
 
     def verdict(self, since: int, committed: dict[Partition, int], is_reported: Callable[[Partition], bool]) -> Iterator[Finding]:
         """Follows examine(). `committed` has the offsets of the groups from before that call."""
+        yield from self.outages
         for partition in PARTITIONS:
             remains = self.remains.get(partition)
             for rule, symptom in (*self.judge_records(partition, since, is_reported(partition)), *self.judge_offsets(partition),

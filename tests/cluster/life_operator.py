@@ -203,8 +203,8 @@ class LifeOperator(Operator):
         self.apps.configure()
         self.start()
 
-    def delete_and_undelete(self) -> None:
-        """The topic is deleted by mistake, and its consumer goes on until the operator has noticed."""
+    def delete_and_undelete(self, producer: str) -> None:
+        """The topic is deleted by mistake. Its consumer goes on until the operator has noticed, and its producer may write in that time."""
         partition, consumers = ("invoices", 0), [app for app in self.apps.services if app.group == "books"]
         if not self.site.has_backup:  # a promotion has dropped the setting
             self.back_up()
@@ -214,9 +214,18 @@ class LifeOperator(Operator):
         self.judge.note_deletion(partition, saved_below)
         self.apps.stop(consumers)  # Java's consumer would create the topic at once, but ours has to subscribe again
         self.site.wait(lambda: self.apps.keep_running() or time.sleep(0.3) or partition in self.committed(), "the consumer to go on")
+        if producer == "writes":
+            self.apps.run_batch_jobs()
+            self.site.wait(lambda: not any(app.is_running() for app in self.apps.batch_jobs), "the end of the batch jobs")
         time.sleep(1)
         self.apps.stop(consumers)
-        self.follow_printed(self.must(self.command_of("bucket-backup.md", "penstock undelete", orders="invoices") + self.head()))
+        line = self.command_of("bucket-backup.md", "penstock undelete", orders="invoices") + self.head()
+        if producer == "writes" and "another name with --as" in self.type(line + " --dry-run").stdout:
+            name = "invoices-%d" % time.monotonic_ns()
+            self.follow_printed(self.must(line + " --as " + name))
+            self.site.wait(lambda: self.judge.note_new_name(partition, name), "the records of " + name)
+        else:
+            self.follow_printed(self.must(line))
 
     def clean_up_groups(self) -> None:
         """The operator has looked at a topic with a group, and later deletes all groups without members. A refusal is fine."""
@@ -270,8 +279,6 @@ class LifeOperator(Operator):
             self.must(printed_lines(steps, 1)[0][0])
             for node, line in zip(nodes, printed_lines(steps, 2)[0], strict=True):
                 shutil.copy(shlex.split(line)[2], node.file)
-                # The printed files lack the store. The node would refuse the tiered topic and ask for this line, at the cost of another start.
-                node.add_settings("penstock.tier.url=" + site.bucket)
         else:
             shared, *own = printed_lines(steps, 1)
             for node in nodes[1:]:
@@ -281,6 +288,13 @@ class LifeOperator(Operator):
         site.is_combined = True
         site.start(1, 2, 3)
         self.wait_for_brokers()
+        if "set penstock.tier.url" in self.daemon.text(self.daemon.log_offset):
+            self.judge.note_outage(("events", 0), "set penstock.tier.url again")
+            for node in nodes:
+                node.add_settings("penstock.tier.url=" + site.bucket)
+            site.stop_all()
+            site.start(1, 2, 3)
+            self.wait_for_brokers()
         for line in printed_lines(steps, 3)[0]:
             self.insist(line)
         self.wait_until_well()

@@ -122,6 +122,12 @@ class Site(Testbed):
         with open(self.path("operator.log"), "a") as f:
             f.write("%s %s\n" % (time.strftime("%H:%M:%S", time.gmtime()), text.rstrip()))
 
+    def stop_all(self) -> None:
+        for node in self.daemons.values():
+            node.expected = False
+            node.process.terminate()
+        self.wait(lambda: not any(node.is_alive() for node in self.daemons.values()), "the nodes to stop")
+
     def cut_power(self, node: Node, chance: random.Random) -> None:
         combined.signal_node(node, signal.SIGSTOP)
         self.wait(lambda: is_suspended(node.process.pid), "the node to be suspended")

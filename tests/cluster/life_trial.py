@@ -11,6 +11,7 @@ import time
 import tomllib
 import traceback
 from collections.abc import Iterator
+from pathlib import Path
 
 from tests.cluster import life_history
 from tests.cluster.accident_trial import without_interruption
@@ -27,13 +28,13 @@ from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
 
 IN_CI = (2, 33)  # together they have every step of a single node
 LOOKS_FOR_A_LOSS = 6  # half a second apart, because the status may lag behind
+SECOND_CHANCES = 2  # for a seed that has missed its known fault, because timing can hide one
+KNOWN = tomllib.loads(Path(__file__).with_name("life_known.toml").read_text())
 
 
 def known_fault(step: str, finding: Finding) -> str | None:
     """Returns the name of the entry in life_known.toml that describes the finding."""
-    with open(os.path.join(os.path.dirname(__file__), "life_known.toml"), "rb") as f:
-        entries = tomllib.load(f)
-    return next((name for name, entry in entries.items() if re.fullmatch(entry["step"], step)
+    return next((name for name, entry in KNOWN.items() if re.fullmatch(entry["step"], step)
                  and any(rule == finding.rule and re.fullmatch(symptom, finding.symptom, re.S) for rule, symptom in entry["findings"])), None)
 
 
@@ -114,9 +115,21 @@ class LifeTrial:
     def run(self) -> list[str]:
         """Returns the violations. A life goes on after one, unless it is stuck."""
         found = [violation for seed in self.seeds() for violation in self.live(seed)]
-        for name, seeds in sorted(self.known.items()):
-            print("known: %s (seeds %s)" % (name, ", ".join(map(str, sorted(seeds)))))
+        if self.options.ci and not found:
+            found = self.outdated_entries()
+        for name in sorted(KNOWN):
+            print("known: %s (%s)" % (name, "seeds " + ", ".join(map(str, sorted(self.known[name]))) if self.known[name] else "not met"))
         return found
+
+    def outdated_entries(self) -> list[str]:
+        """An entry that outlives its fault would hide the fault's return, so it is a violation."""
+        def missed() -> dict[str, int]:
+            return {name: entry["seed"] for name, entry in KNOWN.items() if "seed" in entry and not self.known[name]}
+        for _ in range(SECOND_CHANCES):
+            if found := [violation for seed in set(missed().values()) for violation in self.live(seed)]:
+                return found
+        return ["seed %d no longer finds %s; if the fault is fixed, delete its entry in life_known.toml" % (seed, name)
+                for name, seed in missed().items()]
 
     def summary(self) -> dict[str, int]:
         return dict(self.counts)
