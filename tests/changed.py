@@ -6,19 +6,24 @@
 
 tests/areas.py says which tests cover which code. A changed test runs itself, and changed test code runs the tests that use it."""
 import argparse
+import functools
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 from tests.areas import ROOT, all_tests, files_matching, tests_of
 
+SOURCE_FOLDERS = ["broker", "client", "common", "conf", "protocol", "tests"]
 USES = re.compile(r'^#include "([^"]+)\.[ch]"|^\s*(?:from|import) (tests[\w.]*)(?: import ([\w, ]+))?', re.M)
 
 
 def git(*words):
+    if not shutil.which("git") or not (ROOT / ".git").exists():  # git would otherwise answer for a repository further up
+        sys.exit("Only git can say what has changed, and it is missing or this tree is no clone. Name a folder with DIR=FOLDER.")
     done = subprocess.run(["git", *words], cwd=ROOT, stdout=subprocess.PIPE, text=True)
     if done.returncode != 0:
         sys.exit("git cannot say what has changed. Name a commit with SINCE=COMMIT, or a folder with DIR=FOLDER.")
@@ -39,28 +44,38 @@ def modules_used_by(path):
     return used
 
 
+@functools.cache
+def uses_of_test_code():
+    return {path: modules_used_by(path) for path in files_matching(["tests/**/*.py", "tests/**/*.[ch]"])}
+
+
 def users_of(files):
     """Returns the tests that include or import one of these files, directly or through other test code."""
-    uses = {path: modules_used_by(path) for path in files_matching(["tests/**/*.py", "tests/**/*.[ch]"])}
     reached, added = set(), set(files)
     while added:
         reached |= added
         modules = {os.path.splitext(path)[0] for path in added if path.startswith("tests/") or path.endswith(".h")}
-        added = {path for path, used in uses.items() if used & modules} - reached
+        added = {path for path, used in uses_of_test_code().items() if used & modules} - reached
     return reached.intersection(all_tests())
 
 
 def stand_ins(path):
-    """Returns the files whose tests cover this one. A deleted file is in no area, so its nearest remaining neighbors stand in for it."""
+    """Returns the files whose tests cover this one.
+
+    A deleted file is in no area, so its nearest remaining neighbors stand in for it. A test's data has the scripts beside it that name it."""
     parts = Path(path).parts
     if parts[:3] == ("tests", "fuzz", "corpus"):
         return ["tests/fuzz/fuzz_%s.c" % parts[3]]
     if path.endswith(".md"):
         return ["README.md"]
+    if parts[0] == "tests" and not path.endswith(".py"):
+        scripts = (ROOT / path).parent.glob("*.py") if len(parts) > 2 else []
+        return [path, *(str(script.relative_to(ROOT)) for script in scripts if parts[-1] in script.read_text())]
     if (ROOT / path).exists() or parts[0] == "tests":
         return [path]
     folder = next(parent for parent in Path(path).parents if (ROOT / parent).is_dir())
-    return [str(file.relative_to(ROOT)) for file in (ROOT / folder).glob("*.c")]
+    below = [file for file in files_matching([str(folder)]) if not file.endswith(".md")] if folder.parts else []
+    return [file for file in below if (Path(file).parent, Path(file).suffix) == (folder, Path(path).suffix)] or below
 
 
 def select_tests(files):
@@ -70,7 +85,8 @@ def select_tests(files):
 
 def files_to_test(options):
     if options.dir:
-        files = files_matching([os.path.relpath(options.dir, ROOT)])
+        folder = os.path.relpath(options.dir, ROOT)
+        files = [] if folder.startswith("..") else files_matching(SOURCE_FOLDERS if folder == "." else [folder])
         if not files:
             sys.exit("%s is no folder or file of this repository. Try DIR=broker/core/log." % options.dir)
         return [path for path in files if not path.endswith(".md")] or files

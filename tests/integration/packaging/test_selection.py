@@ -1,6 +1,7 @@
 """`make test` selects the tests of a change, and tests/run refuses stale programs and repeats tests."""
 import os
 import subprocess
+import sys
 from pathlib import Path
 
 from tests import ROOT
@@ -25,6 +26,23 @@ def shared_code_of_tests_selects_the_tests_that_use_it():
     assert FETCH in select_tests(["tests/harness/crc.py"])  # through tests.harness.batches
     assert "tests/unit/broker/core/log/test_log.c" in select_tests(["tests/support/log_fixture.c"])
     assert select_tests(["tests/fuzz/corpus/regex/new"]) == ["tests/fuzz/fuzz_regex.c"]
+
+
+def deleted_files_and_the_data_of_tests_select_tests_too():
+    assert "tests/integration/releases/test_release_chart.py" in select_tests(["conf/helm/penstock/deleted.yaml"])
+    assert FETCH not in select_tests(["conf/helm/penstock/deleted.yaml"])
+    assert "tests/integration/http/test_api.py" in select_tests(["broker/services/deleted/service.c"])
+    assert "tests/integration/releases/test_release_http.py" in select_tests(["tests/integration/releases/differences.toml"])
+    assert select_tests(["tests/integration/releases/library_calls.c"]) == ["tests/integration/releases/test_release_library.py"]
+
+
+def odd_requests_get_an_answer():
+    def listing(*words, **variables):
+        return subprocess.run([sys.executable, "-m", "tests.changed", "--list", *words], cwd=ROOT, env=os.environ | variables,
+                              capture_output=True, text=True)
+    assert FETCH in listing("--dir", ".").stdout
+    for done, advice in (listing("--dir", ".."), "Try DIR="), (listing(PATH=TMP), "DIR=FOLDER"):
+        assert done.returncode == 1 and advice in done.stderr, done
 
 
 def a_page_selects_only_the_test_of_the_manual():
@@ -73,4 +91,5 @@ def a_test_that_passes_alone_still_counts_as_failed():
 
 
 run(a_source_file_selects_its_folder_and_its_simulations, shared_code_of_tests_selects_the_tests_that_use_it, a_page_selects_only_the_test_of_the_manual,
+    deleted_files_and_the_data_of_tests_select_tests_too, odd_requests_get_an_answer,
     a_stale_program_is_refused, one_failure_among_repetitions_fails_the_run, a_test_that_passes_alone_still_counts_as_failed)
