@@ -40,11 +40,11 @@ void log_check_end(struct log *log, const struct log_opening *opening, int64_t n
                          (log_active(log)->size_bytes == 0 || (opening->clean && log->manifest.lost_end));
     if (opening->is_being_restored)
         return;
+    /* The cleaner's checkpoint is left out. It is below the last segment anyway, unless it is stale. */
     log_note_reached(log, named_offset);
     log_note_reached(log, opening->recovery_point);
     log_note_reached(log, opening->high_watermark_checkpoint);
     log_note_reached(log, opening->log_start_checkpoint);
-    log_note_reached(log, opening->cleaner_checkpoint);
     /* The checkpoints may be gone with the folder, and then only the backup knows of its records. */
     if (opening->has_lost_folder && end->is_only_copy)
         atomic_store(&end->is_short, true);

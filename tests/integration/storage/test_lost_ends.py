@@ -102,6 +102,14 @@ def a_topic_does_not_inherit_the_offsets_of_a_deleted_one() -> None:
     broker.kill()
 
 
+def a_stale_checkpoint_of_the_cleaner_causes_no_gap() -> None:
+    broker = filled("cleaner")
+    broker.stop()
+    Path(broker.dir, "cleaner-offset-checkpoint").write_text("0\n1\nt 0 500\n")
+    assert broker.start().client().produce("t", RECORD) == (0, 10) and losses(broker) == []
+    broker.kill()
+
+
 def a_share_group_gets_the_new_records() -> None:
     broker = Broker("share", [*ONE_SHARD, NO_CHECKPOINTS]).start()
     queue = Queue(broker, "q")
@@ -176,4 +184,4 @@ def a_log_is_offline_until_the_disk_has_room_for_its_gap() -> None:
 run(a_group_gets_every_record_that_is_written_after_a_power_loss, a_checkpoint_is_enough, a_group_that_was_put_beyond_the_end_causes_no_gap,
     a_topic_does_not_inherit_the_offsets_of_a_deleted_one, a_share_group_gets_the_new_records, a_filtered_topic_has_its_source_on_record,
     a_partition_whose_folder_was_deleted_goes_on_above_its_offsets, a_folder_that_is_deleted_under_the_broker_is_created_again,
-    a_log_is_offline_until_the_disk_has_room_for_its_gap)
+    a_log_is_offline_until_the_disk_has_room_for_its_gap, a_stale_checkpoint_of_the_cleaner_causes_no_gap)

@@ -107,8 +107,7 @@ static void expect_gap(int64_t first, int64_t next)
 
 static void each_checkpoint_keeps_the_log_from_going_back(void **state)
 {
-    const struct log_opening openings[] = {
-        {.recovery_point = END}, {.high_watermark_checkpoint = END}, {.cleaner_checkpoint = END}};
+    const struct log_opening openings[] = {{.recovery_point = END}, {.high_watermark_checkpoint = END}};
 
     (void)state;
     for (size_t i = 0; i < sizeof openings / sizeof openings[0]; i++) {
