@@ -146,6 +146,9 @@ def kafka_takes_over(suite) -> None:
     send(broker, range(OLD))
     lose_end(broker)
     send(broker, range(OLD, OLD + NEW))
+    group = GroupClient(broker.port)
+    group.find_coordinator("g")
+    assert group.commit("g", {("numbers", 0): AFTER_GAP}) == 0
     broker.kill()
     kafka = Kafka(os.path.join(suite.scratch, "apache"), ["log.cleaner.backoff.ms=100"], data=broker.dir)
     try:
@@ -157,6 +160,7 @@ def kafka_takes_over(suite) -> None:
         wanted = [*range(KEPT), *range(OLD, OLD + NEW), 99]
         words = ["consume", "numbers", "-o", "beginning", "-e", "-q"]
         assert list(map(int, suite.output([os.path.join(penstock.BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % kafka.port]).split())) == wanted
+        assert GroupClient(kafka.port).committed("g")["numbers", 0][0] == AFTER_GAP, "Kafka ignores our field in the commit's record"
     finally:
         kafka.stop()
 
