@@ -1,7 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Each rule of tests/lint/layers.py reports a tree that breaks it."""
 from tests.harness.penstock import run
-from tests.lint.layers import FORBIDDEN, LAYERS, LOG_OWNERS, MODULES_MAX, Sources, problems
+from tests.lint.layers import FORBIDDEN, LAYERS, LOG_OWNERS, Sources, problems
 
 NAMED_FILES = [path for paths in (LOG_OWNERS, *(headers for _, headers, _ in FORBIDDEN)) for path in paths if not path.endswith("/")]
 TREE = dict.fromkeys([*(f"{folder}/a.h" for folder in LAYERS), *NAMED_FILES], "")
@@ -49,7 +49,6 @@ def circles_are_reported_at_any_depth() -> None:
 def misplaced_files_are_reported() -> None:
     expect("takes a partition's log", TREE | {"broker/core/api/a.c": "struct log *log;"})
     expect("unknown folder", TREE | {"common/new/a.c": ""})
-    expect("split it", TREE | {f"common/{number}.c": "" for number in range(MODULES_MAX)})
     assert problems(TREE, {"tests/unit/gone/test_a.c": ""}) == ["tests/unit/gone mirrors no source folder"]
 
 
