@@ -44,6 +44,12 @@ def commits_on_disk(node: Node, lost_power: bool) -> dict[Partition, int]:
 class Accidents:
     def __init__(self, operator: LifeOperator, chance: random.Random) -> None:
         self.operator, self.site, self.apps, self.judge, self.chance = operator, operator.site, operator.apps, operator.judge, chance
+        self.former_ends: dict[Partition, int] = {}  # of the logs, just before a power cut
+
+    def note_ends(self, node: Node) -> None:
+        """No application gets to know the offsets of an aborted transaction, but a consumer's position passes them."""
+        if not self.site.is_combined:
+            self.former_ends = {partition: log[-1].end for partition in PARTITIONS if (log := read_log(folder_of(node, partition)))}
 
     def survey(self, node: Node, lost_power: bool) -> None:
         """After a power cut the broker owes what its disk has. After other accidents the operator also has the bucket to repair from."""
@@ -51,6 +57,7 @@ class Accidents:
             return
         self.judge.listen()
         saved, commits = self.operator.saved_ends(), commits_on_disk(node, lost_power)
+        former_ends, self.former_ends = self.former_ends, {}
         for partition in PARTITIONS:
             folder = folder_of(node, partition)
             log = read_log(folder, lost_power)
@@ -62,7 +69,7 @@ class Accidents:
             end = max(log[-1].end if log else 0, start)
             if end < max(checkpointed(node, partition), saved.get(partition, 0), commits.get(partition, 0)):
                 remains.circumstance = ON_RECORD
-            elif end <= max(self.judge.names[partition], default=-1) or self.has_lost_newest(partition, remains):
+            elif end < former_ends.get(partition, 0) or end <= max(self.judge.names[partition], default=-1) or self.has_lost_newest(partition, remains):
                 remains.circumstance = NOT_ON_RECORD
             if lost_power:
                 self.judge.allow_going_back(partition, 0 if partition[0] in QUEUES else commits.get(partition, 0))
@@ -83,7 +90,7 @@ class Accidents:
 
     def power_cut(self, node: int, consumers: str) -> None:
         """Consumers on the same machine fail too, and are back later than the producers."""
-        self.site.cut_power(self.site.daemons[node], self.chance)
+        self.site.cut_power(self.site.daemons[node], self.chance, lambda: self.note_ends(self.site.daemons[node]))
         if consumers == "fail":
             self.apps.stop([app for app in self.apps.services if app.group], signal.SIGKILL)
         self.survey(self.site.daemons[node], True)

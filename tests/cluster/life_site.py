@@ -7,6 +7,7 @@ import signal
 import ssl
 import subprocess
 import time
+from collections.abc import Callable
 from types import SimpleNamespace
 
 from tests.cluster import accident_trial, combined, disks
@@ -128,9 +129,11 @@ class Site(Testbed):
             node.process.terminate()
         self.wait(lambda: not any(node.is_alive() for node in self.daemons.values()), "the nodes to stop")
 
-    def cut_power(self, node: Node, chance: random.Random) -> None:
+    def cut_power(self, node: Node, chance: random.Random, before: Callable[[], None]) -> None:
+        """Calls `before` when the node has written for the last time."""
         combined.signal_node(node, signal.SIGSTOP)
         self.wait(lambda: is_suspended(node.process.pid), "the node to be suspended")
+        before()
         disks.write_back_some(node.disks, chance)
         node.drive.cut_power()
         self.kill(node.node_id)

@@ -1,8 +1,9 @@
 """Each rule of the judge of `tests/cluster/run --life` can fail, and the list of known faults excuses only what it describes."""
 import time
 from types import SimpleNamespace
+from unittest import mock
 
-from tests.cluster import life_history, life_trial
+from tests.cluster import life_accidents, life_history, life_trial
 from tests.cluster.life_apps import PARTITIONS, Line
 from tests.cluster.life_judge import Finding, Judge, Log, Remains
 from tests.harness.penstock import run
@@ -71,6 +72,24 @@ def a_group_goes_back_only_with_a_reason():
         assert story.broken_rules(committed=3) == rules
 
 
+def the_survey_notices_lost_offsets_that_no_application_has_seen():
+    """The logs end at 5 after the power cut. An aborted transaction may have had the next two offsets."""
+    def logs_ending_at(end):
+        return mock.patch.multiple(life_accidents, read_log=lambda *_: [SimpleNamespace(end=end)], records_of=lambda _: [], outcomes=lambda _: {},
+                                   commits_on_disk=lambda *_: {}, checkpointed=lambda *_: 0, disks=mock.Mock(segments=lambda _: []))
+
+    for former_end, circumstance in (5, ""), (7, life_accidents.NOT_ON_RECORD):
+        judge, node = Story().judge, SimpleNamespace(disks=["disk"])
+        site = SimpleNamespace(is_combined=False, has_backup=False)
+        accidents = life_accidents.Accidents(SimpleNamespace(site=site, apps=None, judge=judge, saved_ends=dict), None)
+        accidents.has_lost_newest = lambda *_: False
+        with logs_ending_at(former_end):
+            accidents.note_ends(node)
+        with logs_ending_at(5):
+            accidents.survey(node, True)
+        assert judge.remains[ORDERS].circumstance == circumstance
+
+
 def a_known_fault_needs_its_step_its_rule_and_its_symptom():
     life_trial.KNOWN = {"it": {"step": "kill .*", "findings": [["group", "orders-0 has .*"]]}}
     assert life_trial.known_fault("kill node=1", Finding("group", "orders-0 has skipped")) == "it"
@@ -99,5 +118,6 @@ def the_seeds_of_ci_have_every_step_of_a_single_node():
 
 
 run(only_a_reported_accident_excuses_a_missing_record, a_reported_loss_does_not_excuse_an_offset_that_returns, a_group_must_not_skip_a_record,
+    the_survey_notices_lost_offsets_that_no_application_has_seen,
     a_group_goes_back_only_with_a_reason, a_known_fault_needs_its_step_its_rule_and_its_symptom, an_entry_that_outlives_its_fault_fails_the_run,
     the_seeds_of_ci_have_every_step_of_a_single_node)
