@@ -1,5 +1,6 @@
 #include "broker/tools/mirror.h"
 
+#include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/segment_gap.h"
@@ -218,7 +219,8 @@ static bool link_partition(struct mirror *mirror, const char *from, const char *
         tree_path(to, entry->d_name, link);
         if (mirror->reads_txns && text_ends_with(file, ".txnindex")) /* recovery rewrites it in place */
             made = tree_copy(file, link) == PST_OK;
-        else if (entry->d_name[0] != '.' || strcmp(entry->d_name, MANIFEST_FILE) == 0)
+        else if (entry->d_name[0] != '.' || strcmp(entry->d_name, MANIFEST_FILE) == 0 ||
+                 strcmp(entry->d_name, UNKNOWN_END_FILE) == 0)
             made = symlink(file, link) == 0;
     }
     if (!made)

@@ -79,11 +79,13 @@ struct end_state {
     _Atomic int64_t reached_offset; /* 0 unless the log is short */
     bool is_only_copy;              /* the log has no other replica */
     bool has_lost_folder;
+    bool is_unknown;           /* when the log was opened, nothing showed how far it had gone */
     bool has_lost_file;        /* see log_lost_last_file */
     bool has_all_synced;       /* the log reaches the recovery point of its checkpoint */
     int32_t leader_epoch;      /* as in struct log_opening */
     int64_t first_lost_offset; /* this and the next: of the gap that is being written, or 0 */
     int64_t next_offset;
+    bool has_left_gap;      /* log_settle_end sets it, so that a second attempt adds no second gap */
     struct uuid topic_id;   /* as in struct log_opening */
     int64_t checked_offset; /* the end at the last log_replace_removed_active */
 };

@@ -1,6 +1,8 @@
 #include "broker/core/log/lost_end.h"
 
+#include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_internal.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -26,6 +28,22 @@ void log_note_reached(struct log *log, int64_t offset)
     atomic_store(&log->end.is_short, true);
 }
 
+enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path)
+{
+    struct buf empty;
+
+    buf_init(&empty, 1);
+    return text_file_save(files, path, UNKNOWN_END_FILE, &empty);
+}
+
+/* Only a clean stop leaves the exact end in the checkpoints. Otherwise the last file alone shows it. */
+static bool has_lost_track_of_end(const struct log *log, const struct log_opening *opening)
+{
+    if (opening->has_lost_folder)
+        return !opening->clean || opening->high_watermark_checkpoint < 0;
+    return !opening->clean && (log->end.has_lost_file || log->manifest.lost_end);
+}
+
 void log_check_end(struct log *log, const struct log_opening *opening, int64_t named_offset)
 {
     struct end_state *end = &log->end;
@@ -46,8 +64,13 @@ void log_check_end(struct log *log, const struct log_opening *opening, int64_t n
     log_note_reached(log, opening->high_watermark_checkpoint);
     log_note_reached(log, opening->log_start_checkpoint);
     /* The checkpoints may be gone with the folder, and then only the backup knows of its records. */
-    if (opening->has_lost_folder && end->is_only_copy)
+    if ((opening->has_lost_folder || end->is_unknown) && end->is_only_copy)
         atomic_store(&end->is_short, true);
+    if (log_is_short(log) && !end->is_unknown && has_lost_track_of_end(log, opening)) {
+        end->is_unknown = true;
+        /* If the disk refuses the file, this run still leaves the gap. */
+        (void)!log_mark_end_unknown(log->env.files, log->path);
+    }
 }
 
 void log_note_lost_segments(struct log *log, struct log_opening *opening, int64_t last_offset)
@@ -152,6 +175,7 @@ static enum pst_status append_gap_marker(struct log *log, int64_t offset)
 static enum pst_status leave_gap(struct log *log)
 {
     struct end_state *end = &log->end;
+    int64_t lost_end_offset = end->reached_offset > log->end_offset ? end->reached_offset : -1;
     enum pst_status status;
 
     /* A gap of more than 2^31 offsets takes two attempts, and the first one moves the log's end. */
@@ -159,11 +183,10 @@ static enum pst_status leave_gap(struct log *log)
         bool has_no_record = end->has_lost_folder && log->size_bytes == 0;
 
         if (log_dir_note_loss(log->dir, log->path, has_no_record ? LOSS_FOLDER_MISSING : LOSS_END_MISSING,
-                              log->end_offset, end->reached_offset,
-                              clock_wall_ms(log->env.clock)) == PST_OFFLINE)
+                              log->end_offset, lost_end_offset, clock_wall_ms(log->env.clock)) == PST_OFFLINE)
             return PST_OFFLINE;
         end->first_lost_offset = log->end_offset;
-        end->next_offset = offset_after_gap(end->reached_offset);
+        end->next_offset = offset_after_gap(log_reached_offset(log));
     }
     status = append_gap_marker(log, end->next_offset - 1);
     if (status != PST_OK)
@@ -172,8 +195,9 @@ static enum pst_status leave_gap(struct log *log)
               "path=%s first_offset=%" PRId64 " end_offset=%" PRId64 " next_offset=%" PRId64
               " reason=\"the log has lost its newest records\" effect=\"it continues after a gap, which "
               "consumers skip\" help=\"see the guide recovery.md\"",
-              log->path, end->first_lost_offset, (int64_t)end->reached_offset, end->next_offset);
+              log->path, end->first_lost_offset, lost_end_offset, end->next_offset);
     end->next_offset = 0;
+    end->has_left_gap = true;
     return PST_OK;
 }
 
@@ -190,13 +214,16 @@ enum pst_status log_settle_end(struct log *log)
 
     if (!log_is_short(log))
         return PST_OK;
-    if (log->end.reached_offset > log->end_offset || log->end.next_offset > 0)
+    if (log->end.reached_offset > log->end_offset || log->end.next_offset > 0 ||
+        (log->end.is_unknown && log->end_offset > 0 && !log->end.has_left_gap))
         status = leave_gap(log);
     else if (log->end.has_lost_folder && log->end_offset == 0) /* nothing tells whether it had any record */
         (void)log_dir_note_loss(log->dir, log->path, LOSS_FOLDER_MISSING, 0, -1,
                                 clock_wall_ms(log->env.clock));
     if (status == PST_OK)
         status = log_flush(log);
+    if (status == PST_OK && log->end.is_unknown)
+        status = text_file_remove(log->env.files, log->path, UNKNOWN_END_FILE);
     if (status == PST_OK) {
         atomic_store(&log->end.reached_offset, 0);
         atomic_store(&log->end.is_short, false);

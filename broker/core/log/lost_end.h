@@ -5,6 +5,10 @@
  * may then add the missing records. Finally log_settle_end reports those that are still missing, and
  * continues the log after a gap. FILES.md describes the gap.
  *
+ * A log that loses its folder or its last file without a clean stop may have gone beyond all offsets on
+ * record. Its end is unknown, so it gets a gap whatever the backup adds. Until then, the empty
+ * UNKNOWN_END_FILE in its folder keeps it short.
+ *
  * A log that has other replicas is never short, because it gets its end from its leader.
  *
  * Threads: recovery, then the control thread until the broker serves. After that a short log belongs to the
@@ -46,6 +50,8 @@ bool log_ends_with_gap(const struct log *log);
 /* Makes the log short, so that log_settle_end continues it at the end of an earlier gap and reports nothing.
  */
 void log_repeat_gap(struct log *log, int64_t next_offset);
+/* Durably creates UNKNOWN_END_FILE in the folder of a log that is not open. Blocks. */
+MUST_CHECK enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path);
 /* Whether the log was short when it was opened, because a last file with synced records is gone or empty. */
 bool log_lost_last_file(const struct log *log);
 

@@ -828,6 +828,7 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
     status = take_segments(log, &listing);
     free(listing.segments);
     scan.has_snapshots = listing.has_snapshots;
+    log->end.is_unknown = listing.has_unknown_end;
     if (status == PST_OK && listing.has_remote_checkpoint)
         status = log_load_remote_start(log, &scan.epochs_lost);
     if (status == PST_OK)

@@ -380,6 +380,17 @@ static bool is_blank_partition(const struct partition_check *check)
             listing_is_blank(tree_path(check->dir->path, check->name, path)));
 }
 
+/* Whether the lost folder may have had records beyond the checkpoints. A start that has created the folder
+ * again has left the answer in it. */
+static bool has_unknown_end(const struct partition_check *check)
+{
+    char path[PATH_MAX];
+
+    if (data_dir_has(check->dir, check->name))
+        return text_file_find(tree_path(check->dir->path, check->name, path), UNKNOWN_END_FILE) == PST_OK;
+    return !check->dir->clean || data_dir_opening(check->dir, check->name).high_watermark_checkpoint < 0;
+}
+
 /* gap_end is as end_of_bare_gap returns it. Returns whether the folder is there now. */
 static bool restore_folder(const struct partition_check *check, int64_t gap_end)
 {
@@ -390,9 +401,15 @@ static bool restore_folder(const struct partition_check *check, int64_t gap_end)
 
     opening.path = tree_path(check->backup_dir->path, check->name, path);
     opening.topic_id = check->topic_id;
-    /* Records that were deleted since the backup stay deleted. */
-    opening.log_start_checkpoint =
-        max_i64(opening.log_start_checkpoint, data_dir_opening(check->dir, check->name).log_start_checkpoint);
+    if (has_unknown_end(check)) { /* recovery then marks the copy, before it gets the partition's name */
+        opening.has_lost_folder = true;
+        opening.clean = false;
+    }
+    /* The checkpoint has the local start. Without a bucket, the records below it were deleted, and stay so.
+     * With one, they may only have left the disk. */
+    if (!has_bucket(recover))
+        opening.log_start_checkpoint = max_i64(
+            opening.log_start_checkpoint, data_dir_opening(check->dir, check->name).log_start_checkpoint);
     if (recover->execute &&
         !recover_check(recover, recover_install_folder(recover, check->dir, check->name, opening),
                        check->name))
@@ -415,6 +432,7 @@ static void give_up_folder(const struct partition_check *check)
 {
     struct recover *recover = check->recover;
     int64_t reached = checkpointed_end(check);
+    bool is_end_unknown = has_unknown_end(check);
     enum pst_status status = PST_OK;
     char path[PATH_MAX];
 
@@ -428,6 +446,8 @@ static void give_up_folder(const struct partition_check *check)
     if (status == PST_OK)
         status = file_sync_dir(&posix_files, check->dir->path);
     /* The start still asks the bucket, and continues above the folder's offsets. */
+    if (status == PST_OK && is_end_unknown && !opens_as_replica(recover))
+        status = log_mark_end_unknown(&posix_files, path);
     if (status == PST_OK && reached > 0 && !opens_as_replica(recover))
         status = data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached);
     if (status == PST_OK && !opens_as_replica(recover))

@@ -82,6 +82,62 @@ def test_what_the_bucket_lacks_becomes_a_gap() -> None:
     broker.stop()
 
 
+def killed_after_a_round(name: str) -> tuple[BackedUpBroker, list[bytes]]:
+    """The bucket and the checkpoints have the five records that this returns, but the log has three more."""
+    broker = BackedUpBroker(name, [*SETTINGS, "replica.high.watermark.checkpoint.interval.ms=3600000"]).start()
+    create(broker.client(), "t")
+    values = broker.fill("t", 5)
+    broker.stop()
+    os.rename(broker.bucket, broker.bucket + ".away")
+    broker.settings.append("penstock.tier.stop.timeout.ms=1")
+    broker.start().fill("t", 3)
+    broker.kill()
+    os.rename(broker.bucket + ".away", broker.bucket)
+    for name in "replication", "recovery-point":  # a round that fails may still have saved them
+        Path(broker.dir, name + "-offset-checkpoint").write_text("0\n1\nt 0 5\n")
+    return broker, values
+
+
+def test_files_that_are_lost_after_a_kill_leave_a_gap() -> None:
+    for steps in "folder", "segment", "folder recover", "segment recover", "folder outage", "folder outage recover", "folder accept":
+        broker, values = killed_after_a_round(steps.replace(" ", "-"))
+        if "folder" in steps:
+            lose_folder(broker, "t")
+        else:
+            os.truncate(Path(broker.dir, "t-0", "%020d.log" % 0), 0)
+        if "outage" in steps:  # the clean stop must not make the broker forget the kill
+            os.rename(broker.bucket, broker.bucket + ".away")
+            broker.start().wait_for_event("backup.repair.failed").stop()
+            os.rename(broker.bucket + ".away", broker.bucket)
+        if "recover" in steps:
+            broker.offline("recover", "--from", broker.url, broker.dir)
+        if "accept" in steps:
+            broker.offline("recover", "--accept-loss", broker.dir)
+        assert produce_when_online(broker.start(), "t") == AFTER_GAP, steps
+        assert read_committed(broker.client(), "t") == [*values, b"new"], steps
+        assert "partition=t-0 first_offset=5 end_offset=-1 cause=end_missing" in broker.text(), steps
+        broker.kill()
+        assert produce_when_online(broker.start(), "t") == AFTER_GAP + 1, steps
+        broker.kill()
+
+
+def test_recover_keeps_the_records_that_only_the_bucket_had() -> None:
+    broker = BackedUpBroker("history", SETTINGS).start()
+    broker.create_tiered("t")
+    values = broker.fill("t", 14)
+    for source in broker.url, broker.url, broker.dir + ".restored":
+        wait_for(lambda: broker.segment_bases("t")[0] >= 12, "local retention")
+        broker.stop()
+        lose_folder(broker, "t")
+        if source != broker.url:
+            broker.offline("restore", "--rehearse", "--download", broker.url, source)
+        broker.offline("recover", "--from", source, broker.dir)
+        assert produce_when_online(broker.start(), "t") == len(values)
+        values.append(b"new")
+        assert broker.offset("t", -2) == 0 and broker.values("t") == values, source
+    broker.stop()
+
+
 def test_a_log_with_a_gap_is_tiered_restored_and_undeleted() -> None:
     broker = BackedUpBroker("gap", SETTINGS).start()
     broker.create_tiered("t")
@@ -175,4 +231,5 @@ def test_a_power_loss_needs_no_store() -> None:
 
 run(test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
-    test_the_operator_need_not_wait_for_the_store)
+    test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
+    test_recover_keeps_the_records_that_only_the_bucket_had)

@@ -37,7 +37,8 @@ const char *listing_unfinished_ending(const char *name)
     static const char *const endings[] = {DELETED_FILE_SUFFIX, CLEANED_FILE_SUFFIX, SWAP_FILE_SUFFIX, ".tmp"};
     size_t length = strlen(name);
 
-    if (strcmp(name, MANIFEST_FILE) == 0 || strcmp(name, SUMMARY_FILE) == 0)
+    if (strcmp(name, MANIFEST_FILE) == 0 || strcmp(name, SUMMARY_FILE) == 0 ||
+        strcmp(name, UNKNOWN_END_FILE) == 0)
         return "";
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
         size_t ending_length = strlen(endings[i]);
@@ -57,6 +58,7 @@ static enum pst_status note_name(struct segment_listing *listing, size_t *capaci
 
     listing->left_over |= listing_unfinished_ending(name)[0] != '\0';
     listing->has_remote_checkpoint |= strcmp(name, REMOTE_CHECKPOINT_FILE) == 0;
+    listing->has_unknown_end |= strcmp(name, UNKNOWN_END_FILE) == 0;
     if (!parse_segment_name(name, &entry.base_offset, &suffix))
         return PST_OK;
     if (strcmp(suffix, ".snapshot") == 0) {

@@ -9,6 +9,7 @@
 
 #define REMOTE_CHECKPOINT_FILE "remote-log-checkpoint"
 #define SUMMARY_FILE           ".summaries.deleted"
+#define UNKNOWN_END_FILE       ".unknown-end.deleted" /* see lost_end.h */
 
 struct listed_segment {
     int64_t base_offset;
@@ -20,7 +21,8 @@ struct listed_segment {
 struct segment_listing {
     struct listed_segment *segments; /* sorted by base offset; the caller frees the array */
     unsigned count;
-    bool left_over; /* a deletion, compaction or write was interrupted */
+    bool left_over;       /* a deletion, compaction or write was interrupted */
+    bool has_unknown_end; /* the folder has UNKNOWN_END_FILE */
     bool has_remote_checkpoint;
     bool has_snapshots;           /* there are producer snapshots */
     int64_t last_snapshot_offset; /* 0 if there are none */
