@@ -152,8 +152,9 @@ with cluster:
     producer.send("small", 0, [b"in a transaction"])
     wait_for_whole_quorum(routes, cluster.brokers.values())
     identities = [directory_id(member.dir) for member in cluster.brokers.values()]
-    for number, disk_of_node in disks.items():
-        leave_free(disk_of_node, 8 * number)
+    # The leader goes on appending, and allocates ahead, until the controllers have shrunk the ISR. Its disk must not be full by then.
+    for number, free_megabytes in {1: 8, 2: 16, 3: 48}.items():
+        leave_free(disks[number], free_megabytes)
     penstock.run(a_full_follower_leaves_the_isr_and_stays_out, a_full_cluster_commits_offsets_and_transactions, a_lower_retention_makes_room,
                  deleting_a_topic_makes_room, controllers_restart_on_disks_that_another_program_has_filled, a_controller_without_any_room_waits,
                  a_shortened_log_ends_the_identity)
