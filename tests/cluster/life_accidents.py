@@ -1,4 +1,5 @@
 """The accidents of a run with --life. Each tells the judge what it has left on a single node; in a cluster, other replicas have everything."""
+import itertools
 import os
 import random
 import shutil
@@ -12,9 +13,11 @@ from tests.cluster.life_apps import GROUPS, PARTITIONS, QUEUES, Partition, sent_
 from tests.cluster.life_judge import Remains
 from tests.cluster.life_operator import LifeOperator
 from tests.cluster.life_site import Node
-from tests.cluster.survey import TRANSACTIONAL, outcomes, read_log, records_of
+from tests.cluster.survey import CONTROL, TRANSACTIONAL, outcomes, read_log, records_of
 
 ON_RECORD, NOT_ON_RECORD = "its log ended below an offset that the broker had on record", "no file of the broker had the lost offsets"
+IN_MARKER = "the changed byte was in a transaction's marker"
+ATTRIBUTES_AT = 21  # in a batch
 OUTAGE_SECONDS = 1
 
 
@@ -108,11 +111,17 @@ class Accidents:
         """The byte is in a batch that is not the partition's last."""
         machine = self.site.daemons[node]
         (self.site.kill if after == "kill" else self.site.stop)(node)
-        places = [(segment, end - 2) for segment in disks.segments(folder_of(machine, (topic, 0))) for end in disks.batch_positions(segment)[1:]]
-        if places[:-1]:
-            segment, position = places[int(self.chance.random() * (len(places) - 1))]
-            disks.overwrite(segment, position, bytes([disks.content(segment)[position] ^ 1]))
+        batches = [(segment, start, end) for segment in disks.segments(folder_of(machine, (topic, 0)))
+                   for start, end in itertools.pairwise(disks.batch_positions(segment))]
+        is_marker = False
+        if batches[:-1]:
+            segment, start, end = batches[int(self.chance.random() * (len(batches) - 1))]
+            content = disks.content(segment)
+            is_marker = struct.unpack_from(">h", content, start + ATTRIBUTES_AT)[0] & CONTROL
+            disks.overwrite(segment, end - 2, bytes([content[end - 2] ^ 1]))
         self.survey(machine, False)
+        if is_marker and not self.site.is_combined:
+            self.judge.remains[topic, 0].circumstance = IN_MARKER
         self.come_back(machine, operator)
 
     def full_disk(self, node: int) -> None:
