@@ -154,8 +154,9 @@ generated: $(GEN_HEADERS) $(GEN_SOURCES) $(GEN)/schemas.c $(GEN)/console_files.c
 
 # --- compilation: a change of flags rebuilds everything ---
 # The comparison is outside the recipe, so that `make -n` and `make -q` know its result.
+# tests/run does not know the flags of a build, so it sets ANY_FLAGS when it asks whether the programs are up to date.
 ifneq ($(strip $(file <$(BUILD)/flags)),$(strip $(CC) $(ALL_CFLAGS)))
-$(BUILD)/flags: FORCE
+$(BUILD)/flags: $(if $(ANY_FLAGS),,FORCE)
 endif
 $(BUILD)/flags:
 	@mkdir -p $(@D)
@@ -405,7 +406,8 @@ check-integration: unit-bins package-programs ## run only the integration tests
 	tests/run --jobs $(JOBS) --build $(BUILD) --only integration
 
 # These tests of the storage read metrics or use another service.
-NEED_SERVICES := append_modes full_disk kill lookup mapped_bounds mapped_faults mapped_file_systems memory_limit node_health produce_syncs stalled_disk
+NEED_SERVICES := append_modes deletion_and_kill failed_cleanup full_disk kill lookup losses lost_ends mapped_bounds mapped_faults \
+                 mapped_file_systems memory_limit node_health produce_syncs stalled_disk
 .PHONY: check-core
 check-core: JOBS = $(shell echo $$((2 * $$(nproc))))
 check-core: $(CORE_BIN) ## run the protocol and storage tests on the broker without services, which make SERVICES=no builds

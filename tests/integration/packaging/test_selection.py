@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests import ROOT
 from tests.changed import select_tests
-from tests.harness.penstock import TMP, run
+from tests.harness.penstock import BUILD, TMP, run
 
 CRASH_LOG, FETCH = "tests/unit/sim/test_crash_log.c", "tests/integration/protocol/test_fetch.py"
 MAKEFILE = """$(BUILD)/tests/unit/test_toy: tests/unit/test_toy.c
@@ -77,6 +77,11 @@ def a_stale_program_is_refused():
     assert toy.run_tests("--as-built").returncode == 0
 
 
+def the_flags_of_a_build_do_not_make_it_stale():
+    environment = dict(os.environ, CFLAGS="-DOTHER_FLAGS")
+    subprocess.run(["tests/run", "--build", BUILD, "--exact", "packaging/test_assertions"], cwd=ROOT, env=environment, check=True)
+
+
 def one_failure_among_repetitions_fails_the_run():
     toy = ToyProject("repeated", "! mkdir failed-once")
     done = toy.run_tests("--repeat", "3")
@@ -92,4 +97,5 @@ def a_test_that_passes_alone_still_counts_as_failed():
 
 run(a_source_file_selects_its_folder_and_its_simulations, shared_code_of_tests_selects_the_tests_that_use_it, a_page_selects_only_the_test_of_the_manual,
     deleted_files_and_the_data_of_tests_select_tests_too, odd_requests_get_an_answer,
-    a_stale_program_is_refused, one_failure_among_repetitions_fails_the_run, a_test_that_passes_alone_still_counts_as_failed)
+    a_stale_program_is_refused, the_flags_of_a_build_do_not_make_it_stale, one_failure_among_repetitions_fails_the_run,
+    a_test_that_passes_alone_still_counts_as_failed)
