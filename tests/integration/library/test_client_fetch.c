@@ -213,7 +213,7 @@ static void fetches_grow_for_a_distant_broker(void **state)
     for (int32_t p = 0; p < PARTITIONS; p++)
         put_all(client, topic, p, 0, 20, 100000);
     add(0, PARTITIONS - 1);
-    WAIT_FOR(seen.max_bytes > 0);
+    WAIT_FOR(seen.max_bytes > 100000); /* the proxy may still get a fetch of the previous case */
     assert_in_range(seen.max_bytes, 1 << 20, 3 << 19);
     while (seen.max_bytes < 2 << 20)
         MUST(pst_consumer_poll(consumer, STAGE_WAIT_MS, &message, &error));
