@@ -31,6 +31,9 @@ struct consumed_partition {
     uint32_t last_stamp; /* the low bits of that record's timestamp */
     bool resumes;        /* it was revoked, and may not be committed up to `next`; see consume_skip_printed */
     int64_t resumed_at;  /* the first offset that was polled since; -1: none */
+    /* The highest `next` of the earlier generations; -1: none, or the log has changed since.  The commit of
+     * their records may have failed, so the command succeeds only if the group gets this far. */
+    int64_t earlier_next;
     /* The last run of offsets whose records went to this command's output and to no other member.  own_end is
      * INT64_MAX while the run goes on.  A commit may reach own_end, because it passes transaction markers. */
     int64_t own_start, own_end;
@@ -162,7 +165,8 @@ bool consume_close(struct consume *consume);
 /* Remembers the record that was just printed. */
 void consume_track(struct consume *consume, struct consumed_partition *part,
                    const struct pst_message *message);
-/* The reading of the partition starts anew, so its earlier output must not be committed any more. */
+/* The reading of the partition starts anew, so its earlier output must not be committed any more.  That
+ * output still counts in consume_close. */
 void consume_forget_printed(struct consumed_partition *part);
 /* Lets the library commit the records that the reader has taken since the last call.  Returns their number.
  */

@@ -12,15 +12,23 @@
 void consume_forget_printed(struct consumed_partition *part)
 {
     part->generation++;
+    part->earlier_next = max_i64(part->earlier_next, part->next);
     part->first = part->next = part->delivered = -1;
     part->resumes = false;
+}
+
+/* The log was truncated, or the topic was created again, so the printed offsets mean nothing any more. */
+static void forget_changed_log(struct consumed_partition *part)
+{
+    consume_forget_printed(part);
+    part->earlier_next = -1;
 }
 
 void consume_track(struct consume *consume, struct consumed_partition *part,
                    const struct pst_message *message)
 {
-    if (message->offset < part->next) /* the log was truncated, or the topic was created again */
-        consume_forget_printed(part);
+    if (message->offset < part->next)
+        forget_changed_log(part);
     output_tracker_note(&consume->tracker,
                         (struct output_tracker_record){.owner = part,
                                                        .offset = message->offset,
@@ -137,10 +145,12 @@ size_t consume_skip_printed(struct consume *consume, struct consumed_partition *
         consume->is_skipping = at + 1 == count;
         return at + 1;
     }
-    if (at < count || count == 0) {
+    if (at < count || count == 0)
         pst_consumer_seek(consume->consumer, part->topic, part->partition, part->resumed_at, NULL);
+    if (at < count)
+        forget_changed_log(part);
+    else if (count == 0) /* an early end proves nothing, because a new leader may hide its last records */
         consume_forget_printed(part);
-    }
     consume->is_skipping = true;
     return count;
 }

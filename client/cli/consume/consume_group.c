@@ -2,6 +2,7 @@
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/print.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -242,17 +243,39 @@ bool consume_is_spare(struct consume *consume)
     return is_spare;
 }
 
-static bool was_topic_deleted(const struct consume *consume, const char *topic)
+/* Returns whether the topic was deleted, or its log no longer reaches `end`. */
+static bool are_records_gone(const struct consume *consume, const struct consumed_partition *part,
+                             int64_t end)
 {
     const struct pst_topics *found = NULL;
-    bool deleted = pst_describe_topics(consume->cli.client, &topic, 1, CLI_CONNECT_MS, &found, NULL) == 0 &&
-                   found->count == 1 && found->topics[0].code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    const char *topic = part->topic;
+    int64_t low, high;
+    bool deleted;
 
+    if (pst_describe_topics(consume->cli.client, &topic, 1, CLI_CONNECT_MS, &found, NULL) != 0)
+        return false;
+    deleted = found->count == 1 && found->topics[0].code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     pst_result_free(found);
-    return deleted;
+    return deleted || (pst_watermarks(consume->cli.client, topic, part->partition, CLI_CONNECT_MS, &low,
+                                      &high, NULL) == 0 &&
+                       high < end);
 }
 
-/* The commit before a partition was taken away may have failed. */
+/* Returns whether the commit that closes the consumer includes all that was printed from the partition. */
+static bool is_in_last_commit(const struct consume *consume, const struct consumed_partition *part)
+{
+    int64_t offset = part->next;
+
+    if (!part->assigned || part->resumes)
+        return false;
+    if (part->first < 0 &&
+        pst_consumer_position(consume->consumer, part->topic, part->partition, &offset, NULL) != 0)
+        return false;
+    return offset >= part->earlier_next;
+}
+
+/* The commit before a partition was taken away may have failed.  That also matters if the partition has come
+ * back, until the command has read as far as before. */
 static bool check_former_partitions(struct consume *consume)
 {
     const struct consumed_partition *part;
@@ -261,13 +284,14 @@ static bool check_former_partitions(struct consume *consume)
     for (size_t cursor = 0; committed && (part = consume_next_part(consume, &cursor)) != NULL;) {
         const struct pst_partition_name name = {part->topic, part->partition};
         const struct pst_group_offsets *found = NULL;
+        int64_t end = max_i64(part->next, part->earlier_next);
 
-        if ((part->assigned && !part->resumes) || part->next < 0)
+        if (end < 0 || is_in_last_commit(consume, part))
             continue;
         committed = pst_consumer_committed(consume->consumer, &name, 1, CLI_CONNECT_MS, &found, NULL) == 0 &&
-                    found->count == 1 && found->offsets[0].offset >= part->next;
+                    found->count == 1 && found->offsets[0].offset >= end;
         pst_result_free(found);
-        committed = committed || was_topic_deleted(consume, part->topic); /* with its offsets */
+        committed = committed || are_records_gone(consume, part, end);
         if (!committed)
             cli_error(&consume->cli, "%s %d was taken away, and its last printed records are not committed",
                       part->topic, part->partition);
