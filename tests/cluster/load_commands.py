@@ -8,6 +8,7 @@
 import atexit
 import collections
 import os
+import re
 import subprocess
 import time
 from collections.abc import Callable
@@ -21,6 +22,7 @@ from tests.harness.transactions import read_committed
 
 TOPIC, ATOMIC_TOPIC, PARTITIONS = "commands", "commands-atomic", 3
 RESTART_SECONDS = 20
+LOG_LINES = 60  # CI repeats the last 80 lines of a failure
 # A member that ends during an outage cannot leave its group, so the next run gets no partition until the session has expired.
 SETTINGS = ["group.consumer.min.session.timeout.ms=10000", "group.consumer.session.timeout.ms=10000",
             "group.consumer.min.heartbeat.interval.ms=1000", "group.consumer.heartbeat.interval.ms=1000"]
@@ -97,7 +99,18 @@ class CommandConsumer(Command):
         self.positions: dict[int, int] = {}  # of this run
         self.restart_at = self.restarts = 0
 
+    def note(self, text: str) -> None:
+        with open(self.log, "a") as log:
+            print("=== %s run %d %s" % (time.strftime("%H:%M:%S", time.gmtime()), self.restarts + 1, text), file=log)
+
+    def log_tail(self) -> str:
+        """Leaves out the events of connections, because an outage causes hundreds of them."""
+        with open(self.log, errors="replace") as log:
+            lines = [line.rstrip() for line in log if not re.match(r"penstock consume: [\d.]+ (dis)?connected: ", line)]
+        return "".join("\n      | " + line for line in lines[-LOG_LINES:])
+
     def begin(self) -> None:
+        self.note("begins")
         self.launch()
         self.positions, self.restart_at = {}, time.monotonic() + RESTART_SECONDS
 
@@ -106,16 +119,20 @@ class CommandConsumer(Command):
             partition, offset, value = map(int, line)
             low, high = (self.floors if self.is_member else self.ends)[partition], self.ends[partition]
             if value != offset or not low <= offset <= high:
-                raise Fault("partition %d: record %d at offset %d, but expected %d to %d" % (partition, value, offset, low, high))
+                self.note("has printed up to %s so far" % self.positions)
+                raise Fault("partition %d: record %d at offset %d, but expected %d to %d%s" % (
+                    partition, value, offset, low, high, self.log_tail()))
             self.positions[partition] = offset + 1
             self.ends[partition] += offset == high
             self.successes += offset == high
 
     def end_run(self) -> None:
+        self.note("gets SIGTERM")
         self.process.terminate()
         self.process.communicate()
         self.expect(0, int(self.is_member))
         self.check_output()
+        self.note("has ended with status %d, and has printed up to %s" % (self.process.returncode, self.positions))
         for partition, offset in self.positions.items() if self.process.returncode == 0 else ():
             self.floors[partition] = offset
 
