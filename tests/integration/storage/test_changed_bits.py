@@ -6,6 +6,7 @@ import os
 import random
 import re
 import shutil
+import string
 import subprocess
 import time
 from fnmatch import fnmatch
@@ -23,7 +24,8 @@ from tests.harness.share_client import initialize, topic_id
 from tests.harness.tiering import EARLIEST_LOCAL
 from tests.harness.transactions import TRANSACTIONAL, Producer, fetch, patient
 
-BEGAN_MS = int(time.time() * 1000) - 3600 * 1000
+BEGAN_MS = (int(time.time() * 1000) - 3600 * 1000) & ~0xffff  # the low bytes of the timestamps are the same in every run
+ID_ALPHABET = (string.ascii_letters + string.digits + "-_").encode()
 SEGMENTED = {"segment.ms": "1000"}  # a batch that is this much later starts a segment
 TOPICS = ("events", "ledger", "table", "tiered", "headless", "holed", "_schemas")
 LOADING = (14, 15, 16)
@@ -39,7 +41,17 @@ def after(text, distance=0, bit=0):
     return lambda data: (data.rindex(text) + len(text) + distance, bit)
 
 
+def in_id(name):
+    """An id is random, so the same bit may or may not leave it valid. Returns one choice that does, and one that does not."""
+    def other_id(data):
+        position = after(name, 3)(data)[0]
+        return position, next(bit for bit in range(7) if data[position] ^ 1 << bit in ID_ALPHABET)
+
+    return [other_id, after(name, 3, bit=7)]
+
+
 def middle(data):
+    """Only for a file whose layout is the same in every run."""
     return len(data.rstrip(b"\0")) // 2, 0
 
 
@@ -48,10 +60,16 @@ def lower_epoch(data):
     return 15 - bit // 8, bit % 8
 
 
+def in_batch(index, position, bit=0):
+    return lambda data: (list(raw_batches(data))[index].position + position, bit)
+
+
 def in_last_batch(position, bit=0):
-    return lambda data: (list(raw_batches(data))[-1].position + position, bit)
+    return in_batch(-1, position, bit)
 
 
+# The number and the sizes of a coordinator's batches depend on timing, and their values hold times and random ids. Byte 70 is in a key.
+IN_KEYS = [in_batch(0, 70), in_last_batch(70)]
 # The pattern of a file, which of its matches is changed, and the bits that do the most harm there.
 # A batch has its base offset at byte 0, its length at 8, its leader epoch at 12 and its newest timestamp at 35.
 CASES = [
@@ -61,7 +79,7 @@ CASES = [
     ("events-0/*.timeindex", 0, [at(-10)]),
     ("events-0/*.keyindex", 1, [middle]),
     ("events-0/leader-epoch-checkpoint", 0, [after(b" 7\n", -2), after(b" 12\n", -5), after(b" 12\n", -2, 2)]),
-    ("events-0/partition.metadata", 0, [after(b"topic_id: ", 5), at(0)]),
+    ("events-0/partition.metadata", 0, [*in_id(b"topic_id: "), at(0)]),
     ("events-0/.manifest.deleted", 0, [at(2, 2)]),
     ("events-0/.summaries.deleted", 0, [at(34)]),
     ("ledger-0/*.log", 0, [in_last_batch(69)]),  # turns the abort into a commit
@@ -72,16 +90,16 @@ CASES = [
     ("tiered-0/remote-log-checkpoint", 0, [at(2, 2)]),
     ("headless-0/.skipped-start", 0, [at(0, 2)]),
     ("holed-0/*.log.damaged", 0, [middle]),
-    ("__consumer_offsets-0/*.log", -1, [middle]),
-    ("__transaction_state-0/*.log", -1, [middle]),
-    ("__share_group_state-0/*.log", -1, [middle]),
-    ("_schemas-0/*.log", -1, [middle]),
+    ("__consumer_offsets-0/*.log", -1, IN_KEYS),
+    ("__transaction_state-0/*.log", -1, IN_KEYS[:1]),  # without its last record, the coordinator rightly repeats a marker
+    ("__share_group_state-0/*.log", -1, IN_KEYS),
+    ("_schemas-0/*.log", -1, IN_KEYS),
     ("log-start-offset-checkpoint", 0, [after(b"events 0 ", bit=2)]),
     ("recovery-point-offset-checkpoint", 0, [after(b"events 0 ", bit=2)]),
     ("replication-offset-checkpoint", 0, [after(b"events 0 ", bit=2)]),
     ("cleaner-offset-checkpoint", 0, [after(b"table 0 ")]),
     ("scrub-offset-checkpoint", 0, [at(2)]),
-    ("meta.properties", 0, [after(b"\ncluster.id=", 3), after(b"node.id=", bit=1), after(b"directory.id=", 3)]),
+    ("meta.properties", 0, [*in_id(b"\ncluster.id="), after(b"node.id=", bit=1), *in_id(b"directory.id=")]),
     (".kafka_cleanshutdown", 0, [at(-2)]),
     ("last-boot", 0, [at(5)]),
     ("boot-id", 0, [at(5)]),
@@ -89,8 +107,8 @@ CASES = [
     ("penstock-bucket", 0, [at(5), at(30)]),
     ("penstock-last-schema-id", 0, [at(0, 1)]),
     ("penstock-losses", 0, [at(5)]),
-    (METADATA + "*.log", -1, [at(100)]),
-    (METADATA + "*.checkpoint", -1, [middle]),
+    (METADATA + "*.log", -1, [in_batch(0, 70)]),
+    (METADATA + "*.checkpoint", -1, [in_batch(1, 70)]),
     (METADATA + "quorum-state", 0, [after(b'"leaderEpoch":', bit=1)]),
     (METADATA + "leader-epoch-checkpoint", 0, [at(-4, 2)]),
     (METADATA + "partition.metadata", 0, [at(-5, 1)]),
@@ -204,6 +222,8 @@ def write_directory(broker):
     producer = Producer(client, "bank")
     for step in range(2):
         transact(broker, producer, step)
+    wait_for(lambda: ask(client, "DescribeTransactions", 0, {"transactionalIds": ["bank"]})["transactionStates"][0]["transactionState"] ==
+             "CompleteAbort", "the end of the transaction")  # otherwise a start would write the marker again
     for offset in 3, 9:
         assert broker.groups().commit("app", {("events", 0): offset}) == 0
     initialize(client, "jobs", (topic_id(client, "events"), 0), start=4)
@@ -213,6 +233,7 @@ def write_directory(broker):
     broker.saves("events-0/.manifest.deleted", "0\n2\n4\n")
     broker.saves("log-start-offset-checkpoint", "events 0 2")
     broker.saves("replication-offset-checkpoint", "events 0 19")
+    broker.saves("recovery-point-offset-checkpoint", "events 0 1")
     broker.saves("scrub-offset-checkpoint", "0\n")
     wait_for(Path(broker.dir, "penstock-bucket").exists, "the first round")
     broker.kill()
@@ -370,11 +391,19 @@ def no_bit_does_harm_with_two_directories():
     assert node.client().produce("events", batch([b"one"])) == (0, 0)
     node.stop()
     home = next(Path(node.dir).glob("*/events-0")).parent
-    for name, choose in (("events-0/partition.metadata", after(b"topic_id: ", 5)), (".log-dirs", at(5)), (".log-dirs", at(-3)),
-                         ("meta.properties", after(b"directory.id=", 3))):
-        change_bit(home / name, *choose((home / name).read_bytes()))
-        assert node.start().client().read_all("events") == [b"one"], name
-        node.stop()
+    other_id, no_id = in_id(b"directory.id=")
+    for name, choices in (("events-0/partition.metadata", in_id(b"topic_id: ")), (".log-dirs", [at(1), at(-3)]), ("meta.properties", [other_id])):
+        for choose in choices:
+            change_bit(home / name, *choose((home / name).read_bytes()))
+            assert node.start().client().read_all("events") == [b"one"], name
+            node.stop()
+    # The broker does not guess the id of a directory. It refuses to start, and the operator's repair loses nothing.
+    bit = home / "meta.properties", *no_id((home / "meta.properties").read_bytes())
+    change_bit(*bit)
+    assert node.launch().process.wait(node.patience) == 1 and "%s: meta.properties: directory.id" % home in node.text(node.log_offset)
+    change_bit(*bit)
+    assert node.start().client().read_all("events") == [b"one"]
+    node.stop()
 
 
 def summaries_come_along_in_a_restore_and_a_move():
