@@ -1,7 +1,8 @@
-"""Buckets from before the manifests, their data directories, and the code that created them.
+"""Buckets of earlier releases, their data directories, and the code that created them.
 
-`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_buckets NAME...` creates them again, if FOLDER has the programs of c1aefc54. Never
-replace the ones in tests/vectors/buckets, because every later release must read them."""
+`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_buckets NAME...` creates them again, if FOLDER has the programs of c1aefc54, or
+of 21c9f605 for the names that begin with manifests_. Never replace the ones in tests/vectors/buckets, because every later release must
+read them."""
 import json
 import os
 import shutil
@@ -30,12 +31,14 @@ SETTINGS = ["log.retention.ms=-1", "offsets.retention.minutes=2000000000", "pens
 State = dict[str, Any]
 
 
-def unpack(fixture: str, name: str, settings: Sequence[str] = ()) -> tuple[BackedUpBroker, State]:
-    """Returns a stopped broker with that bucket and data directory, and the state_of() that a restore must give."""
+def unpack(fixture: str, name: str, settings: Sequence[str] = (), age_days: int = 0) -> tuple[BackedUpBroker, State]:
+    """Returns a stopped broker with that bucket and data directory, and the state_of() that a restore must give.
+
+    The bucket's modification times say that it was last written `age_days` ago."""
     folder = Path(TMP, name)
     with tarfile.open(os.path.join(VECTORS, fixture + ".tar.xz")) as archive:
         archive.extractall(folder)
-    age = time.time() - (folder / "state.json").stat().st_mtime
+    age = time.time() - age_days * 86400 - (folder / "state.json").stat().st_mtime
     for path in (folder / "bucket").rglob("*"):  # or the sweep would take the old layout for expired
         os.utime(path, (path.stat().st_mtime + age,) * 2)
     broker = BackedUpBroker(name + "/data", [*SETTINGS[:-1], "log.cleaner.enable=false", *settings], bucket=str(folder / "bucket"), http=True)
@@ -105,7 +108,7 @@ def fill_everything(broker: BackedUpBroker) -> None:
     broker.settings.pop()
     broker.start().stop()
     assert broker.start().client().delete_topic("deleted") == 0
-    wait_for(lambda: broker.in_bucket("deleted/*"), "the marker")
+    wait_for(lambda: broker.manifests() or broker.in_bucket("deleted/*"), "the marker")
 
 
 def stopped() -> None:
@@ -258,7 +261,38 @@ def cluster() -> None:
     pack("cluster", viewer, {"records": records, "positions": {}, "schemas": [], "alice": [False, False]})
 
 
+def with_queue(name: str) -> BackedUpBroker:
+    """Of the jobs in the queue mail, "done" is finished, "dead" is a dead letter, and "ready" waits."""
+    broker = new_broker(name, "penstock.tier.backup.interval.ms=1000")
+    fill_everything(broker)
+    broker.cli("queues", "create", "mail", "--retention", "-1", "--dead-retention", "-1")
+    for job, outcome in ("done", "accept"), ("dead", "reject"):
+        broker.cli("queues", "send", "mail", job)
+        broker.cli("queues", "receive", "mail", "-c", "1", "--ack", outcome)
+    wait_for(lambda: broker.cli("queues", "dead-letters", "mail"), "the dead letter")
+    broker.cli("queues", "send", "mail", "ready")
+    return broker
+
+
+def manifests_stopped() -> None:
+    stop_and_pack("manifests_stopped", with_queue("manifests_stopped"))
+
+
+def manifests_killed() -> None:
+    """The broker was restored once, and is killed with an open transaction."""
+    broker = with_queue("manifests_killed")
+    broker.stop()
+    broker.come_back()
+    for topic in "tiered", "orders":
+        broker.fill(topic, 6, tag=b"second")
+    assert Producer(broker.client(), "open").send("payments", [b"open"])[0] == 0
+    state = state_of(broker)
+    broker.wait_for_round()
+    broker.kill()
+    pack("manifests_killed", broker, state)
+
+
 if __name__ == "__main__":
-    for maker in stopped, killed, tiered, timelines, strays, undone, rehearsed, clock, grown, cluster:
+    for maker in stopped, killed, tiered, timelines, strays, undone, rehearsed, clock, grown, cluster, manifests_stopped, manifests_killed:
         if maker.__name__ in sys.argv:
             maker()

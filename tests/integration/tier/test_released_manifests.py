@@ -1,0 +1,38 @@
+"""Buckets of the first release with manifests still serve, verify and restore, however old they are."""
+from tests.harness.old_buckets import records_of, state_of, unpack
+from tests.harness.penstock import run
+
+FIXTURES = "manifests_stopped", "manifests_killed"
+AGE_DAYS = 1000
+
+
+def check_contents(broker, state):
+    assert state_of(broker) == state, (state_of(broker), state)
+    assert "dead" in broker.cli("queues", "dead-letters", "mail")
+    assert broker.cli("queues", "receive", "mail", "-e").split() == ["ready"]
+
+
+def test_an_upgraded_broker_serves_and_continues_its_bucket():
+    for fixture in FIXTURES:
+        broker, state = unpack(fixture, "upgraded-" + fixture, age_days=AGE_DAYS)
+        check_contents(broker.start(), state)
+        broker.stop()
+        assert broker.has_logged("backup.complete") and not broker.has_logged("tier.rival")
+        assert broker.look("verify").lines[-1]["isOneMoment"]
+        broker.come_back()
+        assert state_of(broker) == state
+        broker.kill()
+
+
+def test_a_restore_gives_everything_back():
+    for fixture, flags in zip(FIXTURES, ([], ["--download"])):
+        broker, state = unpack(fixture, "restored-" + fixture, age_days=AGE_DAYS)
+        broker.look("verify")
+        broker.come_back(*flags)
+        check_contents(broker, state)
+        broker.undelete("deleted")
+        assert records_of(broker, "deleted") == state["records"]["orders"][:16]
+        broker.kill()
+
+
+run(test_an_upgraded_broker_serves_and_continues_its_bucket, test_a_restore_gives_everything_back)
