@@ -158,6 +158,7 @@ struct log {
     _Atomic int64_t kept_end;
     _Atomic int64_t cleaned_offset; /* compacted below this offset; -1: never. Written by compaction */
     _Atomic int64_t cleaning_end;   /* the last compaction has used the records below it to remove others */
+    _Atomic bool holds_history;     /* see log_hold_history */
     _Atomic bool all_in_sync;       /* see log_set_all_in_sync */
     _Atomic int64_t unflushed_since_ms; /* 0: nothing unsynced */
     /* the active segment's file may be closed; written under append_lock */

@@ -281,6 +281,71 @@ enum pst_status metadata_export_restored(const struct metadata_image *image,
     return finish_export(&export, ret_id->epoch, out, reason);
 }
 
+/* ---- one topic ---- */
+
+static void export_single_topic(struct export *export, const struct metadata_image *image,
+                                const struct metadata_topic *topic)
+{
+    if (topic != NULL && export->status == PST_OK)
+        export->status = change_add_topic(&export->change, metadata_topic_name(topic), &topic->id);
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
+        struct partition_record record;
+        int16_t version = local_partition_record(image, topic, topic->partitions[i], &record);
+
+        apply_export(export, RECORD_PARTITION, version, &partition_record_schema, &record);
+    }
+}
+
+/* The cluster's settings include the extra settings of all topics and groups (configs/extra_configs.h). */
+static void export_settings_for(struct export *export, const struct metadata_configs *configs,
+                                const struct metadata_topic *topic)
+{
+    char id[UUID_TEXT_LENGTH + 1];
+
+    uuid_format(&topic->id, id);
+    for (unsigned i = 0; configs != NULL && i < configs->count && export->status == PST_OK; i++) {
+        struct str owner = configs->configs[i].name;
+        bool is_of_other =
+            str_take_prefix(&owner, "penstock.config.topic.")
+                ? !str_take_prefix(&owner, id)
+                : str_take_prefix(&owner, "penstock.config.group.") && !str_take_prefix(&owner, topic->name);
+
+        if (!is_of_other)
+            export->status = change_set_config(&export->change, configs->type, configs->name,
+                                               configs->configs[i].name, configs->configs[i].value);
+    }
+}
+
+enum pst_status metadata_export_topic(const struct metadata_image *image, const struct metadata_topic *topic,
+                                      struct buf *out)
+{
+    static const char *const internal[] = {"__consumer_offsets", "__transaction_state",
+                                           "__share_group_state"};
+    struct metadata_image *empty = image_new();
+    struct str name = metadata_topic_name(topic);
+    struct buf reason = {0};
+    enum pst_status status;
+    struct export export;
+
+    if (empty == NULL)
+        return PST_NOMEM;
+    begin_export(&export, empty);
+    for (unsigned i = 0; i < metadata_feature_count(image) && export.status == PST_OK; i++)
+        export.status = change_set_feature(&export.change, metadata_feature_at(image, i).name,
+                                           metadata_feature_at(image, i).level);
+    export_single_topic(&export, image, topic);
+    for (size_t i = 0; i < sizeof internal / sizeof internal[0] && !topic->internal; i++)
+        export_single_topic(&export, image, metadata_topic_find(image, str_of(internal[i])));
+    export_settings_for(&export, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, name), topic);
+    export_settings_for(&export, metadata_configs_find(image, METADATA_RESOURCE_GROUP, name), topic);
+    export_settings_for(&export, metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL("")),
+                        topic);
+    status = finish_export(&export, metadata_image_epoch(image), out, &reason);
+    buf_free(&reason);
+    metadata_release(empty);
+    return status;
+}
+
 /* ---- a new quorum ---- */
 
 enum pst_status metadata_export_new(const struct metadata_image *base,

@@ -50,6 +50,11 @@ MUST_CHECK enum pst_status metadata_export_restored(const struct metadata_image 
                                                     struct snapshot_id *ret_id, struct buf *out,
                                                     struct buf *reason);
 
+/* Appends a snapshot that has only this topic of the image and the internal topics, with the settings of the
+ * topic, of the group of the same name and of the cluster. Fails with PST_NOMEM or PST_FULL. */
+MUST_CHECK enum pst_status metadata_export_topic(const struct metadata_image *image,
+                                                 const struct metadata_topic *topic, struct buf *out);
+
 struct image_change;
 
 /* Appends a snapshot for a new quorum, of `base` and the records that `fill` adds. Both may be NULL. `voters`

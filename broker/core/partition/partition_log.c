@@ -1,5 +1,6 @@
 #include "broker/core/partition/partition_log.h"
 
+#include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/epoch_cache.h"
 #include "broker/core/log/log_tier.h"
@@ -306,7 +307,7 @@ enum pst_status partition_raise_start(struct partition *partition, int64_t offse
 
     if (log == NULL)
         return PST_OFFLINE;
-    status = partition->internal ? log_flush(log) : PST_OK;
+    status = log_holds_history(log) ? PST_AGAIN : partition->internal ? log_flush(log) : PST_OK;
     if (status == PST_OK)
         status = log_raise_start(log, offset, ret_start);
     partition_unpin_log(partition, pin);

@@ -152,6 +152,17 @@ int64_t partition_end_at_cut(struct partition *partition, uint64_t cut)
     return end;
 }
 
+void partition_hold_history(struct partition *partition, bool is_held)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+
+    if (log == NULL)
+        return;
+    log_hold_history(log, is_held);
+    partition_unpin_log(partition, pin);
+}
+
 enum pst_status partition_await_disk(struct partition *partition, int64_t offset)
 {
     unsigned pin;

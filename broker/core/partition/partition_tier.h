@@ -28,6 +28,8 @@ int64_t partition_local_retention_end(struct partition *partition, int64_t limit
 MUST_CHECK enum pst_status partition_capture(struct partition *partition, int64_t from_offset, uint64_t cut,
                                              struct log_capture *ret);
 int64_t partition_end_at_cut(struct partition *partition, uint64_t cut); /* -1 without a log */
+/* As log_hold_history; partition_raise_start returns PST_AGAIN meanwhile. Never blocks. */
+void partition_hold_history(struct partition *partition, bool is_held);
 /* As log_await_disk. Returns PST_OFFLINE for a stalled disk. */
 MUST_CHECK enum pst_status partition_await_disk(struct partition *partition, int64_t offset);
 

@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
+#include "broker/core/partition/partition_table.h"
 #include "broker/services/backup/backup_round.h"
 #include "broker/services/backup/bucket_repairs.h"
 #include "broker/services/backup/old_deletions.h"
@@ -62,6 +63,7 @@ struct backup {
     _Atomic int final_stage;
 
     pthread_mutex_t watch_lock; /* keeps an older pass from replacing a newer one; comes before `lock` */
+    bool holds_history;         /* guarded by watch_lock */
     pthread_mutex_t lock;       /* guards the rest */
     int64_t saved_offset;       /* the bucket has the metadata up to here */
     int64_t saved_ms;           /* and so all changes before this time; -1: unknown */
@@ -116,6 +118,14 @@ static void note_metadata_for_backup(void *arg, const struct metadata_image *ima
         backup->changed_offset = metadata_image_offset(image);
 }
 
+static void note_deletions_for_backup(void *arg, const struct metadata_image *image,
+                                      const struct metadata_delta *delta)
+{
+    struct backup *backup = arg;
+
+    deleted_topics_mark(&backup->writer, image, delta);
+}
+
 /* ---- watching ---- */
 
 /* Short intervals in the settings shorten the broker's own pauses too. */
@@ -128,9 +138,16 @@ static int64_t shortened_us(const struct backup *backup, int64_t usual_ms)
            1000;
 }
 
+static void hold_internal_history(struct partition *partition, void *is_held)
+{
+    if (partition->internal)
+        partition_hold_history(partition, *(const bool *)is_held);
+}
+
 static void watch_backup(struct backup *backup)
 {
     struct backup_pass pass = {.oldest_ms = INT64_MAX};
+    bool holds_history;
 
     pthread_mutex_lock(&backup->watch_lock);
     if (backup->is_on)
@@ -145,7 +162,12 @@ static void watch_backup(struct backup *backup)
     backup->last_pass = pass;
     if (pass.oldest_ms >= 0 || pass.now_ms < backup->known_ms)
         backup->known_ms = pass.now_ms;
+    /* The next round must still find the last positions and job states of a deleted topic. */
+    holds_history = backup->saved_offset < backup->writer.deleted_offset;
     pthread_mutex_unlock(&backup->lock);
+    if (holds_history || backup->holds_history)
+        partition_table_each(backup->settings.partition_table, hold_internal_history, &holds_history);
+    backup->holds_history = holds_history;
     pthread_mutex_unlock(&backup->watch_lock);
 }
 
@@ -346,6 +368,8 @@ static void run_write_job(struct worker_job *job)
     status = is_final ? advance_final_stage(backup) : write_what_is_due(backup, false);
     if (status != PST_AGAIN && status != PST_CLOSED)
         report_writing(backup, status);
+    if (backup->failures > 0)
+        deleted_topics_make_room(&backup->settings);
     if (is_final && (backup->final_stage == FINAL_DONE || status == PST_DENIED || status == PST_INVALID))
         completion_signal(&backup->finished);
     pause_ms =
@@ -396,6 +420,10 @@ enum pst_status backup_start(const struct backup_settings *settings, struct back
     metadata_release(image);
     status = backup->logs == NULL ? PST_NOMEM
                                   : metadata_subscribe(settings->metadata, note_metadata_for_backup, backup);
+    if (deleted_topics_are_unsaved(settings) && backup->is_on)
+        backup->writer.deleted_offset = backup->changed_offset;
+    if (status == PST_OK && backup->is_on && settings->logs != NULL)
+        status = metadata_subscribe_early(settings->metadata, note_deletions_for_backup, backup);
     if (status == PST_OK)
         status = workers_new("backup-sync", DISK_WAIT_THREADS, &backup->writer.disk_waiters);
     if (status == PST_OK && backup->is_on)

@@ -1,9 +1,15 @@
 /* One round: it takes a cut, uploads the packs, and publishes the manifest. */
 #include "broker/services/backup/backup_round.h"
 
+#include "broker/core/log/damage.h"
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/replication/partition_repair.h"
 #include "common/os/logger.h"
+
+#include <inttypes.h>
+
+#define REPEATED_ROUNDS_MAX 4
 
 static enum pst_status open_backup_run(struct backup_round *round)
 {
@@ -74,11 +80,42 @@ static void announce_round(const struct backup_round *round)
               published->is_one_moment);
 }
 
+/* The report starts the repair from another replica or from the bucket. */
+static void report_damaged_logs(const struct backup_round *round)
+{
+    for (const struct round_log *log = round->logs; log < round->logs + round->count; log++) {
+        if (!log->capture.is_damaged || log->partition->deleted)
+            continue;
+        if (partition_next_damaged(log->partition, -1) < 0)
+            LOG_ERROR("log.damaged",
+                      "topic=%s partition=%d reading_offset=%" PRId64
+                      " reason=\"no intact batch to back up\"" LOG_DAMAGE_HELP,
+                      log->partition->topic, log->partition->index, log->capture.damaged_offset);
+        (void)partition_report_damage(log->partition, log->capture.damaged_offset, true);
+    }
+}
+
+/* A topic that is deleted during a round takes its logs away, so the manifest would not be one moment. The
+ * next attempt reuses the packs. */
+static bool should_repeat_round(const struct backup_round *round)
+{
+    for (const struct round_log *log = round->logs; log < round->logs + round->count; log++)
+        if (log->partition->deleted && log->plan != PLAN_CAPTURED && log->plan != PLAN_UNCHANGED)
+            return round->writer->repeated_rounds++ < REPEATED_ROUNDS_MAX;
+    return false;
+}
+
 static enum pst_status publish_cut(struct backup_round *round)
 {
     struct backup_writer *writer = round->writer;
+    bool is_one_moment = round->manifest.is_one_moment;
     enum pst_status status = backup_enter_logs(round);
 
+    report_damaged_logs(round);
+    if (status == PST_OK && is_one_moment && should_repeat_round(round))
+        status = PST_AGAIN;
+    else
+        writer->repeated_rounds = 0;
     if (status == PST_OK)
         status = enter_metadata(round);
     if (status == PST_OK) /* the packs may have taken long, and a manifest makes any store look right */
@@ -109,8 +146,10 @@ enum pst_status backup_run_round(struct backup_writer *writer, bool is_final)
     struct backup_round round = {writer, writer->settings, is_final,
                                  .packer = {&writer->publisher, &writer->error, writer->uploaders}};
     struct tier *tier = writer->settings->tier;
-    enum pst_status status = backup_cut(&round);
+    enum pst_status status = deleted_topics_are_in_use(writer) ? PST_AGAIN : backup_cut(&round);
 
+    if (status == PST_OK && deleted_topics_are_in_use(writer)) /* a topic was deleted just before the cut */
+        status = PST_AGAIN;
     /* After the first manifest, a restart would no longer see that the data directory is an old copy. */
     if (status == PST_OK && tier_is_pause_pending(tier))
         status = PST_AGAIN;
@@ -118,6 +157,8 @@ enum pst_status backup_run_round(struct backup_writer *writer, bool is_final)
         status = tier_check_store(tier, &writer->error);
     if (status == PST_OK && !writer->publisher.is_open)
         status = open_backup_run(&round);
+    if (status == PST_OK)
+        status = deleted_topics_save(&round);
     if (status == PST_OK)
         status = publish_cut(&round);
     backup_release_cut(&round);

@@ -62,6 +62,22 @@ void backup_release_cut(struct backup_round *round);
  * of them become unusable. */
 void backup_await_disks(struct backup_round *round, enum log_plan plan);
 
+/* ---- deleted_topics.c ---- */
+
+struct metadata_delta;
+
+/* Marks the folders of the topics that the change deletes. Control thread, before the image is published. */
+void deleted_topics_mark(struct backup_writer *writer, const struct metadata_image *image,
+                         const struct metadata_delta *delta);
+bool deleted_topics_are_unsaved(const struct backup_settings *settings); /* any thread; never blocks */
+/* Whether a round must wait, because the folder of a deleted topic may not be in the trash yet. */
+bool deleted_topics_are_in_use(const struct backup_writer *writer);
+/* Saves and releases the folders of the topics that the round lacks. The run must be open. Fails with
+ * PST_NOMEM or the store's error, and then keeps the folders. */
+MUST_CHECK enum pst_status deleted_topics_save(struct backup_round *round);
+/* Releases the unsaved folders on full disks. An operator deletes a topic there to get its space. */
+void deleted_topics_make_room(const struct backup_settings *settings);
+
 /* ---- log_entry.c ---- */
 
 /* Adds all logs to the manifest, and packs their new bytes. Fails with PST_NOMEM or the packer's status. */

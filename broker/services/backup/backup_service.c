@@ -1,6 +1,7 @@
 #include "broker/services/backup/backup_service.h"
 
-#include "broker/core/log/log.h"
+#include "broker/core/log/files/trash.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/options/options.h"
 #include "broker/core/service/store_health.h"
 #include "broker/services/backup/backup.h"
@@ -32,6 +33,7 @@ static enum pst_status start_backup_service(const struct service_host *host, voi
                                              .tier = tier_of(api),
                                              .partition_table = api->partition_table,
                                              .logs = api->logs,
+                                             .log_env = host->log_env,
                                              .metadata = api->metadata,
                                              .files = host->log_env->files,
                                              .dir = host->metadata_dir,
@@ -41,6 +43,8 @@ static enum pst_status start_backup_service(const struct service_host *host, voi
     struct backup *backup = NULL;
     enum pst_status status;
 
+    if (settings.tier == NULL || !api->options->tier_backup || tier_is_rehearsal(settings.tier))
+        trash_ignore_unsaved(log_manager_trash(api->logs));
     if (settings.tier == NULL)
         return PST_OK;
     status = backup_start(&settings, &backup);

@@ -8,6 +8,7 @@
 struct broker_options;
 struct clock;
 struct file_ops;
+struct log_env;
 struct log_manager;
 struct metadata;
 struct partition_table;
@@ -19,7 +20,8 @@ struct backup_settings {
     const struct clock *clock;
     struct tier *tier;
     struct partition_table *partition_table;
-    struct log_manager *logs; /* may be NULL */
+    struct log_manager *logs;      /* may be NULL */
+    const struct log_env *log_env; /* goes with `logs` */
     struct metadata *metadata;
     const struct file_ops *files;
     const char *dir;          /* holds the files of bucket_note.h */

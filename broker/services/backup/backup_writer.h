@@ -27,6 +27,10 @@ struct backup_writer {
     int64_t audited_ms;        /* this and the next two: on the wall clock */
     int64_t surveyed_ms;
     int64_t indexed_ms; /* when the whole index was read */
+    /* The control thread sets these two when a topic is deleted. */
+    _Atomic int64_t deleted_offset; /* in the metadata */
+    _Atomic int64_t deleted_us;     /* monotonic; 0: never */
+    unsigned repeated_rounds;       /* in a row, because a topic was deleted meanwhile */
     /* of the last survey; each may be empty */
     char rival[TIER_ERROR_BYTES];
     char kept[TIER_ERROR_BYTES];

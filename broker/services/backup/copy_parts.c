@@ -152,19 +152,35 @@ static void drop_small_parts(struct copy_list *list, const struct part_source *s
     }
 }
 
+static enum pst_status add_rest_of_segment(struct copy_upload *upload, const struct part_source *source)
+{
+    struct copy_part part = next_empty_part(upload, source);
+    enum pst_status status = scan_part(source, source->captured->size_bytes, &part);
+
+    upload->failed_offset = part.next_offset;
+    if (status == PST_CORRUPT && !upload->capture->is_damaged) {
+        upload->capture->is_damaged = true;
+        upload->capture->damaged_offset = part.next_offset;
+    }
+    return status == PST_OK ? add_copy_part(&upload->list, &part) : status;
+}
+
 static enum pst_status add_new_bytes(struct copy_upload *upload, const struct part_source *source)
 {
     struct copy_part part = next_empty_part(upload, source);
+    size_t saved_count = upload->list.part_count;
     enum pst_status status;
 
     if (part.object.position == source->captured->size_bytes ||
         part.next_offset >= source->captured->end_offset)
         return PST_OK;
     drop_small_parts(&upload->list, source);
-    part = next_empty_part(upload, source);
-    status = scan_part(source, source->captured->size_bytes, &part);
-    upload->failed_offset = part.next_offset;
-    return status == PST_OK ? add_copy_part(&upload->list, &part) : status;
+    status = add_rest_of_segment(upload, source);
+    if (status != PST_CORRUPT || upload->list.part_count == saved_count)
+        return status;
+    /* The damage may be in the small parts. The bucket has those intact, so they stay as they are. */
+    upload->list.part_count = saved_count;
+    return add_rest_of_segment(upload, source);
 }
 
 static enum pst_status pack_segment_parts(struct copy_upload *upload, const struct part_source *source)

@@ -23,6 +23,8 @@ static enum pst_status download_round(const struct bucket_contents *bucket, stru
     enum pst_status status = manifest_index_get(&bucket->index, id, ret, error);
 
     *ret_image = NULL;
+    if (status == PST_OK && ret->header.is_empty && ret->metadata.length == 0)
+        return PST_OK; /* among the empty manifests, only those of deleted topics have metadata */
     return status == PST_OK ? bucket_load_image(buf_view(&ret->metadata), ret_image, error) : status;
 }
 
@@ -302,8 +304,8 @@ static int compare_newest_first(const void *left, const void *right)
     return (a->id.number < b->id.number) - (a->id.number > b->id.number);
 }
 
-struct manifest_name *bucket_list_rounds(const struct bucket_contents *bucket, const struct run_ids *heads,
-                                         size_t *ret_count)
+static struct manifest_name *list_manifests(const struct bucket_contents *bucket, const struct run_ids *heads,
+                                            bool lists_empty, size_t *ret_count)
 {
     struct manifest_name *names = calloc(bucket->index.count + 1, sizeof *names);
 
@@ -316,19 +318,30 @@ struct manifest_name *bucket_list_rounds(const struct bucket_contents *bucket, c
 
         for (size_t k = 0; !is_in_history && k < heads->count; k++)
             is_in_history = run_ids_reach(&header_of_round(bucket, heads->at[k])->ancestors, name->id);
-        if (is_in_history && !header_of_round(bucket, name->id)->is_empty)
+        if (is_in_history && (lists_empty || !header_of_round(bucket, name->id)->is_empty))
             names[(*ret_count)++] = *name;
     }
     qsort(names, *ret_count, sizeof *names, compare_newest_first);
     return names;
 }
 
+struct manifest_name *bucket_list_rounds(const struct bucket_contents *bucket, const struct run_ids *heads,
+                                         size_t *ret_count)
+{
+    return list_manifests(bucket, heads, false, ret_count);
+}
+
+struct found_topic {
+    struct uuid id; /* zero: the manifest lacks the topic */
+    bool has_records;
+};
+
 struct topic_search {
     const struct bucket_contents *bucket;
     const char *topic;
     struct manifest_name *names;
     size_t count;
-    struct uuid *ids;           /* of the topic in each of them, or zero */
+    struct found_topic *found;  /* in each of them */
     _Atomic int64_t damaged_ms; /* the time of the newest one that cannot be read, or 0 */
 };
 
@@ -341,9 +354,13 @@ static enum pst_status search_one_round(void *arg, size_t index, struct store_er
     enum pst_status status =
         download_round(search->bucket, search->names[index].id, &manifest, &image, error);
 
-    if (status == PST_OK)
+    if (image != NULL)
         topic = metadata_topic_find(image, str_of(search->topic));
-    search->ids[index] = topic != NULL ? topic->id : (struct uuid){0};
+    if (topic != NULL && bucket_manifest_has_topic(&manifest, &topic->id))
+        search->found[index].id = topic->id;
+    for (size_t i = 0; topic != NULL && i < manifest.log_count; i++)
+        search->found[index].has_records |=
+            uuid_equal(&manifest.logs[i].topic_id, &topic->id) && manifest.logs[i].end_offset > 0;
     metadata_release(image);
     bucket_manifest_free(&manifest);
     if (bucket_is_damage(status)) {
@@ -364,9 +381,9 @@ static bool search_rounds(struct topic_search *search, const struct run_ids *hea
     bool *is_seen = calloc(index->series_count + 1, sizeof *is_seen), has_memory;
     size_t count;
 
-    search->names = bucket_list_rounds(search->bucket, heads, &count);
-    search->ids = calloc(index->series_count + 1, sizeof *search->ids);
-    has_memory = is_seen != NULL && search->names != NULL && search->ids != NULL;
+    search->names = list_manifests(search->bucket, heads, true, &count);
+    search->found = calloc(index->series_count + 1, sizeof *search->found);
+    has_memory = is_seen != NULL && search->names != NULL && search->found != NULL;
     for (size_t i = 0; has_memory && i < count; i++) {
         ptrdiff_t series = manifest_index_series_of(index, search->names[i].id) - index->series;
 
@@ -403,9 +420,9 @@ bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *nam
     bool is_read = search_rounds(&search, NULL);
 
     for (size_t i = 0; i < search.count && is_read; i++)
-        is_read =
-            uuid_is_zero(&search.ids[i]) || add_topic_id(ret, &search.ids[i]) || bucket_lacks_memory(bucket);
-    free(search.ids);
+        is_read = uuid_is_zero(&search.found[i].id) || add_topic_id(ret, &search.found[i].id) ||
+                  bucket_lacks_memory(bucket);
+    free(search.found);
     free(search.names);
     return is_read &&
            bucket_list_folder(bucket, tier_key_of("topics/%s/", name).text, add_listed_topic_id, ret);
@@ -430,40 +447,89 @@ static bool require_later_rounds(const struct topic_search *search, const struct
     return false;
 }
 
-/* Brokers learn of a deletion at different times, so each gives its own last round with the topic. */
+/* A client may have created the topic again, and the operator may have deleted that empty one. So this
+ * returns the last deleted topic that has had a record, otherwise the last one, or NULL. */
+static const struct uuid *choose_deleted_topic(const struct topic_search *search)
+{
+    const struct uuid *chosen = NULL;
+
+    for (const struct found_topic *found = search->found; found < search->found + search->count; found++) {
+        if (uuid_is_zero(&found->id) || uuid_equal(&found->id, &search->bucket->flags->existing_id))
+            continue;
+        if (found->has_records)
+            return &found->id;
+        chosen = chosen != NULL ? chosen : &found->id;
+    }
+    return chosen;
+}
+
+/* Brokers learn of a deletion at different times, so each gives its own last round with the topic, and the
+ * empty manifest with the records that followed it (services/backup/deleted_topics.c). */
 static bool find_rounds_before_deletion(const struct bucket_contents *bucket, struct run_ids *rounds)
 {
     struct topic_search search = {.bucket = bucket, .topic = bucket->flags->deleted_topic};
     bool is_read = search_rounds(&search, &bucket->heads);
+    const struct uuid *chosen = is_read ? choose_deleted_topic(&search) : NULL;
     struct topic_ids deleted = {0};
+    struct run_ids whole = {0};
     char when[ROUND_TIME_BYTES];
 
-    for (size_t i = 0; i < search.count && is_read; i++) {
+    for (size_t i = 0; chosen != NULL && i < search.count && is_read; i++) {
         const struct manifest_name *name = &search.names[i];
-        const struct uuid *id = &search.ids[i];
+        const struct manifest_header *header = header_of_round(bucket, name->id);
+        const struct uuid *id = &search.found[i].id;
         size_t known_count = deleted.count;
 
-        if (uuid_is_zero(id) || uuid_equal(id, &bucket->flags->existing_id))
+        if (uuid_equal(id, chosen) && (header->is_empty || is_further_broker(bucket, &whole, header)))
+            is_read =
+                (run_ids_add(rounds, name->id) && (header->is_empty || run_ids_add(&whole, name->id))) ||
+                bucket_lacks_memory(bucket);
+        if (uuid_equal(id, chosen) || !search.found[i].has_records || header->is_empty ||
+            uuid_equal(id, &bucket->flags->existing_id))
             continue;
         if (!add_topic_id(&deleted, id))
             is_read = bucket_lacks_memory(bucket);
-        else if (uuid_equal(id, &deleted.at[0]) &&
-                 is_further_broker(bucket, rounds, header_of_round(bucket, name->id)))
-            is_read = run_ids_add(rounds, name->id) || bucket_lacks_memory(bucket);
         else if (deleted.count > known_count)
             cli_error(bucket->cli, "an earlier topic %s was deleted too; --at %s chooses that one",
                       search.topic, bucket_round_time(name->time_ms, when));
     }
     is_read = is_read && require_later_rounds(&search, rounds);
+    free(whole.at);
     free(deleted.at);
-    free(search.ids);
+    free(search.found);
     free(search.names);
     return is_read;
 }
 
+/* Adds each broker's first round after those with the deleted topic. It has the groups' last positions. */
+static bool find_rounds_after_deletion(const struct bucket_contents *bucket, struct run_ids *rounds)
+{
+    size_t before_count = rounds->count, count;
+    struct manifest_name *names = bucket_list_rounds(bucket, &bucket->heads, &count);
+    struct run_ids after = {0};
+    bool has_memory = names != NULL;
+
+    for (size_t i = count; i > 0 && before_count > 0 && has_memory; i--) {
+        const struct manifest_name *name = &names[i - 1];
+        const struct manifest_series *series = manifest_index_series_of(&bucket->index, name->id);
+        struct run_id last = rounds->at[0]; /* the newest one of this broker, or else of all */
+
+        for (size_t k = before_count; k > 0; k--)
+            if (header_of_round(bucket, rounds->at[k - 1])->node_id == series->header.node_id)
+                last = rounds->at[k - 1];
+        if (series->status == PST_OK && !(name->id.run == last.run && name->id.number <= last.number) &&
+            name->time_ms >= manifest_index_find(&bucket->index, last)->name.time_ms &&
+            is_further_broker(bucket, &after, &series->header))
+            has_memory = run_ids_add(&after, name->id) && run_ids_add(rounds, name->id);
+    }
+    free(after.at);
+    free(names);
+    return has_memory || bucket_lacks_memory(bucket);
+}
+
 /* ---- reading the rounds ---- */
 
-static bool add_chosen_round(struct bucket_contents *bucket, struct run_id id)
+static bool add_chosen_round(struct bucket_contents *bucket, struct run_id id, bool gives_metadata)
 {
     struct bucket_manifest *round = &bucket->rounds[bucket->round_count++];
     const struct metadata_image *image;
@@ -471,7 +537,8 @@ static bool add_chosen_round(struct bucket_contents *bucket, struct run_id id)
 
     if (download_round(bucket, id, round, &image, &error) != PST_OK)
         return bucket_fail(bucket, &error);
-    if (bucket->metadata.image != NULL && bucket->metadata.offset >= round->metadata_offset) {
+    if (!gives_metadata ||
+        (bucket->metadata.image != NULL && bucket->metadata.offset >= round->metadata_offset)) {
         metadata_release(image);
         return true;
     }
@@ -485,13 +552,18 @@ static bool add_chosen_round(struct bucket_contents *bucket, struct run_id id)
     return true;
 }
 
-static bool add_chosen_rounds(struct bucket_contents *bucket, const struct run_ids *rounds)
+static bool add_chosen_rounds(struct bucket_contents *bucket, struct run_ids *rounds)
 {
+    size_t chosen_count = rounds->count;
+
+    if (bucket->flags->deleted_topic != NULL && bucket->flags->reads_past_deletion &&
+        !find_rounds_after_deletion(bucket, rounds))
+        return false;
     bucket->rounds = calloc(rounds->count + 1, sizeof *bucket->rounds);
     if (bucket->rounds == NULL)
         return bucket_lacks_memory(bucket);
     for (size_t i = 0; i < rounds->count; i++)
-        if (!add_chosen_round(bucket, rounds->at[i]))
+        if (!add_chosen_round(bucket, rounds->at[i], i < chosen_count))
             return false;
     for (size_t i = 0; i < rounds->count; i++) {
         bucket->metadata.has_authorizer |= bucket->rounds[i].has_authorizer;

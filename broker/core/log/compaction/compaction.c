@@ -2,6 +2,7 @@
 
 #include "broker/core/log/compaction/batch_filter.h"
 #include "broker/core/log/damage.h"
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/segment_reader.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/retention.h"
@@ -155,10 +156,20 @@ bool log_wants_compaction(struct log *log, const struct log_dirty_range *range)
 
     pthread_mutex_lock(&log->append_lock);
     ratio_min = log->config.min_cleanable_ratio;
-    is_paused = log->config.cleanup_paused;
+    is_paused = log->config.cleanup_paused || log_holds_history(log);
     pthread_mutex_unlock(&log->append_lock);
     return !is_paused && log_is_compacted(log) && range->dirty_bytes > 0 &&
            (range->overdue || log_dirty_ratio(range) > ratio_min);
+}
+
+void log_hold_history(struct log *log, bool is_held)
+{
+    atomic_store(&log->holds_history, is_held);
+}
+
+bool log_holds_history(const struct log *log)
+{
+    return log->holds_history && (log->dir == NULL || !log_dir_is_full(log->dir));
 }
 
 void log_set_all_in_sync(struct log *log, bool all_in_sync)

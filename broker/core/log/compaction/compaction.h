@@ -77,4 +77,8 @@ int64_t log_cleaned_offset(const struct log *log);
 void log_stop_compaction(struct log *log);
 bool log_compaction_stopped(const struct log *log);
 
+/* While a backup holds a log's history, the log is not compacted, unless its disk is full. Any thread. */
+void log_hold_history(struct log *log, bool is_held);
+bool log_holds_history(const struct log *log);
+
 #endif

@@ -1,6 +1,7 @@
 #include "broker/core/log/files/trash.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/text_file.h"
 #include "common/list.h"
 #include "common/os/logger.h"
 #include "common/str.h"
@@ -22,6 +23,7 @@ struct trash_item {
     int64_t due_us;
     int stuck_error; /* from trash_report_stuck, and the item is then only watched; otherwise 0 */
     bool is_taken;   /* a thread is removing it */
+    bool is_unsaved; /* it waits for trash_release */
     char *failure;   /* why the last removal failed; NULL if none has */
     char path[];
 };
@@ -31,6 +33,7 @@ struct trash {
     const struct file_ops *files;
     pthread_mutex_t lock;
     struct list items;
+    _Atomic bool ignores_unsaved;
 };
 
 struct trash *trash_new(const struct clock *clock, const struct file_ops *files)
@@ -82,6 +85,8 @@ static enum pst_status add_trash_item(struct trash *trash, struct log_dir *dir, 
         return PST_NOMEM;
     *item = (struct trash_item){.dir = dir, .due_us = due_after(trash, delay_ms), .stuck_error = stuck_error};
     memcpy(item->path, path, length);
+    item->is_unsaved = dir != NULL && !trash->ignores_unsaved && text_ends_with(path, DELETED_DIR_SUFFIX) &&
+                       text_file_find(path, TRASH_UNSAVED_FILE) == PST_OK;
     pthread_mutex_lock(&trash->lock);
     list_push_back(&trash->items, &item->link);
     pthread_mutex_unlock(&trash->lock);
@@ -104,6 +109,39 @@ void trash_report_stuck(struct trash *trash, struct log_dir *dir, const char *pa
     if (!is_known)
         (void)add_trash_item(trash, dir, path, 0,
                              error); /* without memory, the next attempt reports the file */
+}
+
+/* ---- folders that the backup needs ---- */
+
+void trash_each_unsaved(struct trash *trash, void (*fn)(void *arg, const char *path, struct log_dir *dir),
+                        void *arg)
+{
+    pthread_mutex_lock(&trash->lock);
+    LIST_FOR_EACH (link, &trash->items) {
+        const struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
+
+        if (item->is_unsaved && !trash->ignores_unsaved)
+            fn(arg, item->path, item->dir);
+    }
+    pthread_mutex_unlock(&trash->lock);
+}
+
+void trash_release(struct trash *trash, const char *path)
+{
+    /* If the file stays, a restart within file.delete.delay.ms only saves the folder again. */
+    (void)!text_file_remove(trash->files, path, TRASH_UNSAVED_FILE);
+    pthread_mutex_lock(&trash->lock);
+    LIST_FOR_EACH (link, &trash->items) {
+        struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
+
+        item->is_unsaved = item->is_unsaved && strcmp(item->path, path) != 0;
+    }
+    pthread_mutex_unlock(&trash->lock);
+}
+
+void trash_ignore_unsaved(struct trash *trash)
+{
+    trash->ignores_unsaved = true;
 }
 
 /* ---- removing a path ---- */
@@ -225,7 +263,8 @@ static struct trash_item *take_item(struct trash *trash, const char *folder_path
     LIST_FOR_EACH (link, &trash->items) {
         struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
 
-        if (item->is_taken || !is_item_wanted(item, folder_path, now_us))
+        if (item->is_taken || (item->is_unsaved && !trash->ignores_unsaved) ||
+            !is_item_wanted(item, folder_path, now_us))
             continue;
         item->is_taken = true;
         taken = item;

@@ -20,6 +20,7 @@
 #define DELETED_FILE_SUFFIX ".deleted"
 #define DELETED_DIR_SUFFIX  "-delete"
 #define TRASH_RETRY_MS      10000
+#define TRASH_UNSAVED_FILE  ".topic.unsaved" /* in a deleted folder that the backup still needs */
 
 struct log_dir;
 struct trash;
@@ -38,6 +39,14 @@ MUST_CHECK enum pst_status trash_add(struct trash *trash, struct log_dir *dir, c
 /* Reports a file that the caller could neither rename nor remove, with that errno, until the file is gone.
  * The trash does not remove it, because a file that is in use may get its name. */
 void trash_report_stuck(struct trash *trash, struct log_dir *dir, const char *path, int error);
+
+/* A folder that has TRASH_UNSAVED_FILE when it is added stays until trash_release. `fn` runs under the
+ * trash's lock, and must not block. */
+void trash_each_unsaved(struct trash *trash, void (*fn)(void *arg, const char *path, struct log_dir *dir),
+                        void *arg);
+void trash_release(struct trash *trash, const char *path); /* also removes that file; blocks */
+/* A broker without a backup calls this, so that no folder stays for one. */
+void trash_ignore_unsaved(struct trash *trash);
 
 /* Removes at most unlink_max files that are due, and returns their number. Runs on a worker; blocks. */
 unsigned trash_step(struct trash *trash, unsigned unlink_max);

@@ -24,7 +24,9 @@ struct log_capture {
     int64_t producers_offset; /* of the last snapshot that is not inside the last segment; -1: none */
     struct buf producers;
     struct captured_segment *segments;
-    unsigned count;     /* at least 1 */
+    unsigned count;  /* at least 1 */
+    bool is_damaged; /* the owner notes here that it has found no intact batch at damaged_offset */
+    int64_t damaged_offset;
     struct log_env env; /* private */
 };
 
