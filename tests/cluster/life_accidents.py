@@ -108,17 +108,16 @@ class Accidents:
         self.come_back(machine, operator)
 
     def changed_byte(self, node: int, topic: str, after: str, operator: str) -> None:
-        """The byte is in a batch that is not the partition's last."""
+        """The byte is in a batch that is not the partition's last. The seed decides whether that is a marker, if the partition has any."""
         machine = self.site.daemons[node]
         (self.site.kill if after == "kill" else self.site.stop)(node)
-        batches = [(segment, start, end) for segment in disks.segments(folder_of(machine, (topic, 0)))
-                   for start, end in itertools.pairwise(disks.batch_positions(segment))]
-        is_marker = False
-        if batches[:-1]:
-            segment, start, end = batches[int(self.chance.random() * (len(batches) - 1))]
-            content = disks.content(segment)
-            is_marker = struct.unpack_from(">h", content, start + ATTRIBUTES_AT)[0] & CONTROL
-            disks.overwrite(segment, end - 2, bytes([content[end - 2] ^ 1]))
+        contents = {segment: disks.content(segment) for segment in disks.segments(folder_of(machine, (topic, 0)))}
+        batches = [(segment, end, bool(struct.unpack_from(">h", content, start + ATTRIBUTES_AT)[0] & CONTROL))
+                   for segment, content in contents.items() for start, end in itertools.pairwise(disks.batch_positions(segment))][:-1]
+        place, wants_marker, is_marker = self.chance.random(), self.chance.random() < 0.5, False
+        if batches := [batch for batch in batches if batch[2] == wants_marker] or batches:
+            segment, end, is_marker = batches[int(place * len(batches))]
+            disks.overwrite(segment, end - 2, bytes([contents[segment][end - 2] ^ 1]))
         self.survey(machine, False)
         if is_marker and not self.site.is_combined:
             self.judge.remains[topic, 0].circumstance = IN_MARKER
