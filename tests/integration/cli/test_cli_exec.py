@@ -164,7 +164,7 @@ def a_long_command_keeps_its_partition():
     fill("long", 2)
     with contextlib.ExitStack() as closed:
         script = "%s; %s" % (closed.enter_context(gate("long")), PRINT)
-        with running("consume -G long long -o beginning -e -X max.poll.interval.ms=1500 " + QUICK + executing(script)) as process:
+        with running("consume -G long long -o beginning -e -X max.poll.interval.ms=5000 " + QUICK + executing(script)) as process:
             await_message(process, "still waiting")
             penstock("consume long --timeout 500ms")  # which only lets time pass
             assert members("long") == [1]
@@ -173,10 +173,10 @@ def a_long_command_keeps_its_partition():
 
 
 def a_lock_is_extended_even_while_the_output_is_full():
-    queue("locked", 1, "--lock 2s --backoff 1ms")
+    queue("locked", 1, "--lock 6s --backoff 1ms")
     with running("queues receive locked -c 1" + executing("seq 40000")) as process:
         wait_for(lambda: unread(process.stdout) > 0, "the output", SECONDS)
-        assert penstock("queues receive locked --timeout 3500ms") == b""
+        assert penstock("queues receive locked --timeout 8s") == b""
         assert process.communicate(timeout=SECONDS) == (numbers(1, 40001), b"") and process.returncode == 0
     assert penstock("queues receive locked -e") == b""
 

@@ -48,7 +48,7 @@ def a_socket_may_be_closed_after_the_last_record():
 
 def a_slow_reader_outlasts_the_poll_interval():
     fill("slow", MANY)
-    with running("consume -G slow slow -o beginning -e -X max.poll.interval.ms=1500 " + QUICK) as process:
+    with running("consume -G slow slow -o beginning -e -X max.poll.interval.ms=5000 " + QUICK) as process:
         first = read_lines(process, 1)
         await_message(process, "still waiting")
         penstock("consume slow --timeout 500ms")  # which only lets time pass

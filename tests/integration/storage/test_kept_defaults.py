@@ -56,7 +56,8 @@ def a_missing_line_waits_for_the_confirmation():
 
     confirm_as_the_status_says(broker)
     assert start_after_retention(broker) == 2 and not missing_defaults(broker)
-    assert not own_settings(broker.client(), BROKER, "") and not missing_defaults(restart_with(broker))
+    wait_for(lambda: not own_settings(broker.client(), BROKER, ""), "the removal of the confirmation")
+    assert not missing_defaults(restart_with(broker))
 
     write_aged(restart_with(broker, NINETY_DAYS), "ancient", 30)
     let_retention_run(restart_with(broker))

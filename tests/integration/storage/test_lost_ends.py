@@ -156,12 +156,13 @@ def a_partition_whose_folder_was_deleted_goes_on_above_its_offsets() -> None:
 def a_folder_that_is_deleted_under_the_broker_is_created_again() -> None:
     broker = filled("running")
     folder = Path(broker.dir, "t-0")
-    shutil.rmtree(folder)
+    shutil.rmtree(folder.rename(broker.dir + ".removed"))  # the broker may create the folder again at any moment
     assert broker.client().produce("t", RECORD) == (0, 10)
-    broker.wait_for_event("log.start.missing")
+    (line,) = broker.logged_lines("log.start.missing")
+    kept = ["10=old"] if " end_offset=10 " in line else []  # its periodic check came before that record
     assert broker.client().produce("t", batch([b"new"])) == (0, 11)
     broker.restart()
-    assert consume(broker, "-o", "beginning") == ["11=new"] and Path(folder, "partition.metadata").exists()
+    assert consume(broker, "-o", "beginning") == [*kept, "11=new"] and Path(folder, "partition.metadata").exists()
     broker.stop()
 
 

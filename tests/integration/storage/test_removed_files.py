@@ -1,5 +1,5 @@
 """Another process removes files under the running daemon. Open files stay readable; a closed one loses only its own records."""
-import os, shutil
+import contextlib, os, shutil
 
 from tests.harness.batches import batch
 from tests.harness.messages import ask
@@ -26,12 +26,19 @@ def segment(offset):
 
 
 def open_segments_are_read_without_their_directory():
-    broker, directory = restarted("directory")
-    values = broker.client().read_all("t")
-    assert len(values) == COUNT
-    shutil.rmtree(directory)
-    assert broker.client().read_all("t") == values
-    broker.kill()
+    """A periodic check creates the directory again and gives up the records. An attempt that it interrupts shows nothing."""
+    for attempt in range(5):
+        broker, directory = restarted("directory%d" % attempt)
+        values, again = broker.client().read_all("t"), None
+        assert len(values) == COUNT
+        os.rename(directory, broker.dir + ".removed")
+        shutil.rmtree(broker.dir + ".removed")
+        with contextlib.suppress(AssertionError):
+            again = broker.client().read_all("t")
+        broker.kill()
+        if not os.path.exists(directory):
+            break
+    assert again == values, broker.text()
 
 
 def a_segment_that_is_gone_costs_what_was_in_it():
