@@ -1,7 +1,14 @@
 #include "broker/core/partition/partition_tier.h"
 
 #include "broker/core/log/compaction/compaction.h"
+#include "broker/core/log/files/text_file.h"
+#include "broker/core/log/files/trash.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "common/minmax.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 
 /* Objects from before a compaction may hold values whose tombstones are gone, so a backup must not continue
  * them. */
@@ -150,6 +157,44 @@ int64_t partition_end_at_cut(struct partition *partition, uint64_t cut)
     end = log_end_at_cut(log, cut);
     partition_unpin_log(partition, pin);
     return end;
+}
+
+int64_t partition_cleaned_offset(struct partition *partition)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    int64_t offset;
+
+    if (log == NULL)
+        return -1;
+    offset = log_cleaned_offset(log);
+    partition_unpin_log(partition, pin);
+    return offset;
+}
+
+enum pst_status partition_mark_unsaved(struct partition *partition, struct log_manager *logs,
+                                       const struct file_ops *files, struct str content, bool syncs)
+{
+    const struct log *log = partition_log(partition);
+    enum pst_status status;
+    char path[PATH_MAX];
+    int fd;
+
+    if (log == NULL || log_is_offline(log) || partition_is_stalled(partition) ||
+        log_manager_deletion_would_hang(logs, log))
+        return PST_OFFLINE;
+    if (syncs) {
+        status = text_file_force(files, log_path(log), TRASH_UNSAVED_FILE, content);
+    } else {
+        snprintf(path, sizeof path, "%s/" TRASH_UNSAVED_FILE, log_path(log));
+        fd = files->open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+        status = fd < 0 ? PST_IO : file_write_all(files, fd, content.at, content.length, 0);
+        if (fd >= 0)
+            files->close(fd);
+    }
+    if (status == PST_OK)
+        log_manager_mark_deleted(logs, log);
+    return status;
 }
 
 void partition_hold_history(struct partition *partition, bool is_held)

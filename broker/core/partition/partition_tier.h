@@ -7,6 +7,8 @@
 #include "broker/core/log/upload/log_capture.h"
 #include "broker/core/partition/partition.h"
 
+struct log_manager;
+
 /* Returns whether the leader uploads the log's segments. Otherwise a backup makes a copy of the log. */
 bool partition_uploads_segments(struct partition *partition, const struct log_config *config);
 /* Takes and verifies the segment with this offset, and reports damage to the log. Returns PST_NOT_FOUND if
@@ -28,6 +30,12 @@ int64_t partition_local_retention_end(struct partition *partition, int64_t limit
 MUST_CHECK enum pst_status partition_capture(struct partition *partition, int64_t from_offset, uint64_t cut,
                                              struct log_capture *ret);
 int64_t partition_end_at_cut(struct partition *partition, uint64_t cut); /* -1 without a log */
+int64_t partition_cleaned_offset(struct partition *partition); /* as log_cleaned_offset; -1 without a log */
+/* Writes TRASH_UNSAVED_FILE into the folder of a partition whose topic is being deleted, and calls
+ * log_manager_mark_deleted. Returns PST_OFFLINE if the disk hangs, or the disk's error. Control thread. */
+MUST_CHECK enum pst_status partition_mark_unsaved(struct partition *partition, struct log_manager *logs,
+                                                  const struct file_ops *files, struct str content,
+                                                  bool syncs);
 /* As log_hold_history; partition_raise_start returns PST_AGAIN meanwhile. Never blocks. */
 void partition_hold_history(struct partition *partition, bool is_held);
 /* As log_await_disk. Returns PST_OFFLINE for a stalled disk. */

@@ -5,7 +5,6 @@
  * and the ends of its logs. Only penstock undelete reads such a manifest. */
 #include "broker/services/backup/backup_round.h"
 
-#include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/text_file.h"
@@ -22,7 +21,6 @@
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,61 +41,36 @@ static void report_unsaved(const char *path, const char *reason, const char *eff
 
 /* ---- marking ---- */
 
-/* Only the mark with the metadata is synced, because a topic may have thousands of partitions. */
-static enum pst_status write_unsaved_mark(const struct file_ops *files, const struct log *log,
-                                          const struct metadata_image *image,
-                                          const struct metadata_topic *described)
-{
-    enum pst_status status = PST_OK;
-    char path[PATH_MAX];
-    struct buf mark;
-    int fd;
-
-    buf_init(&mark, BACKUP_OBJECT_BYTES_MAX);
-    buf_put_be64(&mark, (uint64_t)log_cleaned_offset(log));
-    if (described != NULL && metadata_export_topic(image, described, &mark) != PST_OK)
-        mark.status = PST_NOMEM;
-    buf_put_be32(&mark, crc32c(0, buf_view(&mark).at, mark.length));
-    if (described != NULL)
-        return text_file_save(files, log_path(log), TRASH_UNSAVED_FILE, &mark);
-    snprintf(path, sizeof path, "%s/" TRASH_UNSAVED_FILE, log_path(log));
-    fd = files->open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
-    if (fd < 0)
-        status = PST_IO;
-    else
-        status = file_write_all(files, fd, mark.at, mark.length, 0);
-    if (fd >= 0)
-        files->close(fd);
-    buf_free(&mark);
-    return status;
-}
-
 static void mark_deleted_topic(const struct backup_settings *settings, const struct metadata_image *image,
                                const struct metadata_topic *topic)
 {
-    const struct metadata_topic *undescribed = topic;
+    bool is_first = true;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
         struct partition *partition;
+        struct log_summary summary;
         enum pst_status status;
-        const struct log *log;
+        struct buf mark;
 
         if (partition_table_find_by_id(settings->partition_table, &topic->id, i, &partition) != PST_OK)
             continue;
-        log = log_manager_find(settings->logs, metadata_topic_name(topic), i);
-        partition_unref(partition);
-        if (log == NULL || log_offsets(log).end == 0)
-            continue;
-        status = log_is_offline(log) || log_dir_is_stalled(log_dir_of(log)) ||
-                         log_manager_deletion_would_hang(settings->logs, log)
-                     ? PST_OFFLINE
-                     : write_unsaved_mark(settings->files, log, image, undescribed);
-        if (status != PST_OK) {
-            report_unsaved(log_path(log), pst_status_text(status), "the folder is deleted");
+        if (!partition_summarize_log(partition, &summary) || summary.offsets.end == 0) {
+            partition_unref(partition);
             continue;
         }
-        log_manager_mark_deleted(settings->logs, log);
-        undescribed = NULL;
+        buf_init(&mark, BACKUP_OBJECT_BYTES_MAX);
+        buf_put_be64(&mark, (uint64_t)partition_cleaned_offset(partition));
+        status = is_first ? metadata_export_topic(image, topic, &mark) : PST_OK;
+        buf_put_be32(&mark, crc32c(0, buf_view(&mark).at, mark.length));
+        if (status == PST_OK) /* a topic may have thousands of partitions, so only the first mark is synced */
+            status =
+                partition_mark_unsaved(partition, settings->logs, settings->files, buf_view(&mark), is_first);
+        if (status != PST_OK)
+            report_unsaved(tier_key_of("%s-%d", topic->name, i).text, pst_status_text(status),
+                           "the folder is deleted");
+        is_first &= status != PST_OK;
+        buf_free(&mark);
+        partition_unref(partition);
     }
 }
 
@@ -227,112 +200,99 @@ static int64_t read_unsaved_mark(const char *path, struct buf *metadata)
     return cleaned_offset;
 }
 
-/* The log is recovered as after a kill. It has no directory, so that its errors concern nothing else. */
-static enum pst_status open_unsaved_log(struct topic_remainder *remainder,
-                                        const struct unsaved_folder *folder,
-                                        const struct manifest_log *earlier, struct log **ret)
+static enum pst_status capture_unsaved_log(struct topic_remainder *remainder,
+                                           const struct unsaved_folder *folder,
+                                           const struct manifest_log *own, int64_t from_offset,
+                                           struct log_capture *ret)
 {
-    const struct log_opening opening = {
-        .path = folder->path,
-        .topic_id = folder->topic_id,
-        .recovery_point = earlier != NULL ? manifest_log_saved_end(earlier) : 0,
-        .log_start_checkpoint = -1,
-        .cleaner_checkpoint = read_unsaved_mark(folder->path, &remainder->manifest.metadata),
-        .is_being_restored = true};
-    struct log_env env = *remainder->writer->settings->log_env;
-    const struct log_config config = {.segment_bytes = INT32_MAX,
-                                      .segment_ms = INT64_MAX,
-                                      .segment_index_bytes = 10 << 20,
-                                      .index_interval_bytes = 4096,
-                                      .flush_messages = INT64_MAX,
-                                      .flush_ms = INT64_MAX,
-                                      .producer_id_expiration_ms = INT64_MAX / 2,
-                                      .uploads = true};
-    enum pst_status status;
-    char *text;
+    const struct log_opening opening = {.path = folder->path,
+                                        .topic_id = folder->topic_id,
+                                        .recovery_point = own != NULL ? manifest_log_saved_end(own) : 0,
+                                        .log_start_checkpoint = -1,
+                                        .cleaner_checkpoint =
+                                            read_unsaved_mark(folder->path, &remainder->manifest.metadata),
+                                        .is_being_restored = true};
 
-    env.replicated = env.map_appends = false; /* acks=1 acknowledges records above the high watermark */
-    status = log_open(&env, NULL, &opening, &config, ret, &text);
-    free(text);
-    return status;
+    return log_capture_folder(remainder->writer->settings->log_env, &opening, from_offset, ret);
 }
 
-static bool has_whole_log(const struct manifest_log *entry, const struct log_offsets *offsets)
+/* Uploads the capture, and fills the entry. `earlier` supplies the objects, and may be NULL. */
+static enum pst_status enter_unsaved_log(struct topic_remainder *remainder, struct log_capture *capture,
+                                         const struct copy_list *previous, const struct manifest_log *earlier,
+                                         struct manifest_log *entry)
 {
-    return entry != NULL && manifest_log_saved_end(entry) >= offsets->end &&
-           entry->start_offset >= offsets->start;
-}
-
-/* `earlier` supplies the objects, and `copied` the parts. Either may be NULL. */
-static enum pst_status enter_unsaved_log(struct topic_remainder *remainder, struct log *log,
-                                         const struct manifest_log *key, const struct manifest_log *earlier,
-                                         const struct manifest_log *copied)
-{
-    static const struct copy_list none;
-    size_t object_count = earlier != NULL ? earlier->object_count : 0;
-    int64_t from = object_count > 0 ? earlier->objects[object_count - 1].next_offset : 0;
-    struct manifest_log *entry = NULL;
-    struct log_capture capture;
     struct copy_upload upload = {.packer = &remainder->packer,
-                                 .previous = copied != NULL ? &copied->copy : &none,
-                                 .capture = &capture,
+                                 .previous = previous,
+                                 .capture = capture,
                                  .node_id = remainder->writer->settings->node_id,
                                  .allowed_bytes = INT64_MAX};
-    enum pst_status status = log_capture(log, copied != NULL ? min_i64(from, copied->copy.first_base) : from,
-                                         LOG_NO_CUT, &capture);
+    enum pst_status status = copy_upload_parts(&upload);
 
-    if (status == PST_OK)
-        status = copy_upload_parts(&upload);
-    if (status == PST_OK) {
-        entry = bucket_manifest_add_log(&remainder->manifest, &key->topic_id, key->partition);
-        status = entry != NULL && manifest_log_set_copy(entry, &upload.list) ? PST_OK : PST_NOMEM;
-    }
-    if (status == PST_OK) {
-        entry->start_offset = entry->needed_from = entry->copy.start_offset;
-        entry->end_offset = entry->copy.end_offset;
-        entry->copy.time_ms = remainder->manifest.name.time_ms;
-        /* As in an election, the replica whose last record has the highest epoch has the right history. */
-        entry->leader_epoch =
-            (int32_t)max_i64(entry->copy.last_epoch, copied == earlier && copied ? copied->leader_epoch : -1);
-    }
-    for (size_t i = 0; i < object_count && status == PST_OK; i++)
+    if (status == PST_OK && !manifest_log_set_copy(entry, &upload.list))
+        status = PST_NOMEM;
+    copy_list_free(&upload.list);
+    entry->start_offset = entry->needed_from = entry->copy.start_offset;
+    entry->end_offset = entry->copy.end_offset;
+    entry->copy.time_ms = remainder->manifest.name.time_ms;
+    /* As in an election, the replica whose last record has the highest epoch has the right history. */
+    entry->leader_epoch = (int32_t)max_i64(entry->leader_epoch, entry->copy.last_epoch);
+    for (size_t i = 0; earlier != NULL && i < earlier->object_count && status == PST_OK; i++)
         if (earlier->objects[i].next_offset > entry->start_offset &&
             !manifest_log_add_object(entry, &earlier->objects[i]))
             status = PST_NOMEM;
-    copy_list_free(&upload.list);
-    log_capture_free(&capture);
     return status;
 }
 
-/* Every replica saves its log, because the leader may be down without anybody knowing it yet. */
+/* Returns the offset from which the log must be copied, because the entries' objects end there. */
+static int64_t first_copied_offset(const struct manifest_log *earlier, const struct manifest_log *copied)
+{
+    int64_t offset = earlier != NULL && earlier->object_count > 0
+                         ? earlier->objects[earlier->object_count - 1].next_offset
+                         : 0;
+
+    return copied != NULL ? min_i64(offset, copied->copy.first_base) : offset;
+}
+
+/* Every replica saves its log, because the leader may have died just before the deletion. */
 static enum pst_status save_unsaved_folder(struct topic_remainder *remainder,
                                            const struct unsaved_folder *folder)
 {
+    static const struct copy_list none;
     struct backup_writer *writer = remainder->writer;
     const char *name = strrchr(folder->path, '/') + 1, *dot = strrchr(name, '.');
-    struct manifest_log key = {.topic_id = folder->topic_id};
-    const struct manifest_log *own, *copied;
+    struct manifest_log entry = {.topic_id = folder->topic_id, .leader_epoch = -1}, *added = NULL;
+    const struct manifest_log *own, *earlier, *copied;
     const struct peer_manifest *peer;
-    struct log_offsets offsets;
+    struct log_capture capture;
     enum pst_status status;
     struct str topic;
-    struct log *log;
 
-    if (dot == NULL || !log_dir_name_parse(str_of_bytes(name, (size_t)(dot - name)), &topic, &key.partition))
+    if (dot == NULL ||
+        !log_dir_name_parse(str_of_bytes(name, (size_t)(dot - name)), &topic, &entry.partition))
         return PST_CORRUPT;
-    own = bucket_manifest_find(&writer->publisher.last, &key.topic_id, key.partition);
-    copied = peer_manifests_best(&writer->peers, &key, true, &peer);
-    if (own != NULL && own->has_copy && manifest_log_outranks(own, copied))
+    own = bucket_manifest_find(&writer->publisher.last, &entry.topic_id, entry.partition);
+    copied = peer_manifests_best(&writer->peers, &entry, true, &peer);
+    if (own != NULL && own->has_copy && manifest_log_outranks(own, copied)) {
         copied = own;
-    else if (copied != NULL && !publisher_add_source(&writer->publisher, &peer->base))
+        entry.leader_epoch = own->leader_epoch;
+    } else if (copied != NULL && !publisher_add_source(&writer->publisher, &peer->base)) {
         return PST_NOMEM;
-    status = open_unsaved_log(remainder, folder, own, &log);
-    if (status != PST_OK)
-        return status;
-    offsets = log_offsets(log);
-    if (!has_whole_log(copied, &offsets))
-        status = enter_unsaved_log(remainder, log, &key, own != NULL ? own : copied, copied);
-    (void)!log_close(log); /* a failure leaves the folder as it was found */
+    }
+    earlier = own != NULL ? own : copied;
+    status = capture_unsaved_log(remainder, folder, own, first_copied_offset(earlier, copied), &capture);
+    if (status == PST_OK && (copied == NULL || manifest_log_saved_end(copied) < capture.offsets.end ||
+                             copied->start_offset < capture.offsets.start))
+        status =
+            enter_unsaved_log(remainder, &capture, copied != NULL ? &copied->copy : &none, earlier, &entry);
+    log_capture_free(&capture);
+    if (status == PST_OK && entry.has_copy) {
+        added = bucket_manifest_add_log(&remainder->manifest, &entry.topic_id, entry.partition);
+        status = added != NULL ? PST_OK : PST_NOMEM;
+    }
+    if (added != NULL)
+        *added = entry;
+    else
+        manifest_log_free(&entry);
     return status;
 }
 

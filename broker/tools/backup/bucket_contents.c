@@ -62,6 +62,12 @@ const struct bucket_topic *bucket_require_topic(const struct bucket_contents *bu
     return NULL;
 }
 
+bool bucket_wants_topic_id(const struct bucket_contents *bucket, const struct uuid *id)
+{
+    return !uuid_equal(id, &bucket->flags->existing_id) &&
+           (uuid_is_zero(&bucket->flags->wanted_id) || uuid_equal(id, &bucket->flags->wanted_id));
+}
+
 bool bucket_wants_image(const struct bucket_contents *bucket, const struct metadata_image *image)
 {
     const struct metadata_topic *topic;
@@ -69,12 +75,14 @@ bool bucket_wants_image(const struct bucket_contents *bucket, const struct metad
     if (bucket->flags->deleted_topic == NULL)
         return true;
     topic = metadata_topic_find(image, str_of(bucket->flags->deleted_topic));
-    return topic != NULL && !uuid_equal(&topic->id, &bucket->flags->existing_id);
+    return topic != NULL && bucket_wants_topic_id(bucket, &topic->id);
 }
 
 bool bucket_is_one_moment(const struct bucket_contents *bucket)
 {
-    return bucket->round_count == 1 && bucket->rounds[0].is_one_moment;
+    /* The rounds for a deleted topic add up to the last one, which has the internal topics. */
+    return bucket->round_count > 0 && (bucket->round_count == 1 || bucket->flags->deleted_topic != NULL) &&
+           bucket->rounds[bucket->round_count - 1].is_one_moment;
 }
 
 const char *bucket_round_time(int64_t time_ms, char text[ROUND_TIME_BYTES])

@@ -112,5 +112,6 @@ void bucket_note_epoch(struct bucket_contents *bucket, int64_t epoch);
 void bucket_note_epochs(struct bucket_contents *bucket, const struct metadata_image *image);
 /* Whether the metadata has the topic that flags->deleted_topic asks for. */
 bool bucket_wants_image(const struct bucket_contents *bucket, const struct metadata_image *image);
+bool bucket_wants_topic_id(const struct bucket_contents *bucket, const struct uuid *id); /* likewise */
 
 #endif

@@ -1,5 +1,6 @@
 #include "broker/tools/backup/bucket_rounds.h"
 
+#include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/backup/bucket_reads.h"
 #include "broker/tools/backup/legacy_backup.h"
@@ -358,6 +359,9 @@ static enum pst_status search_one_round(void *arg, size_t index, struct store_er
         topic = metadata_topic_find(image, str_of(search->topic));
     if (topic != NULL && bucket_manifest_has_topic(&manifest, &topic->id))
         search->found[index].id = topic->id;
+    search->found[index].has_records = /* a queue's topics belong together, even if one is empty */
+        topic != NULL &&
+        !str_is_null(extra_config_stored(image, EXTRA_TOPIC_QUEUE, metadata_topic_name(topic)));
     for (size_t i = 0; topic != NULL && i < manifest.log_count; i++)
         search->found[index].has_records |=
             uuid_equal(&manifest.logs[i].topic_id, &topic->id) && manifest.logs[i].end_offset > 0;
@@ -454,7 +458,7 @@ static const struct uuid *choose_deleted_topic(const struct topic_search *search
     const struct uuid *chosen = NULL;
 
     for (const struct found_topic *found = search->found; found < search->found + search->count; found++) {
-        if (uuid_is_zero(&found->id) || uuid_equal(&found->id, &search->bucket->flags->existing_id))
+        if (uuid_is_zero(&found->id) || !bucket_wants_topic_id(search->bucket, &found->id))
             continue;
         if (found->has_records)
             return &found->id;
@@ -485,7 +489,7 @@ static bool find_rounds_before_deletion(const struct bucket_contents *bucket, st
                 (run_ids_add(rounds, name->id) && (header->is_empty || run_ids_add(&whole, name->id))) ||
                 bucket_lacks_memory(bucket);
         if (uuid_equal(id, chosen) || !search.found[i].has_records || header->is_empty ||
-            uuid_equal(id, &bucket->flags->existing_id))
+            !bucket_wants_topic_id(bucket, id))
             continue;
         if (!add_topic_id(&deleted, id))
             is_read = bucket_lacks_memory(bucket);

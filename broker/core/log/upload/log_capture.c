@@ -104,6 +104,33 @@ enum pst_status log_capture(struct log *log, int64_t from_offset, uint64_t cut, 
     return status;
 }
 
+enum pst_status log_capture_folder(const struct log_env *env, const struct log_opening *opening,
+                                   int64_t from_offset, struct log_capture *ret)
+{
+    static const struct log_config config = {.segment_bytes = INT32_MAX,
+                                             .segment_ms = INT64_MAX,
+                                             .segment_index_bytes = 10 << 20,
+                                             .index_interval_bytes = 4096,
+                                             .flush_messages = INT64_MAX,
+                                             .flush_ms = INT64_MAX,
+                                             .producer_id_expiration_ms = INT64_MAX / 2,
+                                             .uploads = true};
+    struct log_env alone = *env;
+    enum pst_status status;
+    struct log *log;
+    char *text;
+
+    *ret = (struct log_capture){0};
+    alone.replicated = alone.map_appends = false;
+    status = log_open(&alone, NULL, opening, &config, &log, &text);
+    free(text);
+    if (status != PST_OK)
+        return status;
+    status = log_capture(log, from_offset, LOG_NO_CUT, ret);
+    (void)!log_close(log); /* the capture needs nothing of what this writes */
+    return status;
+}
+
 enum pst_status log_await_disk(struct log *log, int64_t offset)
 {
     pthread_mutex_lock(&log->files_lock);

@@ -42,6 +42,10 @@ int64_t log_end_at_cut(struct log *log, uint64_t cut); /* the high watermark for
  * any case. */
 MUST_CHECK enum pst_status log_capture(struct log *log, int64_t from_offset, uint64_t cut,
                                        struct log_capture *ret);
+/* Like log_capture, for a folder that no open log uses. It recovers the log as after a kill, captures it up
+ * to its end, and closes it. A failure takes no log directory offline. Also fails as log_open does. */
+MUST_CHECK enum pst_status log_capture_folder(const struct log_env *env, const struct log_opening *opening,
+                                              int64_t from_offset, struct log_capture *ret);
 /* Waits for the threads that hold the log's locks while they use its disk, and syncs the log below the
  * offset. */
 MUST_CHECK enum pst_status log_await_disk(struct log *log, int64_t offset);
