@@ -1,12 +1,17 @@
 #include "common/os/page_cache.h"
 
+#include "common/minmax.h"
+
 #include <errno.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define SAMPLE_STEP_BYTES (128u * 1024)
+#define SAMPLE_STEP_BYTES  (128u * 1024)
+#define BEYOND_FILE_BYTES  (1u << 31) /* no segment is this long */
+#define MINCORE_STEP_PAGES 1024u
 
 /* Debian 12's headers predate this system call. Its number is the same on every architecture. */
 #ifndef SYS_cachestat
@@ -59,37 +64,96 @@ bool page_cache_holds_samples(int fd, int64_t position, size_t length)
     return try_reading_samples(fd, position, length) == 0 && blocks_read_by_thread() == blocks;
 }
 
-/* Returns false if the kernel cannot count. */
-static bool count_cached_pages(int fd, int64_t position, size_t length, bool *ret_has_all)
+struct page_range {
+    int64_t position; /* in bytes, at the start of a page */
+    size_t count;
+    size_t page_bytes;
+};
+
+static struct page_range pages_of(int64_t position, size_t length)
 {
-    static _Atomic int64_t page_bytes;
+    static _Atomic int64_t known_page_bytes;
+    int64_t page_bytes = known_page_bytes;
+    int64_t first, last;
+
+    if (page_bytes == 0)
+        known_page_bytes = page_bytes = sysconf(_SC_PAGESIZE);
+    first = position / page_bytes;
+    last = (position + (int64_t)length - 1) / page_bytes;
+    return (struct page_range){first * page_bytes, (size_t)(last - first + 1), (size_t)page_bytes};
+}
+
+static bool are_resident(uint8_t *mapped, size_t count, size_t page_bytes)
+{
+    unsigned char states[MINCORE_STEP_PAGES];
+
+    for (size_t done = 0; done < count; done += MINCORE_STEP_PAGES) {
+        size_t step = min_size(count - done, MINCORE_STEP_PAGES);
+
+        if (mincore(mapped + done * page_bytes, step * page_bytes, states) != 0)
+            return false;
+        for (size_t i = 0; i < step; i++)
+            if ((states[i] & 1) == 0)
+                return false;
+    }
+    return true;
+}
+
+/* Linux calls all pages resident if the process may not write the file, and some sandboxes always do. A page
+ * beyond the end of the file exposes that. The mapping is never accessed, so it loads nothing. */
+bool page_cache_holds_mapped(int fd, int64_t position, size_t length)
+{
+    struct page_range pages = pages_of(position, length);
+    size_t mapped_bytes = BEYOND_FILE_BYTES + pages.page_bytes;
+    uint8_t *mapped = mmap(NULL, mapped_bytes, PROT_NONE, MAP_PRIVATE, fd, pages.position);
+    unsigned char beyond;
+    bool has_all;
+
+    if (mapped == MAP_FAILED)
+        return false;
+    has_all = length < BEYOND_FILE_BYTES && are_resident(mapped, pages.count, pages.page_bytes) &&
+              mincore(mapped + BEYOND_FILE_BYTES, 1, &beyond) == 0 && (beyond & 1) == 0;
+    munmap(mapped, mapped_bytes);
+    return has_all;
+}
+
+/* On overlayfs the pages belong to a file of another layer. cachestat then counts none, and reads that do not
+ * wait are refused, but a mapping reaches that file. Other files are not mapped, because mmap would wait for
+ * a worker that prepares a mapped window. */
+static bool is_cached_in_other_layer(int fd, int64_t position, size_t length)
+{
+    return try_reading_byte(fd, BEYOND_FILE_BYTES) == EOPNOTSUPP &&
+           page_cache_holds_mapped(fd, position, length);
+}
+
+/* Returns -1 if the kernel cannot count. */
+static int64_t count_cached_pages(int fd, int64_t position, size_t length)
+{
     struct cache_range range = {(uint64_t)position, length};
     struct cache_counts counts;
-    int64_t last = position + (int64_t)length - 1;
 
-    if (syscall(SYS_cachestat, fd, &range, &counts, 0) != 0)
-        return false;
-    if (page_bytes == 0)
-        page_bytes = sysconf(_SC_PAGESIZE);
-    *ret_has_all = counts.cached >= (uint64_t)(last / page_bytes - position / page_bytes + 1);
-    return true;
+    return syscall(SYS_cachestat, fd, &range, &counts, 0) == 0 ? (int64_t)counts.cached : -1;
 }
 
 bool page_cache_has_pages(int fd, int64_t position, size_t length)
 {
-    bool has_all;
+    int64_t cached = count_cached_pages(fd, position, length);
 
-    return count_cached_pages(fd, position, length, &has_all)
-               ? has_all
-               : page_cache_holds_samples(fd, position, length);
+    if (cached > 0)
+        return (size_t)cached >= pages_of(position, length).count;
+    return (cached < 0 && page_cache_holds_samples(fd, position, length)) ||
+           is_cached_in_other_layer(fd, position, length);
 }
 
 bool page_cache_holds(int fd, int64_t position, size_t length)
 {
-    bool has_all;
+    int64_t cached = count_cached_pages(fd, position, length);
 
-    if (!count_cached_pages(fd, position, length, &has_all))
+    if (cached < 0)
         return try_reading_samples(fd, position, length) != EAGAIN;
+    if (cached == 0)
+        return is_cached_in_other_layer(fd, position, length);
     /* Of the pages that are still being read, the last one finishes last. */
-    return has_all && try_reading_byte(fd, position + (int64_t)length - 1) != EAGAIN;
+    return (size_t)cached >= pages_of(position, length).count &&
+           try_reading_byte(fd, position + (int64_t)length - 1) != EAGAIN;
 }

@@ -54,6 +54,19 @@ def limit_memory(size: int) -> None:
             file.write("%d\n" % size)
 
 
+def mount_overlay(name: str) -> str:
+    """Mounts an empty overlayfs, like a container's root, at TMP/name. Call enter_mount_namespace first."""
+    path = os.path.join(TMP, name)
+    layers = {option: "%s.%s" % (path, option) for option in ("lowerdir", "upperdir", "workdir")}
+    for folder in path, *layers.values():
+        os.makedirs(folder)
+    try:
+        command("mount", "-t", "overlay", "-o", ",".join("%s=%s" % layer for layer in layers.items()), "overlay", path)
+    except (OSError, subprocess.SubprocessError) as why:
+        raise Unavailable("no overlayfs on this machine: %s" % why) from why
+    return path
+
+
 class Disk:
     """A file system mounted at TMP/name.  XFS needs at least 300 MB and btrfs 110; the image is sparse."""
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.harness.batches import batch, raw_batches
 from tests.harness.client import fetch_request
-from tests.harness.file_systems import can_evict, counts_cached_pages, evict
+from tests.harness.file_systems import Unavailable, can_evict, counts_cached_pages, enter_mount_namespace, evict, mount_overlay
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.share_client import SETTINGS, Member, Queue, acks_of
 
@@ -120,20 +120,34 @@ def a_new_process_trusts_nothing() -> None:
         assert [consume("written"), consume("written")] == [(COUNT, 0, 1), (COUNT, 0, 0)]
 
 
-if __name__ == "__main__":
+def start_with_records(name: str) -> tuple[Broker, dict[str, Queue]]:
     # Pages cannot be evicted while they are mapped or in a socket.
-    broker = Broker(settings=[*SETTINGS, "penstock.log.append.mode=write", "socket.send.buffer.bytes=100000"]).start()
-    queues = {topic: Queue(broker, topic) for topic in TOPICS}
-    assert all(queue.client.produce(topic, BATCH)[0] == 0 for topic, queue in queues.items() for _ in range(COUNT))
-    assert broker.client().create_topic("quiet")[0] == 0 and broker.client().produce("quiet", SMALL) == (0, 0)
+    started = Broker(name, [*SETTINGS, "penstock.log.append.mode=write", "socket.send.buffer.bytes=100000"]).start()
+    made = {topic: Queue(started, topic) for topic in TOPICS}
+    assert all(queue.client.produce(topic, BATCH)[0] == 0 for topic, queue in made.items() for _ in range(COUNT))
+    assert started.client().create_topic("quiet")[0] == 0 and started.client().produce("quiet", SMALL) == (0, 0)
+    return started, made
+
+
+if __name__ == "__main__":
+    names = ["data"]
+    try:
+        enter_mount_namespace()
+        names.append(os.path.join(mount_overlay("overlay"), "data"))
+    except Unavailable as why:
+        print("left out: %s" % why)
+    prepared = [start_with_records(name) for name in names]
     wait_until_records_are_old()
-    Path(segment("written")).read_bytes()  # some machines evict pages after seconds without use
-    if counts_cached_pages():
-        run(written_records_are_not_copied)
-    if counts_cached_pages() and can_evict():
-        run(cold_records_are_copied_for_their_first_consumer_only)
-    if can_evict():
-        run(what_the_kernel_reads_ahead_is_verified, an_evicted_part_is_verified, what_a_search_loads_is_verified,
-            what_an_append_loads_is_verified, what_a_stalled_response_loads_is_verified_for_others)
-    run(a_new_process_trusts_nothing)
-    broker.stop()
+    while prepared:
+        broker, queues = prepared.pop(0)
+        print("in " + broker.dir)
+        Path(segment("written")).read_bytes()  # some machines evict pages after seconds without use
+        if counts_cached_pages():
+            run(written_records_are_not_copied)
+        if counts_cached_pages() and can_evict():
+            run(cold_records_are_copied_for_their_first_consumer_only)
+        if can_evict():
+            run(what_the_kernel_reads_ahead_is_verified, an_evicted_part_is_verified, what_a_search_loads_is_verified,
+                what_an_append_loads_is_verified, what_a_stalled_response_loads_is_verified_for_others)
+        run(a_new_process_trusts_nothing)
+        broker.stop()

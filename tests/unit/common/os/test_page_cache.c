@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #define FILE_BYTES (1024 * 1024)
+#define NOBODY     65534
 
 /* Uses small writes, because the kernel caches a large write in large folios that it evicts whole. */
 static int file_of_zeros(const char *dir)
@@ -34,6 +35,7 @@ static void freshly_written_pages_are_cached(void **state)
     assert_true(page_cache_holds(fd, 0, FILE_BYTES));
     assert_true(page_cache_holds(fd, FILE_BYTES - 1, 1));
     assert_true(page_cache_holds(fd, 4095, 2));
+    assert_true(page_cache_holds_mapped(fd, 1, FILE_BYTES - 1));
     /* Some file systems, such as tmpfs, refuse reads that do not wait. */
     assert_int_equal(page_cache_holds_samples(fd, 0, FILE_BYTES),
                      preadv2(fd, &(struct iovec){&(char){0}, 1}, 1, 0, RWF_NOWAIT) == 1);
@@ -46,19 +48,18 @@ static void freshly_written_pages_are_cached(void **state)
 #define HOLE_BYTES    (256 * 1024)
 
 /* The kernel may keep busy pages, and a check may start readahead, so each attempt evicts them again. */
-static bool sees_eviction(int fd, bool by_samples, int64_t position, size_t length)
+static bool sees_eviction(int fd, bool (*holds)(int, int64_t, size_t), int64_t position, size_t length)
 {
     for (int attempt = 0; attempt < 1000; attempt++) {
         assert_int_equal(posix_fadvise(fd, HOLE_POSITION, HOLE_BYTES, POSIX_FADV_DONTNEED), 0);
-        if (by_samples ? !page_cache_holds_samples(fd, position, length)
-                       : !page_cache_holds(fd, position, length))
+        if (!holds(fd, position, length))
             return true;
         usleep(1000);
     }
     return false;
 }
 
-/* Both methods detect the eviction, even if only the middle of the range is evicted. */
+/* All methods detect the eviction, even if only the middle of the range is evicted. */
 static void evicted_pages_are_not_cached(void **state)
 {
     char *dir = temp_dir_make();
@@ -67,10 +68,11 @@ static void evicted_pages_are_not_cached(void **state)
 
     (void)state;
     assert_int_equal(fsync(fd), 0); /* dirty pages cannot be evicted */
-    can_evict = sees_eviction(fd, false, HOLE_POSITION, HOLE_BYTES);
+    can_evict = sees_eviction(fd, page_cache_holds, HOLE_POSITION, HOLE_BYTES);
     if (can_evict) {
-        assert_true(sees_eviction(fd, false, 0, FILE_BYTES));
-        assert_true(sees_eviction(fd, true, 0, FILE_BYTES));
+        assert_true(sees_eviction(fd, page_cache_holds, 0, FILE_BYTES));
+        assert_true(sees_eviction(fd, page_cache_holds_samples, 0, FILE_BYTES));
+        assert_true(sees_eviction(fd, page_cache_holds_mapped, 0, FILE_BYTES));
     }
     close(fd);
     temp_dir_remove(dir);
@@ -78,11 +80,29 @@ static void evicted_pages_are_not_cached(void **state)
         skip(); /* tmpfs and the like keep everything */
 }
 
+/* mincore calls every page resident for a user who may not write the file, even a page of a hole. */
+static void a_foreign_file_is_not_taken_for_cached(void **state)
+{
+    char *dir = temp_dir_make();
+    int fd = file_of_zeros(dir);
+    bool is_foreign, holds;
+
+    (void)state;
+    assert_int_equal(ftruncate(fd, 16 * FILE_BYTES), 0);
+    is_foreign = geteuid() == 0 && seteuid(NOBODY) == 0;
+    holds = page_cache_holds_mapped(fd, 8 * FILE_BYTES, 1);
+    assert_true(!is_foreign || seteuid(0) == 0);
+    assert_false(holds);
+    close(fd);
+    temp_dir_remove(dir);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(freshly_written_pages_are_cached),
         cmocka_unit_test(evicted_pages_are_not_cached),
+        cmocka_unit_test(a_foreign_file_is_not_taken_for_cached),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
