@@ -32,6 +32,7 @@ struct scan_start {
     int64_t size_bytes;   /* published size of the segment */
     int64_t next_offset;  /* base offset of the next segment; INT64_MAX for the active one */
     bool is_recent;       /* the offset was appended in the last seconds, so its pages are cached */
+    struct indexed_batch guess; /* a later batch that may hold the offset */
 };
 
 static bool is_recent_offset(const struct log *log, int64_t offset)
@@ -100,6 +101,7 @@ static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t 
     ret->segment->cached.is_awaited = is_warming;
     ret->segment->file_used = open_files_clock();
     ret->batch_bytes = 0;
+    ret->guess.position = 0;
     ret->is_recent = is_recent_offset(log, offset);
     if (ret->segment->base_offset > offset)
         status = PST_OUT_OF_RANGE; /* the log start was raised after the caller's check */
@@ -112,7 +114,7 @@ static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t 
     else if (!ret->segment->indexes_loaded && !ret->segment->has_sample)
         status = PST_AGAIN;
     else
-        ret->position = segment_find(ret->segment, offset);
+        ret->position = segment_find_with_next(ret->segment, offset, &ret->guess);
     if (status == PST_OK) {
         segment_ref(ret->segment);
         note_consumed(log, end_offset);
@@ -179,6 +181,25 @@ static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, 
     *ret_position = position;
     *ret_batch_bytes = batch.size_bytes;
     return PST_OK;
+}
+
+/* A slice usually ends at an index entry, and the consumer's next fetch begins there. It then reads one
+ * header instead of all since the previous entry. The CRC does not cover the base offset, so the entry has to
+ * confirm it. Any failure is left to the scan. */
+static bool is_in_guessed_batch(const struct scan_start *origin, int64_t offset, uint32_t *ret_batch_bytes)
+{
+    struct record_batch_info batch;
+
+    if (origin->guess.position == 0)
+        return false;
+    if (!origin->is_recent) /* as in scan_to */
+        segment_note_read(origin->segment, origin->guess.position, RECORD_BATCH_HEADER_BYTES);
+    if (segment_read_header(origin->segment, origin->guess.position, origin->size_bytes, false, &batch) !=
+            PST_OK ||
+        batch.base_offset > offset || batch.last_offset != origin->guess.last_offset)
+        return false;
+    *ret_batch_bytes = batch.size_bytes;
+    return true;
 }
 
 /* Finds the base offset of the segment after the one that holds `offset`. Returns PST_EOF if there is
@@ -298,7 +319,9 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
         return status;
     position = origin.position;
     batch_bytes = origin.batch_bytes;
-    if (batch_bytes == 0)
+    if (is_in_guessed_batch(&origin, offset, &batch_bytes))
+        position = origin.guess.position;
+    else if (batch_bytes == 0)
         status = scan_to(&origin, offset, false, &position, &batch_bytes);
     if (status == PST_EOF) { /* compaction left nothing from `offset` on in this segment */
         status = next_segment_start(log, origin.segment->base_offset, &offset);

@@ -321,20 +321,42 @@ bool segment_index_is_full(const struct segment *segment, int64_t index_bytes_ma
            (int64_t)segment->time_count >= index_bytes_max / (int64_t)sizeof *segment->times - 1;
 }
 
-int64_t segment_find(const struct segment *segment, int64_t offset)
+static struct indexed_batch indexed_batch_at(const struct segment *segment, uint32_t index)
 {
+    const struct offset_index_entry *entry = &segment->offsets[index];
+
+    return (struct indexed_batch){load_be32(entry->position.bytes),
+                                  segment->base_offset + load_be32(entry->relative_offset.bytes)};
+}
+
+int64_t segment_find_with_next(const struct segment *segment, int64_t offset, struct indexed_batch *ret_next)
+{
+    struct indexed_batch found;
     uint32_t low = 0;
     uint32_t high = segment->offset_count;
 
+    *ret_next = (struct indexed_batch){0};
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
 
-        if (segment->base_offset + load_be32(segment->offsets[middle].relative_offset.bytes) <= offset)
+        if (indexed_batch_at(segment, middle).last_offset <= offset)
             low = middle + 1;
         else
             high = middle;
     }
-    return low == 0 ? 0 : load_be32(segment->offsets[low - 1].position.bytes);
+    if (low == 0)
+        return 0;
+    found = indexed_batch_at(segment, low - 1);
+    if (found.last_offset < offset && low < segment->offset_count && segment->indexes_loaded)
+        *ret_next = indexed_batch_at(segment, low);
+    return found.position;
+}
+
+int64_t segment_find(const struct segment *segment, int64_t offset)
+{
+    struct indexed_batch next;
+
+    return segment_find_with_next(segment, offset, &next);
 }
 
 int64_t segment_find_boundary(const struct segment *segment, int64_t from, int64_t limit)

@@ -10,6 +10,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -170,12 +171,47 @@ static void records_are_not_returned_if_retention_has_taken_their_aborts(void **
     log_fixture_free(&fixture);
 }
 
+static int64_t position_of(struct log_fixture *fixture, int64_t offset)
+{
+    struct log_slice slice;
+
+    assert_int_equal(log_fixture_read(fixture->log, offset, log_offsets(fixture->log).end, 1, &slice),
+                     PST_OK);
+    segment_unref(slice.segment);
+    return slice.position_bytes;
+}
+
+/* Every other batch has an index entry, and a read tries the batch of the next entry first. */
+static void a_damaged_base_offset_does_not_hide_the_batch_before_it(void **state)
+{
+    static const struct batch_spec spec = {.count = 2, .value_bytes = 1100, .timestamp_ms = FIXTURE_NOW_MS};
+    enum { BATCHES = 100 };
+    struct log_fixture fixture;
+    struct log_slice indexed;
+    uint8_t base_offset[8];
+
+    (void)state;
+    log_fixture_init(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    for (int i = 0; i < BATCHES; i++)
+        log_fixture_append(&fixture, &spec);
+    assert_int_equal(log_fixture_read(fixture.log, 8, 2 * BATCHES, 1, &indexed), PST_OK);
+    for (int64_t offset = 0; offset < 2 * BATCHES; offset++)
+        assert_int_equal(position_of(&fixture, offset), offset / 2 * indexed.length_bytes);
+    store_be64(base_offset, 6);
+    assert_int_equal(pwrite(indexed.fd, base_offset, 8, indexed.position_bytes), 8);
+    assert_int_equal(position_of(&fixture, 6), 3 * indexed.length_bytes);
+    segment_unref(indexed.segment);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_fetch_lists_the_aborted_transactions_of_its_own_records),
         cmocka_unit_test(a_new_abort_is_found_after_a_search_that_found_none),
         cmocka_unit_test(records_are_not_returned_if_retention_has_taken_their_aborts),
+        cmocka_unit_test(a_damaged_base_offset_does_not_hide_the_batch_before_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
