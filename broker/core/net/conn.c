@@ -139,6 +139,7 @@ bool loop_conns_turn_end(struct loop *loop)
         }
         if (loop->turn_end != NULL)
             loop->turn_end(loop->turn_end_arg);
+        loop_inline_slices(loop);
         while (!list_is_empty(&loop->to_flush)) {
             struct conn *conn = CONTAINER_OF(loop->to_flush.next, struct conn, flush_link);
 

@@ -36,13 +36,15 @@ struct response_slot {
     struct list link; /* in the connection's list, in request order */
     struct conn *conn;
     bool filled;
+    bool has_new_slices; /* loop_inline_slices has yet to see them */
     uint8_t prefix[FRAME_PREFIX_BYTES];
     struct buf bytes;
-    struct response_slice *slices;
+    struct response_slice *slices; /* &only_slice, or malloc'ed */
     unsigned slice_count;
     size_t memory_sent; /* counts the prefix and `bytes` together */
     unsigned slice_index;
     uint32_t slice_sent;
+    struct response_slice only_slice;
 };
 
 /* Why a connection is paused, apart from unsent responses and frame memory. */
@@ -98,6 +100,7 @@ struct conn {
     bool warmed;  /* the worker is done, so the next send skips the page cache check */
     bool gone;    /* closed; only the worker still refers to it */
     bool measured;
+    bool has_new_slices; /* in one of its slots */
     const char *close_reason;
     enum conn_close_cause cause;
     int64_t frame_bytes_max;
@@ -155,6 +158,13 @@ void conn_on_writable(evutil_socket_t fd, short what, void *arg);
 /* Sends the filled slots, as far as the socket accepts them. */
 void conn_flush(struct conn *conn);
 void conn_drop_slots(struct conn *conn);
+/* Releases the slices that have not been sent. */
+void slot_release_slices(struct response_slot *slot);
+
+/* ---- inline_slices.c ---- */
+
+/* Replaces the small cached slices of new responses with their bytes. Call it before to_flush is sent. */
+void loop_inline_slices(struct loop *loop);
 
 /* ---- conn_pause.c ---- */
 

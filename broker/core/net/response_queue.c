@@ -15,11 +15,10 @@
 #include <unistd.h>
 
 /* File bytes per connection and turn, so that a fast consumer does not delay other connections. */
-#define SEND_TURN_BYTES    (1024u * 1024)
-#define SLICE_INLINE_BYTES 4096u /* up to this size, copying is cheaper than sendfile */
-#define WARM_STEP_BYTES    (128u * 1024)
-#define IOVECS_MAX         64
-#define SLOTS_POOLED_MAX   1024u
+#define SEND_TURN_BYTES  (1024u * 1024)
+#define WARM_STEP_BYTES  (128u * 1024)
+#define IOVECS_MAX       64
+#define SLOTS_POOLED_MAX 1024u
 
 /* ---- slots ---- */
 
@@ -35,11 +34,12 @@ static struct response_slot *slot_new(struct loop *loop)
     return slot;
 }
 
-static void release_slices(struct response_slot *slot)
+void slot_release_slices(struct response_slot *slot)
 {
     for (unsigned i = slot->slice_index; i < slot->slice_count; i++)
         slot->slices[i].release(slot->slices[i].owner);
-    free(slot->slices);
+    if (slot->slices != &slot->only_slice)
+        free(slot->slices);
     slot->slices = NULL;
     slot->slice_count = 0;
     slot->slice_index = 0;
@@ -51,7 +51,7 @@ static void slot_free(struct conn *conn, struct response_slot *slot)
 
     list_remove(&slot->link);
     conn->slots_count--;
-    release_slices(slot);
+    slot_release_slices(slot);
     conn->unsent_bytes -= slot->bytes.length;
     buf_free(&slot->bytes);
     if (loop->slots_free_count >= SLOTS_POOLED_MAX) {
@@ -103,52 +103,16 @@ void conn_resume(struct conn *conn)
         list_push_back(&conn->loop->to_resume, &conn->resume_link);
 }
 
-/* Copies small cached slices into `bytes`, so that one send carries the whole response. Returns false if
- * it changed nothing. */
-static bool inline_slices(struct buf *bytes, const struct response_slice *slices, unsigned count)
-{
-    uint8_t copy[SLICE_INLINE_BYTES];
-    size_t total = 0;
-    size_t end = bytes->length; /* end of the bytes not yet moved */
-
-    for (unsigned i = 0; i < count; i++) {
-        /* cppcheck-suppress legacyUninitvar ; preadv2 fills it */
-        struct iovec part = {copy + total, slices[i].length_bytes};
-
-        if (slices[i].length_bytes > SLICE_INLINE_BYTES - total ||
-            preadv2(slices[i].fd, &part, 1, slices[i].file_position, RWF_NOWAIT) != (ssize_t)part.iov_len)
-            return false;
-        total += slices[i].length_bytes;
-    }
-    if (buf_reserve(bytes, total) == NULL)
-        return false;
-    bytes->length += total;
-    for (unsigned i = count; i-- > 0;) { /* from the end, so that every byte moves once */
-        size_t position = slices[i].position;
-
-        memmove(bytes->at + position + total, bytes->at + position, end - position);
-        total -= slices[i].length_bytes;
-        memcpy(bytes->at + position + total, copy + total, slices[i].length_bytes);
-        end = position;
-    }
-    for (unsigned i = 0; i < count; i++)
-        slices[i].release(slices[i].owner);
-    return true;
-}
-
 void conn_slot_send(struct response_slot *slot, struct buf *bytes, const struct response_slice *slices,
                     unsigned slice_count)
 {
     struct conn *conn = slot->conn;
-    bool has_data = slice_count > 0;
     uint64_t length;
 
     ASSERT_OWNER(conn->loop);
     BUG_ON(slot->filled);
-    if (slice_count > 0 && inline_slices(bytes, slices, slice_count))
-        slice_count = 0;
     if (slice_count > 0) {
-        slot->slices = malloc(slice_count * sizeof *slices);
+        slot->slices = slice_count == 1 ? &slot->only_slice : malloc(slice_count * sizeof *slices);
         if (slot->slices == NULL) {
             for (unsigned i = 0; i < slice_count; i++)
                 slices[i].release(slices[i].owner);
@@ -172,10 +136,12 @@ void conn_slot_send(struct response_slot *slot, struct buf *bytes, const struct 
     conn->active_us = clock_monotonic_us(
         conn->loop->clock); /* the connection was not idle while its request waited for records */
     conn->unsent_bytes += slot->bytes.length;
-    if (has_data)
+    if (slice_count > 0) {
+        conn->has_new_slices = slot->has_new_slices = true;
         want_flush_first(conn);
-    else
+    } else {
         want_flush(conn);
+    }
     conn_resume(conn);
 }
 

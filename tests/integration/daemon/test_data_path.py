@@ -2,6 +2,7 @@
 
 A change that needs a higher limit here changes the design."""
 import collections
+import itertools
 import os
 import re
 import shutil
@@ -11,16 +12,17 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.harness.batches import batch
+from tests.harness.batches import batch, raw_batches
 from tests.harness.certificates import make_self_signed
-from tests.harness.client import Client, produce_request, produce_results
+from tests.harness.client import Client, fetch_request, fetch_result, produce_request, produce_results
 from tests.harness.file_systems import counts_cached_pages
-from tests.harness.messages import encode_request
+from tests.harness.messages import ask, encode_request
 from tests.harness.penstock import TMP, Broker, is_sanitized, left_out, run
 
 REQUESTS, BATCH, FETCHED_BATCHES = 100, batch([b"v" * 25000]), 10
 FETCHED_BYTES = FETCHED_BATCHES * len(BATCH)
 HEADERS = 1000  # bytes of a request, of a response, and of the batches' headers that locate an offset
+SMALL_BATCH = batch([b"v" * 50] * 3)
 TRACE = Path(TMP, "trace")
 COPIES = {"recvfrom": "received", "recvmsg": "received", "sendto": "sent", "sendmsg": "sent", "pread64": "read", "preadv2": "read",
           "pwrite64": "written", "pwritev": "written", "pwritev2": "written", "sendfile": "sendfile"}
@@ -74,6 +76,34 @@ def a_cached_fetch_copies_nothing() -> None:
     assert_at_most(cost_of(lambda: fetch(client)), calls=8.5, sendfile=1.03 * FETCHED_BYTES)
 
 
+def the_next_fetch_of_a_consumer_reads_one_header() -> None:
+    client = broker.client()
+    *_, last = raw_batches(client.fetch("small", 0, max_bytes=20000)[2])
+
+    def fetch_next() -> None:
+        assert next(iter(raw_batches(client.fetch("small", last.end, max_bytes=20000)[2]))).end == last.end + 3
+    assert_at_most(cost_of(fetch_next), calls=8.5, read=70, sendfile=20000)
+
+
+def consumers_at_the_tail_share_a_read() -> None:
+    """One request appends to two partitions, whose batches differ only in their files and their values."""
+    producer, consumers, values = broker.client(), [broker.client() for _ in range(10)], [b"a" * 1500, b"b" * 1500]
+    request, offsets = produce_request("tail", b"", (0, 1)), itertools.count()
+    for part, value in zip(request["topicData"][0]["partitionData"], values):
+        part["records"] = batch([value])
+
+    def relay() -> None:
+        offset = next(offsets)
+        for index, consumer in enumerate(consumers):
+            consumer.send_request("Fetch", 6, fetch_request("tail", offset, index % 2, max_wait=60000))
+        for _ in range(2):  # the loop has had a whole turn since the fetches arrived
+            producer.api_versions()
+        assert not any(part["errorCode"] for part in produce_results(ask(producer, "Produce", 7, request)))
+        for index, consumer in enumerate(consumers):
+            assert values[index % 2] in fetch_result(consumer.receive_response("Fetch", 6))["records"]
+    assert_at_most(cost_of(relay), calls=50, read=2 * 1700, written=2 * 1700, received=5000, sent=20000)
+
+
 def a_tls_fetch_reads_once_and_sends_many_records_with_a_call() -> None:
     client, once = encrypted_client(), 1.03 * FETCHED_BYTES
     assert_at_most(cost_of(lambda: fetch(client)), calls=13, read=once, sent=once, sendfile=once)  # sendfile is for kernel TLS
@@ -100,11 +130,14 @@ if __name__ == "__main__":
     broker = Broker(settings=["num.network.threads=1", "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "ssl.keystore.type=PEM",
                               "ssl.keystore.location=" + os.path.join(TMP, "broker.pem")]).start()
     writer = broker.client()
-    assert writer.create_topic("old")[0] == writer.create_topic("new")[0] == 0
+    assert writer.create_topic("old")[0] == writer.create_topic("new")[0] == writer.create_topic("small")[0] == 0
+    assert writer.create_topic("tail", 2)[0] == 0
+    assert all(writer.produce("small", SMALL_BATCH)[0] == 0 for _ in range(300))
     assert all(writer.produce("old", BATCH)[0] == 0 for _ in range(100))
     broker.stop()  # after which the records are not recent
     broker.wrapper = ["strace", "--daemonize", "--follow-forks", "--string-limit=0", "--output", str(TRACE)]
     broker.start()
     (loop,) = (task.name for task in Path("/proc/%d/task" % broker.process.pid).iterdir() if (task / "comm").read_text().startswith("loop"))
-    run(a_cached_fetch_copies_nothing, a_tls_fetch_reads_once_and_sends_many_records_with_a_call, a_produce_is_received_once_and_stays_on_its_loop)
+    run(a_cached_fetch_copies_nothing, the_next_fetch_of_a_consumer_reads_one_header, consumers_at_the_tail_share_a_read,
+        a_tls_fetch_reads_once_and_sends_many_records_with_a_call, a_produce_is_received_once_and_stays_on_its_loop)
     broker.stop()

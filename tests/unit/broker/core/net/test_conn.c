@@ -935,6 +935,24 @@ static void file_ranges_arrive_between_their_bytes_hot_or_cold(void **state)
     close(fd);
 }
 
+/* The requests arrive in one read, so their responses are candidates for sharing a copy. */
+static void small_ranges_of_one_turn_keep_their_own_bytes(void **state)
+{
+    static const uint32_t ranges[][2] = {{7, 100},  {7, 100}, {8, 100}, {8, 102},
+                                         {8, 5000}, {8, 102}, {8, 1},   {8, 1}};
+    enum { COUNT = sizeof ranges / sizeof ranges[0] };
+    int fd = client_connect();
+
+    (void)state;
+    assert_int_equal(setsockopt(fd, IPPROTO_TCP, TCP_CORK, &(int){1}, sizeof(int)), 0);
+    for (size_t i = 0; i < COUNT; i++)
+        request_file(fd, true, ranges[i][0], ranges[i][1]);
+    assert_int_equal(setsockopt(fd, IPPROTO_TCP, TCP_CORK, &(int){0}, sizeof(int)), 0);
+    for (size_t i = 0; i < COUNT; i++)
+        check_file_response(fd, ranges[i][0], ranges[i][1]);
+    close(fd);
+}
+
 static _Atomic bool disk_is_slow;
 
 /* Before Linux 6.5 the broker probes the page cache with this call, and the kernel fills a hole at once. */
@@ -1268,6 +1286,7 @@ int main(void)
         NET_TEST(closing_inside_a_callback_drops_later_frames),
         NET_TEST(frames_of_all_sizes_follow_each_other),
         NET_TEST(file_ranges_arrive_between_their_bytes_hot_or_cold),
+        NET_TEST(small_ranges_of_one_turn_keep_their_own_bytes),
         NET_TEST(a_slow_disk_does_not_close_the_connection),
         NET_TEST(a_truncated_file_closes_the_connection),
         NET_TEST(an_idle_connection_takes_less_than_a_kilobyte),
