@@ -99,11 +99,11 @@ class Series:
             self.say("%s, %s, %s: %s" % (label, row, who, ", ".join("%s %s" % (key, number(value)) for key, value in figures.items())))
         return rows
 
-    def warm_up(self, loads, after_pass=lambda: None):
+    def warm_up(self, loads, after_pass=lambda: None, passes_max=WARM_UP_PASSES_MAX):
         """Repeats each of Kafka's loads ({name: function}) until two passes in a row have agreed in the first figure of each of its rows.
         The run's time limit does not cut this short."""
         last, cold, passes = {}, dict(loads), 0
-        while cold and passes < (2 if self.quick else WARM_UP_PASSES_MAX):
+        while cold and passes < (2 if self.quick else passes_max):
             passes += 1
             for name, load in list(cold.items()):
                 costs = {row: next(iter(figures.values())) for row, figures in self.run("warm-up %d" % passes, "kafka", name, load).items()}
@@ -161,8 +161,9 @@ class Series:
         """Returns the table cell for the ratio of auto to `other`."""
         return spread(self.ratios(row, "auto", other, key), 2)
 
-    def describe(self, conditions):
-        notes = list(dict.fromkeys(self.notes))
+    def describe(self, conditions, left_out=()):
+        """`left_out` names the brokers that the table does not show."""
+        notes = [note for note in dict.fromkeys(self.notes) if not any(note.startswith("Failed: %s, " % name) for name in left_out)]
         if not writeback_seconds():
             notes.append("The kernel's threads were not visible, so writeback is incomplete.")
         if self.quick:

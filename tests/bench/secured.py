@@ -1,8 +1,9 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Measures what TLS and SASL cost the broker, per record and per connection, compared with Apache Kafka and the previous release.
+"""Measures what TLS and SASL cost the broker, per record and per connection, compared with Apache Kafka.
 
   tests/bench/secured.py              the table goes to standard output
   tests/bench/secured.py --record     and into tests/bench/README.md
+  tests/bench/secured.py --previous   also measure the previous release, which is printed and not recorded
 
 All brokers run all the time, with the same certificate, and take turns in each workload."""
 import argparse, base64, functools, hashlib, hmac, os, re, ssl, subprocess, sys
@@ -217,8 +218,8 @@ def measure(options, conditions, brokers):
     """Prints the table, and returns how many loads failed.  The caller stops the brokers."""
     series, certificates = Series(options.quick, options.passes, options.minutes), os.path.join(conditions.folder, "certificates")
     load = Load(conditions, os.path.join(options.build, "penstock"), certificates)
-    brokers += [SecuredPenstock(name, os.path.join(folder, "penstockd"), conditions, certificates)
-                for name, folder in (("auto", options.build), ("previous", build_commit(PREVIOUS_RELEASE, optimized=True)))]
+    builds = {"auto": options.build} | ({"previous": build_commit(PREVIOUS_RELEASE, optimized=True)} if options.previous else {})
+    brokers += [SecuredPenstock(name, os.path.join(folder, "penstockd"), conditions, certificates) for name, folder in builds.items()]
     if not options.no_kafka:
         brokers.append(SecuredKafka(conditions, certificates))
     for broker in brokers:
@@ -239,7 +240,13 @@ def measure(options, conditions, brokers):
     sizes, key = record_sizes(conditions, load, brokers[0]), {"TLS_KEY": os.path.join(certificates, "broker.pem")}
     tls = {"produce": {**key, "TLS_RECORDS": " ".join(map(str, sizes))}, "consume": key}
     series.notes.append("librdkafka's TLS records had %d bytes on average." % (sum(sizes) / len(sizes)))
-    text = ""
+
+    def text(left_out=()):
+        names = [broker.name for broker in brokers if broker.name not in left_out]
+        return "%s\n\n%s A pass has %s records and %d connections. %s." % (
+            table(list(rows(series, [*names, BARE], measured))), series.describe(conditions, left_out), format(options.records, ","),
+            options.connections, "; ".join("%s: %s" % (name, load.ciphers[name]) for name in names if name in load.ciphers))
+
     for _ in series.turns():
         for name in measured:
             for broker in series.in_order(brokers):
@@ -247,12 +254,9 @@ def measure(options, conditions, brokers):
             if name in TRANSFERS:
                 series.measure(BARE, name, functools.partial(transfer_bounds, conditions, name, options.records, tls))
         series.attempt("deleting topics", delete_topics, brokers)
-        text = "%s\n\n%s A pass has %s records and %d connections. %s." % (
-            table(list(rows(series, [*(broker.name for broker in brokers), BARE], measured))), series.describe(conditions),
-            format(options.records, ","), options.connections, "; ".join("%s: %s" % pair for pair in sorted(load.ciphers.items())))
         if options.record:
-            record(os.path.join(HERE, "README.md"), "secured figures", text, "tests/bench/secured.py")
-    print(text)
+            record(os.path.join(HERE, "README.md"), "secured figures", text(left_out=["previous"]), "tests/bench/secured.py")
+    print(text())
     return series.failures
 
 
@@ -260,6 +264,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=5)
     parser.add_argument("--only", default="", metavar="REGEX")
+    parser.add_argument("--previous", action="store_true", help="build the previous release from git, and measure it too")
     parser.add_argument("--records", type=int, default=200000, help="1 KB records per pass")
     parser.add_argument("--connections", type=int, default=200, help="connections per pass")
     options = parser.parse_args()

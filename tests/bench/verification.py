@@ -3,7 +3,7 @@
 
   tests/bench/verification.py                        about two minutes; the table goes to standard output
   tests/bench/verification.py --record               and into tests/bench/DETAILS.md
-  tests/bench/verification.py --against COMMIT       another build for the comparison
+  tests/bench/verification.py --against COMMIT       also measure that commit, which is printed and not recorded
 
 The followers' rows need Java, for a controller."""
 import argparse
@@ -30,7 +30,6 @@ from tests.harness.releases import build_commit
 
 RECORD_BYTES, FOLLOWER = 1024, 9
 SIZES = {"1 MB": 1 << 20, "128 KB": 128 << 10}
-WITHOUT_VERIFYING = "60a87a8a"  # the last release that verified no read
 SCRUB = "the scrub"
 SCRUB_SECONDS_MAX = 120
 
@@ -117,14 +116,14 @@ def measure(singles: list[Penstock], leaders: list[Leader], clients: loads.Clien
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=11, kafka=False)
-    parser.add_argument("--against", default=WITHOUT_VERIFYING, metavar="COMMIT")
+    parser.add_argument("--against", metavar="COMMIT")
     options = parser.parse_args()
-    program, other = (os.path.join(folder, "penstockd") for folder in (options.build, build_commit(options.against, optimized=True)))
+    program, others = os.path.join(options.build, "penstockd"), [options.against] if options.against else []
     series, count = Series(options.quick, options.passes, options.minutes), 10000 if options.quick else 200000
     with Conditions(tune=not options.quick) as conditions, contextlib.ExitStack() as stack:
         penstock.TMP, penstock.BUILD = conditions.folder, options.build
         singles = [Penstock("once", program, conditions), Penstock("always", program, conditions, ["penstock.log.verify.reads=always"]),
-                   Penstock(options.against, other, conditions)]
+                   *(Penstock(commit, os.path.join(build_commit(commit, optimized=True), "penstockd"), conditions) for commit in others)]
         scrubbing, clients = WatchedPenstock(program, conditions), loads.Clients(options.build, conditions)
         for broker in [*singles, scrubbing]:
             stack.callback(broker.kill)
@@ -134,14 +133,17 @@ def main() -> int:
         conditions.on_client_cpu()
         measure(singles, leaders, clients, series, count)
         series.measure("once", SCRUB, functools.partial(scrub, scrubbing, clients, count))
-        names = [broker.name for broker in singles]
-        rows = [[row, *(median(series.values(row, name, "process")) for name in names), estimate(series.ratios(row, "once", options.against, "process"))]
-                for row, name in series.results if name == "once"]
-        text = "%s\n\n%s A pass has %s records." % (table([["CPU-ms/GB", *names, "once / " + options.against], *rows]), series.describe(conditions),
-                                                   format(count, ","))
-    print(text)
+
+    def text(left_out: list[str]) -> str:
+        names = [broker.name for broker in singles if broker.name not in left_out]
+        rows = [[row, *(median(series.values(row, name, "process")) for name in names),
+                 *(estimate(series.ratios(row, "once", other, "process")) for other in names[2:])] for row, name in series.results if name == "once"]
+        return "%s\n\n%s A pass has %s records." % (table([["CPU-ms/GB", *names, *("once / " + other for other in names[2:])], *rows]),
+                                                   series.describe(conditions, left_out), format(count, ","))
+
+    print(text([]))
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "verification figures", text, "tests/bench/verification.py")
+        record(os.path.join(HERE, "DETAILS.md"), "verification figures", text(others), "tests/bench/verification.py")
     return 1 if series.failures else 0
 
 
