@@ -38,6 +38,13 @@ static bool logs_have_room(void *arg, unsigned partition_count)
     return log_manager_has_room(broker->api.logs, partition_count);
 }
 
+static void prepare_logs_for_topic(void *arg, struct str name)
+{
+    const struct broker *broker = arg;
+
+    log_manager_prepare_topic(broker->api.logs, name);
+}
+
 /* Earlier releases ran standalone whatever the options said. A directory that they wrote stays standalone,
  * so that it keeps its topics and records. */
 static void stay_standalone(struct broker *broker, const char *dir)
@@ -65,7 +72,8 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
         .default_replication_factor = (int16_t)broker->options->default_replication_factor,
         .snapshot_bytes = broker->options->metadata_log_max_record_bytes_between_snapshots,
         .has_room = logs_have_room,
-        .has_room_arg = broker,
+        .prepare_topic = prepare_logs_for_topic,
+        .logs_arg = broker,
         .control = broker->api.control,
         .options = broker->options,
     };

@@ -2,6 +2,8 @@
  * the bytes and publishes them. */
 #include "broker/core/log/append.h"
 
+#include "broker/core/log/busy_logs.h"
+#include "broker/core/log/files/active_index.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/write.h"
@@ -169,6 +171,20 @@ static void note_end_at_cut(struct log *log)
     }
 }
 
+/* The caller holds state_lock. If memory is short, readers scan from the index instead. */
+static void note_tail_batch(struct log *log, const struct segment *segment,
+                            const struct record_batch_info *info, int64_t position)
+{
+    if (log->tail == NULL && (log->tail = calloc(LOG_TAIL_BATCHES, sizeof *log->tail)) == NULL)
+        return;
+    log->tail[log->tail_next++ % LOG_TAIL_BATCHES] =
+        (struct tail_batch){.base_offset = info->base_offset,
+                            .last_offset = info->last_offset,
+                            .segment_base_offset = segment->base_offset,
+                            .position = position,
+                            .size_bytes = info->size_bytes};
+}
+
 /* Makes a batch visible to readers once its bytes are in the file. */
 static void publish_batch(struct log *log, struct segment *segment, const struct append_batch *batch,
                           int64_t position)
@@ -182,18 +198,16 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
     note_end_at_cut(log);
     segment_note_append(segment, batch->info.last_offset, position, batch->info.size_bytes,
                         batch->info.max_timestamp_ms, log->config.index_interval_bytes);
-    log->tail[log->tail_next++ % LOG_TAIL_BATCHES] =
-        (struct tail_batch){.base_offset = batch->info.base_offset,
-                            .last_offset = batch->info.last_offset,
-                            .segment_base_offset = segment->base_offset,
-                            .position = position,
-                            .size_bytes = batch->info.size_bytes};
+    if (segment_index_bytes(segment) != segment->active_index_bytes)
+        active_index_bound(segment);
+    note_tail_batch(log, segment, &batch->info, position);
     segment->file_used = open_files_clock();
     intact_ranges_note_append(&segment->intact, position);
     atomic_store_explicit(&segment->size_bytes, position + batch->info.size_bytes, memory_order_release);
     atomic_store_explicit(&log->end_offset, batch->info.last_offset + 1, memory_order_release);
     pthread_mutex_unlock(&log->state_lock);
     atomic_fetch_add(&log->size_bytes, batch->info.size_bytes);
+    log_mark_busy(log);
 }
 
 /* Counts the batch's records. Returns true if flush.messages requires a flush. */

@@ -1,5 +1,6 @@
 #include "broker/core/log/damage.h"
 
+#include "broker/core/log/busy_logs.h"
 #include "broker/core/log/log_internal.h"
 #include "common/minmax.h"
 
@@ -39,6 +40,7 @@ static void mark_segment(struct log *log, struct segment *segment, int64_t offse
     }
     intact_ranges_forget(&segment->intact, 0);
     atomic_store(&log->had_damage, true);
+    log_mark_busy(log);
     if (offset >= 0)
         request_check(log, &segment->damage, offset, true);
 }

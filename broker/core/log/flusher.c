@@ -272,13 +272,18 @@ static void flush_by_time(struct log *log, int64_t flush_ms)
  * written the records long before this time, so the sync does little more than move that point. */
 #define UNSYNCED_MS_MAX 300000
 
+int64_t log_flush_interval_ms(const struct log *log)
+{
+    return log->end.is_only_copy ? min_i64(log->config.flush_ms, UNSYNCED_MS_MAX) : log->config.flush_ms;
+}
+
 void log_tick(struct log *log)
 {
     int64_t flush_ms;
 
     if (pthread_mutex_trylock(&log->append_lock) != 0)
         return; /* An append is running, so the log is not quiet. The flush can wait for the next tick. */
-    flush_ms = log->end.is_only_copy ? min_i64(log->config.flush_ms, UNSYNCED_MS_MAX) : log->config.flush_ms;
+    flush_ms = log_flush_interval_ms(log);
     window_tick(log);
     pthread_mutex_unlock(&log->append_lock);
     flush_by_time(log, flush_ms);

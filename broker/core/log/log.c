@@ -1,5 +1,6 @@
 #include "broker/core/log/log_internal.h"
 
+#include "broker/core/log/busy_logs.h"
 #include "broker/core/log/files/key_index.h"
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
@@ -77,12 +78,14 @@ static void log_free(struct log *log)
 {
     if (log == NULL)
         return;
+    log_leave_busy_logs(log);
     index_owner_leave(&log->indexes);
     window_close(log->window);
     log_set_has_reports(log, false);
     for (unsigned i = 0; i < log->segment_count; i++)
         segment_unref(log->segments[i]);
     free(log->segments);
+    free(log->tail);
     producer_state_free(log->producers);
     producer_checkpoints_truncate(&log->checkpoints, -1);
     epoch_cache_free(log->epochs);
@@ -208,7 +211,10 @@ enum pst_status log_open(const struct log_env *env, struct log_dir *dir, const s
 
 void log_set_config(struct log *log, const struct log_config *config)
 {
+    bool needs_visit;
+
     pthread_mutex_lock(&log->append_lock);
+    needs_visit = config->compact || config->flush_ms < log->config.flush_ms;
     pthread_mutex_lock(&log->state_lock);
     log->config = *config;
     pthread_mutex_unlock(&log->state_lock);
@@ -216,6 +222,8 @@ void log_set_config(struct log *log, const struct log_config *config)
         atomic_store(&log->unexpired_until_us, 0);
     producer_state_set_expiration(log->producers, config->producer_id_expiration_ms);
     log->roll_jitter_ms = roll_jitter_ms(log->path, config);
+    if (needs_visit) /* a compaction or a flush may be due now */
+        log_mark_busy(log);
     pthread_mutex_unlock(&log->append_lock);
 }
 

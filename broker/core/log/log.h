@@ -44,6 +44,7 @@ struct log_env {
      * locks; blocks. */
     void (*checkpoint)(void *arg);
     void *arg;
+    struct busy_logs *busy_logs; /* may be NULL */
     /* If true, other brokers have replicas, and the high watermark stays at its checkpointed value until
      * log_set_high_watermark raises it. If false, the high watermark follows the log end. */
     bool replicated;

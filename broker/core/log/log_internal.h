@@ -121,7 +121,7 @@ struct log {
     struct segment **segments; /* sorted by base offset; the last one is active */
     unsigned segment_count;
     size_t segment_capacity;
-    struct tail_batch tail[LOG_TAIL_BATCHES];
+    struct tail_batch *tail; /* LOG_TAIL_BATCHES entries; NULL while the log is idle */
     unsigned tail_next;
     struct index_owner indexes;
     /* No abort marker lies in [plain_from, plain_until), so the search for aborted transactions skips
@@ -192,6 +192,9 @@ struct log {
     bool dir_dirty;    /* flush_lock; the name of a new file is not durable yet */
     unsigned jobs;     /* flush_lock; unfinished jobs other than the flush */
 
+    struct list busy_link; /* this and the next change under the lock of env.busy_logs */
+    _Atomic bool is_busy;
+
     struct key_index_progress keys;
     struct manifest_state manifest;
     struct end_state end;
@@ -225,6 +228,8 @@ static inline int64_t log_segment_ms(const struct log_config *config)
 
     return sooner ? config->max_compaction_lag_ms : config->segment_ms;
 }
+/* Returns the time after which unsynced records are flushed, or INT64_MAX. The caller holds append_lock. */
+int64_t log_flush_interval_ms(const struct log *log);
 /* Lets the last stable offset pass the transactions whose marker is below the high watermark. The caller
  * holds append_lock. */
 void log_settle_txns(struct log *log);

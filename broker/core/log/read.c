@@ -1,5 +1,6 @@
 /* Reads a log: finds slices by offset, and offsets by time. */
 #include "broker/core/log/damage.h"
+#include "broker/core/log/files/active_index.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/old_format.h"
 #include "broker/core/log/log_fetch.h"
@@ -22,6 +23,7 @@
 #define SMALLEST_PAGE_BYTES 4096
 #define CHECK_STEP_BYTES    (256 << 10)
 #define WARM_AHEAD_BYTES    (1 << 20)
+#define DENSE_SPACING_BYTES 8192 /* between index entries; twice the default of index.interval.bytes */
 #define NO_ROOM_PAUSE_US    1000
 
 /* A position from which to scan for an offset. */
@@ -42,7 +44,7 @@ static bool is_recent_offset(const struct log *log, int64_t offset)
 
 static bool find_in_tail(const struct log *log, int64_t offset, struct scan_start *origin)
 {
-    for (unsigned i = 0; i < LOG_TAIL_BATCHES; i++) {
+    for (unsigned i = 0; log->tail != NULL && i < LOG_TAIL_BATCHES; i++) {
         const struct tail_batch *batch = &log->tail[i];
 
         if (batch->size_bytes > 0 && batch->base_offset <= offset && offset <= batch->last_offset &&
@@ -264,15 +266,16 @@ static uint32_t slice_length(struct log *log, const struct scan_start *origin, i
 {
     int64_t limit = from + (int64_t)fetch->length_max;
     int64_t boundary;
-    bool has_sample;
+    bool is_sparse;
 
     if (bound - from <= (int64_t)fetch->length_max)
         return (uint32_t)(bound - from);
     pthread_mutex_lock(&log->state_lock);
     boundary = segment_find_boundary(origin->segment, from, limit);
-    has_sample = origin->segment->has_sample;
+    is_sparse = origin->segment->has_sample ||
+                origin->size_bytes / (origin->segment->offset_count + 1) > DENSE_SPACING_BYTES;
     pthread_mutex_unlock(&log->state_lock);
-    if (boundary < 0 && has_sample && first_bytes <= fetch->length_max) /* its entries lie far apart */
+    if (boundary < 0 && is_sparse && first_bytes <= fetch->length_max)
         boundary = walk_to_boundary(origin, from + first_bytes, limit);
     if (boundary > from && boundary <= bound)
         return (uint32_t)(boundary - from);
@@ -434,11 +437,18 @@ static enum pst_status warm_segment(struct log *log, int64_t offset, bool accept
 
 void log_expire_indexes(struct log *log)
 {
+    bool has_append_lock;
+
     if (pthread_mutex_trylock(&log->files_lock) != 0) /* the next call is soon enough */
         return;
+    has_append_lock = pthread_mutex_trylock(&log->append_lock) == 0;
     pthread_mutex_lock(&log->state_lock);
     index_cache_expire(&log->indexes);
+    if (has_append_lock && !log->truncating) /* its share may have shrunk since its last append */
+        active_index_bound(log_active(log));
     pthread_mutex_unlock(&log->state_lock);
+    if (has_append_lock)
+        pthread_mutex_unlock(&log->append_lock);
     pthread_mutex_unlock(&log->files_lock);
 }
 

@@ -1,6 +1,7 @@
 /* Opens a log's files. They are trusted after a clean shutdown; otherwise everything above the recovery
  * point is verified. */
 #include "broker/core/log/damage.h"
+#include "broker/core/log/files/active_index.h"
 #include "broker/core/log/files/bad_batch.h"
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
@@ -892,6 +893,7 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
     for (unsigned i = 0; i + 1 < log->segment_count; i++)
         if (log->segments[i]->indexes_saved)
             segment_unload_indexes(log->segments[i]);
+    active_index_bound(log_active(log));
     log_check_end(log, opening, scan.named_offset);
     sum_sizes(log);
     atomic_store(&log->active_closed, log_active(log)->fd < 0); /* an empty segment was never opened */

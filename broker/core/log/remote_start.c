@@ -1,5 +1,6 @@
 #include "broker/core/log/remote_start.h"
 
+#include "broker/core/log/busy_logs.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/remote_checkpoint.h"
@@ -18,6 +19,7 @@ void log_advance_start(struct log *log, int64_t offset)
     if (log->high_watermark >= 0 && log->high_watermark < offset)
         atomic_store(&log->high_watermark, offset);
     atomic_store(&log->manifest.is_stale, true); /* it has the start if the checkpoint is damaged */
+    log_mark_busy(log);
     /* The file is saved with the next epoch, or when the log is closed. */
     epoch_cache_truncate_from_start(log->epochs, offset);
     pthread_mutex_unlock(&log->state_lock);

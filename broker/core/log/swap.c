@@ -42,7 +42,8 @@ static void replace_in_list(struct log *log, unsigned at, unsigned count, struct
 
         grown -= old->size_bytes;
         old->replaced = true;
-        for (unsigned k = 0; k < LOG_TAIL_BATCHES; k++) /* the cached positions are stale */
+        for (unsigned k = 0; log->tail != NULL && k < LOG_TAIL_BATCHES;
+             k++) /* the cached positions are stale */
             if (log->tail[k].segment_base_offset == old->base_offset)
                 log->tail[k] = (struct tail_batch){.base_offset = -1};
         segment_unref(old);

@@ -5,6 +5,7 @@
  * crash in between leaves more records than requested, and recovery then verifies the last segment. */
 #include "broker/core/log/truncation.h"
 
+#include "broker/core/log/busy_logs.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/remote_start.h"
@@ -55,7 +56,9 @@ static void replace_tail(struct log *log, const struct truncation_plan *plan, bo
     segment_ref(plan->kept);
     log->segments[log->segment_count++] = plan->kept;
     atomic_fetch_add(&log->size_bytes, plan->kept->size_bytes);
-    memset(log->tail, 0, sizeof log->tail);
+    free(log->tail);
+    log->tail = NULL;
+    log_mark_busy(log);
     if (log->plain_until > base_offset)
         log->plain_until = max_i64(log->plain_from, base_offset);
     log_cancel_seals(log, restart ? INT64_MIN : plan->end);

@@ -148,6 +148,11 @@ static bool report_verified_damage(struct log *log, struct segment *segment, con
 
 /* ---- slices ---- */
 
+void log_skip_ticks(struct log *log, unsigned count)
+{
+    log->tick_of_day = (unsigned)min_i64((int64_t)log->tick_of_day + count, LOG_TICKS_PER_DAY - 1);
+}
+
 void log_age_tail(struct log *log)
 {
     int64_t *oldest = &log->recent_ends[log->tick_of_day % LOG_RECENT_TICKS];

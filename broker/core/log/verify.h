@@ -10,6 +10,8 @@
 /* Call this once a second, from one thread at a time. For LOG_RECENT_TICKS calls after their append,
  * records are assumed to be in the page cache. Once a day, the active segment needs verifying again. */
 void log_age_tail(struct log *log);
+/* Counts the calls of log_age_tail that an idle log has missed. */
+void log_skip_ticks(struct log *log, unsigned count);
 
 /* Reads the slice of a successful log_fetch, and shortens it to the batches before the first damaged one.
  * Returns PST_CORRUPT if that is the first batch, and PST_AGAIN if the segment has been replaced. The caller

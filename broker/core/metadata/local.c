@@ -107,7 +107,7 @@ static enum pst_status local_write_commit(struct local_write *write)
     if (status == PST_OK && count == 0)
         goto end;
     if (status == PST_OK && write->new_partitions > 0 && md->settings.has_room != NULL &&
-        !md->settings.has_room(md->settings.has_room_arg, write->new_partitions))
+        !md->settings.has_room(md->settings.logs_arg, write->new_partitions))
         status = PST_NOSPACE;
     if (status == PST_OK)
         status = image_change_finish(&write->change);

@@ -70,25 +70,57 @@ static bool note_taken_name(void *taken, const struct metadata_topic *topic)
     return true;
 }
 
-/* Scans the image once for all new topics. Returns NULL if out of memory. */
+/* Looks up each spelling of the key with '.' and '_', and counts them against *lookups_left. Returns false if
+ * there are more. */
+static bool look_up_spellings(const struct metadata_image *image, struct str key, size_t *lookups_left,
+                              struct str *ret_name)
+{
+    char name[TOPIC_NAME_LENGTH_MAX];
+    size_t i;
+
+    memcpy(name, key.at, key.length);
+    do {
+        const struct metadata_topic *topic;
+
+        if (*lookups_left == 0)
+            return false;
+        --*lookups_left;
+        topic = metadata_topic_find(image, str_of_bytes(name, key.length));
+        if (topic != NULL)
+            *ret_name = metadata_topic_name(topic);
+        for (i = 0; i < key.length && name[i] != '_'; i++) /* counts in binary, with '_' for 0 */
+            name[i] = key.at[i];
+        if (i < key.length)
+            name[i] = '.';
+    } while (i < key.length);
+    return true;
+}
+
+/* Scans the image, once for all new topics, only if their names have more spellings than it has topics.
+ * Returns NULL if out of memory. */
 static struct hashmap *list_taken_names(const struct metadata_image *image,
                                         const struct metadata_new_topic *topics, unsigned count,
                                         struct arena *arena)
 {
     struct str *entries = arena_array(arena, count, sizeof *entries);
     struct hashmap *taken = entries == NULL ? NULL : hashmap_new();
+    size_t lookups_left = metadata_topic_count(image);
+    bool needs_scan = false;
     char room[TOPIC_NAME_LENGTH_MAX];
 
     for (unsigned i = 0; i < count && taken != NULL; i++) {
         struct str key =
             topics[i].error == KAFKA_NONE ? topic_collision_key(topics[i].name, room) : str_null();
 
-        if (!str_is_null(key) && hashmap_put(taken, key, &entries[i]) != PST_OK) {
+        if (str_is_null(key))
+            continue;
+        if (hashmap_put(taken, key, &entries[i]) != PST_OK) {
             hashmap_free(taken);
             return NULL;
         }
+        needs_scan |= !look_up_spellings(image, key, &lookups_left, &entries[i]);
     }
-    if (taken != NULL && hashmap_count(taken) > 0)
+    if (needs_scan)
         metadata_topic_each(image, note_taken_name, taken);
     return taken;
 }
@@ -461,6 +493,8 @@ void local_create_topics(struct metadata *md, struct metadata_new_topic *topics,
         /* The name may also collide with an earlier topic of this request. */
         if (topics[i].error != KAFKA_NONE || refuse_collision(taken, &topics[i], arena))
             continue;
+        if (md->settings.prepare_topic != NULL)
+            md->settings.prepare_topic(md->settings.logs_arg, topics[i].name);
         add_topic_records(&write, &topics[i], arena);
         entry = find_taken_name(taken, topics[i].name);
         if (entry != NULL)

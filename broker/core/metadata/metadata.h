@@ -64,7 +64,9 @@ struct metadata_settings {
     /* Returns true if the log directories have room for this many new partitions. NULL means that they
      * always do. Thread: control. */
     bool (*has_room)(void *arg, unsigned partition_count);
-    void *has_room_arg;
+    /* A standalone broker calls this before it records a new topic. May be NULL. Thread: control. */
+    void (*prepare_topic)(void *arg, struct str name);
+    void *logs_arg; /* for these two */
     int64_t snapshot_bytes; /* log bytes between snapshots; 0: METADATA_SNAPSHOT_BYTES */
     /* Selects the quorum provider. If NULL, the broker is standalone and the remaining fields are ignored. */
     struct peers *peers;

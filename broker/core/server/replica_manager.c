@@ -749,14 +749,13 @@ static void reconfigure_topic(struct replica_manager *replicas, const struct met
     }
 }
 
-/* Updates the replicas that this node already had. Returns how many were reassigned away. */
-static unsigned update_replicas(struct replica_manager *replicas, const struct metadata_image *image,
+/* Updates the replicas that this node already had. */
+static void update_replicas(struct replica_manager *replicas, const struct metadata_image *image,
                                 const struct metadata_topic *before, const struct metadata_topic *topic)
 {
     struct log_config config;
     int32_t min_in_sync;
     bool resolved = false;
-    unsigned left = 0;
 
     for (int32_t i = 0; before != NULL && i < before->partition_count; i++) {
         const struct metadata_partition *now = topic->partitions[i];
@@ -781,9 +780,7 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
             continue;
         begin_drop(replicas, partition_table_take(replicas->env->partition_table, &topic->id, i),
                    DROP_REASSIGNED);
-        left++;
     }
-    return left;
 }
 
 static bool next_topic_with_other_extras(const struct metadata_image *image, struct extra_diff *diff,
@@ -857,7 +854,6 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
 {
     struct replica_manager *replicas = arg;
     struct extra_diff diff = extra_diff_of(image, delta);
-    unsigned dropped = 0;
     unsigned added = 0;
 
     for (unsigned i = 0; i < delta->topic_count; i++) {
@@ -866,14 +862,11 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
         if (change->after == NULL) {
             partition_table_remove(replicas->env->partition_table, &change->before->id, drop_partition,
                                    replicas);
-            dropped++;
         } else {
-            dropped += update_replicas(replicas, image, change->before, change->after);
+            update_replicas(replicas, image, change->before, change->after);
             added += add_replicas(replicas, image, change->after, change->before);
         }
     }
-    if (dropped > 0)
-        log_manager_forget_deleted(replicas->env->logs);
     if (added > 0 &&
         log_manager_dir_count(replicas->env->logs) > 1) /* with one directory the metadata already knows it */
         replica_dirs_changed(&replicas->dirs);

@@ -3,6 +3,7 @@
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/group/core/offset_requests.h"
 #include "broker/core/group/core/table.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/batch_reader.h"
 #include "broker/core/partition/partition_log.h"
@@ -67,18 +68,22 @@ enum pst_status txn_watch_doubt_all(struct partition_table *partition_table)
     return status;
 }
 
-/* Runs under the partition table's lock, so it must not wait for a log. */
-static void note_unstable_partition(struct partition *partition, void *arg)
+/* The deletion of any log may wait for this function, so it must not wait for a log. */
+static void note_unstable_partition(void *arg, struct str topic, int32_t index)
 {
     struct txn_pass *pass = arg;
+    struct partition *partition;
     struct log_offsets offsets;
 
+    if (partition_table_find(pass->api->partition_table, topic, index, &partition) != PST_OK)
+        return;
     if (!partition_offsets(partition, &offsets) ||
         (offsets.last_stable == offsets.end && offsets.start < offsets.end))
         atomic_store_explicit(&partition->has_hanging_txn, false, memory_order_relaxed);
     else if (offsets.end > 0 && array_reserve(&pass->partitions, &pass->partition_capacity,
                                               pass->partition_count + 1, sizeof(struct partition *)))
         pass->partitions[pass->partition_count++] = partition_ref(partition);
+    partition_unref(partition);
 }
 
 static void collect_open_txns(struct txn_pass *pass, struct partition *partition)
@@ -319,7 +324,7 @@ static int64_t run_txn_pass(void *arg)
 
     if (pass.is_full)
         watch->full_pass_ms = now_ms + OLD_TXN_MS;
-    partition_table_each(watch->api->partition_table, note_unstable_partition, &pass);
+    log_manager_each_busy(watch->api->logs, &watch->cursor, note_unstable_partition, &pass);
     for (size_t i = 0; i < pass.partition_count; i++)
         collect_open_txns(&pass, pass.partitions[i]);
     pass.arena = pass.count == 0 ? NULL : arena_new(PASS_BYTES_MAX);

@@ -17,6 +17,7 @@ struct txn_watch {
     struct ticker ticker;
     struct completion settled;
     bool has_settled;
+    size_t cursor;      /* of log_manager_each_busy */
     int64_t started_ms; /* monotonic */
     int64_t pause_ms;   /* after the last pass */
     int64_t

@@ -1,9 +1,11 @@
-"""A broker is killed after it has acknowledged a topic's deletion, while a thread still uses the topic's log."""
+"""A broker is killed after it has acknowledged a topic's deletion, while a thread still uses the topic's log or the checkpoints list it."""
+import contextlib
 import os
 from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
+from tests.harness.client import Closed
 from tests.harness.penstock import Broker, run, wait_for
 
 
@@ -29,4 +31,27 @@ def the_next_start_finishes_the_deletion():
     broker.stop()
 
 
-run(the_next_start_finishes_the_deletion)
+def a_new_topic_never_inherits_the_checkpoints():
+    """The broker dies when it writes the checkpoints without the old topic, or later, when it creates the new folder."""
+    for number, (is_restarted, operation, path) in enumerate([(False, "rename", "recovery-point"), (True, "rename", "recovery-point"),
+                                                              (False, "mkdir", "orders-0")]):
+        broker = Broker("again%d" % number, ["replica.high.watermark.checkpoint.interval.ms=3600000"], faults=True).start()
+        create(broker.client(), "orders")
+        assert broker.client().produce("orders", batch([b"old"] * 5)) == (0, 0)
+        broker.stop()
+        assert broker.start().client().delete_topic("orders") == 0
+        if is_restarted:
+            broker.restart()
+        broker.fail(operation, path, "KILL")
+        with contextlib.suppress(Closed, ConnectionError):  # the periodic write may come first
+            broker.client().create_topic("orders")
+        broker.kill()
+        broker.work()
+        client = broker.start().client()
+        client.create_topic("orders")
+        assert client.produce("orders", batch([b"new"])) == (0, 0)
+        assert broker.restart().client().read_all("orders") == [b"new"]
+        broker.stop()
+
+
+run(the_next_start_finishes_the_deletion, a_new_topic_never_inherits_the_checkpoints)

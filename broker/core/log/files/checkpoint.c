@@ -92,6 +92,11 @@ enum pst_status offset_checkpoint_add(struct offset_checkpoint *checkpoint, stru
     return PST_OK;
 }
 
+void offset_checkpoint_set(struct offset_checkpoint *checkpoint, unsigned index, int64_t offset)
+{
+    checkpoint->entries[index].offset = offset;
+}
+
 /* ---- search ---- */
 
 static int compare_with(const struct offset_checkpoint *checkpoint, const struct stored_entry *entry,
@@ -255,6 +260,30 @@ enum pst_status offset_checkpoint_load(const char *dir_path, const char *file_na
     return status;
 }
 
+/* Writes a space and the number so that they end at `end`, and returns their start. */
+static char *prepend_number(char *end, uint64_t number)
+{
+    do
+        *--end = (char)('0' + number % 10);
+    while ((number /= 10) > 0);
+    *--end = ' ';
+    return end;
+}
+
+/* A broker writes a line for each partition every few seconds, and printf would take most of that time. */
+static void append_checkpoint_line(struct buf *to, const struct offset_checkpoint *checkpoint,
+                                   const struct stored_entry *entry)
+{
+    char numbers[48];
+    char *end = numbers + sizeof numbers;
+    const char *start =
+        prepend_number(prepend_number(end - 1, (uint64_t)entry->offset), (uint32_t)entry->partition);
+
+    end[-1] = '\n';
+    buf_append_str(to, checkpoint_topic(checkpoint, entry));
+    buf_append(to, start, (size_t)(end - start));
+}
+
 enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoint,
                                        const struct file_ops *files, const char *dir_path,
                                        const char *file_name)
@@ -262,12 +291,8 @@ enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoin
     struct buf entries, text;
 
     buf_init(&entries, FILE_BYTES_MAX);
-    for (unsigned i = 0; i < checkpoint->count; i++) {
-        struct offset_checkpoint_entry entry = offset_checkpoint_entry(checkpoint, i);
-
-        buf_printf(&entries, "%.*s %" PRId32 " %" PRId64 "\n", STR_FORMAT(entry.topic), entry.partition,
-                   entry.offset);
-    }
+    for (unsigned i = 0; i < checkpoint->count; i++)
+        append_checkpoint_line(&entries, checkpoint, &checkpoint->entries[i]);
     if (entries.status != PST_OK)
         return text_file_save(files, dir_path, file_name, &entries);
     buf_init(&text, FILE_BYTES_MAX);

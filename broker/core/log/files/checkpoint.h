@@ -55,6 +55,8 @@ MUST_CHECK enum pst_status offset_checkpoint_save(const struct offset_checkpoint
 /* The caller adds each partition only once. Fails with PST_NOMEM or PST_FULL. */
 MUST_CHECK enum pst_status offset_checkpoint_add(struct offset_checkpoint *checkpoint, struct str topic,
                                                  int32_t partition, int64_t offset);
+/* Changes the offset of the entry with this index. */
+void offset_checkpoint_set(struct offset_checkpoint *checkpoint, unsigned index, int64_t offset);
 /* Returns the partition's offset, or -1 if it is not listed. Any number of threads may call this once
  * offset_checkpoint_sort() has followed the last add. */
 int64_t offset_checkpoint_find(const struct offset_checkpoint *checkpoint, struct str topic,

@@ -1,5 +1,6 @@
 #include "broker/core/log/files/segment.h"
 
+#include "broker/core/log/files/active_index.h"
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_types.h"
 #include "common/array.h"
@@ -36,6 +37,7 @@ static char *path_beside(const struct segment *segment, const char *suffix, cons
 static void segment_free(struct segment *segment)
 {
     index_cache_remove(&segment->cached);
+    active_index_leave(segment);
     open_files_close(segment->files, &segment->fd);
     txn_index_close(segment->txns);
     txn_index_close(segment->former_txns);
@@ -307,7 +309,7 @@ void segment_note_append(struct segment *segment, int64_t last_offset, int64_t p
         segment->max_timestamp_offset = last_offset;
     }
     segment->indexes_saved = false;
-    if (segment->bytes_since_index > index_interval_bytes) {
+    if (segment->bytes_since_index > max_i64(index_interval_bytes, segment->index_spacing_bytes)) {
         add_offset_entry(segment, last_offset, position);
         add_time_entry(segment);
         segment->bytes_since_index = 0;
@@ -559,6 +561,7 @@ void segment_forget_contents(struct segment *segment)
 
 static void free_indexes(struct segment *segment)
 {
+    active_index_leave(segment);
     free(segment->offsets);
     free(segment->times);
     segment->offsets = NULL;
@@ -701,12 +704,6 @@ void segment_unload_indexes(struct segment *segment)
 /* 16 KB, and one entry for each 512 KB of a segment of 1 GB. */
 #define SAMPLE_ENTRIES_MAX 2048u
 
-static size_t cached_index_bytes(const struct segment *segment)
-{
-    return segment->offset_capacity * sizeof *segment->offsets +
-           segment->time_capacity * sizeof *segment->times;
-}
-
 static size_t shrink_indexes(struct index_entry *entry, bool keeps_sample)
 {
     struct segment *segment = CONTAINER_OF(entry, struct segment, cached);
@@ -720,15 +717,16 @@ static size_t shrink_indexes(struct index_entry *entry, bool keeps_sample)
     segment->has_sample = keeps_sample && (sample != NULL || count == 0);
     segment->offsets = sample;
     segment->offset_capacity = segment->offset_count = sample != NULL ? count : 0;
-    return cached_index_bytes(segment);
+    return segment_index_bytes(segment);
 }
 
 void segment_cache_indexes(struct segment *segment, struct index_owner *owner)
 {
     if (!segment->indexes_loaded || !segment->indexes_saved)
         return;
+    active_index_leave(segment);
     segment->cached.shrink = shrink_indexes;
-    index_cache_add(owner, &segment->cached, cached_index_bytes(segment));
+    index_cache_add(owner, &segment->cached, segment_index_bytes(segment));
 }
 
 static int64_t read_time_entry(int fd, off_t position)

@@ -89,11 +89,13 @@ struct segment {
     _Atomic bool hides_batches;     /* damage has kept the segment from getting a summary */
     bool lacked_index;              /* the offset index was missing when the log was opened */
 
-    bool indexes_checked;      /* the indexes were built from verified batches, or match the summary */
-    bool indexes_loaded;       /* a sealed segment loads its indexes on first use */
-    bool indexes_saved;        /* the index files are current, so the memory may be freed */
-    bool has_sample;           /* the indexes are not loaded, but `offsets` has some of their entries */
-    struct index_entry cached; /* of a sealed segment's saved indexes */
+    bool indexes_checked;         /* the indexes were built from verified batches, or match the summary */
+    bool indexes_loaded;          /* a sealed segment loads its indexes on first use */
+    bool indexes_saved;           /* the index files are current, so the memory may be freed */
+    bool has_sample;              /* the indexes are not loaded, but `offsets` has some of their entries */
+    struct index_entry cached;    /* of a sealed segment's saved indexes */
+    uint32_t active_index_bytes;  /* what active_index.h has counted */
+    uint32_t index_spacing_bytes; /* replaces a lower index.interval.bytes when memory is short */
     struct offset_index_entry *offsets;
     uint32_t offset_count;
     size_t offset_capacity;
@@ -114,6 +116,13 @@ static inline unsigned segment_aborted_count(const struct segment *segment)
     unsigned count = txn_index_count(segment->txns);
 
     return count > segment->aborted_expected ? count : segment->aborted_expected;
+}
+
+/* Returns the memory of the offset index and the time index. */
+static inline size_t segment_index_bytes(const struct segment *segment)
+{
+    return segment->offset_capacity * sizeof *segment->offsets +
+           segment->time_capacity * sizeof *segment->times;
 }
 
 /* The caller holds files_lock. */

@@ -4,6 +4,7 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/manager/log_manager_internal.h"
+#include "broker/core/log/manager/log_visits.h"
 #include "common/meter/pace.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -14,13 +15,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOAD_MIN 0.01
-#define LOAD_MAX 0.99
+#define CHECK_TURNS 4u   /* see log_manager_hold */
+#define SAVE_MS     1000 /* between writes of the checkpoint, while more logs wait */
+
+#define LOAD_MIN    0.01
+#define LOAD_MAX    0.99
 
 struct cleaner_thread {
     struct worker_job job;
     struct cleaner *cleaner;
-    bool busy; /* cleaner's mutex */
+    bool busy;     /* cleaner's mutex */
+    size_t cursor; /* see log_manager_hold */
 };
 
 struct cleaner {
@@ -152,6 +157,8 @@ static bool needs_compaction(const struct cleaner *cleaner, struct manager_log *
         entry->dirty_since_ms = 0;
     else if (entry->dirty_since_ms == 0)
         entry->dirty_since_ms = cleaner_now_ms(cleaner);
+    if (needed)
+        log_mark_busy(entry->log);
     return needed;
 }
 
@@ -181,47 +188,65 @@ static bool is_due_for_round(const struct cleaner *cleaner, struct manager_log *
     return may_begin && is_needed;
 }
 
-/* Returns the dirtiest log that needs compaction, held and marked as cleaning; NULL if there is none. */
-static struct manager_log *choose(struct cleaner *cleaner, struct log_dirty_range *ret_range)
-{
-    struct log_manager *manager = cleaner->manager;
-    struct manager_log *best = NULL;
-    unsigned waiting = 0;
-    size_t count;
-    struct manager_log **entries = log_manager_hold_all(manager, &count);
+struct dirty_log {
+    struct manager_log *entry;
+    double ratio;
+};
 
-    for (size_t i = 0; entries != NULL && i < count && !cleaner->stopping; i++) {
-        struct manager_log *entry = entries[i];
+static int by_falling_ratio(const void *a, const void *b)
+{
+    const struct dirty_log *left = a, *right = b;
+
+    return (left->ratio < right->ratio) - (left->ratio > right->ratio);
+}
+
+/* Queues the logs that need compaction, the dirtiest first, and returns their number. */
+static unsigned list_dirty_logs(struct cleaner_thread *thread, struct log_queue *queue)
+{
+    struct cleaner *cleaner = thread->cleaner;
+    struct log_manager *manager = cleaner->manager;
+    size_t count;
+    struct manager_log **entries = log_manager_hold(manager, -1, &thread->cursor, CHECK_TURNS, &count);
+    struct dirty_log *dirty = malloc((count + 1) * sizeof *dirty);
+    unsigned dirty_count = 0;
+
+    for (size_t i = 0; i < count; i++) {
         struct log_dirty_range range;
 
-        if (is_due_for_round(cleaner, entry, &range)) {
-            waiting++;
-            if (best == NULL || log_dirty_ratio(&range) > log_dirty_ratio(ret_range)) {
-                best = entry;
-                *ret_range = range;
-            }
-        }
-    }
-    cleaner->waiting = waiting;
-    pthread_mutex_lock(&manager->mutex);
-    if (best != NULL &&
-        !may_begin_round(cleaner, best)) /* another thread took it; the next check finds the others */
-        best = NULL;
-    if (best != NULL)
-        best->cleaning = true;
-    pthread_mutex_unlock(&manager->mutex);
-    for (size_t i = 0; entries != NULL && i < count; i++)
-        if (entries[i] != best)
+        if (dirty != NULL && !cleaner->stopping && is_due_for_round(cleaner, entries[i], &range))
+            dirty[dirty_count++] = (struct dirty_log){entries[i], log_dirty_ratio(&range)};
+        else
             log_manager_release(manager, entries[i]);
+    }
+    if (dirty_count > 1)
+        qsort(dirty, dirty_count, sizeof *dirty, by_falling_ratio);
+    for (unsigned i = 0; i < dirty_count; i++)
+        entries[i] = dirty[i].entry;
+    if (!log_queue_fill(queue, manager, entries, dirty_count))
+        dirty_count = 0;
+    free(dirty);
     free(entries);
-    return best;
+    return dirty_count;
+}
+
+/* Marks the log as cleaning, if it still needs compaction and no other thread has taken it. */
+static bool claim_for_round(struct cleaner *cleaner, struct manager_log *entry,
+                            struct log_dirty_range *ret_range)
+{
+    bool is_claimed = is_due_for_round(cleaner, entry, ret_range);
+
+    pthread_mutex_lock(&cleaner->manager->mutex);
+    is_claimed = is_claimed && may_begin_round(cleaner, entry);
+    entry->cleaning |= is_claimed;
+    pthread_mutex_unlock(&cleaner->manager->mutex);
+    return is_claimed;
 }
 
 /* ---- compacting ---- */
 
 static void save_offsets(struct cleaner *cleaner)
 {
-    enum pst_status status = log_manager_write_checkpoints(cleaner->manager, CHECKPOINT_CLEANED_OFFSET);
+    enum pst_status status = log_manager_update_checkpoints(cleaner->manager, CHECKPOINT_CLEANED_OFFSET);
 
     if (status != PST_OK) /* the next start will compact some records again */
         LOG_WARN("log.compaction.checkpoint", "reason=\"%s\"", pst_status_text(status));
@@ -289,7 +314,8 @@ static uint64_t key_map_share_bytes(const struct cleaner_settings *settings)
            cleaner_pool_size(settings);
 }
 
-static void compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirty_range *range)
+/* Returns whether the round has succeeded. */
+static bool compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirty_range *range)
 {
     struct cleaning cleaning = {cleaner, entry->log};
     struct cleaner_settings all = settings_now(cleaner);
@@ -317,7 +343,6 @@ static void compact(struct cleaner *cleaner, struct manager_log *entry, const st
         pthread_mutex_lock(&cleaner->manager->mutex);
         forget_failed_rounds(entry);
         pthread_mutex_unlock(&cleaner->manager->mutex);
-        save_offsets(cleaner);
         break;
     case PST_AGAIN:
     case PST_OFFLINE: /* already logged */
@@ -332,23 +357,59 @@ static void compact(struct cleaner *cleaner, struct manager_log *entry, const st
         note_failed_round(cleaner, entry, status, &result);
         break;
     }
+    return status == PST_OK;
+}
+
+/* One check serves many rounds, but only for the time of a back-off, because other logs may have become
+ * dirtier by then. Returns whether it has begun a round. */
+static bool compact_dirty_logs(struct cleaner_thread *thread)
+{
+    struct cleaner *cleaner = thread->cleaner;
+    struct log_manager *manager = cleaner->manager;
+    struct log_queue queue = {0};
+    unsigned waiting = list_dirty_logs(thread, &queue);
+    int64_t listed_ms = cleaner_now_ms(cleaner);
+    int64_t saved_ms = listed_ms;
+    bool has_begun = false;
+    bool has_unsaved = false;
+    struct manager_log *entry;
+
+    cleaner->waiting = waiting;
+    while (!cleaner->stopping && (entry = log_queue_hold_first(&queue, manager)) != NULL) {
+        struct log_dirty_range range;
+
+        cleaner->waiting = waiting--;
+        if (claim_for_round(cleaner, entry, &range)) {
+            has_begun = true;
+            has_unsaved |= compact(cleaner, entry, &range);
+            pthread_mutex_lock(&manager->mutex);
+            entry->cleaning = false;
+            pthread_cond_broadcast(&manager->idle);
+            pthread_mutex_unlock(&manager->mutex);
+        }
+        log_manager_release(manager, entry);
+        log_queue_drop_first(&queue);
+        if (has_begun && cleaner_now_ms(cleaner) - listed_ms >= settings_now(cleaner).backoff_ms)
+            break;
+        if (has_unsaved && cleaner_now_ms(cleaner) - saved_ms >= SAVE_MS) {
+            save_offsets(cleaner);
+            saved_ms = cleaner_now_ms(cleaner);
+            has_unsaved = false;
+        }
+    }
+    if (has_unsaved)
+        save_offsets(cleaner);
+    log_queue_clear(&queue);
+    return has_begun;
 }
 
 static void run_cleaner(struct worker_job *job)
 {
     struct cleaner_thread *thread = CONTAINER_OF(job, struct cleaner_thread, job);
     struct cleaner *cleaner = thread->cleaner;
-    struct manager_log *entry;
-    struct log_dirty_range range;
 
-    while (!cleaner->stopping && (entry = choose(cleaner, &range)) != NULL) {
-        compact(cleaner, entry, &range);
-        pthread_mutex_lock(&cleaner->manager->mutex);
-        entry->cleaning = false;
-        pthread_cond_broadcast(&cleaner->manager->idle);
-        pthread_mutex_unlock(&cleaner->manager->mutex);
-        log_manager_release(cleaner->manager, entry);
-    }
+    while (!cleaner->stopping && compact_dirty_logs(thread))
+        continue;
     pthread_mutex_lock(&cleaner->mutex);
     thread->busy = false;
     pthread_mutex_unlock(&cleaner->mutex);

@@ -1,5 +1,4 @@
 /* Periodic work on all logs: checkpoints, retention, flushes by time and the removal of files. */
-#include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/trash.h"
@@ -7,6 +6,7 @@
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager_internal.h"
+#include "broker/core/log/manager/log_visits.h"
 #include "broker/core/log/removed_active.h"
 #include "broker/core/log/repair/lost_start.h"
 #include "broker/core/log/retention.h"
@@ -20,6 +20,7 @@
 #define SYNC_TIMES_MS       60000
 #define MANIFESTS_MS        5000
 #define FILE_CHECK_MS       60000
+#define FILE_CHECK_TURNS    8u /* see log_manager_hold */
 
 /* Caps the reserve on a small file system. */
 #define RESERVE_PERCENT_MAX 1u
@@ -73,189 +74,33 @@ void log_manager_plan_work(struct log_manager *manager)
     manager->work[PERIODIC_SCRUB].next_ms = now_ms(manager) + log_manager_scrub_delay_ms(manager);
 }
 
-/* Holds the logs that are in the directory or moving there, or all logs if `dir` is -1. A job that may hang
- * on one disk must not hold the logs of the others, because their deletion would wait for it. */
-static struct manager_log **hold_logs(struct log_manager *manager, int dir, size_t *ret_count)
+/* Also decides whether the log counts as busy. */
+static void tick_log(const struct log_manager *manager, struct manager_log *entry)
 {
-    struct manager_log **entries;
-    size_t cursor = 0;
-    size_t count = 0;
-    void *value;
+    struct log *log = entry->log;
+    unsigned elapsed_ticks = manager->tick_count - entry->last_tick;
 
-    pthread_mutex_lock(&manager->mutex);
-    entries = malloc((hashmap_count(manager->logs) + 1) * sizeof(struct manager_log *));
-    while (entries != NULL && hashmap_next(manager->logs, &cursor, NULL, &value)) {
-        struct manager_log *entry = value;
-
-        if (entry->hidden || (dir >= 0 && (int)entry->dir != dir && entry->copied_to != dir))
-            continue;
-        entry->users++;
-        entries[count++] = entry;
+    entry->last_tick += elapsed_ticks;
+    if (elapsed_ticks > 1)
+        log_skip_ticks(log, elapsed_ticks - 1);
+    log_tick(log);
+    log_age_tail(log);
+    if (entry->dirty_since_ms != 0 || !log_manager_is_checkpointed(entry) || !log_is_at_rest(log)) {
+        entry->quiet_ticks = 0;
+        log_mark_busy(log);
+    } else if (log_is_busy(log) && ++entry->quiet_ticks >= IDLE_AFTER_TICKS) {
+        entry->quiet_ticks = 0;
+        log_mark_idle(log);
     }
-    pthread_mutex_unlock(&manager->mutex);
-    *ret_count = count;
-    return entries;
 }
 
-struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count)
-{
-    return hold_logs(manager, -1, ret_count);
-}
-
-void log_manager_release(struct log_manager *manager, struct manager_log *entry)
-{
-    pthread_mutex_lock(&manager->mutex);
-    if (--entry->users == 0)
-        pthread_cond_broadcast(&manager->idle);
-    pthread_mutex_unlock(&manager->mutex);
-}
-
-static enum pst_status add_offset(struct offset_checkpoint *checkpoint, enum checkpoint_kind kind,
-                                  const struct manager_log *entry)
-{
-    struct log_offsets offsets = log_offsets(entry->log);
-    struct str topic = str_of_bytes(entry->topic, entry->topic_length);
-    int64_t offset = -1;
-
-    switch (kind) {
-    case CHECKPOINT_RECOVERY_POINT: /* without an entry, the next start asks the backup again */
-        offset = log_may_lack_synced(entry->log) ? -1 : offsets.recovery_point;
-        break;
-    case CHECKPOINT_HIGH_WATERMARK: /* the next start must find a short log short again */
-        offset = log_is_short(entry->log) ? log_reached_offset(entry->log)
-                                          : log_offsets(entry->log).high_watermark;
-        break;
-    case CHECKPOINT_START_OFFSET:
-        offset = offsets.local_start > 0 ? offsets.local_start : -1;
-        break;
-    case CHECKPOINT_CLEANED_OFFSET:
-        offset = log_cleaned_offset(entry->log);
-        break;
-    }
-    return offset < 0 ? PST_OK : offset_checkpoint_add(checkpoint, topic, entry->partition, offset);
-}
-
-static const char *const checkpoint_files[] = {
-    [CHECKPOINT_RECOVERY_POINT] = CHECKPOINT_RECOVERY_POINT_FILE,
-    [CHECKPOINT_START_OFFSET] = CHECKPOINT_LOG_START_FILE,
-    [CHECKPOINT_HIGH_WATERMARK] = CHECKPOINT_HIGH_WATERMARK_FILE,
-    [CHECKPOINT_CLEANED_OFFSET] = CHECKPOINT_CLEANER_FILE,
-};
-
-/* Records which log start the directory's checkpoint now has for each log that is moving there. */
-static void note_starts(struct log_manager *manager, struct manager_log *const *entries, size_t count,
-                        unsigned dir, const struct offset_checkpoint *saved)
-{
-    pthread_mutex_lock(&manager->mutex);
-    for (size_t i = 0; i < count; i++)
-        if (entries[i]->copied_to == (int)dir)
-            entries[i]->start_there = offset_checkpoint_find(
-                saved, str_of_bytes(entries[i]->topic, entries[i]->topic_length), entries[i]->partition);
-    pthread_mutex_unlock(&manager->mutex);
-}
-
-static enum pst_status write_dir_checkpoint(struct log_manager *manager, unsigned dir,
-                                            enum checkpoint_kind kind)
-{
-    struct manager_dir *home = &manager->dirs[dir];
-    struct offset_checkpoint *checkpoint = offset_checkpoint_new();
-    struct manager_log **entries;
-    enum pst_status status;
-    size_t count;
-
-    pthread_mutex_lock(&home->checkpoint_lock);
-    entries = hold_logs(manager, (int)dir, &count);
-    status = checkpoint == NULL || entries == NULL ? PST_NOMEM : PST_OK;
-    for (size_t i = 0; i < count && status == PST_OK; i++)
-        status = add_offset(checkpoint, kind, entries[i]);
-    if (status == PST_OK && !log_dir_is_offline(home->dir)) {
-        offset_checkpoint_sort(checkpoint);
-        status = offset_checkpoint_save(checkpoint, manager->env.files, log_dir_path(home->dir),
-                                        checkpoint_files[kind]);
-        if (status == PST_IO)
-            log_dir_fail(home->dir, "writing a checkpoint failed");
-        if (status == PST_OK && kind == CHECKPOINT_START_OFFSET)
-            note_starts(manager, entries, count, dir, checkpoint);
-    }
-    for (size_t i = 0; i < count; i++)
-        log_manager_release(manager, entries[i]);
-    pthread_mutex_unlock(&home->checkpoint_lock);
-    free(entries);
-    offset_checkpoint_free(checkpoint);
-    return status;
-}
-
-enum pst_status log_manager_write_checkpoints(struct log_manager *manager, enum checkpoint_kind kind)
-{
-    enum pst_status result = PST_OK;
-
-    for (unsigned d = 0; d < manager->dir_count; d++) {
-        enum pst_status status = write_dir_checkpoint(manager, d, kind);
-
-        if (status != PST_OK)
-            result = status;
-    }
-    return result;
-}
-
-static enum pst_status write_all_dir_checkpoints(struct log_manager *manager, unsigned dir)
-{
-    unsigned departures = manager->dirs[dir].departures;
-    enum pst_status status = PST_OK;
-
-    for (size_t kind = 0; kind < sizeof checkpoint_files / sizeof checkpoint_files[0] && status == PST_OK;
-         kind++)
-        status = write_dir_checkpoint(manager, dir, (enum checkpoint_kind)kind);
-    if (status == PST_OK)
-        manager->dirs[dir].saved_departures = departures;
-    return status;
-}
-
-enum pst_status log_manager_checkpoint(struct log_manager *manager)
-{
-    enum pst_status result = PST_OK;
-
-    for (unsigned d = 0; d < manager->dir_count; d++) {
-        enum pst_status status = write_all_dir_checkpoints(manager, d);
-
-        if (status != PST_OK)
-            result = status;
-    }
-    return result;
-}
-
-static void report_unwritten_checkpoint(struct log_manager *manager, enum pst_status status)
-{
-    if (status != PST_OK)
-        log_manager_report(manager, NULL,
-                           "a checkpoint could not be written; it is retried at the next interval");
-}
-
-void log_manager_forget_deleted_in(struct log_manager *manager, unsigned dir)
-{
-    if (manager->dirs[dir].departures != manager->dirs[dir].saved_departures)
-        report_unwritten_checkpoint(manager, write_all_dir_checkpoints(manager, dir));
-}
-
-void log_manager_forget_deleted(struct log_manager *manager)
-{
-    for (unsigned d = 0; d < manager->dir_count; d++)
-        if (!manager_dir_hangs(&manager->dirs[d]))
-            log_manager_forget_deleted_in(manager, d);
-}
-
-void log_manager_rewrite_checkpoints(void *manager)
-{
-    report_unwritten_checkpoint(manager, log_manager_checkpoint(manager));
-}
-
-static void work_on_log(const struct log_manager *manager, enum periodic kind, struct log *log,
+static void work_on_log(const struct log_manager *manager, enum periodic kind, struct manager_log *entry,
                         bool *has_more)
 {
-    if (kind == PERIODIC_TICK) {
-        log_tick(log);
-        log_age_tail(log);
-    }
+    struct log *log = entry->log;
+
+    if (kind == PERIODIC_TICK)
+        tick_log(manager, entry);
     if (manager->stopping || log_dir_is_stalled(log_dir_of(log)))
         return;
     if (log_is_short(log)) {
@@ -291,15 +136,17 @@ static bool may_retain_log(const struct log_manager *manager, const struct manag
 /* Returns whether a log has left work for another round. */
 static bool for_each_log(struct log_manager *manager, enum periodic kind)
 {
+    unsigned turns = kind == PERIODIC_FILE_CHECK ? FILE_CHECK_TURNS : 1;
     bool has_more = false;
 
     for (unsigned d = 0; d < manager->dir_count; d++) {
+        size_t *cursor = kind == PERIODIC_RETENTION ? NULL : &manager->dirs[d].cursors[kind];
         size_t count;
-        struct manager_log **entries = hold_logs(manager, (int)d, &count);
+        struct manager_log **entries = log_manager_hold(manager, (int)d, cursor, turns, &count);
 
         for (size_t i = 0; i < count; i++) {
             if (entries[i]->dir == d && (kind != PERIODIC_RETENTION || may_retain_log(manager, entries[i])))
-                work_on_log(manager, kind, entries[i]->log, &has_more);
+                work_on_log(manager, kind, entries[i], &has_more);
             log_manager_release(manager, entries[i]);
         }
         free(entries);
@@ -368,6 +215,7 @@ static void run_periodic(struct worker_job *job)
 
     switch (work->kind) {
     case PERIODIC_TICK:
+        manager->tick_count++;
         add_removal_job(manager);
         manager->has_full_dir = watch_free_space(manager);
         for_each_log(manager, work->kind);
@@ -394,8 +242,8 @@ static void run_periodic(struct worker_job *job)
             log_dir_report_syncs(manager->dirs[i].dir);
         break;
     default:
-        report_unwritten_checkpoint(manager,
-                                    log_manager_write_checkpoints(manager, (enum checkpoint_kind)work->kind));
+        log_manager_report_unwritten(
+            manager, log_manager_update_checkpoints(manager, (enum checkpoint_kind)work->kind));
         break;
     }
     pthread_mutex_lock(&manager->mutex);
@@ -447,6 +295,7 @@ int64_t log_manager_tick(struct log_manager *manager)
 
 void log_manager_hasten_recovery_points(struct log_manager *manager)
 {
+    manager->table_version++; /* so that the write visits all logs */
     manager->wants_recovery_points = true;
 }
 

@@ -489,6 +489,24 @@ static void report_load_failure(struct log_manager *manager, const struct log_re
     }
 }
 
+/* After a crash, the checkpoints may list the topics that were deleted in the last seconds. */
+static void note_unknown_logs(struct log_manager *manager)
+{
+    for (struct manager_dir *dir = manager->dirs; dir < manager->dirs + manager->dir_count; dir++) {
+        const struct offset_checkpoint *all[] = {dir->recovery_points, dir->high_watermarks,
+                                                 dir->start_offsets};
+
+        for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+            for (unsigned k = 0; all[i] != NULL && !dir->clean && k < offset_checkpoint_count(all[i]); k++) {
+                struct offset_checkpoint_entry entry = offset_checkpoint_entry(all[i], k);
+
+                if (log_manager_find(manager, entry.topic, entry.partition) == NULL)
+                    dir->lists_unknown_logs = true;
+            }
+        }
+    }
+}
+
 enum pst_status log_manager_load(struct log_manager *manager, const struct log_resolver *resolver)
 {
     struct load load = {.manager = manager};
@@ -520,6 +538,7 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     }
     if (status == PST_OK) /* now that the strays have their names */
         log_manager_sweep_set_aside(manager, true);
+    note_unknown_logs(manager);
     free(load.jobs);
     return status;
 }
@@ -808,7 +827,7 @@ static struct load_job *open_planned(struct log_manager *manager, struct load_jo
     struct open_waiter opening;
 
     opening_init(&opening);
-    log_manager_forget_deleted_in(manager, planned->dir);
+    log_manager_forget_topic_in(manager, planned->dir, planned->identity.topic);
     create_directories(manager, planned->dir, planned);
     while (planned != NULL || under_way > 0) {
         struct load_job *job;
@@ -986,6 +1005,7 @@ void log_manager_open(struct log_manager *manager, struct str topic, const struc
                       const struct log_config *config, struct log_wanted *wanted, unsigned count)
 {
     log_manager_begin(manager);
+    log_manager_forget_topic(manager, topic);
     for (unsigned i = 0; i < count; i++)
         wanted[i].status = PST_AGAIN;
     for (bool is_done = false; !is_done;) {

@@ -3,6 +3,7 @@
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager_internal.h"
+#include "broker/core/log/manager/log_visits.h"
 #include "common/bug.h"
 
 #include <fcntl.h>
@@ -47,6 +48,9 @@ void log_manager_free(struct log_manager *manager)
         offset_checkpoint_free(manager->dirs[i].start_offsets);
         offset_checkpoint_free(manager->dirs[i].cleaned_offsets);
         offset_checkpoint_free(manager->dirs[i].high_watermarks);
+        for (unsigned kind = 0; kind < CHECKPOINT_KIND_COUNT; kind++)
+            offset_checkpoint_free(manager->dirs[i].written[kind].lines);
+        hashmap_free(manager->dirs[i].deleted_topics);
         pthread_mutex_destroy(&manager->dirs[i].checkpoint_lock);
         log_dir_close(manager->dirs[i].dir);
     }
@@ -58,6 +62,7 @@ void log_manager_free(struct log_manager *manager)
     pthread_cond_destroy(&manager->idle);
     sem_destroy(&manager->creation_news);
     pthread_mutex_destroy(&manager->files.mutex);
+    pthread_mutex_destroy(&manager->busy_logs.lock);
     free(manager->dirs);
     free(manager);
 }
@@ -78,6 +83,10 @@ enum pst_status log_manager_new(const struct log_manager_settings *settings, str
     pthread_cond_init(&manager->idle, NULL);
     sem_init(&manager->creation_news, 0, 0);
     pthread_mutex_init(&manager->files.mutex, NULL);
+    pthread_mutex_init(&manager->busy_logs.lock, NULL);
+    list_init(&manager->busy_logs.logs);
+    manager->idle_per_turn = IDLE_LOGS_PER_TURN;
+    manager->env.busy_logs = &manager->busy_logs;
     manager->env.make_room = log_manager_bound_files;
     manager->env.replicated |= settings->find_cluster_id != NULL;
     manager->env.checkpoint = log_manager_rewrite_checkpoints;
@@ -191,12 +200,18 @@ enum pst_status log_manager_remember(struct log_manager *manager, struct str top
                                   .partition = partition,
                                   .dir = dir,
                                   .loss = loss,
-                                  .copied_to = -1};
+                                  .copied_to = -1,
+                                  .last_tick = manager->tick_count,
+                                  .counted_end = log_offsets(log).end};
     if (entry->topic == NULL) {
         free(entry);
         return PST_NOMEM;
     }
+    log_manager_assume_checkpointed(entry);
+    if (!log_is_at_rest(log))
+        log_mark_busy(log);
     pthread_mutex_lock(&manager->mutex);
+    manager->table_version++;
     status = hashmap_put(manager->logs, log_name(topic, partition, name), entry);
     if (status == PST_OK)
         manager->dirs[dir].partitions++;
@@ -306,15 +321,14 @@ void log_manager_cordon(struct log_manager *manager, struct str list)
 
 /* ---- deleting ---- */
 
-/* A log's key in the table is the name of its directory. */
-static struct str log_key(const struct log *log)
+struct str log_manager_key(const struct log *log)
 {
     return str_of(strrchr(log_path(log), '/') + 1);
 }
 
 struct manager_log *log_manager_entry(struct log_manager *manager, const struct log *log)
 {
-    struct manager_log *entry = hashmap_get(manager->logs, log_key(log));
+    struct manager_log *entry = hashmap_get(manager->logs, log_manager_key(log));
 
     BUG_ON(entry == NULL || entry->log != log);
     return entry;
@@ -327,7 +341,8 @@ static struct manager_log *log_manager_take(struct log_manager *manager, struct 
 
     pthread_mutex_lock(&manager->mutex);
     entry = log_manager_entry(manager, log);
-    hashmap_remove(manager->logs, log_key(log));
+    hashmap_remove(manager->logs, log_manager_key(log));
+    manager->table_version++;
     manager->dirs[entry->dir].partitions--;
     log_stop_compaction(log);
     pthread_cond_broadcast(&manager->idle); /* a move may be waiting for its turn */
@@ -344,6 +359,7 @@ struct manager_log *log_manager_hide(struct log_manager *manager, const struct l
     pthread_mutex_lock(&manager->mutex);
     entry = log_manager_entry(manager, log);
     entry->hidden = true;
+    manager->table_version++;
     log_stop_compaction(entry->log);
     pthread_cond_broadcast(&manager->idle); /* a move may be waiting for its turn */
     while (entry->users > 0)
@@ -361,6 +377,8 @@ void log_manager_unhide(struct log_manager *manager, struct manager_log *entry, 
     entry->log = log;
     entry->dir = dir;
     entry->hidden = false;
+    manager->table_version++;
+    log_mark_busy(log);
     pthread_mutex_unlock(&manager->mutex);
 }
 
@@ -391,7 +409,7 @@ enum pst_status log_manager_delete(struct log_manager *manager, struct log *log)
     struct manager_log *entry = log_manager_take(manager, log);
     enum pst_status status = log_delete(log);
 
-    manager->dirs[entry->dir].departures++;
+    log_manager_note_deletion(manager, entry->dir, str_of_bytes(entry->topic, entry->topic_length));
     log_manager_entry_free(entry);
     return status;
 }

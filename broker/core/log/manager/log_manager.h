@@ -173,9 +173,13 @@ MUST_CHECK enum pst_status log_manager_delete(struct log_manager *manager, struc
  * log_manager_delete later. Does not block. */
 bool log_manager_deletion_would_hang(const struct log_manager *manager, const struct log *log);
 /* Removes deleted and moved logs from the checkpoint files, where a new partition of the same name would find
- * their offsets after a crash. It skips the directories that hang. The manager also does this every few
- * seconds, and before it creates a log in such a directory. Blocks. */
+ * their offsets after a crash. It skips the directories that hang. The manager does this every few seconds,
+ * and before it creates a log of such a name, so a deletion need not wait for it. Blocks. */
 void log_manager_forget_deleted(struct log_manager *manager);
+/* Call this before the metadata records a new topic. After a crash, its partitions would otherwise count as
+ * lost logs that had reached the offsets of a deleted topic of that name. Blocks if there was such a topic.
+ */
+void log_manager_prepare_topic(struct log_manager *manager, struct str topic);
 
 /* Notes whether the directory is stalled, or its disk has completed nothing for a few seconds, which is known
  * much earlier. New logs then avoid it. Any thread; does not block. */
@@ -206,6 +210,15 @@ unsigned log_manager_count(struct log_manager *manager);
  * is borrowed. */
 void log_manager_each(struct log_manager *manager,
                       void (*fn)(void *arg, struct str topic, int32_t partition, struct log *log), void *arg);
+
+/* Calls fn for each log that has changed in the last seconds or has an open transaction, and for some others
+ * in turns. *cursor begins at 0, and belongs to the caller. fn runs without locks, but must not block. */
+void log_manager_each_busy(struct log_manager *manager, size_t *cursor,
+                           void (*fn)(void *arg, struct str topic, int32_t partition), void *arg);
+/* Calls fn likewise for each log whose end has risen since the last call, or since it was opened. One thread
+ * may use this function, at least every 15 seconds; otherwise some growth is reported late. */
+void log_manager_take_growth(struct log_manager *manager,
+                             void (*fn)(void *arg, struct str topic, int64_t offset_count), void *arg);
 
 /* ---- periodic work ---- */
 

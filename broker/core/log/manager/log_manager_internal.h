@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_MANAGER_LOG_MANAGER_INTERNAL_H
 #define PENSTOCK_BROKER_CORE_LOG_MANAGER_LOG_MANAGER_INTERNAL_H
 
+#include "broker/core/log/busy_logs.h"
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/manager/log_manager.h"
@@ -16,6 +17,20 @@ enum checkpoint_kind {
     CHECKPOINT_START_OFFSET,
     CHECKPOINT_HIGH_WATERMARK,
     CHECKPOINT_CLEANED_OFFSET,
+};
+#define CHECKPOINT_KIND_COUNT 4
+
+/* The content of a checkpoint file, kept so that the next write need not visit the idle logs. */
+struct written_checkpoint {
+    struct offset_checkpoint *lines; /* may be NULL */
+    unsigned table_version;          /* of the manager, when all logs were visited */
+};
+
+/* A list of logs for work that takes long, and therefore holds only one of them at a time (log_visits.h).
+ * Begins zeroed. */
+struct log_queue {
+    struct buf names; /* each ends in a NUL */
+    size_t next;      /* the position of the first name that is left */
 };
 
 /* A log that was being moved to this directory at the last shutdown. */
@@ -32,11 +47,27 @@ struct dir_scrub {
     char topic[LOG_NAME_BYTES_MAX]; /* of the log that the pass has reached; "" between passes */
     int32_t partition;
     struct log_scrub place;
-    int64_t credit_bytes; /* what the rate limit allows in this second */
-    int64_t save_at_ms;   /* monotonic */
+    struct log_queue remaining; /* the logs that the pass has yet to finish */
+    unsigned steps_to_listing;  /* until those are listed again */
+    int64_t credit_bytes;       /* what the rate limit allows in this second */
+    int64_t save_at_ms;         /* monotonic */
     _Atomic uint64_t read_bytes;
     _Atomic uint64_t damaged_count;
     _Atomic int64_t completed_ms;
+};
+
+enum periodic {
+    PERIODIC_RECOVERY_POINT = CHECKPOINT_RECOVERY_POINT,
+    PERIODIC_START_OFFSET = CHECKPOINT_START_OFFSET,
+    PERIODIC_HIGH_WATERMARK = CHECKPOINT_HIGH_WATERMARK,
+    PERIODIC_RETENTION,
+    PERIODIC_SET_ASIDE,
+    PERIODIC_TICK, /* flush.ms, the windows of quiet logs, and the trash */
+    PERIODIC_SYNC_TIMES,
+    PERIODIC_MANIFESTS,
+    PERIODIC_FILE_CHECK,
+    PERIODIC_SCRUB,
+    PERIODIC_COUNT,
 };
 
 struct manager_dir {
@@ -52,11 +83,18 @@ struct manager_dir {
     /* Serializes the writes of its checkpoints. Taken before any other lock, and in the directories' order.
      */
     pthread_mutex_t checkpoint_lock;
-    /* The checkpoints may list a log that has left the directory while these two counts differ. */
+    struct written_checkpoint written[CHECKPOINT_KIND_COUNT]; /* checkpoint_lock */
+    /* The checkpoints may list any log that has left the directory while these two counts differ. */
     _Atomic unsigned departures;
     _Atomic unsigned saved_departures;
+    /* Likewise for the deleted logs, whose topics are known; mutex. */
+    uintptr_t deletions;
+    uintptr_t saved_deletions;
+    struct hashmap *deleted_topics;  /* name -> the value of `deletions` after the deletion; may be NULL */
+    _Atomic bool lists_unknown_logs; /* the checkpoints that the start has found list more than its logs */
     struct dir_scrub scrub;
-    bool closed; /* all its logs are closed and durable */
+    size_t cursors[PERIODIC_COUNT]; /* see log_manager_hold */
+    bool closed;                    /* all its logs are closed and durable */
     struct interrupted_move *moves;
     _Atomic bool is_silent;     /* see log_manager_set_silent */
     _Atomic bool has_abandoned; /* an abandoned creation of logs still runs; written under the mutex */
@@ -89,30 +127,22 @@ struct manager_log {
     /* Index of the move's destination, whose checkpoints also list the log, or -1. Written under
      * mutex. */
     _Atomic int copied_to;
-    _Atomic int64_t start_there;    /* the destination's checkpoint has at least this log start */
-    struct end_sample synced;       /* durable even if the recovery point is lower; files_bound's mutex */
-    struct end_sample syncing;      /* becomes `synced` when the running sync ends; same mutex */
-    _Atomic bool future_warned;     /* the cleaner has warned of timestamps in the future */
-    bool uncleanable;               /* compaction failed, and a retry would too; mutex */
-    char *compaction_failure;       /* why the last round failed; NULL if it did not; mutex */
-    bool failed_when_full;          /* its directory was full then; mutex */
-    unsigned failed_rounds;         /* in a row; mutex */
-    int64_t next_round_ms;          /* monotonic time before which the cleaner skips the log; mutex */
+    _Atomic int64_t start_there; /* the destination's checkpoint has at least this log start */
+    struct end_sample synced;    /* durable even if the recovery point is lower; files_bound's mutex */
+    struct end_sample syncing;   /* becomes `synced` when the running sync ends; same mutex */
+    _Atomic bool future_warned;  /* the cleaner has warned of timestamps in the future */
+    bool uncleanable;            /* compaction failed, and a retry would too; mutex */
+    char *compaction_failure;    /* why the last round failed; NULL if it did not; mutex */
+    bool failed_when_full;       /* its directory was full then; mutex */
+    unsigned failed_rounds;      /* in a row; mutex */
+    int64_t next_round_ms;       /* monotonic time before which the cleaner skips the log; mutex */
+    /* What each checkpoint of its directory has for the log, or -1, and on which line; checkpoint_lock. */
+    _Atomic int64_t checkpointed[CHECKPOINT_KIND_COUNT];
+    unsigned lines[CHECKPOINT_KIND_COUNT];
+    unsigned last_tick;             /* this and the next belong to the tick's job */
+    unsigned quiet_ticks;           /* in a row, while it counted as busy */
+    int64_t counted_end;            /* see log_manager_take_growth */
     _Atomic int64_t dirty_since_ms; /* monotonic time since which it needs compaction; 0: it does not */
-};
-
-enum periodic {
-    PERIODIC_RECOVERY_POINT = CHECKPOINT_RECOVERY_POINT,
-    PERIODIC_START_OFFSET = CHECKPOINT_START_OFFSET,
-    PERIODIC_HIGH_WATERMARK = CHECKPOINT_HIGH_WATERMARK,
-    PERIODIC_RETENTION,
-    PERIODIC_SET_ASIDE,
-    PERIODIC_TICK, /* flush.ms, the windows of quiet logs, and the trash */
-    PERIODIC_SYNC_TIMES,
-    PERIODIC_MANIFESTS,
-    PERIODIC_FILE_CHECK,
-    PERIODIC_SCRUB,
-    PERIODIC_COUNT,
 };
 
 struct periodic_work {
@@ -149,6 +179,12 @@ struct log_manager {
     /* The names of the folders whose deletion this start has finished. A new topic of the same name has
      * waited for that, so it has not lost a folder. May be NULL; only for the thread that opens logs. */
     struct hashmap *late_deletions;
+    _Atomic unsigned table_version; /* changes when a log is added, hidden or removed */
+    struct busy_logs busy_logs;
+    unsigned idle_per_turn; /* see log_visits.h; constant, except in tests */
+    uint64_t visit_count;   /* of logs by jobs, for tests; mutex */
+    size_t growth_cursor;   /* of log_manager_take_growth */
+    _Atomic unsigned tick_count;
     struct periodic_work work[PERIODIC_COUNT];
     unsigned removal_jobs; /* that empty the trash, queued or running; mutex */
     struct files_bound files;
@@ -181,6 +217,8 @@ MUST_CHECK enum pst_status log_manager_remember(struct log_manager *manager, str
                                                 int32_t partition, unsigned dir, struct log *log,
                                                 enum log_loss loss);
 
+/* Returns the log's key in the table, which is the name of its folder. */
+struct str log_manager_key(const struct log *log);
 /* Returns a log's entry. The caller holds the mutex. */
 struct manager_log *log_manager_entry(struct log_manager *manager, const struct log *log);
 void log_manager_entry_free(struct manager_log *entry); /* accepts NULL */
@@ -194,10 +232,6 @@ void log_manager_discard_copy(struct log_manager *manager, struct log_dir *dir, 
 
 /* Closes the least recently used files if too many are open. The caller holds no lock of a log. Blocks. */
 void log_manager_bound_files(void *manager);
-/* log_manager_checkpoint in the form that log_env needs. */
-void log_manager_rewrite_checkpoints(void *manager);
-/* Like log_manager_forget_deleted for one directory, and waits even if that hangs. */
-void log_manager_forget_deleted_in(struct log_manager *manager, unsigned dir);
 /* Syncs the directory's whole file system. Returns false if each file has to be synced separately. After
  * an error that is permanent, because only a sync of each file shows which one failed. */
 bool log_manager_sync_dir(const struct log_manager *manager, struct manager_dir *dir);
@@ -215,9 +249,27 @@ void log_manager_sweep_set_aside(struct log_manager *manager, bool all);
 /* Schedules the first run of each kind of periodic work. */
 void log_manager_plan_work(struct log_manager *manager);
 
+/* ---- log_checkpoints.c ---- */
+
 /* Writes one kind of checkpoint file in every online directory. Blocks. */
 MUST_CHECK enum pst_status log_manager_write_checkpoints(struct log_manager *manager,
                                                          enum checkpoint_kind kind);
+/* The same, but an idle log may keep the offset that the file has, which is never too high. */
+MUST_CHECK enum pst_status log_manager_update_checkpoints(struct log_manager *manager,
+                                                          enum checkpoint_kind kind);
+/* Takes the offsets of a new entry for checkpointed, because the next write visits all logs anyway. */
+void log_manager_assume_checkpointed(struct manager_log *entry);
+/* Whether all checkpoints have the log's current offsets. */
+bool log_manager_is_checkpointed(const struct manager_log *entry);
+void log_manager_report_unwritten(struct log_manager *manager, enum pst_status status); /* ignores PST_OK */
+/* log_manager_checkpoint in the form that log_env needs. */
+void log_manager_rewrite_checkpoints(void *manager);
+/* Records that the directory's checkpoints may list a deleted log of this topic. */
+void log_manager_note_deletion(struct log_manager *manager, unsigned dir, struct str topic);
+/* Removes the earlier logs of this topic from the checkpoints of the directories that do not hang. Blocks. */
+void log_manager_forget_topic(struct log_manager *manager, struct str topic);
+/* The same for one directory, and also for its departures. Waits even if it hangs. */
+void log_manager_forget_topic_in(struct log_manager *manager, unsigned dir, struct str topic);
 
 /* ---- scrub.c ---- */
 

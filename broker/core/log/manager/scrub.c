@@ -5,6 +5,7 @@
  * its modification time is the end of the last pass. */
 #include "broker/core/log/files/segment.h"
 #include "broker/core/log/manager/log_manager_internal.h"
+#include "broker/core/log/manager/log_visits.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
@@ -15,6 +16,7 @@
 #define SCRUB_CHECKPOINT_FILE "scrub-offset-checkpoint"
 #define SCRUB_START_MS        10000 /* lets a starting broker catch up first */
 #define SCRUB_SAVE_MS         30000
+#define SCRUB_LISTED_PER_STEP 128u       /* logs on average; a broker with more lists them less often */
 #define SCRUB_STEP_BYTES_MAX  (16 << 20) /* a deletion or a shutdown waits for this much */
 #define SCRUB_STEP_BYTES_MIN  (64 << 10) /* the least that opening a file is charged with */
 
@@ -97,25 +99,29 @@ static int by_log_name(const void *a, const void *b)
     return compare_with_name(*(struct manager_log *const *)a, right->topic, right->partition);
 }
 
-/* Like log_manager_hold_all for the logs that the pass has yet to finish, sorted by name. */
-static struct manager_log **hold_remaining(struct log_manager *manager, unsigned dir, size_t *ret_count)
+/* Lists the logs that the pass has yet to finish, sorted by name. Returns false if out of memory. */
+static bool list_remaining_logs(struct log_manager *manager, unsigned dir)
 {
-    const struct dir_scrub *scrub = &manager->dirs[dir].scrub;
+    struct dir_scrub *scrub = &manager->dirs[dir].scrub;
+    size_t kept = 0;
+    bool is_listed;
     size_t count;
     struct manager_log **entries = log_manager_hold_all(manager, &count);
 
-    *ret_count = 0;
     if (entries == NULL)
-        return NULL;
+        return false;
     for (size_t i = 0; i < count; i++) {
         if (entries[i]->dir == dir && compare_with_name(entries[i], scrub->topic, scrub->partition) >= 0 &&
             log_has_closed_segment(entries[i]->log))
-            entries[(*ret_count)++] = entries[i];
+            entries[kept++] = entries[i];
         else
             log_manager_release(manager, entries[i]);
     }
-    qsort(entries, *ret_count, sizeof(struct manager_log *), by_log_name);
-    return entries;
+    qsort(entries, kept, sizeof(struct manager_log *), by_log_name);
+    is_listed = log_queue_fill(&scrub->remaining, manager, entries, kept);
+    free(entries);
+    scrub->steps_to_listing = is_listed ? (unsigned)(count / SCRUB_LISTED_PER_STEP) : 0;
+    return is_listed;
 }
 
 /* Returns true if the pass is done with this log. */
@@ -148,6 +154,8 @@ static void complete_pass(const struct log_manager *manager, struct manager_dir 
     bool had_segments = scrub->topic[0] != '\0';
 
     move_scrub_to(scrub, STR_LITERAL(""), 0, 0);
+    log_queue_clear(&scrub->remaining);
+    scrub->steps_to_listing = 0;
     scrub->completed_ms = clock_wall_ms(manager->env.clock);
     if (!had_segments)
         return;
@@ -159,17 +167,21 @@ static void continue_pass(struct log_manager *manager, unsigned index)
 {
     struct manager_dir *dir = &manager->dirs[index];
     int64_t rate = manager->settings.scrub_bytes_per_second;
-    size_t count;
-    struct manager_log **entries = hold_remaining(manager, index, &count);
-    bool is_done = entries != NULL;
+    struct manager_log *entry;
+    bool is_done = true;
 
+    if (dir->scrub.steps_to_listing > 0)
+        dir->scrub.steps_to_listing--;
+    else
+        is_done = list_remaining_logs(manager, index);
     /* A debt from a large batch carries over, and unused credit does not. */
     dir->scrub.credit_bytes = dir->scrub.credit_bytes < 0 ? dir->scrub.credit_bytes + rate : rate;
-    for (size_t i = 0; i < count; i++) {
-        is_done = is_done && scrub_log(manager, &dir->scrub, entries[i]);
-        log_manager_release(manager, entries[i]);
+    while (is_done && (entry = log_queue_hold_first(&dir->scrub.remaining, manager)) != NULL) {
+        is_done = entry->dir != index || scrub_log(manager, &dir->scrub, entry);
+        log_manager_release(manager, entry);
+        if (is_done)
+            log_queue_drop_first(&dir->scrub.remaining);
     }
-    free(entries);
     if (log_dir_is_offline(dir->dir))
         return;
     if (is_done)
@@ -228,6 +240,7 @@ void log_manager_end_scrub(struct log_manager *manager)
         if (dir->scrub.topic[0] != '\0' && !log_dir_is_offline(dir->dir))
             save_scrub(manager, dir);
         move_scrub_to(&dir->scrub, STR_LITERAL(""), 0, 0);
+        log_queue_clear(&dir->scrub.remaining);
     }
 }
 

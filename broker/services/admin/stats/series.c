@@ -8,7 +8,6 @@
 #include "broker/core/server/socket_server.h"
 #include "broker/services/admin/stats/disks.h"
 #include "broker/services/admin/stats/lag_series.h"
-#include "broker/services/admin/stats/topic_facts.h"
 #include "broker/services/http/context.h"
 #include "common/hashmap.h"
 #include "common/meter/histogram.h"
@@ -37,18 +36,11 @@ static const char *const names[SERIES_COUNT] = {
     [SERIES_FREE_BYTES] = "free_bytes",
 };
 
-struct seen_topic {
-    struct uuid id;
-    int64_t end_total;
-    double rate;
-};
-
-/* A snapshot of all topics. */
+/* What the topics have received between two samples. */
 struct seen_topics {
-    struct seen_topic *at;
-    size_t count;
-    size_t capacity;
-    struct hashmap *by_id;
+    const struct metadata_image *image; /* held; NULL before the first sample */
+    struct hashmap *growth;             /* topic id -> number of records, if there were any */
+    double seconds;                     /* NAN for the first sample */
 };
 
 struct series {
@@ -79,8 +71,8 @@ struct series {
 
 static void forget_topics(struct seen_topics *topics)
 {
-    hashmap_free(topics->by_id);
-    free(topics->at);
+    hashmap_free(topics->growth);
+    metadata_release(topics->image);
     *topics = (struct seen_topics){0};
 }
 
@@ -90,59 +82,45 @@ static struct str id_key(const struct uuid *id)
 }
 
 struct topic_sampler {
-    struct series *series;
-    struct seen_topics *to;
-    double seconds;
+    struct seen_topics topics;
     int64_t written; /* records written since the previous sample, without internal topics */
+    bool has_failed;
 };
 
-static bool sample_topic(void *arg, const struct metadata_topic *topic)
+static void add_topic_growth(void *arg, struct str name, int64_t count)
 {
     struct topic_sampler *sampler = arg;
-    const struct hashmap *known = sampler->series->topics.by_id;
-    const struct seen_topic *before = known == NULL ? NULL : hashmap_get(known, id_key(&topic->id));
-    struct seen_topic *seen = &sampler->to->at[sampler->to->count];
-    int64_t grown;
+    const struct metadata_topic *topic = metadata_topic_find(sampler->topics.image, name);
+    uintptr_t sum;
 
-    if (sampler->to->count == sampler->to->capacity)
-        return false;
-    seen->id = topic->id;
-    seen->end_total = topic_facts(sampler->series->admin->api->partition_table, topic).end_total;
-    /* a new topic started empty, but the first sample has no baseline */
-    grown = seen->end_total - (before == NULL ? 0 : before->end_total);
-    grown = grown < 0 ? 0 : grown; /* a partition's directory has failed */
-    seen->rate = known == NULL || sampler->seconds <= 0 ? NAN : (double)grown / sampler->seconds;
+    if (topic == NULL)
+        return;
     if (!topic->internal)
-        sampler->written += grown;
-    if (hashmap_put(sampler->to->by_id, id_key(&topic->id), seen) == PST_OK)
-        sampler->to->count++;
-    return true;
+        sampler->written += count;
+    sum = (uintptr_t)hashmap_get(sampler->topics.growth, id_key(&topic->id)) + (uintptr_t)count;
+    sampler->has_failed |= hashmap_put(sampler->topics.growth, id_key(&topic->id), (void *)sum) != PST_OK;
 }
 
 /* Returns the records per second of all topics. */
 static double sample_topics(struct series *series, double seconds)
 {
-    const struct metadata_image *image = metadata_acquire(series->admin->api->metadata);
-    size_t count = metadata_topic_count(image);
-    struct seen_topics topics = {
-        .at = calloc(count + 1, sizeof *topics.at), .capacity = count, .by_id = hashmap_new()};
-    struct topic_sampler sampler = {.series = series, .to = &topics, .seconds = seconds};
-    bool first = series->topics.by_id == NULL;
-    struct seen_topics before;
+    const struct api_env *api = series->admin->api;
+    struct topic_sampler sampler = {
+        .topics = {.image = metadata_acquire(api->metadata), .growth = hashmap_new()}};
+    struct seen_topics before = series->topics;
 
-    if (topics.at == NULL || topics.by_id == NULL) {
-        metadata_release(image);
-        forget_topics(&topics);
-        return NAN;
-    }
-    metadata_topic_each(image, sample_topic, &sampler);
-    metadata_release(image);
+    if (sampler.topics.growth == NULL)
+        forget_topics(&sampler.topics);
+    else
+        log_manager_take_growth(api->logs, add_topic_growth, &sampler);
+    sampler.topics.seconds =
+        sampler.topics.image == NULL || before.image == NULL || sampler.has_failed || seconds <= 0 ? NAN
+                                                                                                   : seconds;
     pthread_mutex_lock(&series->lock);
-    before = series->topics;
-    series->topics = topics;
+    series->topics = sampler.topics;
     pthread_mutex_unlock(&series->lock);
     forget_topics(&before);
-    return first || seconds <= 0 ? NAN : (double)sampler.written / seconds;
+    return (double)sampler.written / sampler.topics.seconds;
 }
 
 /* Returns the 99th percentile of the sync times since the previous sample, in seconds. */
@@ -334,15 +312,13 @@ double series_latest(struct series *series, enum series_id id)
 
 double series_topic_rate(struct series *series, const struct uuid *topic)
 {
-    const struct seen_topic *seen = NULL;
-    double rate;
+    double rate = NAN;
 
     if (series == NULL)
         return NAN;
     pthread_mutex_lock(&series->lock);
-    if (series->topics.by_id != NULL)
-        seen = hashmap_get(series->topics.by_id, id_key(topic));
-    rate = seen == NULL ? NAN : seen->rate;
+    if (series->topics.image != NULL && metadata_topic_find_by_id(series->topics.image, topic) != NULL)
+        rate = (double)(uintptr_t)hashmap_get(series->topics.growth, id_key(topic)) / series->topics.seconds;
     pthread_mutex_unlock(&series->lock);
     return rate;
 }

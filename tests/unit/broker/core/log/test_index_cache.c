@@ -146,9 +146,9 @@ static void readers_go_on_when_their_indexes_do_not_fit(void **state)
 
     (void)state;
     free(batch_make(&(struct batch_spec){.count = 1}, &batch_bytes));
-    memory_budget_set(4096);
     for (unsigned i = 0; i < LOG_COUNT; i++)
         fill(&fixtures[i], 1, i == 0 ? MANY_BATCHES : 100);
+    memory_budget_set(4096);
     for (unsigned i = 0; i < LOG_COUNT; i++)
         log_read_warm(fixtures[i].log, 0, 1);
     assert_true(fixtures[0].log->segments[0]->has_sample && heap_bytes() < 20000);

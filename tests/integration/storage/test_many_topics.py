@@ -1,0 +1,40 @@
+"""What an idle partition costs in memory, and that the deletion of a topic writes nothing about the others."""
+from pathlib import Path
+
+from tests.harness.admin import create
+from tests.harness.penstock import Broker, is_sanitized, run, wait_for
+
+PARTITIONS = 1500
+BYTES_EACH_MAX = 4000
+
+
+def heap_bytes(broker: Broker) -> int:
+    return int(Path("/proc/%d/status" % broker.process.pid).read_text().split("RssAnon:")[1].split()[0]) * 1024
+
+
+def an_idle_partition_takes_little_memory() -> None:
+    broker = Broker("idle").start()
+    client, sizes = broker.client(300), []
+    for name, count in ("first", 300), ("second", PARTITIONS):
+        create(client, name, partitions=count)
+        wait_for(lambda name=name, count=count: client.list_offset(name, -1, count - 1)[0] == 0, "the last partition", 300)
+        sizes.append(heap_bytes(broker))
+    print((sizes[1] - sizes[0]) // PARTITIONS, "bytes each")
+    assert sizes[1] - sizes[0] < PARTITIONS * BYTES_EACH_MAX or is_sanitized()
+    broker.kill()
+
+
+def deletions_and_other_creations_wait_for_no_checkpoint() -> None:
+    intervals = "replica.high.watermark", "log.flush.offset", "log.flush.start.offset"
+    broker = Broker("deleting", [name + ".checkpoint.interval.ms=3600000" for name in intervals], faults=True).start()
+    client = broker.client()
+    create(client, "old")
+    broker.fail("rename", "offset-checkpoint", "HOLD")
+    assert client.delete_topic("old") == 0
+    create(client, "new")
+    assert client.list_offset("new", -1) == (0, -1, 0)
+    broker.work()
+    broker.stop()
+
+
+run(an_idle_partition_takes_little_memory, deletions_and_other_creations_wait_for_no_checkpoint)
