@@ -66,7 +66,7 @@ struct metadata_settings {
     bool (*has_room)(void *arg, unsigned partition_count);
     /* A standalone broker calls this before it records a new topic. May be NULL. Thread: control. */
     void (*prepare_topic)(void *arg, struct str name);
-    void *logs_arg; /* for these two */
+    void *logs_arg;         /* for these two */
     int64_t snapshot_bytes; /* log bytes between snapshots; 0: METADATA_SNAPSHOT_BYTES */
     /* Selects the quorum provider. If NULL, the broker is standalone and the remaining fields are ignored. */
     struct peers *peers;

@@ -8,6 +8,8 @@
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
+#include <stdio.h>
+
 #define SWEPT_AT_ONCE 1000
 #define ARENA_BYTES   (2u << 20)
 
@@ -69,7 +71,7 @@ static void report_stored_faults(struct extra_sweep *sweep, const struct metadat
 
 static bool adds_stored_fault(const struct metadata_image *image, const struct metadata_delta *delta)
 {
-    struct extra_diff diff = extra_diff_of(image, delta);
+    struct config_diff diff = extra_diff_of(image, delta);
 
     for (struct extra_entry entry; extra_diff_next_entry(&diff, &entry);) {
         if (!str_is_null(entry.value) && find_stored_fault(image, &entry) != NULL)
@@ -103,8 +105,8 @@ static bool binds_links(const struct extra_sweep *sweep, const struct metadata_i
 static bool next_unbound_link(const struct extra_sweep *sweep, const struct metadata_image *image,
                               unsigned *cursor, struct extra_entry *ret)
 {
-    while (extra_config_next(image, cursor, ret)) {
-        struct str owner = extra_config_is_link(ret->which) ? extra_entry_owner(image, ret) : str_null();
+    while (extra_config_next_if(image, extra_config_is_link, cursor, ret)) {
+        struct str owner = extra_entry_owner(image, ret);
 
         if (str_is_null(owner) || !topic_link_is_unbound(image, ret->which, owner))
             continue;
@@ -115,6 +117,39 @@ static bool next_unbound_link(const struct extra_sweep *sweep, const struct meta
     return false;
 }
 
+/* ---- stale keys ---- */
+
+static void note_stale_prefix(struct extra_sweep *sweep, const struct metadata_image *image,
+                              struct str prefix)
+{
+    unsigned cursor = 0;
+    struct str key;
+
+    if (!sweep->is_tidy || !extra_stale_key_next(image, prefix, &cursor, &key))
+        return;
+    if (sweep->stale_prefix_count == STALE_PREFIXES_MAX || prefix.length >= EXTRA_KEY_BYTES_MAX ||
+        memchr(prefix.at, '\0', prefix.length) != NULL || !metadata_is_first_active(sweep->metadata, image))
+        sweep->is_tidy = false;
+    else
+        snprintf(sweep->stale_prefixes[sweep->stale_prefix_count++], EXTRA_KEY_BYTES_MAX, "%.*s",
+                 STR_FORMAT(prefix));
+}
+
+/* The key of a note begins with that of its extra setting. */
+static void note_stale_keys(struct extra_sweep *sweep, const struct metadata_image *image,
+                            const struct metadata_delta *delta)
+{
+    struct config_diff diff = extra_diff_of(image, delta);
+    char room[EXTRA_KEY_BYTES_MAX];
+
+    for (unsigned i = 0; i < delta->topic_count && delta->topics[i].after == NULL; i++)
+        note_stale_prefix(sweep, image, extra_topic_prefix(&delta->topics[i].before->id, room));
+    for (struct str key; config_diff_next(&diff, &key);) {
+        if (extra_key_is_reserved(key))
+            note_stale_prefix(sweep, image, key);
+    }
+}
+
 /* ---- writing ---- */
 
 static void add_sweep_write(struct extra_sweep *sweep, struct str key, struct str value)
@@ -123,6 +158,36 @@ static void add_sweep_write(struct extra_sweep *sweep, struct str key, struct st
 
     if (copy != NULL)
         sweep->writes[sweep->write_count++] = (struct metadata_config){str_of_bytes(copy, key.length), value};
+    else
+        sweep->is_tidy = false;
+}
+
+/* A controller refuses a request that has a key twice. */
+static bool is_under_earlier_prefix(const struct extra_sweep *sweep, unsigned count, struct str key)
+{
+    for (unsigned i = 0; i < count; i++) {
+        if (str_starts_with(key, sweep->stale_prefixes[i]))
+            return true;
+    }
+    return false;
+}
+
+static void list_stale_keys(struct extra_sweep *sweep, const struct metadata_image *image)
+{
+    if (!sweep->is_tidy) {
+        sweep->stale_prefixes[0][0] = '\0';
+        sweep->stale_prefix_count = 1;
+    }
+    for (unsigned i = 0; i < sweep->stale_prefix_count; i++) {
+        struct str prefix = str_of(sweep->stale_prefixes[i]);
+        struct str key;
+
+        for (unsigned cursor = 0;
+             sweep->write_count < SWEPT_AT_ONCE && extra_stale_key_next(image, prefix, &cursor, &key);) {
+            if (!is_under_earlier_prefix(sweep, i, key))
+                add_sweep_write(sweep, key, str_null());
+        }
+    }
 }
 
 static void list_sweep_writes(struct extra_sweep *sweep, const struct metadata_image *image)
@@ -131,7 +196,6 @@ static void list_sweep_writes(struct extra_sweep *sweep, const struct metadata_i
     bool removes = metadata_is_first_active(sweep->metadata, image);
     char room[EXTRA_KEY_BYTES_MAX];
     struct extra_entry link;
-    struct str key;
 
     for (unsigned cursor = 0;
          binds && sweep->write_count < SWEPT_AT_ONCE && next_unbound_link(sweep, image, &cursor, &link);) {
@@ -140,9 +204,11 @@ static void list_sweep_writes(struct extra_sweep *sweep, const struct metadata_i
         if (!str_is_null(binding))
             add_sweep_write(sweep, extra_note_key(link.key, EXTRA_NOTE_TOPIC, room), binding);
     }
-    for (unsigned cursor = 0;
-         removes && sweep->write_count < SWEPT_AT_ONCE && extra_stale_key_next(image, &cursor, &key);)
-        add_sweep_write(sweep, key, str_null());
+    if (removes)
+        list_stale_keys(sweep, image);
+    if (sweep->write_count == SWEPT_AT_ONCE || (!removes && sweep->stale_prefix_count > 0))
+        sweep->is_tidy = false;
+    sweep->stale_prefix_count = 0;
 }
 
 /* After a failure, the next change of the topics, the brokers or their settings tries again. */
@@ -155,6 +221,7 @@ static void end_extra_sweep(struct metadata_op *op)
                  "error=%s effect=\"the settings of deleted topics stay in the metadata, and links without a "
                  "user are not bound to their topics yet\"",
                  kafka_error_name(op->error));
+    sweep->is_tidy &= op->error == KAFKA_NONE;
     arena_free(sweep->arena);
     sweep->arena = NULL;
     sweep->is_busy = sweep->is_wanted_again && op->error == KAFKA_NONE;
@@ -199,11 +266,12 @@ static bool has_sweep_work(struct extra_sweep *sweep, const struct metadata_imag
     struct str key;
 
     if (!sweep->is_tidy && metadata_is_first_active(sweep->metadata, image)) {
-        if (extra_stale_key_next(image, &key_cursor, &key))
+        if (extra_stale_key_next(image, STR_LITERAL(""), &key_cursor, &key))
             return true;
         sweep->is_tidy = true;
     }
-    return binds_links(sweep, image) && next_unbound_link(sweep, image, &link_cursor, &link);
+    return sweep->stale_prefix_count > 0 ||
+           (binds_links(sweep, image) && next_unbound_link(sweep, image, &link_cursor, &link));
 }
 
 void extra_sweep_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
@@ -215,8 +283,10 @@ void extra_sweep_follow(void *arg, const struct metadata_image *image, const str
         return;
     if (delta == NULL || sweep->ignored_crc != 0 || adds_stored_fault(image, delta))
         report_stored_faults(sweep, image);
-    if (delta == NULL || delta_leaves_stale_keys(image, delta))
+    if (delta == NULL)
         sweep->is_tidy = false;
+    else
+        note_stale_keys(sweep, image, delta);
     if (!has_sweep_work(sweep, image))
         return;
     sweep->is_wanted_again = true;

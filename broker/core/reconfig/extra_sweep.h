@@ -10,8 +10,11 @@
 #ifndef PENSTOCK_BROKER_CORE_RECONFIG_EXTRA_SWEEP_H
 #define PENSTOCK_BROKER_CORE_RECONFIG_EXTRA_SWEEP_H
 
+#include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "common/os/workers.h"
+
+#define STALE_PREFIXES_MAX 16u /* beyond that, all keys are searched */
 
 struct extra_sweep { /* begins zeroed, except for the first four fields */
     struct metadata *metadata;
@@ -25,7 +28,9 @@ struct extra_sweep { /* begins zeroed, except for the first four fields */
     struct arena *arena;
     struct metadata_config *writes; /* in the arena */
     unsigned write_count;
-    bool is_tidy; /* the last search found no stale key, and no change since can have left one */
+    bool is_tidy; /* every stale key begins with one of the prefixes, or is being removed */
+    char stale_prefixes[STALE_PREFIXES_MAX][EXTRA_KEY_BYTES_MAX];
+    unsigned stale_prefix_count;
     bool is_busy;
     bool is_wanted_again;
     uint32_t ignored_crc; /* of the settings that were logged last */

@@ -101,10 +101,10 @@ bool kept_record_next(const struct metadata_image *image, unsigned *cursor, stru
 
 bool kept_records_changed(const struct metadata_image *image, const struct metadata_delta *delta)
 {
-    struct extra_diff diff = extra_diff_of(image, delta);
+    struct config_diff diff = extra_diff_of(image, delta);
     struct kept_record record;
 
-    for (struct str name; extra_diff_next(&diff, &name);) {
+    for (struct str name; config_diff_next(&diff, &name);) {
         if (parse_record_name(name, &record) && !str_equal_text(record.key, KEPT_STATE_KEY))
             return true;
     }

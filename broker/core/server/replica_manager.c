@@ -751,7 +751,7 @@ static void reconfigure_topic(struct replica_manager *replicas, const struct met
 
 /* Updates the replicas that this node already had. */
 static void update_replicas(struct replica_manager *replicas, const struct metadata_image *image,
-                                const struct metadata_topic *before, const struct metadata_topic *topic)
+                            const struct metadata_topic *before, const struct metadata_topic *topic)
 {
     struct log_config config;
     int32_t min_in_sync;
@@ -783,7 +783,7 @@ static void update_replicas(struct replica_manager *replicas, const struct metad
     }
 }
 
-static bool next_topic_with_other_extras(const struct metadata_image *image, struct extra_diff *diff,
+static bool next_topic_with_other_extras(const struct metadata_image *image, struct config_diff *diff,
                                          struct str *ret)
 {
     for (struct extra_entry entry; extra_diff_next_entry(diff, &entry);) {
@@ -798,7 +798,7 @@ static bool next_topic_with_other_extras(const struct metadata_image *image, str
 static struct hashmap *list_reconfigured_topics(const struct metadata_image *image,
                                                 const struct metadata_delta *delta)
 {
-    struct extra_diff diff = extra_diff_of(image, delta);
+    struct config_diff diff = extra_diff_of(image, delta);
     struct hashmap *names = hashmap_new();
     enum pst_status status = names == NULL ? PST_NOMEM : PST_OK;
 
@@ -853,7 +853,7 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
                                    const struct metadata_delta *delta)
 {
     struct replica_manager *replicas = arg;
-    struct extra_diff diff = extra_diff_of(image, delta);
+    struct config_diff diff = extra_diff_of(image, delta);
     unsigned added = 0;
 
     for (unsigned i = 0; i < delta->topic_count; i++) {

@@ -16,17 +16,19 @@ struct indexed_topic {
     struct work_account *account; /* a reference; NULL: the setting names no user */
 };
 
+static bool is_index_setting(enum extra_config which)
+{
+    return which == EXTRA_TOPIC_INDEX;
+}
+
 static bool next_indexed_topic(const struct metadata_image *image, unsigned *cursor, struct uuid *ret)
 {
     struct extra_entry entry;
 
-    while (extra_config_next(image, cursor, &entry)) {
-        if (entry.which == EXTRA_TOPIC_INDEX) {
-            *ret = entry.topic_id;
-            return true;
-        }
-    }
-    return false;
+    if (!extra_config_next_if(image, is_index_setting, cursor, &entry))
+        return false;
+    *ret = entry.topic_id;
+    return true;
 }
 
 /* Returns whether the partition has more to do. */

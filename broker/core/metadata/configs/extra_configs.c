@@ -79,6 +79,12 @@ struct str extra_config_key(enum extra_config which, const struct uuid *topic_id
     return str_of_bytes(room, (size_t)(stpcpy(end, row->name) - room));
 }
 
+struct str extra_topic_prefix(const struct uuid *topic_id, char room[EXTRA_KEY_BYTES_MAX])
+{
+    uuid_format(topic_id, stpcpy(room, TOPIC_PREFIX));
+    return str_of(room);
+}
+
 bool extra_key_is_reserved(struct str key)
 {
     if (str_equal_text(key, "penstock.tier.generation")) /* only a restore sets it */
@@ -119,21 +125,14 @@ static const struct metadata_configs *cluster_wide_configs(const struct metadata
     return metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
 }
 
-static bool is_relay_link_key(struct str key)
-{
-    return str_ends_with(key, extra_config_rows[EXTRA_TOPIC_DELIVER_TO]->name) ||
-           str_ends_with(key, extra_config_rows[EXTRA_TOPIC_COPY_OF]->name);
-}
-
-static bool next_extra_entry(const struct metadata_image *image, bool only_links, unsigned *cursor,
-                             struct extra_entry *ret)
+bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret)
 {
     const struct metadata_configs *all = cluster_wide_configs(image);
 
     while (all != NULL && *cursor < all->count) {
         const struct metadata_config *config = &all->configs[(*cursor)++];
 
-        if ((!only_links || is_relay_link_key(config->name)) && parse_extra_key(config->name, ret)) {
+        if (parse_extra_key(config->name, ret)) {
             ret->value = config->value;
             return true;
         }
@@ -141,14 +140,46 @@ static bool next_extra_entry(const struct metadata_image *image, bool only_links
     return false;
 }
 
-bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret)
+/* Returns the index of the first setting from `from` on whose name may end like a wanted one, or the count.
+ */
+static unsigned find_wanted_ending(const struct metadata_configs *all,
+                                   bool (*is_wanted)(enum extra_config which), unsigned from)
 {
-    return next_extra_entry(image, false, cursor, ret);
+    unsigned first = all->count;
+
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        const uint8_t *found = NULL;
+
+        if (is_wanted((enum extra_config)i))
+            found = memchr(all->endings + from, metadata_config_ending(str_of(extra_config_rows[i]->name)),
+                           first - from);
+        if (found != NULL)
+            first = (unsigned)(found - all->endings);
+    }
+    return first;
+}
+
+bool extra_config_next_if(const struct metadata_image *image, bool (*is_wanted)(enum extra_config which),
+                          unsigned *cursor, struct extra_entry *ret)
+{
+    const struct metadata_configs *all = cluster_wide_configs(image);
+
+    while (all != NULL && *cursor < all->count) {
+        *cursor = find_wanted_ending(all, is_wanted, *cursor);
+        if (extra_config_next(image, cursor, ret) && is_wanted(ret->which))
+            return true;
+    }
+    return false;
+}
+
+static bool is_relay_link(enum extra_config which)
+{
+    return which == EXTRA_TOPIC_DELIVER_TO || which == EXTRA_TOPIC_COPY_OF;
 }
 
 bool extra_relay_link_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret)
 {
-    return next_extra_entry(image, true, cursor, ret);
+    return extra_config_next_if(image, is_relay_link, cursor, ret);
 }
 
 /* Returns a null string if the owner can have no extra settings. */
@@ -270,12 +301,17 @@ static bool is_stale_extra_key(const struct metadata_image *image, struct str ke
            str_is_null(metadata_config_get(cluster_wide_configs(image), entry.key));
 }
 
-bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, struct str *ret)
+bool extra_stale_key_next(const struct metadata_image *image, struct str prefix, unsigned *cursor,
+                          struct str *ret)
 {
     const struct metadata_configs *all = cluster_wide_configs(image);
 
+    if (*cursor == 0)
+        *cursor = metadata_config_index(all, prefix);
     while (all != NULL && *cursor < all->count) {
         *ret = all->configs[(*cursor)++].name;
+        if (ret->length < prefix.length || memcmp(ret->at, prefix.at, prefix.length) != 0)
+            break;
         if (is_stale_extra_key(image, *ret))
             return true;
     }
@@ -284,39 +320,14 @@ bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, 
 
 /* ---- changes ---- */
 
-struct extra_diff extra_diff_of(const struct metadata_image *image, const struct metadata_delta *delta)
+struct config_diff extra_diff_of(const struct metadata_image *image, const struct metadata_delta *delta)
 {
-    return (struct extra_diff){.before = cluster_wide_configs(delta->before),
-                               .after = cluster_wide_configs(image)};
+    return config_diff_of(cluster_wide_configs(delta->before), cluster_wide_configs(image));
 }
 
-static const struct metadata_config *config_at_index(const struct metadata_configs *all, unsigned index)
+bool extra_diff_next_entry(struct config_diff *diff, struct extra_entry *ret)
 {
-    return all != NULL && index < all->count ? &all->configs[index] : NULL;
-}
-
-bool extra_diff_next(struct extra_diff *diff, struct str *ret_key)
-{
-    while (diff->before != diff->after) {
-        const struct metadata_config *old = config_at_index(diff->before, diff->before_at);
-        const struct metadata_config *now = config_at_index(diff->after, diff->after_at);
-        int order;
-
-        if (old == NULL && now == NULL)
-            break;
-        order = old == NULL ? 1 : now == NULL ? -1 : str_compare(old->name, now->name);
-        diff->before_at += order <= 0;
-        diff->after_at += order >= 0;
-        *ret_key = order < 0 ? old->name : now->name;
-        if (order != 0 || !str_equal(old->value, now->value))
-            return true;
-    }
-    return false;
-}
-
-bool extra_diff_next_entry(struct extra_diff *diff, struct extra_entry *ret)
-{
-    for (struct str key; extra_diff_next(diff, &key);) {
+    for (struct str key; config_diff_next(diff, &key);) {
         if (parse_extra_key(key, ret)) {
             ret->value = metadata_config_get(diff->after, key);
             return true;
@@ -325,11 +336,11 @@ bool extra_diff_next_entry(struct extra_diff *diff, struct extra_entry *ret)
     return false;
 }
 
-static bool changes_only_extras(struct extra_diff diff)
+static bool changes_only_extras(struct config_diff diff)
 {
     bool has_change = false;
 
-    for (struct str key; extra_diff_next(&diff, &key); has_change = true) {
+    for (struct str key; config_diff_next(&diff, &key); has_change = true) {
         if (!str_starts_with(key, TOPIC_PREFIX) && !str_starts_with(key, GROUP_PREFIX))
             return false;
     }
@@ -344,15 +355,4 @@ bool delta_sets_broker_options(const struct metadata_image *image, const struct 
             return true;
     }
     return false;
-}
-
-bool delta_leaves_stale_keys(const struct metadata_image *image, const struct metadata_delta *delta)
-{
-    struct extra_diff diff = extra_diff_of(image, delta);
-
-    for (struct str key; extra_diff_next(&diff, &key);) {
-        if (str_is_null(metadata_config_get(diff.after, key)) || is_stale_extra_key(image, key))
-            return true;
-    }
-    return delta->topic_count > 0 && delta->topics[0].after == NULL;
 }

@@ -63,6 +63,8 @@ bool extra_value_has_reference(struct str value);
  * `group` for a group setting. Returns a null string if the group id is too long. */
 struct str extra_config_key(enum extra_config which, const struct uuid *topic_id, struct str group,
                             char room[EXTRA_KEY_BYTES_MAX]);
+/* Returns the start of all keys of this topic, written to `room`. */
+struct str extra_topic_prefix(const struct uuid *topic_id, char room[EXTRA_KEY_BYTES_MAX]);
 /* Returns true for the names of broker settings that are reserved for extra settings. */
 bool extra_key_is_reserved(struct str key);
 
@@ -76,7 +78,10 @@ struct extra_entry {
 
 /* Iterates over all stored extra settings. Start with *cursor = 0; returns false at the end. */
 bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
-/* The same for penstock.deliver.to and penstock.copy.of alone, and much faster. */
+/* The same for the kinds of setting that `is_wanted` accepts, and much faster. */
+bool extra_config_next_if(const struct metadata_image *image, bool (*is_wanted)(enum extra_config which),
+                          unsigned *cursor, struct extra_entry *ret);
+/* Likewise for penstock.deliver.to and penstock.copy.of. */
 bool extra_relay_link_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
 
 /* ---- notes: what the broker records about a stored extra setting ----
@@ -98,27 +103,20 @@ struct str extra_note_at(const struct metadata_image *image, struct str key, enu
 /* The same by the topic's name or the group id. */
 struct str extra_note_of(const struct metadata_image *image, enum extra_config which, struct str owner,
                          enum extra_note note);
-/* Iterates, like extra_config_next, over the keys that have no use: extra settings of deleted topics, and
- * notes without their extra setting. */
-bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, struct str *ret);
+/* Iterates, like extra_config_next, over the keys that begin with `prefix` and have no use: extra settings of
+ * deleted topics, and notes without their extra setting. */
+bool extra_stale_key_next(const struct metadata_image *image, struct str prefix, unsigned *cursor,
+                          struct str *ret);
 /* Returns the group id or the topic's name, or a null string if the topic is deleted or internal. */
 struct str extra_entry_owner(const struct metadata_image *image, const struct extra_entry *entry);
 
 /* ---- changes ---- */
 
-/* Iterates over the names of the cluster-wide broker settings that a delta sets, changes or removes. */
-struct extra_diff {
-    const struct metadata_configs *before, *after;
-    unsigned before_at, after_at;
-};
-
-struct extra_diff extra_diff_of(const struct metadata_image *image, const struct metadata_delta *delta);
-bool extra_diff_next(struct extra_diff *diff, struct str *ret_key);
+/* Compares the cluster-wide broker settings before and after a delta. */
+struct config_diff extra_diff_of(const struct metadata_image *image, const struct metadata_delta *delta);
 /* Skips all but the extra settings. The value of a removed one is null. */
-bool extra_diff_next_entry(struct extra_diff *diff, struct extra_entry *ret);
+bool extra_diff_next_entry(struct config_diff *diff, struct extra_entry *ret);
 /* Returns true if the delta sets an option of brokers, even to its old value. Extra settings are none. */
 bool delta_sets_broker_options(const struct metadata_image *image, const struct metadata_delta *delta);
-/* Returns true if the delta may have added to the keys of extra_stale_key_next. */
-bool delta_leaves_stale_keys(const struct metadata_image *image, const struct metadata_delta *delta);
 
 #endif

@@ -141,17 +141,13 @@ bool link_ends_read(const struct metadata_image *image, struct arena *arena, str
     struct extra_entry entry;
     size_t links = 0;
 
-    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
-        if (extra_config_is_link(entry.which))
-            links++;
-    }
+    for (unsigned cursor = 0; extra_config_next_if(image, extra_config_is_link, &cursor, &entry);)
+        links++;
     *ret = (struct link_ends){.at = arena_array(arena, 2 * links, sizeof *ret->at)};
     if (ret->at == NULL)
         return false;
-    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
-        if (extra_config_is_link(entry.which))
-            add_link_ends(image, &entry, ret);
-    }
+    for (unsigned cursor = 0; extra_config_next_if(image, extra_config_is_link, &cursor, &entry);)
+        add_link_ends(image, &entry, ret);
     qsort(ret->at, ret->count, sizeof *ret->at, compare_link_ends);
     return true;
 }

@@ -121,6 +121,9 @@ struct metadata_configs {
     unsigned count; /* at least 1 in an image */
     size_t capacity;
     struct metadata_config *configs; /* sorted by name; values are never null */
+    uint8_t *endings;                /* in an image: metadata_config_ending of each name */
+    struct config_text *texts;       /* private, like the next: owns the strings (config_lists.c) */
+    size_t used_bytes;
 };
 
 struct metadata_endpoint {
@@ -181,6 +184,24 @@ const struct metadata_configs *metadata_configs_find(const struct metadata_image
                                                      enum metadata_resource type, struct str name);
 /* Returns a null string if the setting is not set. `configs` may be NULL. */
 struct str metadata_config_get(const struct metadata_configs *configs, struct str name);
+/* Returns the index of the first setting whose name is not below `name`. `configs` may be NULL. */
+unsigned metadata_config_index(const struct metadata_configs *configs, struct str name);
+/* Returns a hash of the name's last six bytes, for a quick search by suffix. */
+uint8_t metadata_config_ending(struct str name);
+
+/* Iterates over the names of the settings that differ between two images' lists, either of which may be NULL.
+ * The order is undefined, and a removed name may come twice. If one list was made from the other, the cost
+ * follows the number of changes, on average. */
+struct config_diff {
+    const struct metadata_configs *before, *after;
+    /* private */
+    const struct config_text *next_text; /* NULL: the lists are merged instead */
+    unsigned before_at, after_at;
+};
+
+struct config_diff config_diff_of(const struct metadata_configs *before,
+                                  const struct metadata_configs *after);
+bool config_diff_next(struct config_diff *diff, struct str *ret_name);
 
 /* Calls `fn` for every resource that has settings, in no particular order, until `fn` returns false. */
 void metadata_configs_each(const struct metadata_image *image,

@@ -419,9 +419,10 @@ enum pst_status change_set_config(struct image_change *change, enum metadata_res
         return status;
     if (!str_is_null(value))
         return configs_entry_put(configs, config, value);
-    configs_entry_remove(configs, config);
-    return configs->count > 0 ? PST_OK
-                              : persistent_map_remove(&change->next->configs, configs_entry_key(configs));
+    status = configs_entry_remove(configs, config);
+    return status != PST_OK || configs->count > 0
+               ? status
+               : persistent_map_remove(&change->next->configs, configs_entry_key(configs));
 }
 
 enum pst_status change_put_broker(struct image_change *change, struct metadata_broker *broker)

@@ -1,7 +1,5 @@
 #include "broker/core/metadata/image/image_entries.h"
 
-#include "common/array.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -160,25 +158,6 @@ static void configs_entry_ref(void *value)
     atomic_fetch_add_explicit(&configs->references, 1, memory_order_relaxed);
 }
 
-static void config_free(struct metadata_config *config)
-{
-    free((char *)(uintptr_t)config->name.at);
-    free((char *)(uintptr_t)config->value.at);
-}
-
-void configs_entry_unref(void *value)
-{
-    struct metadata_configs *configs = value;
-
-    if (configs == NULL || !entry_unref(&configs->references))
-        return;
-    for (unsigned i = 0; i < configs->count; i++)
-        config_free(&configs->configs[i]);
-    free(configs->configs);
-    free(configs->key);
-    free(configs);
-}
-
 char *configs_resource_key(enum metadata_resource type, struct str name, size_t *ret_length)
 {
     size_t room = RESOURCE_TYPE_DIGITS + name.length + 1;
@@ -209,77 +188,6 @@ struct metadata_configs *configs_entry_new(enum metadata_resource type, struct s
         return NULL;
     }
     configs->name = str_of_bytes(configs->key + configs->key_length - name.length, name.length);
-    return configs;
-}
-
-unsigned configs_entry_index(const struct metadata_configs *configs, struct str name, bool *ret_there)
-{
-    unsigned low = 0;
-    unsigned high = configs->count;
-
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-
-        if (str_compare(configs->configs[middle].name, name) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_there = low < configs->count && str_equal(configs->configs[low].name, name);
-    return low;
-}
-
-enum pst_status configs_entry_put(struct metadata_configs *configs, struct str name, struct str value)
-{
-    struct metadata_config entry = {str_of_bytes(str_dup(name), name.length),
-                                    str_of_bytes(str_dup(value), value.length)};
-    bool there;
-    unsigned at = configs_entry_index(configs, name, &there);
-
-    if (entry.name.at == NULL || entry.value.at == NULL)
-        goto nomem;
-    if (there) {
-        config_free(&configs->configs[at]);
-        configs->configs[at] = entry;
-        return PST_OK;
-    }
-    if (!ARRAY_RESERVE(configs->configs, configs->capacity, configs->count + 1))
-        goto nomem;
-    memmove(&configs->configs[at + 1], &configs->configs[at], (configs->count - at) * sizeof entry);
-    configs->configs[at] = entry;
-    configs->count++;
-    return PST_OK;
-
-nomem:
-    config_free(&entry);
-    return PST_NOMEM;
-}
-
-void configs_entry_remove(struct metadata_configs *configs, struct str name)
-{
-    bool there;
-    unsigned at = configs_entry_index(configs, name, &there);
-
-    if (!there)
-        return;
-    config_free(&configs->configs[at]);
-    configs->count--;
-    memmove(&configs->configs[at], &configs->configs[at + 1],
-            (configs->count - at) * sizeof configs->configs[0]);
-}
-
-struct metadata_configs *configs_entry_copy(const struct metadata_configs *from, uint64_t change)
-{
-    struct metadata_configs *configs = configs_entry_new(from->type, from->name, change);
-
-    if (configs == NULL)
-        return NULL;
-    for (unsigned i = 0; i < from->count; i++) {
-        if (configs_entry_put(configs, from->configs[i].name, from->configs[i].value) != PST_OK) {
-            configs_entry_unref(configs);
-            return NULL;
-        }
-    }
     return configs;
 }
 

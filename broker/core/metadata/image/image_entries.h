@@ -46,7 +46,7 @@ struct str configs_entry_key(const void *configs);
 unsigned configs_entry_index(const struct metadata_configs *configs, struct str name, bool *ret_there);
 MUST_CHECK enum pst_status configs_entry_put(struct metadata_configs *configs, struct str name,
                                              struct str value);
-void configs_entry_remove(struct metadata_configs *configs, struct str name);
+MUST_CHECK enum pst_status configs_entry_remove(struct metadata_configs *configs, struct str name);
 
 /* Calls `fn` for every struct opaque_record of the image, in no particular order. Stops and returns false as
  * soon as `fn` returns false. */
