@@ -26,6 +26,7 @@ PARTS = {
     "broker/core/api/data/produce_burst.h": "broker/core/api/data/produce.h",
     "broker/core/api/data/produce_txn.h": "broker/core/api/data/produce.h",
     "broker/core/request/session.h": "broker/core/request/call.h",
+    "broker/core/log/files/active_index.h": "broker/core/log/files/segment.h",
     "broker/core/log/files/listing.h": "broker/core/log/files/segment.h",
     "broker/core/metadata/image/image_entries.h": "broker/core/metadata/image/image.h",
     "broker/core/metadata/local.h": "broker/core/metadata/metadata.h",
