@@ -201,6 +201,8 @@ static size_t on_header(char *bytes, size_t size, size_t count, void *context)
         libcurl.easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &exchange->code);
     else if (value_of(line, "etag:") != NULL)
         exchange->has_etag = true;
+    else if ((value = value_of(line, "x-amz-version-id:")) != NULL && exchange->body != NULL)
+        transfer->http->store->has_versions = strcmp(value, "null") != 0;
     else if ((value = value_of(line, "content-range:")) != NULL)
         transfer->range_start = strtoll(value + strcspn(value, " "), NULL, 10);
     else if ((value = value_of(line, "x-amz-bucket-region:")) != NULL)

@@ -118,6 +118,11 @@ const char *store_url(const struct store *store)
     return store->url;
 }
 
+bool store_has_versions(const struct store *store)
+{
+    return store->has_versions;
+}
+
 bool store_is_valid_key(struct str key)
 {
     size_t part_start = 0;

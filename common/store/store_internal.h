@@ -50,6 +50,7 @@ struct store {
     void (*on_delay)(const void *context, const struct store_error *error);
     const void *context;
     bool (*pause)(struct store *store, int64_t duration_ms); /* between attempts; tests replace store_sleep */
+    atomic_bool has_versions;
     atomic_bool is_cancelled;
     int cancel_fd; /* readable once the store is cancelled */
     pthread_mutex_t lock;

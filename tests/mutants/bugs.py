@@ -96,11 +96,19 @@ BUCKET_BUGS = {
         "test_bucket_model", "broker/services/backup/manifest_index.c", "return manifest_series_is_head(known);", "return false;"),
     "a head expires": (
         "test_bucket_model", "broker/services/backup/sweep.c",
-        "!series->is_kept && is_series_overdue(sweep, series)", "!series->is_kept && has_period_passed(sweep, series, series->last->stored_ms)"),
+        "series->replaced_ms > sweep->horizon_ms ||", "false ||"),
     "the sweeping broker's period applies": (
-        "test_bucket_model", "broker/services/backup/sweep.c", "? series->header.period_ms", "? sweep->period_ms + 0"),
+        "test_bucket_model", "broker/services/backup/sweep.c", "max_i64(left_ms, index->series[i].header.period_ms)", "max_i64(left_ms, 0)"),
+    "a jump of the store's clock counts in full": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "left_ms / GAPS_PER_PERIOD", "left_ms"),
+    "a clock that was behind replaces all rounds": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "listed->stored_ms > sweep->horizon_ms &&", "false &&"),
+    "time stands still in a full store": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "(now_us - sweeper->anchor_us) / 1000", "0"),
+    "a clone replaces its silent original": (
+        "test_bucket_model", "broker/services/backup/publisher.c", "(is_copy || has_other_host)", "(is_copy && has_other_host)"),
     "a kept manifest expires": (
-        "test_bucket_model", "broker/services/backup/sweep.c", " && !series->is_kept && ", " && "),
+        "test_bucket_model", "broker/services/backup/sweep.c", "series->is_kept || series->status", "series->status"),
     "a forgotten head returns": (
         "test_bucket_model", "broker/services/backup/sweep.c", "i < ancestors->count; i++", "i < ancestors->count && false; i++"),
     "the sweep ignores its second reading": (
@@ -113,15 +121,15 @@ BUCKET_BUGS = {
     "an upload after the last manifest is swept": (
         "test_bucket_model", "broker/services/backup/sweep.c", "may_still_upload(sweep, series) ?", "may_still_upload(sweep, series) && false ?"),
     "an unknown topic is swept": (
-        "test_bucket_model", "broker/services/backup/sweep.c", "!is_named && hashmap_get(sweep->dropped, id) != NULL", "!is_named"),
+        "test_bucket_model", "broker/services/backup/bucket_needs.c", " && topic_set_has(needs->dropped, topic_id)", ""),
     "an earlier release's objects are swept at once": (
-        "test_bucket_model", "broker/services/backup/sweep.c", "sweep->old_layout_ms != 0", "false"),
+        "test_bucket_model", "broker/services/backup/old_layout.c", "layout->written_ms != 0", "false"),
     "an earlier release's kept copy is swept": (
-        "test_bucket_model", "broker/services/backup/sweep.c", "object->old.kind == BACKUP_KEEP", "false"),
+        "test_bucket_model", "broker/services/backup/old_layout.c", "named.kind == BACKUP_KEEP", "false"),
     "an earlier release's only copy is swept": (
-        "test_bucket_model", "broker/services/backup/sweep.c", "(bucket_needs_has_copy(&sweep->needs, &object->place)", "(is_named"),
+        "test_bucket_model", "broker/services/backup/old_layout.c", "bucket_needs_has_copy(needs, &object->place)", "true"),
     "an earlier release's next report is not awaited": (
-        "test_bucket_model", "broker/services/backup/sweep.c", "< sweep->silence_ms", "< 0"),
+        "test_bucket_model", "broker/services/backup/old_layout.c", "< silence_ms", "< 0"),
     "a lost disk's head goes with its records": (
         "test_bucket_model", "broker/services/backup/peer_manifests.c", "manifest_log_saved_end(log) > log->start_offset", "false"),
     "ancestors are never dropped": (

@@ -2,7 +2,6 @@
 
 #include "broker/core/log/files/text_file.h"
 #include "broker/services/backup/packer.h"
-#include "broker/services/backup/sweep.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
 #include "tests/support/temp_dir.h"
@@ -28,6 +27,14 @@ static int skip_sync(int fd)
     return 0;
 }
 
+static int64_t world_time_us(const struct clock *clock)
+{
+    (void)clock;
+    return memory.now_ms * 1000;
+}
+
+static const struct clock world_clock = {.monotonic_us = world_time_us};
+
 /* ---- disks and runs ---- */
 
 static void end_run(struct world_node *node)
@@ -42,6 +49,7 @@ void world_restart(struct world_node *node)
     dice_roll(&memory.dice, 1);
     node->publisher =
         (struct publisher){{memory.store, WORLD_CLUSTER}, &unsynced_files, node->dir, memory.dice.state};
+    node->sweeper = (struct bucket_sweeper){&world_clock, node->publisher.run};
     node->is_loaded = false;
     node->history->metadata_offset++;
 }
@@ -56,7 +64,8 @@ void world_begin(struct world_history *history, unsigned node_count)
 {
     unsynced_files = posix_files;
     unsynced_files.fsync = unsynced_files.fdatasync = skip_sync;
-    *history = (struct world_history){.node_count = node_count, .period_ms = WORLD_PERIOD_MS};
+    *history =
+        (struct world_history){.node_count = node_count, .host = "production", .period_ms = WORLD_PERIOD_MS};
     for (unsigned i = 0; i < node_count; i++) {
         history->nodes[i] = (struct world_node){history, temp_dir_make(), .published_ms = memory.now_ms};
         world_restart(&history->nodes[i]);
@@ -76,12 +85,15 @@ void world_clone(const struct world_history *from, struct world_history *to)
     struct bucket_note note;
 
     world_begin(to, from->node_count);
+    to->host = from->host;
     to->was_silent = from->was_silent;
     to->metadata_offset = from->metadata_offset + 1;
     for (unsigned i = 0; i < from->node_count; i++) {
         to->nodes[i].published_ms = from->nodes[i].published_ms;
-        if (bucket_note_load(from->nodes[i].dir, &note) == PST_OK)
-            assert_int_equal(bucket_note_save(&unsynced_files, to->nodes[i].dir, &note), PST_OK);
+        if (bucket_note_load(from->nodes[i].dir, &note) != PST_OK)
+            continue;
+        note.dir_birth_ns = 0;
+        assert_int_equal(bucket_note_save(&unsynced_files, to->nodes[i].dir, &note), PST_OK);
     }
     for (unsigned i = 0; i < WORLD_TOPICS; i++) {
         to->topics[i] = from->topics[i];
@@ -172,6 +184,7 @@ static struct bucket_manifest describe_node(const struct world_node *node)
                                                   .period_ms = history->period_ms,
                                                   .silence_ms = history->silence_ms}};
 
+    strcpy(manifest.header.host, history->host);
     for (unsigned i = 0; i < history->node_count; i++)
         assert_true(i == id_of(node) || run_ids_add(&manifest.header.registered,
                                                     (struct run_id){history->nodes[i].publisher.run, i}));
@@ -297,10 +310,15 @@ enum pst_status world_sweep(struct world_node *node)
 {
     struct manifest_index index = {memory.store, WORLD_CLUSTER};
     struct store_error error;
+    struct bucket_sweeper sweeper = node->sweeper;
     enum pst_status status = PST_AGAIN;
 
-    if (node->publisher.last.name.id.run == node->publisher.run)
-        status = bucket_sweep(&index, node->publisher.run, node->history->period_ms, &error);
+    sweeper.has_published = node->publisher.last.name.id.run == sweeper.run;
+    sweeper.period_ms = node->history->period_ms;
+    if (node->is_loaded)
+        status = bucket_sweep(&sweeper, &index, &error);
+    if (sweeper.run == node->sweeper.run) /* the broker may have restarted meanwhile */
+        node->sweeper = sweeper;
     manifest_index_free(&index);
     return status;
 }

@@ -4,6 +4,7 @@
 #define PENSTOCK_TESTS_SIM_BUCKET_WORLD_H
 
 #include "broker/services/backup/peer_manifests.h"
+#include "broker/services/backup/sweep.h"
 #include "tests/sim/memory_store.h"
 
 #define WORLD_CLUSTER   "c"
@@ -27,6 +28,7 @@ struct world_node {
     char *dir;
     struct publisher publisher;
     struct peer_manifests peers;
+    struct bucket_sweeper sweeper;
     bool is_loaded;
     bool is_busy;
     int64_t published_ms;
@@ -37,6 +39,7 @@ struct world_history {
     struct world_node nodes[WORLD_NODES_MAX];
     unsigned node_count; /* 0: the history is not in use */
     struct world_topic topics[WORLD_TOPICS];
+    const char *host; /* a clone begins with its original's */
     int64_t period_ms;
     int64_t silence_ms;
     int64_t metadata_offset;
@@ -44,7 +47,7 @@ struct world_history {
 };
 
 void world_begin(struct world_history *history, unsigned node_count);
-/* Copies the disks, even in the middle of a round. */
+/* Copies the disks block by block, even in the middle of a round. */
 void world_clone(const struct world_history *from, struct world_history *to);
 void world_end(struct world_history *history);
 

@@ -50,7 +50,8 @@ static void insert_object(struct memory_objects *objects, size_t place, const ch
     if (!ARRAY_RESERVE(objects->at, objects->capacity, objects->count + 1))
         abort();
     memmove(objects->at + place + 1, objects->at + place, (objects->count++ - place) * sizeof *objects->at);
-    objects->at[place] = (struct memory_object){strdup(key), str_dup(bytes), bytes.length, memory.now_ms};
+    objects->at[place] =
+        (struct memory_object){strdup(key), str_dup(bytes), bytes.length, memory.now_ms + memory.skew_ms};
 }
 
 static void remove_object(struct memory_objects *objects, size_t place)
@@ -106,6 +107,8 @@ static enum pst_status put_into_memory(struct store *store, const char *key, con
 
     (void)store;
     BUG_ON(body->file_bytes != 0);
+    if (memory.objects_max != 0 && memory.objects.count >= memory.objects_max)
+        return store_fail_with(error, PST_NOSPACE);
     if (fate == REQUEST_LATE)
         insert_object(&memory.late, 0, key, body->tail);
     else if (fate != REQUEST_REFUSED)

@@ -24,6 +24,8 @@ extern struct memory_store {
     struct store *store;
     struct dice dice;
     int64_t now_ms;      /* each request takes a millisecond */
+    int64_t skew_ms;     /* by so much, the times that the store gives its objects are ahead */
+    size_t objects_max;  /* with so many objects, the store is full; 0: no limit */
     unsigned fault_odds; /* one of so many requests fails; 0: none */
     /* Runs before each PUT, GET, LIST and DELETE, and before the second PAGE. May be NULL, and may use the
      * store. */

@@ -5,7 +5,7 @@
 #include "broker/core/partition/partition_table.h"
 #include "broker/services/backup/backup_round.h"
 #include "broker/services/backup/bucket_repairs.h"
-#include "broker/services/backup/old_deletions.h"
+#include "broker/services/backup/old_layout.h"
 #include "broker/services/backup/packer.h"
 #include "broker/services/backup/sweep.h"
 #include "broker/services/tier/tier_catalogs.h"
@@ -49,6 +49,8 @@ struct backup {
     int64_t next_producer_id;
     uint64_t features_hash;
 
+    struct bucket_sweeper sweeper; /* sweep_job */
+
     /* write_job */
     struct backup_writer writer;
     unsigned wishes;   /* those of the tier that are still open */
@@ -58,7 +60,8 @@ struct backup {
     bool has_final_audit;
 
     _Atomic int64_t changed_offset; /* of the last metadata change that a restore needs */
-    _Atomic bool needs_sweep;       /* only a new manifest lets others expire */
+    _Atomic bool needs_sweep;       /* a round has ended, or has failed, perhaps for lack of space */
+    _Atomic bool has_published;
     _Atomic bool is_handing_over;
     _Atomic int final_stage;
 
@@ -214,10 +217,11 @@ static void run_sweep_job(struct worker_job *job)
 
     if (tier_may_expire(tier) && backup->final_stage == FINAL_NOT_YET &&
         atomic_exchange(&backup->needs_sweep, false)) {
+        backup->sweeper.has_published = backup->has_published;
+        backup->sweeper.period_ms = OPTION_NOW(backup->settings.options, tier_delete_delay_ms);
         status = backup_drop_old_deletions(&backup->settings, &error);
         if (status == PST_OK)
-            status = bucket_sweep(&index, backup->writer.publisher.run,
-                                  OPTION_NOW(backup->settings.options, tier_delete_delay_ms), &error);
+            status = bucket_sweep(&backup->sweeper, &index, &error);
         manifest_index_free(&index);
         if (status != PST_OK)
             backup->needs_sweep = true;
@@ -277,8 +281,11 @@ static enum pst_status publish_round(struct backup *backup, bool is_final)
     int64_t began_us = clock_monotonic_us(&real_clock);
     enum pst_status status = backup_run_round(&backup->writer, is_final);
 
+    if (status != PST_OK && status != PST_AGAIN && status != PST_INVALID)
+        backup->needs_sweep = true;
     if (status != PST_OK)
         return status;
+    backup->has_published = true;
     backup->is_in_round = backup->writer.has_postponed;
     backup->round_us = began_us;
     backup->wishes &= ~(unsigned)TIER_WANTS_MANIFEST;
@@ -396,6 +403,7 @@ static struct backup *new_backup(const struct backup_settings *settings)
     backup->repairs.settings = &backup->settings;
     backup->logs = backup_logs_new(&backup->settings);
     backup_writer_init(&backup->writer, &backup->settings, backup->logs);
+    backup->sweeper = (struct bucket_sweeper){&real_clock, backup->writer.publisher.run};
     backup->saved_ms = -1;
     backup->last_pass.oldest_ms = -1;
     backup->known_ms = clock_wall_ms(settings->clock);

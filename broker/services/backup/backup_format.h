@@ -152,13 +152,4 @@ MUST_CHECK enum pst_status copy_list_decode(struct str bytes, struct copy_list *
 void copy_list_free(struct copy_list *list);
 int64_t copy_list_bytes(const struct copy_list *list); /* of all parts */
 
-/* ---- downloaded objects ---- */
-
-struct stored_snapshot {
-    struct backup_version version;
-    struct backup_snapshot snapshot;
-    int64_t last_timeline; /* of its generation; only backup_read_snapshot sets it */
-    struct buf bytes;      /* the owner frees it */
-};
-
 #endif

@@ -32,7 +32,7 @@ static bool keep_later_metadata(const struct backup_round *round)
     bool lacks_topic = false;
 
     if (last->name.id.run == 0 || last->name.id.run == publisher->run ||
-        run_ids_has(&publisher->kept, last->name.id))
+        (run_ids_has(&publisher->kept, last->name.id) && !publisher_may_be_clone(publisher)))
         return true;
     for (size_t i = 0; i < last->topic_count; i++)
         lacks_topic |= !bucket_manifest_has_topic(&round->manifest, &last->topics[i]);
@@ -42,7 +42,7 @@ static bool keep_later_metadata(const struct backup_round *round)
              "reason=\"the bucket's metadata may have changes that this broker lacks\" help=\"the backup "
              "continues with the broker's metadata, and keeps the manifest %s\"",
              run_id_text(last->name.id).text);
-    return run_ids_add(&publisher->kept, last->name.id);
+    return publisher_keep_loss(publisher, last->name.id);
 }
 
 static enum pst_status enter_metadata(struct backup_round *round)

@@ -1,9 +1,12 @@
 #include "broker/services/backup/bucket_edits.h"
 
+#include "broker/services/backup/bucket_needs.h"
 #include "common/array.h"
 #include "common/crc32c.h"
 #include "common/hashmap.h"
+#include "common/minmax.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 
 /* ---- forgetting ---- */
@@ -57,31 +60,57 @@ struct erasure {
     const struct uuid *topic_id;
     struct store_error *error;
     struct hashmap *erased; /* the ids of the topics that have a flag object */
+    pthread_mutex_t lock;   /* guards the next two while the manifests are read */
     struct hashmap *ranges;
     struct hashmap *packs;
-    struct run_ids settled; /* a running broker's later packs wait for their manifest */
+    struct key_list openings;
+    int64_t newest_ms;      /* when the newest head was stored */
+    struct run_ids settled; /* the packs up to these will get no further manifest */
 };
 
-static enum pst_status check_heads_lack_topic(struct erasure *erasure, struct str topic)
+/* The original of a clone may still be in use, although the clone has replaced its last manifest. */
+static bool may_run_go_on(const struct manifest_index *index, const struct manifest_series *last)
 {
+    for (size_t i = 0; i < index->series_count && last->is_kept; i++)
+        if (run_ids_has(&index->series[i].header.kept, (struct run_id){last->base.run, 0}))
+            return true;
+    return last->replaced_ms == MANIFEST_NOT_REPLACED;
+}
+
+/* A round uploads its packs before its manifest. So the last packs of a run that goes on must stay, and those
+ * of a run that has ended must go. A run that is in its first round may be packing the topic. Its empty
+ * manifest is deleted, so that it uploads its packs again if it is still there. */
+static enum pst_status settle_series(struct erasure *erasure, const struct manifest_series *series,
+                                     struct str topic)
+{
+    const struct manifest_index *index = erasure->index;
+    struct run_id settled = series->last->name.id;
+    struct bucket_manifest full = {0};
     enum pst_status status = PST_OK;
 
-    for (size_t i = 0; i < erasure->index->series_count && status == PST_OK; i++) {
-        const struct manifest_series *series = &erasure->index->series[i];
-        struct bucket_manifest head = {0};
-
-        if (manifest_series_is_head(series))
-            status = manifest_index_get(erasure->index, series->base, &head, erasure->error);
-        if (status == PST_OK && bucket_manifest_has_topic(&head, erasure->topic_id))
+    if (manifest_series_is_head(series))
+        erasure->newest_ms = max_i64(erasure->newest_ms, series->last->stored_ms);
+    if (!may_run_go_on(index, series))
+        settled.number =
+            manifest_index_last_of_run(index, settled.run) == series ? INT64_MAX : settled.number;
+    else
+        status = manifest_index_get(index, series->base, &full, erasure->error);
+    if (status == PST_OK && bucket_manifest_has_topic(&full, erasure->topic_id)) {
+        if (!series->header.is_empty)
             status = store_fail(erasure->error, PST_BUSY,
                                 "delete the topic and wait for the next round, or forget that head",
-                                "the head %s from %s still has the topic %.*s",
-                                run_id_text(series->last->name.id).text, head.header.host, STR_FORMAT(topic));
-        bucket_manifest_free(&head);
-        if (!series->header.is_empty && (!run_ids_raise(&erasure->settled, series->last->name.id) ||
-                                         !run_ids_raise_all(&erasure->settled, &series->header.ancestors)))
+                                "the head %s from %s still has the topic %.*s", run_id_text(settled).text,
+                                full.header.host, STR_FORMAT(topic));
+        else if (full.log_count == 0 &&
+                 !key_list_add(&erasure->openings,
+                               str_of(bucket_manifest_key(index->cluster_id, &full.name).text)))
             status = manifests_lack_memory(erasure->error);
+        settled.number = full.log_count == 0 ? INT64_MAX : settled.number;
     }
+    bucket_manifest_free(&full);
+    if (!run_ids_raise(&erasure->settled, settled) ||
+        !run_ids_raise_all(&erasure->settled, &series->header.ancestors))
+        return manifests_lack_memory(erasure->error);
     return status;
 }
 
@@ -107,23 +136,27 @@ static bool spare_packed_part(struct erasure *erasure, const struct copy_part *p
     return hashmap_put(erasure->ranges, str_of_bytes(&range, sizeof range), pack) == PST_OK;
 }
 
-static enum pst_status spare_other_topics(struct erasure *erasure, struct run_id id)
+static enum pst_status spare_other_topics(void *arg, size_t number, struct store_error *error)
 {
+    struct erasure *erasure = arg;
     struct bucket_manifest manifest;
-    enum pst_status status = manifest_index_get(erasure->index, id, &manifest, erasure->error);
+    enum pst_status status =
+        manifest_index_get(erasure->index, erasure->index->manifests[number].name.id, &manifest, error);
 
+    pthread_mutex_lock(&erasure->lock);
     for (size_t i = 0; i < manifest.log_count && status == PST_OK; i++) {
         const struct manifest_log *log = &manifest.logs[i];
 
-        if (hashmap_get(erasure->erased, str_of_bytes(&log->topic_id, sizeof log->topic_id)) != NULL)
+        if (topic_set_has(erasure->erased, &log->topic_id))
             continue;
         for (size_t k = 0; k < manifest_log_part_count(log) && status == PST_OK; k++)
             if (!spare_packed_part(erasure, manifest_log_part(log, k)))
-                status = manifests_lack_memory(erasure->error);
+                status = manifests_lack_memory(error);
     }
+    pthread_mutex_unlock(&erasure->lock);
     bucket_manifest_free(&manifest);
     if (status == PST_NOT_FOUND) /* a manifest that the index lacks may have taken over its parts */
-        erasure->error->advice = "a broker is deleting expired rounds; run the command again";
+        error->advice = "a broker is deleting expired rounds; run the command again";
     return status;
 }
 
@@ -173,7 +206,11 @@ static enum pst_status erase_from_pack(struct erasure *erasure, const struct sto
     pack = hashmap_get(erasure->packs, str_of_bytes(&id, sizeof id));
     if (pack != NULL)
         return pack->size_bytes == entry->size_bytes ? PST_OK : rewrite_pack(erasure, entry->key.at, pack);
-    return run_ids_reach(&erasure->settled, id)
+    /* A run begins with a manifest, so one that has none has either ended, or begun after the index was read.
+     */
+    return run_ids_reach(&erasure->settled, id) ||
+                   (manifest_index_last_of_run(erasure->index, id.run) == NULL &&
+                    entry->modified_ms < erasure->newest_ms)
                ? store_delete(erasure->index->store, entry->key.at, erasure->error)
                : PST_OK;
 }
@@ -187,8 +224,7 @@ static enum pst_status note_erased_topic(struct erasure *erasure, const struct s
 {
     struct uuid id;
 
-    if (uuid_parse(tier_key_last_part(entry->key), &id) &&
-        hashmap_put(erasure->erased, str_of_bytes(&id, sizeof id), erasure) != PST_OK)
+    if (uuid_parse(tier_key_last_part(entry->key), &id) && !topic_set_add(erasure->erased, &id))
         return manifests_lack_memory(erasure->error);
     return PST_OK;
 }
@@ -221,27 +257,32 @@ static enum pst_status run_erasure_step(struct erasure *erasure, struct tier_key
 }
 
 enum pst_status bucket_erase_topic(const struct manifest_index *index, struct str topic,
-                                   const struct uuid *topic_id, struct store_error *error)
+                                   const struct uuid *topic_id, const struct erasure_readers *readers,
+                                   struct store_error *error)
 {
-    struct erasure erasure = {index, topic_id, error, hashmap_new(), hashmap_new(), hashmap_new(), {0}};
+    struct erasure erasure = {index,         topic_id,     error, hashmap_new(), PTHREAD_MUTEX_INITIALIZER,
+                              hashmap_new(), hashmap_new()};
     bool has_memory = erasure.erased != NULL && erasure.ranges != NULL && erasure.packs != NULL;
-    enum pst_status status =
-        has_memory ? check_heads_lack_topic(&erasure, topic) : manifests_lack_memory(error);
+    enum pst_status status = has_memory ? PST_OK : manifests_lack_memory(error);
     struct str key;
     void *pack;
 
+    for (size_t i = 0; i < index->series_count && status == PST_OK; i++)
+        status = settle_series(&erasure, &index->series[i], topic);
     if (status == PST_OK)
-        status = store_put_bytes(index->store,
-                                 bucket_topic_flag_key(index->cluster_id, ERASED_FOLDER, topic_id).text,
-                                 STR_LITERAL(""), error);
+        status = bucket_flag_topic(index, ERASED_FOLDER, topic_id, error);
     if (status == PST_OK)
         status = run_erasure_step(&erasure, tier_topic_prefix(index->cluster_id, topic, topic_id),
                                   erase_whole_object);
     if (status == PST_OK)
         status = run_erasure_step(&erasure, tier_key_of("%s/" ERASED_FOLDER, index->cluster_id),
                                   note_erased_topic);
-    for (size_t i = 0; i < index->count && status == PST_OK; i++)
-        status = spare_other_topics(&erasure, index->manifests[i].name.id);
+    if (status == PST_OK && readers != NULL)
+        status = readers->run(readers->context, index->count, spare_other_topics, &erasure, error);
+    for (size_t i = 0; readers == NULL && i < index->count && status == PST_OK; i++)
+        status = spare_other_topics(&erasure, i, error);
+    for (size_t i = 0; i < erasure.openings.count && status == PST_OK; i++)
+        status = store_delete(index->store, erasure.openings.at[i], error);
     if (status == PST_OK)
         status =
             run_erasure_step(&erasure, tier_key_of("%s/" PACKS_FOLDER, index->cluster_id), erase_from_pack);
@@ -252,6 +293,7 @@ enum pst_status bucket_erase_topic(const struct manifest_index *index, struct st
     hashmap_free(erasure.erased);
     hashmap_free(erasure.ranges);
     hashmap_free(erasure.packs);
+    key_list_free(&erasure.openings);
     free(erasure.settled.at);
     return status;
 }

@@ -97,8 +97,10 @@ struct manifest_header {
     int64_t period_ms;  /* for which it stays after it was replaced */
     int64_t silence_ms; /* its run may still go on for this long after a manifest */
     char host[MANIFEST_HOST_BYTES];
-    struct run_ids ancestors;  /* it replaces these manifests, and the earlier ones of their runs */
-    struct run_ids kept;       /* manifests with records that the broker has lost since */
+    struct run_ids ancestors; /* it replaces these manifests, and the earlier ones of their runs */
+    /* Manifests with records that the broker has lost since, or that another machine or directory has
+     * written. For the latter, the list also has their run with the number 0. */
+    struct run_ids kept;
     struct run_ids registered; /* the runs of the cluster's other brokers, with their node ids as numbers */
 };
 

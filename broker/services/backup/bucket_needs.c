@@ -24,10 +24,42 @@ struct needed_key { /* has no padding */
     int64_t index;
 };
 
+bool key_list_add(struct key_list *list, struct str key)
+{
+    return ARRAY_RESERVE(list->at, list->capacity, list->count + 1) &&
+           (list->at[list->count++] = str_dup(key)) != NULL;
+}
+
+void key_list_free(struct key_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        free(list->at[i]);
+    free(list->at);
+}
+
+bool topic_set_add(struct hashmap *set, const struct uuid *topic_id)
+{
+    return hashmap_put(set, str_of_bytes(topic_id, sizeof *topic_id), set) == PST_OK;
+}
+
+bool topic_set_has(const struct hashmap *set, const struct uuid *topic_id)
+{
+    return hashmap_get(set, str_of_bytes(topic_id, sizeof *topic_id)) != NULL;
+}
+
+enum pst_status bucket_flag_topic(const struct manifest_index *index, const char *folder,
+                                  const struct uuid *topic_id, struct store_error *error)
+{
+    return store_put_bytes(index->store, bucket_topic_flag_key(index->cluster_id, folder, topic_id).text,
+                           STR_LITERAL(""), error);
+}
+
 bool bucket_needs_init(struct bucket_needs *needs)
 {
-    *needs = (struct bucket_needs){hashmap_new(), hashmap_new(), hashmap_new()};
-    return needs->topics != NULL && needs->partitions != NULL && needs->packs != NULL;
+    *needs = (struct bucket_needs){hashmap_new(), hashmap_new(), hashmap_new(), false,
+                                   hashmap_new(), hashmap_new(), hashmap_new()};
+    return needs->partitions != NULL && needs->packs != NULL && needs->keys != NULL &&
+           needs->topics != NULL && needs->dropped != NULL && needs->stored != NULL;
 }
 
 void bucket_needs_free(struct bucket_needs *needs)
@@ -43,6 +75,9 @@ void bucket_needs_free(struct bucket_needs *needs)
     hashmap_free(needs->topics);
     hashmap_free(needs->partitions);
     hashmap_free(needs->packs);
+    hashmap_free(needs->keys);
+    hashmap_free(needs->dropped);
+    hashmap_free(needs->stored);
 }
 
 static struct needed_partition *find_needed(const struct bucket_needs *needs, struct needed_key key)
@@ -92,7 +127,7 @@ bool bucket_needs_add(struct bucket_needs *needs, const struct bucket_manifest *
                       const struct bucket_manifest *last)
 {
     for (size_t i = 0; i < first->topic_count; i++)
-        if (hashmap_put(needs->topics, str_of_bytes(&first->topics[i], sizeof(struct uuid)), needs) != PST_OK)
+        if (!topic_set_add(needs->topics, &first->topics[i]))
             return false;
     for (size_t i = 0; i < first->log_count; i++) {
         const struct manifest_log *log = &first->logs[i];
@@ -105,9 +140,14 @@ bool bucket_needs_add(struct bucket_needs *needs, const struct bucket_manifest *
     return true;
 }
 
-bool bucket_needs_topic(const struct bucket_needs *needs, const struct uuid *topic_id)
+bool bucket_needs_is_dropped(const struct bucket_needs *needs, const struct uuid *topic_id)
 {
-    return hashmap_get(needs->topics, str_of_bytes(topic_id, sizeof *topic_id)) != NULL;
+    return !topic_set_has(needs->topics, topic_id) && topic_set_has(needs->dropped, topic_id);
+}
+
+bool bucket_needs_no_trace_of(const struct bucket_needs *needs, const struct uuid *topic_id)
+{
+    return !topic_set_has(needs->topics, topic_id) && !topic_set_has(needs->stored, topic_id);
 }
 
 bool bucket_needs_pack(const struct bucket_needs *needs, struct run_id pack)

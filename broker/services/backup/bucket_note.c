@@ -29,6 +29,7 @@ enum pst_status bucket_note_save(const struct file_ops *files, const char *dir,
     buf_put_be64(&bytes, (uint64_t)note->checked.time_ms);
     buf_put_be64(&bytes, (uint64_t)note->checked.base);
     buf_put_be64(&bytes, (uint64_t)note->base.time_ms);
+    buf_put_be64(&bytes, (uint64_t)note->dir_birth_ns);
     buf_put_be32(&bytes, crc32c(0, buf_view(&bytes).at, bytes.length));
     status = bytes.status == PST_OK ? text_file_force(files, dir, BUCKET_NOTE_FILE, buf_view(&bytes))
                                     : bytes.status;
@@ -60,6 +61,8 @@ static enum pst_status decode_bucket_note(struct str bytes, struct bucket_note *
     note.checked.base = read_noted_number(&reader);
     note.base = (struct manifest_name){
         {note.checked.id.run, note.checked.base}, note.checked.base, read_noted_number(&reader)};
+    note.dir_birth_ns =
+        wire_left(&reader) > sizeof(uint32_t) ? read_noted_number(&reader) : 0; /* a later addition */
     if (reader.status != PST_OK || !backup_content_is_intact(bytes))
         return PST_CORRUPT;
     *ret = note;

@@ -18,6 +18,7 @@ struct bucket_note {
         sent[BUCKET_NOTE_RUNS];   /* the last manifests that the latest runs may have sent, newest first */
     struct manifest_name checked; /* the last one that was published and checked; zeroed: none */
     struct manifest_name base;    /* of that one */
+    int64_t dir_birth_ns;         /* of the directory in which it was checked; 0: unknown */
 };
 
 /* Both loads return PST_NOT_FOUND without a file, and PST_CORRUPT for a damaged one. *ret is then zeroed. */

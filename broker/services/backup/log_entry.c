@@ -1,5 +1,21 @@
 /* Writes each replica's entry in a manifest. An entry gives up records only if they have expired, if a peer
- * has published them, or if the manifest that has them is kept. */
+ * has published them, or if the manifest that has them is kept (rule 6 of README.md). The first matching row
+ * applies.
+ *
+ *   The log ...                                               and its entry has
+ *   cannot be read, and has an earlier entry                  that entry
+ *   cannot be read, and has none                              no records, but a claim on every segment
+ *   was captured, or is unchanged                             its copy and the catalog's segments
+ *   has no new copy, and a peer has published as much         the catalog's segments
+ *   has no new copy, and is behind its entry or has diverged  the earlier entry
+ *   has no new copy, and the segments end before the old one  the earlier copy and the catalog's segments
+ *   has no new copy otherwise                                 the catalog's segments
+ *   is no longer here, and no peer has published as much      the earlier entry
+ *
+ *   The leader ...                                            and so it keeps
+ *   lacks records of its own earlier entry                    its own last manifest
+ *   lacks records that a peer published in an earlier epoch   that peer's manifest
+ *   had copied a file that the operator has since given up    its own last manifest */
 #include "broker/services/backup/backup_round.h"
 
 #include "broker/core/log/files/segment_gap.h"
@@ -9,6 +25,7 @@
 #include "broker/core/partition/batch_reader.h"
 #include "broker/services/backup/copy_parts.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 
 #include <inttypes.h>
@@ -35,8 +52,9 @@ static bool is_in_marked_gap(struct partition *partition, int64_t offset)
     return is_in_gap;
 }
 
-/* Whether the log has the history that the entry has saved. A log that has just gone offline has lost
- * nothing. */
+/* A log may have been truncated since the entry was saved, and may have grown past its old end again. It
+ * still has the entry's records if it has the entry's last epoch up to the entry's end. A log that has just
+ * gone offline cannot be compared, and counts as having them. */
 static bool continues_entry(struct partition *partition, const struct manifest_log *entry)
 {
     int64_t end = manifest_log_saved_end(entry), epoch_end;
@@ -54,7 +72,8 @@ static bool continues_entry(struct partition *partition, const struct manifest_l
            (epoch == last_epoch && epoch_end >= end);
 }
 
-/* Whether the operator has accepted a loss in a file from which the copy was made. */
+/* When the operator accepts damage, the segment's file is renamed and replaced by one with fewer records.
+ * Returns whether the copy was made from such a file, and so may have records that the log now lacks. */
 static bool was_source_given_up(struct partition *partition, const struct copy_list *copy)
 {
     bool is_found = false;
@@ -76,11 +95,9 @@ static bool was_source_given_up(struct partition *partition, const struct copy_l
 static void keep_manifest(struct backup_round *round, const struct partition *partition,
                           const struct manifest_log *entry, struct run_id id)
 {
-    struct run_ids *kept = &round->writer->publisher.kept;
-
     if (id.run == 0)
         return;
-    round->lacks_memory |= !run_ids_add(kept, id);
+    round->lacks_memory |= !publisher_keep_loss(&round->writer->publisher, id);
     LOG_WARN("backup.copy.kept",
              "topic=%s partition=%d end_offset=%" PRId64
              " reason=\"the bucket may have records that the log lacks\" help=\"they stay there until you "
@@ -88,7 +105,8 @@ static void keep_manifest(struct backup_round *round, const struct partition *pa
              partition->topic, partition->index, manifest_log_saved_end(entry), run_id_text(id).text);
 }
 
-/* A leader has all that was committed, unless a disk was lost or the election was unclean. */
+/* After the loss of a disk or an unclean election, a leader may lack records that it or a peer has published.
+ * Its next entry would replace them, so the manifest that has them is kept. */
 static void keep_what_leader_lacks(struct backup_round *round, struct round_log *log,
                                    const struct manifest_log *entry)
 {
@@ -102,7 +120,8 @@ static void keep_what_leader_lacks(struct backup_round *round, struct round_log 
     }
     if (log->earlier != NULL && log->earlier->compared_epoch == entry->compared_epoch)
         return;
-    /* A leader that is deposed and does not know it sees its successor's records here. */
+    /* A deposed leader may not know it yet. The records of its successor have a later epoch, and are no loss.
+     */
     if (best != NULL && manifest_log_saved_epoch(best) < entry->compared_epoch &&
         !continues_entry(log->partition, best))
         keep_manifest(round, log->partition, best, peer->manifest.name.id);
@@ -139,7 +158,7 @@ static bool has_peer_taken_over(const struct backup_round *round, const struct m
 
     if (!needs_copy && earlier->object_count == 0)
         return true;
-    /* Of two equal copies both stay, or each broker might give up its own for the other's. */
+    /* Two brokers may have equal copies. If each gave up its own for the other's, none would be left. */
     if (best == NULL || needs_copy)
         return best != NULL && manifest_log_outranks(best, earlier) &&
                best->leader_epoch > earlier->leader_epoch;
@@ -147,8 +166,11 @@ static bool has_peer_taken_over(const struct backup_round *round, const struct m
            manifest_log_saved_end(best) >= manifest_log_saved_end(earlier);
 }
 
+/* A carried entry may be from the time when tiering was turned off, and then claims no segments. */
 static void enter_catalog(struct backup_round *round, struct round_log *log, struct manifest_log *entry)
 {
+    if (log->catalog.count > 0)
+        entry->needed_from = min_i64(entry->needed_from, entry->start_offset);
     enter_objects(round, entry, log->catalog.objects, log->catalog.count, INT64_MAX);
     log->names_catalog = true;
 }
@@ -193,8 +215,8 @@ static const struct copy_list *previous_copy_of(struct backup_round *round, cons
     return best != NULL && publisher_add_source(&writer->publisher, &peer->base) ? &best->copy : &none;
 }
 
-/* A manifest with an unfinished log must not replace a better one, unless a whole run was too short for a
- * round. */
+/* A large round may publish in steps, with some logs unfinished. Such a manifest must not replace one that
+ * restores more, unless the previous run was too short for a whole round and this one may be so too. */
 static bool may_postpone_logs(const struct publisher *publisher)
 {
     if (publisher_lacks_replaced_copies(publisher))
@@ -234,7 +256,7 @@ static enum pst_status copy_round_log(struct backup_round *round, struct round_l
     else if (!partition->deleted)
         snprintf(writer->problem, sizeof writer->problem,
                  "cannot read %s-%d at offset %" PRId64
-                 ": %s; the bucket keeps the last good copy; check the partition's files with penstock dump",
+                 ": %s; the bucket keeps the last good copy; run penstock status for the state of the repair",
                  partition->topic, partition->index, upload.failed_offset, pst_status_text(status));
     round->lacks_memory |= status == PST_NOMEM;
     copy_list_free(&upload.list);
@@ -256,6 +278,8 @@ static void enter_with_copy(struct backup_round *round, struct round_log *log, s
 
 static void enter_usable_log(struct backup_round *round, struct round_log *log, struct manifest_log *entry)
 {
+    const struct bucket_manifest *last = &round->writer->publisher.last;
+
     entry->start_offset = log->summary.offsets.start;
     entry->end_offset = log->summary.offsets.high_watermark;
     entry->needed_from = log->catalog.is_discarded ? entry->end_offset : entry->start_offset;
@@ -272,9 +296,13 @@ static void enter_usable_log(struct backup_round *round, struct round_log *log, 
         enter_with_copy(round, log, entry);
     else
         enter_without_new_copy(round, log, entry);
+    ASSERT(log->earlier != NULL || round->lacks_memory || last->name.id.run == 0 ||
+           bucket_manifest_find(last, &entry->topic_id, entry->partition) == NULL ||
+           run_ids_has(&round->writer->publisher.kept, last->name.id)); /* rule 6 */
 }
 
-/* A restarted broker of a cluster publishes before it leads again. */
+/* A restarted broker of a cluster publishes before it leads again. That manifest must still name the parts of
+ * an unfinished copy, or the broker would upload them again. */
 static void carry_pending_parts(struct backup_round *round, const struct round_log *log,
                                 struct manifest_log *entry)
 {
@@ -316,7 +344,8 @@ static void enter_round_log(struct backup_round *round, struct round_log *log)
                  "the store has lost records that are not on this disk either; run penstock bucket verify");
 }
 
-/* The replica has moved to another broker, or its directory is offline. */
+/* A replica has moved to another broker, or its directory is offline. Its entry stays until a peer has
+ * published the records. */
 static void carry_absent_logs(struct backup_round *round)
 {
     const struct bucket_manifest *last = &round->writer->publisher.last;

@@ -170,7 +170,8 @@ enum pst_status peer_manifests_retire(const struct peer_manifests *peers, struct
 {
     enum pst_status status = PST_OK;
 
-    if (publisher->last.name.id.run != publisher->run || publisher->last.header.is_standalone)
+    if (publisher->last.name.id.run != publisher->run || publisher->last.header.is_standalone ||
+        publisher_may_be_clone(publisher))
         return PST_OK;
     for (size_t i = 0; i < publisher->index.series_count && status == PST_OK; i++) {
         const struct manifest_series *head = &publisher->index.series[i];

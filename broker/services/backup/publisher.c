@@ -1,9 +1,34 @@
+/* A run inherits from the note in its data directory, publishes an empty manifest, and then one for each
+ * round. The rules are those of README.md.
+ *
+ *   At the start, the directory has ...    the run inherits                                            rule
+ *   a note, whose manifest is readable     that manifest's packs, ancestors and kept manifests         1
+ *   a note, whose manifest is lost         the same from its base, or else only the note's ancestors   1
+ *   a restore's manifest                   its ancestors and segments, but no packs                    1
+ *   a note from another machine or path    the same, and keeps the head that it replaces               10
+ *
+ *   A round's manifest ...                                    is                                       rule
+ *   follows a failure, an empty manifest or a damaged base    full, and begins a series                4
+ *   has other topics, logs, sources or header fields          likewise                                 4
+ *   has a log that has moved back                             likewise                                 4
+ *   comes an eighth of the period after its base              likewise                                 4
+ *   otherwise                                                 compressed against its base
+ *
+ *   After the upload, its sources ...      and so                                                      rule
+ *   all exist                              it is noted as checked, and the next run inherits it        3
+ *   have lost one                          the run opens again, and uploads all packs again            3 */
 #include "broker/services/backup/publisher.h"
 
 #include "broker/core/log/files/text_file.h"
 #include "common/array.h"
+#include "common/os/assertions.h"
 
+#include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+
+#define CONTAINER_ID_DIGITS 12
 
 void publisher_free(struct publisher *publisher)
 {
@@ -98,7 +123,8 @@ static enum pst_status drop_erased_copies(void *context, const struct store_entr
     return PST_OK;
 }
 
-/* An old copy of the data may have a topic whose bytes in the packs are zeros by now. */
+/* An old copy of the data may still have a topic that the operator has erased since. Its bytes in the packs
+ * are zeros by now, so the broker must upload them again. */
 static enum pst_status distrust_erased_topics(struct publisher *publisher, struct store_error *error)
 {
     struct tier_key prefix = tier_key_of("%s/" ERASED_FOLDER, publisher->index.cluster_id);
@@ -108,7 +134,8 @@ static enum pst_status distrust_erased_topics(struct publisher *publisher, struc
     return store_list(publisher->index.store, &listing, error);
 }
 
-/* The ancestors come from the data directory. The bucket's newest manifest may be that of a clone. */
+/* The bucket's newest manifest may be that of a clone, so only the data directory says what this run
+ * continues. */
 static bool inherit_ancestors(struct publisher *publisher)
 {
     const struct bucket_note *note = &publisher->note;
@@ -139,7 +166,8 @@ enum pst_status publisher_load(struct publisher *publisher, struct store_error *
     return inherit_ancestors(publisher) ? PST_OK : manifests_lack_memory(error);
 }
 
-/* The last manifest of a recent run may still be on its way to the store. */
+/* The last manifest of a recent run may still be on its way to the store. Such a run stays an ancestor even
+ * if the listing lacks it, or that manifest would become a head. */
 static bool is_noted_run(const struct bucket_note *note, uint64_t run)
 {
     for (size_t i = 0; i < BUCKET_NOTE_RUNS; i++)
@@ -148,7 +176,8 @@ static bool is_noted_run(const struct bucket_note *note, uint64_t run)
     return false;
 }
 
-/* If the inherited manifest is lost, those before it still say what was kept. */
+/* The inherited manifest is lost, and with it the list of kept manifests. The earlier ones have that list
+ * too. */
 static bool keep_what_ancestors_keep(struct publisher *publisher)
 {
     for (size_t i = 0; i < publisher->index.series_count; i++) {
@@ -177,9 +206,13 @@ enum pst_status publisher_read_index(struct publisher *publisher, struct store_e
             !is_noted_run(&publisher->note, id.run))
             ancestors->at[i - 1] = ancestors->at[--ancestors->count];
     }
-    for (size_t i = kept->count; i > 0 && status == PST_OK; i--)
-        if (manifest_index_find(&publisher->index, kept->at[i - 1]) == NULL)
+    for (size_t i = kept->count; i > 0 && status == PST_OK; i--) {
+        struct run_id id = kept->at[i - 1];
+
+        if (id.number == 0 ? manifest_index_last_of_run(&publisher->index, id.run) == NULL
+                           : manifest_index_find(&publisher->index, id) == NULL)
             kept->at[i - 1] = kept->at[--kept->count];
+    }
     return status;
 }
 
@@ -199,10 +232,97 @@ bool publisher_lacks_replaced_copies(const struct publisher *publisher)
     return !run_id_equal(publisher->last.name.id, publisher->note.checked.id);
 }
 
+/* ---- heads from elsewhere ---- */
+
+/* A copy of a directory has a later birth time than the original. Returns 0 if the file system has none. */
+static int64_t birth_ns_of(const char *dir)
+{
+    struct statx about;
+
+    if (statx(AT_FDCWD, dir, 0, STATX_BTIME, &about) != 0 || (about.stx_mask & STATX_BTIME) == 0)
+        return 0;
+    return (int64_t)(((uint64_t)about.stx_btime.tv_sec * 1000000000 + about.stx_btime.tv_nsec) &
+                     INT64_MAX / 2);
+}
+
+/* Docker and Podman give each new container its id as the host name, which says nothing about the machine. */
+static bool is_container_id(const char *host)
+{
+    return strlen(host) == CONTAINER_ID_DIGITS && strspn(host, "0123456789abcdef") == CONTAINER_ID_DIGITS;
+}
+
+/* This run is about to replace the last manifest of its data directory. If another machine or directory has
+ * written that manifest, the data was either moved or cloned. A clone's original may only be switched off,
+ * and still need its segments, so the manifest stays until the operator forgets it. */
+static bool keep_heads_from_elsewhere(struct publisher *publisher, const char *host)
+{
+    int64_t noted_ns = publisher->note.dir_birth_ns, birth_ns = birth_ns_of(publisher->dir);
+    bool is_copy = noted_ns != 0 && birth_ns != 0 && noted_ns != birth_ns;
+
+    for (size_t i = 0; i < publisher->index.series_count; i++) {
+        const struct manifest_series *head = &publisher->index.series[i];
+        bool has_other_host = head->status == PST_OK && strcmp(head->header.host, host) != 0 &&
+                              !(is_container_id(head->header.host) && is_container_id(host));
+
+        if ((is_copy || has_other_host) && manifest_series_is_head(head) &&
+            is_noted_run(&publisher->note, head->base.run) &&
+            run_ids_reach(&publisher->ancestors, head->last->name.id) &&
+            (!run_ids_add(&publisher->kept, head->last->name.id) ||
+             !run_ids_add(&publisher->kept, (struct run_id){head->base.run, 0})))
+            return false;
+    }
+    return true;
+}
+
+bool publisher_keep_loss(struct publisher *publisher, struct run_id id)
+{
+    struct run_ids *kept = &publisher->kept;
+
+    for (size_t i = kept->count; i > 0; i--) /* a loss is reported at once, wherever the manifest is from */
+        if (run_id_equal(kept->at[i - 1], (struct run_id){id.run, 0}))
+            kept->at[i - 1] = kept->at[--kept->count];
+    return run_ids_add(kept, id);
+}
+
+bool publisher_may_be_clone(const struct publisher *publisher)
+{
+    for (size_t i = 0; i < publisher->kept.count; i++) {
+        const struct manifest_series *last =
+            manifest_index_last_of_run(&publisher->index, publisher->kept.at[i].run);
+
+        if (publisher->kept.at[i].number == 0 && last != NULL && last->is_kept)
+            return true;
+    }
+    return false;
+}
+
+/* A manifest from elsewhere would have stayed for one period anyway, so it needs no attention before then. */
+void publisher_describe_kept(const struct publisher *publisher, char *text, size_t size)
+{
+    const struct bucket_manifest *own = &publisher->last;
+
+    text[0] = '\0';
+    for (size_t i = 0; i < publisher->kept.count; i++) {
+        struct run_id id = publisher->kept.at[i];
+        const struct manifest_series *series = manifest_index_series_of(&publisher->index, id);
+
+        if (series == NULL || !series->is_kept)
+            continue;
+        if (!run_ids_has(&publisher->kept, (struct run_id){id.run, 0}))
+            snprintf(text, size, "the manifest %.40s has records that this broker has lost",
+                     run_id_text(id).text);
+        else if (text[0] == '\0' && own->name.time_ms - series->last->name.time_ms >= own->header.period_ms)
+            snprintf(text, size,
+                     "the manifest %.40s is from before this data was copied or moved; forget it unless the "
+                     "original is still needed",
+                     run_id_text(id).text);
+    }
+}
+
 /* ---- sending ---- */
 
-/* Only a manifest lets segments leave a full disk, so it cannot wait for space. Until the note is saved, the
- * data directory looks like an old copy. */
+/* The disk may be too full to save the note. Segments leave that disk only after a manifest, so the manifest
+ * is sent anyway. Until the note is saved, the data directory looks like an old copy. */
 static enum pst_status save_publisher_note(struct publisher *publisher, const struct bucket_note *note)
 {
     enum pst_status status = bucket_note_save(publisher->files, publisher->dir, note);
@@ -218,8 +338,8 @@ void publisher_retry_note(struct publisher *publisher)
         (void)save_publisher_note(publisher, &publisher->note);
 }
 
-/* A crash may follow the request, or the request may arrive after the crash. Either way the next run replaces
- * it. */
+/* The broker may crash while it sends a manifest, and the request may even arrive after the restart. The id
+ * is saved first, so that the next run replaces that manifest instead of becoming its rival. */
 static enum pst_status note_before_sending(struct publisher *publisher, struct run_id id,
                                            struct store_error *error)
 {
@@ -249,6 +369,7 @@ static enum pst_status send_manifest(struct publisher *publisher, struct bucket_
         status = bucket_manifest_compress(buf_view(content), buf_view(&publisher->base_content), &stored);
     status =
         status == PST_OK ? note_before_sending(publisher, name->id, error) : manifests_lack_memory(error);
+    BUG_ON(status == PST_OK && !run_id_equal(publisher->note.sent[0], name->id)); /* rule 1 */
     if (status == PST_OK)
         status = store_put_bytes(publisher->index.store,
                                  bucket_manifest_key(publisher->index.cluster_id, name).text,
@@ -263,6 +384,9 @@ enum pst_status publisher_open(struct publisher *publisher, struct bucket_manife
     enum pst_status status;
     struct buf content;
 
+    if (publisher->number == 0 && !keep_heads_from_elsewhere(publisher, opening->header.host))
+        return manifests_lack_memory(error);
+    buf_free(&publisher->base_content);
     opening->header.is_empty = true;
     status = send_manifest(publisher, opening, &content, error);
     buf_free(&content);
@@ -284,8 +408,8 @@ static bool has_only_advanced(const struct manifest_log *log, const struct manif
     return before != NULL && log->needed_from >= before->needed_from && log->end_offset >= before->end_offset;
 }
 
-/* The sweep reads only the first and the last manifest of a series, so those between must need nothing else.
- */
+/* The sweep reads only the first and the last manifest of a series, and takes the header from the first. So a
+ * manifest joins the series only if those two will still show all that it needs. */
 static bool continues_series(const struct publisher *publisher, const struct bucket_manifest *manifest)
 {
     const struct bucket_manifest *last = &publisher->last;
@@ -305,17 +429,19 @@ static bool continues_series(const struct publisher *publisher, const struct buc
         if (!has_only_advanced(log, bucket_manifest_find(last, &log->topic_id, log->partition)))
             return false;
     }
-    return are_same_run_ids(&header->ancestors, &last->header.ancestors) &&
+    return header->period_ms == last->header.period_ms &&
+           are_same_run_ids(&header->ancestors, &last->header.ancestors) &&
            are_same_run_ids(&header->kept, &last->header.kept) &&
            are_same_run_ids(&header->registered, &last->header.registered);
 }
 
-/* A sweep that did not see the new manifest may be deleting its packs. That sweep has first deleted the
- * manifests from which they were taken. */
+/* The new manifest reuses packs of earlier series, its sources. A sweep that did not see it may be deleting
+ * those packs now. Such a sweep has first deleted the sources, so the packs are safe if all sources exist. */
 static enum pst_status check_manifest_sources(struct publisher *publisher, struct store_error *error)
 {
     enum pst_status status = PST_OK;
 
+    BUG_ON(publisher->source_count == 0); /* rule 3 */
     for (size_t i = 0; i < publisher->source_count && status == PST_OK; i++) {
         struct store_download first_byte = {.length = 1, .fd = -1, .is_unmetered = true};
 
@@ -337,6 +463,7 @@ static enum pst_status note_checked_manifest(struct publisher *publisher, const 
     enum pst_status status;
 
     note.checked = *name;
+    note.dir_birth_ns = birth_ns_of(publisher->dir);
     if (name->base == name->id.number)
         note.base = *name;
     status = save_publisher_note(publisher, &note);
@@ -353,6 +480,7 @@ enum pst_status publisher_publish(struct publisher *publisher, struct bucket_man
     enum pst_status status;
     struct buf content;
 
+    BUG_ON(!publisher->is_open); /* rule 2 */
     if (!add_run_ids(&manifest->header.ancestors, &publisher->ancestors) ||
         !add_run_ids(&manifest->header.kept, &publisher->kept) ||
         !ARRAY_RESERVE(publisher->sources, publisher->source_capacity, 1))
@@ -360,6 +488,8 @@ enum pst_status publisher_publish(struct publisher *publisher, struct bucket_man
     if (!continues_series(publisher, manifest))
         buf_free(&publisher->base_content);
     status = send_manifest(publisher, manifest, &content, error);
+    ASSERT(manifest->name.base == manifest->name.id.number ||
+           continues_series(publisher, manifest)); /* rule 4 */
     if (status == PST_OK)
         status = check_manifest_sources(publisher, error);
     if (status == PST_OK)

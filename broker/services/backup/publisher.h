@@ -43,6 +43,12 @@ MUST_CHECK enum pst_status publisher_read_index(struct publisher *publisher, str
 bool publisher_is_overtaken_by(const struct publisher *publisher, const struct manifest_series *head);
 /* Whether the next manifest replaces one whose copies `last` lacks, as it does after a restore. */
 bool publisher_lacks_replaced_copies(const struct publisher *publisher);
+/* Keeps a manifest with records or topics that this broker lacks. False: out of memory. */
+MUST_CHECK bool publisher_keep_loss(struct publisher *publisher, struct run_id id);
+/* Whether the bucket keeps a manifest that this data had on another machine or in another directory. */
+bool publisher_may_be_clone(const struct publisher *publisher);
+/* Describes a kept manifest that needs the operator's attention. Without one, the text is empty. */
+void publisher_describe_kept(const struct publisher *publisher, char *text, size_t size);
 
 /* Both take a manifest with its time and its header, and fill in its name, `ancestors` and `kept`. The caller
  * frees it. */

@@ -253,15 +253,7 @@ static void look_for_other_histories(struct backup_writer *writer)
         report_rival(writer, own, rival);
     else
         writer->rival[0] = '\0';
-    writer->kept[0] = '\0';
-    for (size_t i = 0; i < publisher->kept.count; i++) {
-        const struct manifest_series *series = manifest_index_series_of(index, publisher->kept.at[i]);
-
-        if (series != NULL && series->is_kept)
-            snprintf(writer->kept, sizeof writer->kept,
-                     "the manifest %.40s has records that this broker has lost",
-                     run_id_text(publisher->kept.at[i]).text);
-    }
+    publisher_describe_kept(publisher, writer->kept, sizeof writer->kept);
 }
 
 /* ---- a survey ---- */

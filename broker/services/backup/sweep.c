@@ -1,98 +1,168 @@
+/* A sweep reads the manifests, deletes the expired ones, lists all other objects, reads the manifests again,
+ * and deletes what neither reading needs. The first matching row decides. The rules are those of README.md.
+ *
+ *   A series that ...                          goes when                                              rule
+ *   is kept, or is from a later release        never                                                  6
+ *   was written by `penstock bucket forget`    all that it has forgotten is gone                      5
+ *   opens a run, and no round has followed     the period has passed, and at least a week             2
+ *   is a head                                  never                                                  5
+ *   was replaced                               the period has passed since then, and its run has      5
+ *                                              been silent for three intervals if it is the last one
+ *
+ *   An object that is ...                      goes when                                              rule
+ *   a pack                                     no manifest names it, and no series precedes it        2, 7
+ *   a segment, while an old layout lasts       never                                                  9
+ *   a segment of a dropped topic               no manifest has the topic                              8
+ *   another segment                            some log begins after it, and no log overlaps it       8
+ *   a flag in dropped/ or erased/              its topic has no manifest and no object                8
+ *   anything else                              old_layout.c says so                                   9 */
 #include "broker/services/backup/sweep.h"
 
-#include "broker/services/backup/bucket_needs.h"
+#include "broker/services/backup/old_layout.h"
 #include "common/array.h"
+#include "common/bug.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <stdlib.h>
 
-#define FIRST_ROUND_MS (7 * 86400000) /* for so long, a run may work on its first round */
-#define LATE_UPLOAD_MS 86400000       /* for so long, a dropped topic may still get an object */
+#define FIRST_ROUND_MS  (7 * 86400000) /* for so long, a run may work on its first round */
+#define LATE_UPLOAD_MS  86400000       /* for so long, a dropped topic may still get an object */
+#define GAPS_PER_PERIOD 4              /* a period needs at least so many gaps between manifests */
 
 /* All times are by the store's clock. */
 struct sweep {
+    const struct bucket_sweeper *sweeper;
     struct manifest_index *index;
     struct store_error *error;
-    uint64_t run;
-    int64_t period_ms;
-    int64_t now_ms; /* when the newest manifest was stored */
+    int64_t anchor_ms; /* when the sweeper's anchor was stored */
+    int64_t now_ms;
+    int64_t horizon_ms; /* the period has passed for what happened up to this time */
     struct bucket_needs needs;
-    struct hashmap *counted; /* the last manifests of the series that are in `needs` */
-    struct hashmap *dropped; /* the topics that have a flag object */
-    struct hashmap *stored;  /* the topics that have objects */
-    char **candidates;       /* keys that were unneeded when they were listed */
-    size_t candidate_count;
-    size_t candidate_capacity;
-    /* for the objects of releases without manifests */
-    int64_t old_layout_ms; /* when one was last written; 0: there is none */
-    bool has_old_metadata;
-    int64_t first_round_ms;
-    int64_t silence_ms; /* the longest of all manifests */
-    bool has_backup;
-    bool has_sole_old_copy;    /* no manifest has a copy of its partition yet */
-    bool has_unknown_topic;    /* it has objects, and was neither in a manifest nor deleted */
-    struct hashmap *kept_keys; /* the folders with a keep- object, and the segments with a stray- object */
+    struct hashmap *counted;    /* the last manifests of the series that are in `needs` */
+    struct hashmap *flagged;    /* the topics for which this sweep has written an object in dropped/ */
+    struct key_list candidates; /* the objects that were unneeded when they were listed */
+    struct old_layout old_layout;
+    bool has_read_again;
+    bool lacks_space; /* some expired series stay until their deleted topics have no segments */
 };
 
-static struct str bytes_of_topic_id(const struct uuid *id)
+/* ---- time ---- */
+
+/* Only a manifest shows the store's time, and a full store takes none. So the sweep adds the monotonic time
+ * for which it has known its run's last manifest, or the newest head if the run has none. */
+static bool find_store_time(struct sweep *sweep, struct bucket_sweeper *sweeper)
 {
-    return str_of_bytes(id, sizeof *id);
+    const struct manifest_index *index = sweep->index;
+    const struct manifest_series *own = manifest_index_last_of_run(index, sweeper->run), *anchor = own;
+    int64_t now_us = clock_monotonic_us(sweeper->clock);
+
+    for (size_t i = 0; own == NULL && i < index->series_count; i++)
+        if (manifest_series_is_head(&index->series[i]) &&
+            (anchor == NULL || index->series[i].last->stored_ms > anchor->last->stored_ms))
+            anchor = &index->series[i];
+    if (anchor == NULL)
+        return false;
+    if (!run_id_equal(sweeper->anchor, anchor->last->name.id))
+        sweeper->anchor_us = now_us;
+    sweeper->anchor = anchor->last->name.id;
+    sweep->anchor_ms = anchor->last->stored_ms;
+    sweep->now_ms = sweep->anchor_ms + (now_us - sweeper->anchor_us) / 1000;
+    return true;
 }
 
-static enum pst_status add_to_sweep_set(struct sweep *sweep, struct hashmap *set, struct str key)
+static int compare_latest_first(const void *left, const void *right)
 {
-    return hashmap_put(set, key, sweep) == PST_OK ? PST_OK : manifests_lack_memory(sweep->error);
+    int64_t a = *(const int64_t *)left, b = *(const int64_t *)right;
+
+    return (a < b) - (a > b);
+}
+
+/* Brokers publish at regular intervals, so a long gap between two manifests means that no broker was running,
+ * or that the store's clock has jumped. The sweep cannot tell which, and counts only a part of such a gap.
+ *
+ * The longest period that any manifest names applies to all. So a raised period keeps the earlier rounds, and
+ * a clone with a short one takes nothing from its original. */
+static enum pst_status find_horizon(struct sweep *sweep)
+{
+    const struct manifest_index *index = sweep->index;
+    int64_t *times_ms = calloc(index->count, sizeof *times_ms);
+    int64_t left_ms = sweep->sweeper->period_ms, gap_max_ms = 0, at_ms = sweep->anchor_ms;
+
+    if (times_ms == NULL)
+        return manifests_lack_memory(sweep->error);
+    for (size_t i = 0; i < index->series_count; i++) {
+        left_ms = max_i64(left_ms, index->series[i].header.period_ms);
+        gap_max_ms = max_i64(gap_max_ms, index->series[i].header.silence_ms);
+    }
+    gap_max_ms = max_i64(gap_max_ms, left_ms / GAPS_PER_PERIOD);
+    left_ms -= sweep->now_ms - sweep->anchor_ms;
+    for (size_t i = 0; i < index->count; i++)
+        times_ms[i] = min_i64(index->manifests[i].stored_ms, at_ms);
+    qsort(times_ms, index->count, sizeof *times_ms, compare_latest_first);
+    for (size_t i = 0; i < index->count && left_ms > min_i64(at_ms - times_ms[i], gap_max_ms); i++) {
+        left_ms -= min_i64(at_ms - times_ms[i], gap_max_ms);
+        at_ms = times_ms[i];
+    }
+    sweep->horizon_ms = left_ms <= gap_max_ms ? at_ms - left_ms : INT64_MIN;
+    free(times_ms);
+    return PST_OK;
 }
 
 /* ---- manifests ---- */
 
-/* Each manifest has its own period, so a clone with a shorter one cannot take the original's away. */
-static bool has_period_passed(const struct sweep *sweep, const struct manifest_series *series,
-                              int64_t since_ms)
-{
-    return sweep->now_ms - since_ms >=
-           (series->status == PST_OK ? series->header.period_ms : sweep->period_ms);
-}
-
-/* A clone replaces its original's last manifest, and a short period may end before the next one is due. */
+/* A clone replaces its original's last manifest while the original may still be running. With a short period,
+ * that manifest would expire before the original's next one is due. */
 static bool is_successor_awaited(const struct sweep *sweep, const struct manifest_series *series)
 {
     return manifest_index_last_of_run(sweep->index, series->base.run) == series &&
-           sweep->now_ms - series->last->stored_ms < series->header.silence_ms;
+           llabs(sweep->now_ms - series->last->stored_ms) < series->header.silence_ms;
 }
 
+/* If the store's clock was behind for a while, a series seems to have been replaced before it was written. It
+ * then counts from its own last manifest. A manifest from the future shows a wrong clock, and is ignored. */
 static bool is_series_overdue(const struct sweep *sweep, const struct manifest_series *series)
 {
-    return series->replaced_ms != MANIFEST_NOT_REPLACED && !is_successor_awaited(sweep, series) &&
-           has_period_passed(sweep, series, series->replaced_ms);
+    if (series->replaced_ms > sweep->horizon_ms || is_successor_awaited(sweep, series))
+        return false;
+    for (const struct listed_manifest *listed = series->first; listed <= series->last; listed++)
+        if (listed->stored_ms > sweep->horizon_ms && listed->stored_ms <= sweep->now_ms)
+            return false;
+    return true;
 }
 
 static bool is_series_expired(const struct sweep *sweep, const struct manifest_series *series)
 {
     const struct run_ids *ancestors = &series->header.ancestors;
 
-    /* Nothing replaces the opening of a discarded clone. If its run still goes on, its check will notice. */
-    if (series->header.is_empty && ancestors->count == 0 &&
-        sweep->now_ms - series->first->stored_ms >= max_i64(FIRST_ROUND_MS, series->header.period_ms))
-        return true;
-    if (!series->header.is_empty || ancestors->count == 0)
-        return series->status != PST_UNSUPPORTED && !series->is_kept && is_series_overdue(sweep, series);
-    for (size_t i = 0; i < ancestors->count; i++) /* what it has forgotten would be a head again */
+    if (series->is_kept || series->status == PST_UNSUPPORTED)
+        return false;
+    if (!series->header.is_empty)
+        return is_series_overdue(sweep, series);
+    /* Each start publishes an empty manifest. If a clone is discarded before its first round, no manifest
+     * replaces that one, so it expires by age. Should the broker still be running, check_manifest_sources
+     * finds the manifest missing, and the broker uploads again. */
+    if (ancestors->count == 0)
+        return is_series_overdue(sweep, series) ||
+               series->first->stored_ms <= min_i64(sweep->now_ms - FIRST_ROUND_MS, sweep->horizon_ms);
+    /* The operator has forgotten these ancestors. Without this manifest, they would be heads again. */
+    for (size_t i = 0; i < ancestors->count; i++)
         if (manifest_index_series_before(sweep->index, ancestors->at[i]) != NULL)
             return false;
     return true;
 }
 
-/* A broker uploads segments between its manifests, and may name them in the next one. */
+/* A broker uploads segments between its manifests, and names them only in the next one. So the logs of a run
+ * that may still be going on count as endless. */
 static bool may_still_upload(const struct sweep *sweep, const struct manifest_series *series)
 {
     return manifest_index_last_of_run(sweep->index, series->base.run) == series &&
-           (series->base.run == sweep->run || is_successor_awaited(sweep, series) ||
-            !has_period_passed(sweep, series, series->last->stored_ms));
+           (series->base.run == sweep->sweeper->run || is_successor_awaited(sweep, series) ||
+            series->last->stored_ms > sweep->horizon_ms);
 }
 
+/* Within a series logs only advance (rule 4), so its first and its last manifest show all that it needs. */
 static enum pst_status count_series(struct sweep *sweep, const struct manifest_series *series)
 {
     struct bucket_manifest first, last = {0};
@@ -103,6 +173,8 @@ static enum pst_status count_series(struct sweep *sweep, const struct manifest_s
         status = manifest_index_get(sweep->index, series->last->name.id, &last, sweep->error);
         end = &last;
     }
+    if (sweep->lacks_space && is_series_expired(sweep, series))
+        first.topic_count = 0;
     if (status == PST_OK && !bucket_needs_add(&sweep->needs, &first, end))
         status = manifests_lack_memory(sweep->error);
     bucket_manifest_free(&first);
@@ -124,39 +196,51 @@ static enum pst_status count_needs(struct sweep *sweep, bool counts_expired)
             (!counts_expired && is_series_expired(sweep, series)))
             continue;
         status = count_series(sweep, series);
-        if (status == PST_OK)
-            status = add_to_sweep_set(sweep, sweep->counted, last);
+        if (status == PST_OK && hashmap_put(sweep->counted, last, sweep) != PST_OK)
+            status = manifests_lack_memory(sweep->error);
     }
     return status;
 }
 
-/* Without its last manifest, a deleted topic would look like one that an earlier release is writing. */
+/* The sweep spares a topic that no manifest knows, because an earlier release may be writing it. So before a
+ * deleted topic's last manifest goes, a flag object records the deletion for later sweeps. A full store may
+ * refuse even that object. The result is then PST_NOSPACE, until this sweep has deleted the topic's segments.
+ */
 static enum pst_status mark_dropped_topics(struct sweep *sweep, const struct manifest_series *series)
 {
     struct bucket_manifest full;
     enum pst_status status = manifest_index_get(sweep->index, series->base, &full, sweep->error);
+    bool lacks_flag = false;
 
     for (size_t i = 0; i < full.topic_count && status == PST_OK; i++) {
         const struct uuid *id = &full.topics[i];
 
-        if (bucket_needs_topic(&sweep->needs, id) ||
-            hashmap_get(sweep->dropped, bytes_of_topic_id(id)) != NULL)
+        if (topic_set_has(sweep->needs.topics, id) || topic_set_has(sweep->flagged, id) ||
+            (sweep->has_read_again && topic_set_has(sweep->needs.dropped, id)))
             continue;
-        status = store_put_bytes(sweep->index->store,
-                                 bucket_topic_flag_key(sweep->index->cluster_id, DROPPED_FOLDER, id).text,
-                                 STR_LITERAL(""), sweep->error);
-        if (status == PST_OK)
-            status = add_to_sweep_set(sweep, sweep->dropped, bytes_of_topic_id(id));
+        status = bucket_flag_topic(sweep->index, DROPPED_FOLDER, id, sweep->error);
+        lacks_flag |= status == PST_NOSPACE;
+        if (status == PST_OK && !topic_set_add(sweep->flagged, id))
+            status = manifests_lack_memory(sweep->error);
+        if (status == PST_NOSPACE)
+            status = sweep->has_read_again || topic_set_add(sweep->needs.dropped, id)
+                         ? PST_OK
+                         : manifests_lack_memory(sweep->error);
     }
     bucket_manifest_free(&full);
+    if (status == PST_OK && lacks_flag)
+        return PST_NOSPACE;
     return status == PST_NOT_FOUND || status == PST_CORRUPT ? PST_OK : status;
 }
 
-/* The base goes last, so that an interrupted sweep leaves only readable manifests. */
+/* The other manifests of a series are compressed against its base. The base goes last, so that an interrupted
+ * sweep leaves only readable manifests. */
 static enum pst_status delete_series(struct sweep *sweep, const struct manifest_series *series)
 {
     enum pst_status status = mark_dropped_topics(sweep, series);
 
+    BUG_ON(manifest_series_is_head(series)); /* rule 5 */
+    BUG_ON(series->is_kept);                 /* rule 6 */
     for (const struct listed_manifest *after = series->last + 1; after > series->first && status == PST_OK;
          after--)
         status =
@@ -167,93 +251,47 @@ static enum pst_status delete_series(struct sweep *sweep, const struct manifest_
 
 static enum pst_status delete_expired_manifests(struct sweep *sweep)
 {
-    const struct manifest_index *index = sweep->index;
-    enum pst_status status;
+    enum pst_status status = PST_OK;
 
-    for (size_t i = 0; i < index->series_count; i++) {
-        const struct manifest_series *series = &index->series[i];
-
-        sweep->now_ms = max_i64(sweep->now_ms, series->last->stored_ms);
-        sweep->silence_ms = max_i64(sweep->silence_ms, series->header.silence_ms);
-        sweep->has_backup |= series->header.has_backup;
-        if (!series->header.is_empty)
-            sweep->first_round_ms = min_i64(sweep->first_round_ms, series->first->stored_ms);
+    for (size_t i = 0; i < sweep->index->series_count && status == PST_OK; i++) {
+        if (is_series_expired(sweep, &sweep->index->series[i]))
+            status = delete_series(sweep, &sweep->index->series[i]);
+        sweep->lacks_space |= status == PST_NOSPACE;
+        status = status == PST_NOSPACE ? PST_OK : status;
     }
-    status = count_needs(sweep, false);
-    for (size_t i = 0; i < index->series_count && status == PST_OK; i++)
-        if (is_series_expired(sweep, &index->series[i]))
-            status = delete_series(sweep, &index->series[i]);
     return status;
 }
 
 /* ---- the other objects ---- */
 
-enum swept_kind {
-    SWEPT_NEVER,
-    SWEPT_PACK,
-    SWEPT_SEGMENT,
-    SWEPT_DROPPED,
-    SWEPT_ERASED,
-    SWEPT_OLD_DELETED, /* this and the rest are from releases without manifests */
-    SWEPT_OLD_FLAG,
-    SWEPT_OLD_STRAY,
-    SWEPT_OLD_COPY,
-    SWEPT_OLD_STATE,
-};
-
 struct swept_object {
-    enum swept_kind kind;
-    struct str folder;
+    enum { SWEPT_OTHER, SWEPT_PACK, SWEPT_SEGMENT, SWEPT_DROPPED, SWEPT_ERASED } kind;
+    struct str key;
     struct partition_key place; /* a topic's flag has only the id */
     struct run_id pack;
     struct tier_object segment;
-    struct backup_object old;
 };
-
-static enum swept_kind kind_in_partition(struct swept_object *object)
-{
-    struct str name = object->place.name;
-    struct start_marker marker;
-
-    if (object->place.is_of_copy)
-        return backup_object_parse(name, &object->old) ? SWEPT_OLD_COPY : SWEPT_NEVER;
-    if (tier_object_parse(name, &object->segment))
-        return SWEPT_SEGMENT;
-    if (str_take_prefix(&name, TIER_STRAY_PREFIX) && tier_object_parse(name, &object->segment))
-        return SWEPT_OLD_STRAY;
-    return tier_parse_start(name, &marker) ? SWEPT_OLD_FLAG : SWEPT_NEVER;
-}
-
-static enum swept_kind kind_in_cluster(struct str path, struct swept_object *object)
-{
-    int64_t generation;
-
-    if (str_take_prefix(&path, PACKS_FOLDER))
-        return run_id_parse(path, &object->pack) ? SWEPT_PACK : SWEPT_NEVER;
-    if (str_take_prefix(&path, DROPPED_FOLDER))
-        return uuid_parse(path, &object->place.id) ? SWEPT_DROPPED : SWEPT_NEVER;
-    if (str_take_prefix(&path, ERASED_FOLDER))
-        return uuid_parse(path, &object->place.id) ? SWEPT_ERASED : SWEPT_NEVER;
-    if (str_take_prefix(&path, "deleted/"))
-        return tier_parse_deleted(path, &generation, &object->place.id) ? SWEPT_OLD_DELETED : SWEPT_NEVER;
-    if (str_take_prefix(&path, "metadata/") || str_take_prefix(&path, "progress/"))
-        return backup_object_parse(tier_key_last_part(path), &object->old) ? SWEPT_OLD_STATE : SWEPT_NEVER;
-    return SWEPT_NEVER;
-}
 
 static struct swept_object swept_object_of(const struct sweep *sweep, struct str key)
 {
-    struct swept_object object = {.folder =
-                                      str_of_bytes(key.at, key.length - tier_key_last_part(key).length)};
+    struct swept_object object = {.key = key};
 
-    if (backup_split_key(key, &object.place))
-        object.kind = kind_in_partition(&object);
-    else if (str_take_prefix(&key, sweep->index->cluster_id) && str_take_prefix(&key, "/"))
-        object.kind = kind_in_cluster(key, &object);
+    if (backup_split_key(key, &object.place)) {
+        if (!object.place.is_of_copy && tier_object_parse(object.place.name, &object.segment))
+            object.kind = SWEPT_SEGMENT;
+    } else if (str_take_prefix(&key, sweep->index->cluster_id)) {
+        if (str_take_prefix(&key, "/" PACKS_FOLDER) && run_id_parse(key, &object.pack))
+            object.kind = SWEPT_PACK;
+        else if (str_take_prefix(&key, "/" DROPPED_FOLDER) && uuid_parse(key, &object.place.id))
+            object.kind = SWEPT_DROPPED;
+        else if (str_take_prefix(&key, "/" ERASED_FOLDER) && uuid_parse(key, &object.place.id))
+            object.kind = SWEPT_ERASED;
+    }
     return object;
 }
 
-/* A pack is uploaded before its manifest, so a series also needs the packs that follow it. */
+/* A pack is uploaded before the manifest that names it, so a series also protects the packs that its run
+ * numbers after it. A kept series would do so for ever, and therefore stops when it would have expired. */
 static bool is_pack_needed(const struct sweep *sweep, struct run_id pack)
 {
     const struct manifest_series *series = manifest_index_series_before(sweep->index, pack);
@@ -264,133 +302,74 @@ static bool is_pack_needed(const struct sweep *sweep, struct run_id pack)
     return bucket_needs_pack(&sweep->needs, pack);
 }
 
-/* The old layout counts as one manifest that needs every segment. Its brokers may still be running. */
-static bool is_old_layout_retained(const struct sweep *sweep)
-{
-    return sweep->old_layout_ms != 0 &&
-           (sweep->now_ms - max_i64(sweep->old_layout_ms, sweep->first_round_ms) < sweep->period_ms ||
-            sweep->now_ms - sweep->old_layout_ms < sweep->silence_ms);
-}
-
-static struct tier_key swept_segment_key(const struct swept_object *object)
-{
-    char name[TIER_OBJECT_NAME_BYTES];
-
-    tier_object_format(&object->segment, name);
-    return tier_key_of("%.*s%s", STR_FORMAT(object->folder), name);
-}
-
 static bool is_object_garbage(const struct sweep *sweep, const struct swept_object *object)
 {
-    struct str id = bytes_of_topic_id(&object->place.id);
-    bool is_named = bucket_needs_topic(&sweep->needs, &object->place.id);
-    bool is_dropped = !is_named && hashmap_get(sweep->dropped, id) != NULL;
+    const struct bucket_needs *needs = &sweep->needs;
 
-    if (object->kind != SWEPT_PACK && is_old_layout_retained(sweep))
-        return false;
-    switch (object->kind) {
-    case SWEPT_PACK:
+    if (object->kind == SWEPT_PACK)
         return !is_pack_needed(sweep, object->pack);
-    case SWEPT_SEGMENT:
-        return is_dropped || (!bucket_needs_object(&sweep->needs, &object->place, &object->segment) &&
-                              hashmap_get(sweep->kept_keys, str_of(swept_segment_key(object).text)) == NULL);
-    case SWEPT_DROPPED:
-    case SWEPT_ERASED:
-    case SWEPT_OLD_DELETED:
-        return !is_named && hashmap_get(sweep->stored, id) == NULL;
-    case SWEPT_OLD_FLAG:
-        return is_dropped || is_named;
-    case SWEPT_OLD_STRAY:
-        return is_dropped;
-    case SWEPT_OLD_COPY:
-        return is_dropped || (bucket_needs_has_copy(&sweep->needs, &object->place) &&
-                              hashmap_get(sweep->kept_keys, object->folder) == NULL);
-    case SWEPT_OLD_STATE:
-        return sweep->has_backup && !sweep->has_sole_old_copy &&
-               !(sweep->has_unknown_topic && object->old.kind == BACKUP_SNAPSHOT);
-    case SWEPT_NEVER:
-        break;
-    }
-    return false;
+    if (needs->has_every_segment)
+        return false;
+    if (object->kind != SWEPT_SEGMENT)
+        return bucket_needs_no_trace_of(needs, &object->place.id);
+    return bucket_needs_is_dropped(needs, &object->place.id) ||
+           (!bucket_needs_object(needs, &object->place, &object->segment) &&
+            hashmap_get(needs->keys, object->key) == NULL);
 }
 
-static enum pst_status note_swept_object(struct sweep *sweep, const struct swept_object *object)
-{
-    struct str id = bytes_of_topic_id(&object->place.id);
-
-    sweep->has_sole_old_copy |= object->kind == SWEPT_OLD_COPY &&
-                                bucket_needs_topic(&sweep->needs, &object->place.id) &&
-                                !bucket_needs_has_copy(&sweep->needs, &object->place);
-    sweep->has_old_metadata |= object->kind == SWEPT_OLD_STATE && object->old.kind == BACKUP_SNAPSHOT;
-    if (object->kind == SWEPT_DROPPED || object->kind == SWEPT_OLD_DELETED)
-        return add_to_sweep_set(sweep, sweep->dropped, id);
-    if (object->kind == SWEPT_OLD_COPY && object->old.kind == BACKUP_KEEP &&
-        add_to_sweep_set(sweep, sweep->kept_keys, object->folder) != PST_OK)
-        return PST_NOMEM;
-    if (object->kind == SWEPT_OLD_STRAY &&
-        add_to_sweep_set(sweep, sweep->kept_keys, str_of(swept_segment_key(object).text)) != PST_OK)
-        return PST_NOMEM;
-    return object->place.name.length > 0 ? add_to_sweep_set(sweep, sweep->stored, id) : PST_OK;
-}
-
-/* A listing can miss both a manifest that is being published, and its predecessor that another sweep is
- * deleting. So an object goes only if the listings before and after this one agree. */
-static bool is_spared_by_first_listing(const struct sweep *sweep, const struct swept_object *object,
+/* While the sweep lists the manifests, a broker may publish one, and another sweep may delete its
+ * predecessor. The listing can then miss both. So an object goes only if the readings before and after the
+ * listing of the objects agree, and a pack that is newer than the first reading always stays. */
+static bool is_spared_by_first_reading(const struct sweep *sweep, const struct swept_object *object,
                                        int64_t stored_ms)
 {
     const struct manifest_series *series = manifest_index_series_before(sweep->index, object->pack);
 
     if (object->kind == SWEPT_PACK)
-        return stored_ms >= sweep->now_ms ||
+        return (stored_ms >= sweep->anchor_ms && stored_ms < sweep->now_ms + LATE_UPLOAD_MS) ||
                (series != NULL && !is_series_expired(sweep, series) && is_pack_needed(sweep, object->pack));
     if (object->kind == SWEPT_SEGMENT)
-        return bucket_needs_topic(&sweep->needs, &object->place.id) && !is_object_garbage(sweep, object);
-    return object->kind == SWEPT_NEVER ||
-           (object->kind == SWEPT_DROPPED && sweep->now_ms - stored_ms < LATE_UPLOAD_MS);
+        return topic_set_has(sweep->needs.topics, &object->place.id) && !is_object_garbage(sweep, object);
+    return object->kind == SWEPT_DROPPED && llabs(sweep->now_ms - stored_ms) < LATE_UPLOAD_MS;
 }
 
 static enum pst_status visit_swept_key(void *context, const struct store_entry *entry)
 {
     struct sweep *sweep = context;
     struct swept_object object = swept_object_of(sweep, entry->key);
-    enum pst_status status = object.kind == SWEPT_NEVER ? PST_OK : note_swept_object(sweep, &object);
 
-    if (object.kind >= SWEPT_OLD_DELETED)
-        sweep->old_layout_ms = max_i64(sweep->old_layout_ms, max_i64(entry->modified_ms, 1));
-    if (status != PST_OK || is_spared_by_first_listing(sweep, &object, entry->modified_ms))
-        return status;
-    if (!ARRAY_RESERVE(sweep->candidates, sweep->candidate_capacity, sweep->candidate_count + 1))
+    if (object.kind == SWEPT_OTHER)
+        return old_layout_note(&sweep->old_layout, entry) ? PST_OK : PST_NOMEM;
+    if ((object.kind == SWEPT_DROPPED && !topic_set_add(sweep->needs.dropped, &object.place.id)) ||
+        (object.kind == SWEPT_SEGMENT && !topic_set_add(sweep->needs.stored, &object.place.id)))
         return PST_NOMEM;
-    sweep->candidates[sweep->candidate_count] = str_dup(entry->key);
-    return sweep->candidates[sweep->candidate_count++] == NULL ? PST_NOMEM : PST_OK;
+    return is_spared_by_first_reading(sweep, &object, entry->modified_ms) ||
+                   key_list_add(&sweep->candidates, entry->key)
+               ? PST_OK
+               : PST_NOMEM;
 }
 
-static void log_emptied_topic(const struct sweep *sweep, const struct partition_key *place,
-                              size_t next_candidate)
+static enum pst_status delete_candidate(struct sweep *sweep, size_t index)
 {
-    struct tier_key prefix = tier_topic_prefix(sweep->index->cluster_id, place->topic, &place->id);
+    char *const *keys = sweep->candidates.at;
+    struct swept_object object = swept_object_of(sweep, str_of(keys[index]));
+    bool is_named = topic_set_has(sweep->needs.topics, &object.place.id);
+    enum pst_status status;
+    struct tier_key prefix;
 
-    if (next_candidate == sweep->candidate_count ||
-        strncmp(sweep->candidates[next_candidate], prefix.text, strlen(prefix.text)) != 0)
-        LOG_INFO("tier.topic.deleted", "topic=%.*s prefix=%s", STR_FORMAT(place->topic), prefix.text);
-}
-
-/* If the upgrade has begun on an empty disk or an old copy, the old layout is the only backup. */
-static void look_for_unknown_topics(struct sweep *sweep)
-{
-    size_t cursor = 0;
-    struct str id;
-    void *value;
-
-    while (sweep->has_old_metadata && hashmap_next(sweep->stored, &cursor, &id, &value))
-        sweep->has_unknown_topic |=
-            hashmap_get(sweep->needs.topics, id) == NULL && hashmap_get(sweep->dropped, id) == NULL;
-    if (sweep->has_unknown_topic)
-        LOG_WARN(
-            "backup.metadata.kept",
-            "reason=\"an earlier release has backed up topics that this broker lacks\" help=\"the bucket "
-            "keeps %s/metadata/; run penstock bucket show, and restore the legacy head if you need them\"",
-            sweep->index->cluster_id);
+    if (!is_object_garbage(sweep, &object))
+        return PST_OK;
+    BUG_ON(!sweep->has_read_again); /* rule 7 */
+    BUG_ON(object.kind == SWEPT_SEGMENT && !is_named &&
+           !topic_set_has(sweep->needs.dropped, &object.place.id));         /* rule 8 */
+    BUG_ON(object.kind == SWEPT_SEGMENT && sweep->needs.has_every_segment); /* rule 9 */
+    status = store_delete(sweep->index->store, keys[index], sweep->error);
+    if (status != PST_OK || object.kind != SWEPT_SEGMENT || is_named)
+        return status;
+    prefix = tier_topic_prefix(sweep->index->cluster_id, object.place.topic, &object.place.id);
+    if (index + 1 == sweep->candidates.count || !text_starts_with(keys[index + 1], prefix.text))
+        LOG_INFO("tier.topic.deleted", "topic=%.*s prefix=%s", STR_FORMAT(object.place.topic), prefix.text);
+    return PST_OK;
 }
 
 static enum pst_status delete_garbage(struct sweep *sweep)
@@ -404,51 +383,47 @@ static enum pst_status delete_garbage(struct sweep *sweep)
         status = manifest_index_read(sweep->index, sweep->error);
     if (status == PST_OK)
         status = count_needs(sweep, true);
+    sweep->has_read_again = status == PST_OK;
     if (status == PST_OK)
-        look_for_unknown_topics(sweep);
-    for (size_t i = 0; i < sweep->candidate_count && status == PST_OK; i++) {
-        struct swept_object object = swept_object_of(sweep, str_of(sweep->candidates[i]));
-
-        if (!is_object_garbage(sweep, &object))
-            continue;
-        status = store_delete(sweep->index->store, sweep->candidates[i], sweep->error);
-        if (status == PST_OK && object.place.name.length > 0 &&
-            !bucket_needs_topic(&sweep->needs, &object.place.id))
-            log_emptied_topic(sweep, &object.place, i + 1);
-    }
-    return status;
+        old_layout_convert(&sweep->old_layout, sweep->now_ms, sweep->horizon_ms);
+    for (size_t i = 0; i < sweep->candidates.count && status == PST_OK; i++)
+        status = delete_candidate(sweep, i);
+    return status == PST_OK ? old_layout_delete_garbage(&sweep->old_layout, sweep->error) : status;
 }
 
-enum pst_status bucket_sweep(struct manifest_index *index, uint64_t run, int64_t period_ms,
+static enum pst_status delete_what_has_expired(struct sweep *sweep)
+{
+    enum pst_status status = find_horizon(sweep);
+
+    if (status == PST_OK)
+        status = count_needs(sweep, false);
+    if (status == PST_OK)
+        status = delete_expired_manifests(sweep);
+    if (status == PST_OK)
+        status = delete_garbage(sweep);
+    if (status != PST_OK || !sweep->lacks_space || sweep->needs.has_every_segment)
+        return status;
+    status = delete_expired_manifests(sweep);
+    return status == PST_OK ? PST_AGAIN : status; /* the next sweep deletes their packs */
+}
+
+enum pst_status bucket_sweep(struct bucket_sweeper *sweeper, struct manifest_index *index,
                              struct store_error *error)
 {
-    struct sweep sweep = {.index = index,
-                          .error = error,
-                          .run = run,
-                          .period_ms = period_ms,
-                          .first_round_ms = INT64_MAX,
-                          .counted = hashmap_new(),
-                          .dropped = hashmap_new(),
-                          .stored = hashmap_new(),
-                          .kept_keys = hashmap_new()};
-    bool has_memory = bucket_needs_init(&sweep.needs) && sweep.counted != NULL && sweep.dropped != NULL &&
-                      sweep.stored != NULL && sweep.kept_keys != NULL;
+    struct sweep sweep = {sweeper, index, error, .counted = hashmap_new(), .flagged = hashmap_new()};
+    bool has_memory = bucket_needs_init(&sweep.needs) && sweep.counted != NULL && sweep.flagged != NULL;
     enum pst_status status = has_memory ? manifest_index_read(index, error) : manifests_lack_memory(error);
 
-    if (status == PST_OK && manifest_index_last_of_run(index, run) == NULL)
+    sweep.old_layout = (struct old_layout){.index = index, .needs = &sweep.needs};
+    if (status == PST_OK && sweeper->has_published && manifest_index_last_of_run(index, sweeper->run) == NULL)
         status = store_fail(error, PST_INVALID, "check the bucket's lifecycle rules",
                             "the store does not list this broker's manifests");
-    if (status == PST_OK)
-        status = delete_expired_manifests(&sweep);
-    if (status == PST_OK)
-        status = delete_garbage(&sweep);
-    for (size_t i = 0; i < sweep.candidate_count; i++)
-        free(sweep.candidates[i]);
-    free(sweep.candidates);
+    if (status == PST_OK && find_store_time(&sweep, sweeper))
+        status = delete_what_has_expired(&sweep);
+    key_list_free(&sweep.candidates);
+    key_list_free(&sweep.old_layout.keys);
     bucket_needs_free(&sweep.needs);
     hashmap_free(sweep.counted);
-    hashmap_free(sweep.dropped);
-    hashmap_free(sweep.stored);
-    hashmap_free(sweep.kept_keys);
+    hashmap_free(sweep.flagged);
     return status;
 }

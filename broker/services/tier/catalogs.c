@@ -97,7 +97,7 @@ bool tier_offer_objects(struct partition *partition, const struct tier_object *o
         return true;
     pthread_mutex_lock(&task->remote.lock);
     task->offered_start = max_i64(task->offered_start, start_offset);
-    for (size_t i = 0; i < count && fits && !task->is_discarded; i++)
+    for (size_t i = 0; i < count && fits && !task->drops_objects; i++)
         fits =
             objects[i].next_offset <= offsets.start || post_catalog_news(&task->remote, &objects[i], false);
     has_news = task->remote.news.count > 0;

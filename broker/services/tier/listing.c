@@ -158,7 +158,7 @@ static bool may_adopt_object(const struct tier_round *round, const struct tier_o
 {
     int64_t from = max_i64(object->first_offset, round->offsets.start);
 
-    if (object->next_offset <= from || round->task->is_discarded ||
+    if (object->next_offset <= from || round->task->drops_objects ||
         catalog_find_object(round->objects, object) != NULL)
         return false;
     return trusts_listing(round) || (catalog_named_end(round->objects, from) <
@@ -245,7 +245,7 @@ static bool needs_whole_listing(const struct tier_round *round, bool is_ready)
 static bool judge_catalog(const struct tier_round *round)
 {
     struct tier_task *task = round->task;
-    bool is_discarded = task->is_discarded && round->offsets.start == round->offsets.local_start;
+    bool is_discarded = task->drops_objects && round->offsets.start == round->offsets.local_start;
     size_t unneeded = catalog_first_above(round->objects, is_discarded ? INT64_MAX : round->offsets.start);
     bool is_ready;
 

@@ -49,6 +49,7 @@ struct tier_task {
     _Atomic bool uploads;          /* as partition_uploads_segments */
     _Atomic bool is_turned_off;    /* remote.log.delete.on.disable applies */
     _Atomic bool is_discarded;     /* and no backup needs the objects either */
+    _Atomic bool drops_objects;    /* they are discarded, or older than a compaction */
     _Atomic bool may_upload;       /* a manifest has the topic, so the sweep will notice its deletion */
     _Atomic int64_t offered_start; /* the highest start in a manifest; written under the catalog's lock */
 

@@ -144,7 +144,8 @@ void tier_begin_upload(struct tier_round *round)
     struct tier_task *task = round->task;
     int64_t offset = catalog_covered_end(round->objects, round->offsets.local_start);
 
-    if (!partition_uploads_segments(round->partition, &round->config) || task->upload_state != UPLOAD_IDLE)
+    if (!partition_uploads_segments(round->partition, &round->config) || task->drops_objects ||
+        task->upload_state != UPLOAD_IDLE)
         return;
     if (offset >= partition_upload_backlog(round->partition, offset).active_offset) {
         task->upload_failed_us = 0;

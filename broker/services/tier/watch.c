@@ -70,6 +70,16 @@ bool tier_partition_status(struct partition *partition, struct tier_partition_st
 
 /* ---- one partition ---- */
 
+/* An object from before a compaction may have values whose tombstones are gone. If the topic is tiered later,
+ * such an object must not stand for the local segments. */
+static bool is_compacted_locally(struct partition *partition, const struct log_config *config,
+                                 const struct log_offsets *offsets)
+{
+    if (config->is_tiered || offsets->start < offsets->local_start || offsets->start == offsets->end)
+        return false;
+    return config->compact || (config->uploads && !partition_uploads_segments(partition, config));
+}
+
 /* After a restore, a topic that was never tiered has records in the store too. There the setting alone is no
  * consent to delete them. */
 static void note_tier_settings(struct tier_task *task, const struct log_config *config,
@@ -81,6 +91,7 @@ static void note_tier_settings(struct tier_task *task, const struct log_config *
     task->is_turned_off =
         config->deletes_on_disable && !config->cleanup_paused && (task->was_tiered || !may_be_restored);
     task->is_discarded = task->is_turned_off && !config->uploads;
+    task->drops_objects = task->is_discarded || is_compacted_locally(task->partition, config, offsets);
     task->uploads = !task->tier->env.is_rehearsal && partition_uploads_segments(task->partition, config);
     pthread_mutex_lock(&task->remote.lock);
     task->is_in_use = config->uploads || task->is_turned_off || offsets->start < offsets->local_start ||

@@ -1,5 +1,6 @@
 /* penstock bucket: shows, verifies and removes what brokers have put into a bucket. */
 #include "broker/services/backup/bucket_edits.h"
+#include "broker/tools/backup/bucket_reads.h"
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/bucket_rounds.h"
 #include "broker/tools/backup/coordinator_state.h"
@@ -264,6 +265,14 @@ static int forget_bucket_head(void *arg)
     return CLI_OK;
 }
 
+static enum pst_status read_for_erasure(const void *bucket, size_t count, erasure_read_fn *read, void *arg,
+                                        struct store_error *error)
+{
+    if (bucket_run_parallel(bucket, "rounds", count, read, arg))
+        return PST_OK;
+    return store_fail(error, PST_IO, "run the command again", "the packs still have the topic's records");
+}
+
 /* A topic of that name that exists now is left alone. */
 static bool erase_deleted_topics(const struct bucket_command *command, const char *name,
                                  const struct topic_ids *ids)
@@ -286,7 +295,8 @@ static bool erase_deleted_topics(const struct bucket_command *command, const cha
             return false;
         }
         if (command->executes &&
-            bucket_erase_topic(&bucket->index, str_of(name), &ids->at[i], &error) != PST_OK)
+            bucket_erase_topic(&bucket->index, str_of(name), &ids->at[i],
+                               &(struct erasure_readers){read_for_erasure, bucket}, &error) != PST_OK)
             return bucket_fail(bucket, &error);
         uuid_format(&ids->at[i], id);
         cli_print_done(bucket->cli, command->executes ? "erased" : "would erase", "topicId", id);
@@ -297,6 +307,11 @@ static bool erase_deleted_topics(const struct bucket_command *command, const cha
                   "the bucket has no deleted topic %s; delete the topic, and wait for the next round", name);
     else
         cli_executes(bucket->cli, command->executes);
+    if (store_has_versions(bucket->store))
+        cli_error(bucket->cli,
+                  "the store gives its objects versions, so it may still have the records; delete the old "
+                  "versions below %s/, for example with a lifecycle rule",
+                  bucket->cluster_id);
     return count > 0;
 }
 

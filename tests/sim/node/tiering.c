@@ -303,6 +303,7 @@ void tiering_run(void)
 {
     struct manifest_index index = {parts.settings.store, "c"};
     struct store_error error;
+    struct bucket_sweeper sweeper = {node.env.clock, parts.runs, true, node.options.tier_delete_delay_ms};
     bool has_published = false;
 
     tier_tick(tiering.tier);
@@ -312,9 +313,7 @@ void tiering_run(void)
         has_published = note_writing(backup_survey(&parts.writer)) &&
                         note_writing(backup_run_round(&parts.writer, false));
     if (has_published && tier_may_expire(tiering.tier))
-        tier_note_outside_work(tiering.tier, TIER_SWEEPING,
-                               bucket_sweep(&index, parts.runs, node.options.tier_delete_delay_ms, &error),
-                               &error);
+        tier_note_outside_work(tiering.tier, TIER_SWEEPING, bucket_sweep(&sweeper, &index, &error), &error);
     faults_allow(false);
     manifest_index_free(&index);
 }

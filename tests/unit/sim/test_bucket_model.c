@@ -32,6 +32,8 @@ static struct model {
     struct world_history histories[HISTORIES];
     bool is_shelved[HISTORIES]; /* a copy of the disks that has not been started */
     bool has_clones;
+    bool has_wrong_clock;
+    bool was_full; /* an expired round may then lose its segments before its manifest */
     struct known_round rounds[ROUNDS_MAX];
     size_t round_count;
     unsigned depth;
@@ -122,15 +124,16 @@ static void check_rounds(void)
 {
     for (size_t i = model.round_count; i > 0; i--) {
         struct known_round *round = &model.rounds[i - 1];
+        bool is_due = memory.now_ms - round->name.time_ms >=
+                      (model.has_wrong_clock ? round->period_ms * 3 / 4 : round->period_ms);
         struct bucket_manifest manifest;
         enum pst_status status = bucket_manifest_get(memory.store, WORLD_CLUSTER, &round->base, &round->name,
                                                      &manifest, &model.error);
 
         if (status == PST_OK) {
-            world_expect_whole(&manifest, round->has_segments);
+            world_expect_whole(&manifest, round->has_segments && !(model.was_full && is_due));
         } else {
-            assert_true(status == PST_NOT_FOUND &&
-                        (!round->has_segments || memory.now_ms - round->name.time_ms >= round->period_ms));
+            assert_true(status == PST_NOT_FOUND && (!round->has_segments || is_due));
             *round = model.rounds[--model.round_count];
         }
         bucket_manifest_free(&manifest);
@@ -183,8 +186,8 @@ static void forget_other_heads(const struct world_history *history)
     for (size_t i = 0; i < model.index.series_count; i++) {
         const struct manifest_series *series = &model.index.series[i];
 
-        if (manifest_series_is_head(series) &&
-            series->base.run != history->nodes[series->header.node_id].publisher.run)
+        if (series->is_kept || (manifest_series_is_head(series) &&
+                                series->base.run != history->nodes[series->header.node_id].publisher.run))
             assert_int_equal(bucket_forget(&model.index, series->last->name.id, memory.now_ms, &model.error),
                              PST_OK);
     }
@@ -201,6 +204,7 @@ static void change_copies(struct world_history *history)
         world_clone(history, other);
         other->was_silent |= history->period_ms == 0;
         other->period_ms = roll(3) == 0 ? 0 : WORLD_PERIOD_MS;
+        other->host = roll(2) == 0 ? "staging" : other->host;
         model.is_shelved[index] = roll(2) == 0;
     } else if (model.is_shelved[index]) {
         model.is_shelved[index] = false;
@@ -272,12 +276,16 @@ static void run_random_history(uint64_t seed)
     for (unsigned i = 0; i < STEPS; i++) {
         memory.before = interleave;
         memory.fault_odds = 40;
+        if (i % 15 == 0)
+            memory.objects_max = roll(5) == 0 ? memory.objects.count : 0;
+        model.was_full |= memory.objects_max != 0;
         take_step();
         memory.before = NULL;
         memory.fault_odds = 0;
         if (i % 10 == 0)
             check_rounds();
     }
+    memory.objects_max = 0;
     memory_store_apply_late_puts();
     for (unsigned i = 0; i < 3 * HISTORIES; i++)
         publish(&model.histories[i % HISTORIES]);
@@ -623,6 +631,180 @@ static void a_time_chooses_a_round_of_the_heads_own_history(void **state)
     close_model();
 }
 
+/* ---- full stores, periods and clocks ---- */
+
+static void run_busily_for_days(unsigned days)
+{
+    for (unsigned i = 0; i < days; i++) {
+        append(original);
+        run_for_days(original, 1);
+    }
+}
+
+/* The store refuses even the empty object that marks the deleted topic. */
+static void a_full_store_frees_what_has_expired_and_the_backup_goes_on(void **state)
+{
+    (void)state;
+    for (int restarts = 0; restarts < 2; restarts++) {
+        open_model(1, 1);
+        for (int i = 0; i < 20; i++) {
+            append(original);
+            world_upload(original, 0);
+        }
+        world_recreate_topic(original, 0);
+        publish(original);
+        memory.objects_max = memory.objects.count - 10;
+        if (restarts)
+            world_restart(&original->nodes[0]);
+        run_busily_for_days(6);
+        assert_int_equal(memory_store_count("c/topics/*"), 21);
+        run_busily_for_days(3);
+        assert_int_equal(memory_store_count("c/topics/*"), 0);
+        expect_restore_of(original, false);
+        close_model();
+    }
+}
+
+static void a_longer_period_keeps_what_still_exists(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    world_recreate_topic(original, 0);
+    run_for_days(original, 1);
+    start_clone();
+    run_for_days(original, 5);
+    original->period_ms = 30 * WORLD_DAY_MS;
+    for (int i = 0; i < 24; i++) {
+        run_for_days(original, 1);
+        publish(copy); /* it still has the short period */
+        world_sweep(&copy->nodes[0]);
+    }
+    assert_int_equal(memory_store_count("c/topics/*"), 1);
+    run_for_days(original, 2);
+    assert_int_equal(memory_store_count("c/topics/*"), 0);
+    close_model();
+}
+
+static void a_shorter_period_leaves_no_round_behind(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    original->period_ms = WORLD_DAY_MS;
+    original->silence_ms = WORLD_DAY_MS;
+    run_for_days(original, 3);
+    expect_no_garbage();
+    close_model();
+}
+
+static void one_wrong_clock_expires_no_history_and_leaves_no_garbage(void **state)
+{
+    static const int64_t skews_ms[] = {365 * WORLD_DAY_MS, -365 * WORLD_DAY_MS};
+
+    (void)state;
+    for (unsigned i = 0; i < 4; i++) {
+        open_model(1, 1);
+        model.has_wrong_clock = true;
+        run_busily_for_days(10);
+        memory.skew_ms = skews_ms[i % 2];
+        if (i >= 2)
+            world_restart(&original->nodes[0]);
+        run_busily_for_days(1);
+        check_rounds();
+        memory.skew_ms = 0;
+        model.round_count--; /* the age of that round is unknown */
+        run_busily_for_days(1);
+        check_rounds();
+        expect_no_garbage();
+        close_model();
+    }
+}
+
+/* ---- copies on other machines ---- */
+
+/* Staging deletes a tiered topic while production is switched off. */
+static void a_clone_keeps_the_last_round_of_a_silent_original_until_it_is_forgotten(void **state)
+{
+    (void)state;
+    for (unsigned node_count = 1; node_count <= 3; node_count += 2) {
+        open_model(1, node_count);
+        start_clone();
+        copy->host = "staging";
+        if (node_count > 1)
+            world_replace_disk(&copy->nodes[2]);
+        run_for_days(copy, 1);
+        world_recreate_topic(copy, 0);
+        world_restart(&copy->nodes[0]);
+        run_for_days(copy, 30);
+        for (unsigned i = 0; i < node_count; i++) {
+            const struct bucket_manifest *last = &original->nodes[i].publisher.last;
+
+            assert_non_null(memory_store_find(bucket_manifest_key(WORLD_CLUSTER, &last->name).text));
+            world_expect_whole(last, true);
+        }
+        forget_other_heads(copy);
+        run_for_days(copy, 9);
+        assert_int_equal(memory_store_count("c/topics/*"), 0);
+        close_model();
+    }
+}
+
+static void a_new_container_on_the_same_disk_is_no_clone(void **state)
+{
+    static const char *const ids[] = {"0123456789ab", "cdef01234567"};
+
+    (void)state;
+    open_model(1, 1);
+    for (int i = 0; i < 2; i++) {
+        forget_other_heads(original);
+        original->host = ids[i];
+        world_restart(&original->nodes[0]);
+        publish(original);
+    }
+    world_recreate_topic(original, 0);
+    run_for_days(original, 9);
+    assert_int_equal(memory_store_count("c/topics/*"), 0);
+    close_model();
+}
+
+/* ---- erasing ---- */
+
+static void stop_before_manifest(void)
+{
+    memory.objects_max = 1;
+}
+
+/* The first run is killed in a later round, and the second one in its first. */
+static void an_erasure_deletes_the_packs_of_a_killed_round(void **state)
+{
+    struct uuid id;
+
+    (void)state;
+    open_model(1, 1);
+    id = original->topics[1].id;
+    start_clone();
+    for (int i = 0; i < 2; i++) {
+        struct world_history *killed = i == 0 ? original : copy;
+
+        killed->topics[1].end += 10;
+        before(i == 0 ? "PUT c/manifests/*" : "PUT c/manifests/*-3-3", stop_before_manifest);
+        publish(killed);
+        memory.objects_max = 0;
+    }
+    world_restart(&original->nodes[0]);
+    for (unsigned i = 0; i < WORLD_TOPICS; i++)
+        world_recreate_topic(original, i);
+    publish(original);
+    model.round_count = 0;
+    assert_int_equal(manifest_index_read(&model.index, &model.error), PST_OK);
+    assert_int_equal(bucket_erase_topic(&model.index, STR_LITERAL("t"), &id, NULL, &model.error), PST_OK);
+    assert_int_equal(memory_store_count("c/packs/*"), 2); /* the other topics have parts in these */
+    publish(copy);                                        /* if it was only slow, it notices the loss */
+    publish(copy);
+    world_expect_whole(&copy->nodes[0].publisher.last, true);
+    model.round_count = 0;
+    close_model();
+}
+
 /* ---- a year ---- */
 
 enum { OBJECTS, STORED_BYTES, MEMORY_BYTES, START_REQUESTS, DAILY_REQUESTS, FIGURES };
@@ -701,6 +883,13 @@ int main(void)
         cmocka_unit_test(a_replaced_disk_leaves_a_head_only_while_its_records_are_missing),
         cmocka_unit_test(a_start_does_not_read_every_series),
         cmocka_unit_test(a_time_chooses_a_round_of_the_heads_own_history),
+        cmocka_unit_test(a_full_store_frees_what_has_expired_and_the_backup_goes_on),
+        cmocka_unit_test(a_longer_period_keeps_what_still_exists),
+        cmocka_unit_test(a_shorter_period_leaves_no_round_behind),
+        cmocka_unit_test(one_wrong_clock_expires_no_history_and_leaves_no_garbage),
+        cmocka_unit_test(a_clone_keeps_the_last_round_of_a_silent_original_until_it_is_forgotten),
+        cmocka_unit_test(a_new_container_on_the_same_disk_is_no_clone),
+        cmocka_unit_test(an_erasure_deletes_the_packs_of_a_killed_round),
         cmocka_unit_test_teardown(every_round_of_a_random_history_can_be_restored, name_last_seed),
         cmocka_unit_test(nothing_grows_in_a_year),
     };

@@ -258,7 +258,7 @@ static void erase_deleted_topic(const char *topic)
     node_delete_topic(topic);
     assert_int_equal(backup_run_round(tiering.writer, false), PST_OK);
     assert_int_equal(manifest_index_read(&index, &error), PST_OK);
-    assert_int_equal(bucket_erase_topic(&index, str_of(topic), &id, &error), PST_OK);
+    assert_int_equal(bucket_erase_topic(&index, str_of(topic), &id, NULL, &error), PST_OK);
     manifest_index_free(&index);
 }
 

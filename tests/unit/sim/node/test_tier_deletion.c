@@ -404,6 +404,28 @@ static void a_restored_broker_must_see_tiering_being_turned_off(void **state)
     assert_objects("");
 }
 
+static void the_objects_from_before_a_compaction_do_not_count_when_tiering_begins(void **state)
+{
+    (void)state;
+    tiering.is_standalone = true;
+    tiering_tick(1);
+    tiering_fill(2);
+    tiering_tick(1);
+    node_set_topic("t", "remote.storage.enable", "false");
+    node_set_topic("t", "cleanup.policy", "compact");
+    tiering_tick(1);
+    node_set_topic("t", "cleanup.policy", NULL);
+    node_set_topic("t", "remote.storage.enable", "true");
+    tiering_restart();
+    tiering.failing = "PUT *.seg";
+    tiering_release();
+    tiering_tick(MANY_TICKS);
+    assert_starts(0, 0);
+    tiering.failing = NULL;
+    tiering_tick(3);
+    assert_starts(0, 4);
+}
+
 /* ---- deleted topics ---- */
 
 static void a_deleted_topic_waits_for_the_delay_across_a_restart(void **state)
@@ -606,6 +628,7 @@ int main(void)
         TIERING_CASE(a_backup_keeps_the_objects_of_local_segments),
         TIERING_CASE(objects_stay_without_consent),
         TIERING_CASE(a_restored_broker_must_see_tiering_being_turned_off),
+        TIERING_CASE(the_objects_from_before_a_compaction_do_not_count_when_tiering_begins),
         TIERING_CASE(a_deleted_topic_waits_for_the_delay_across_a_restart),
         TIERING_CASE(a_deleted_topic_is_remembered_while_a_step_fails),
         TIERING_CASE(a_topic_with_the_longest_name_is_deleted_alone),

@@ -1,0 +1,79 @@
+"""What a real broker deletes from a full store and beside a silent original, and what an erasure cannot delete."""
+import shutil
+import subprocess
+
+from tests.harness.admin import create
+from tests.harness.copying import CopyingBroker
+from tests.harness.penstock import TMP, run, wait_for
+from tests.harness.stores import S3Mock
+from tests.harness.tiering import EARLIEST_LOCAL
+
+
+class VersionedMock(S3Mock):
+    def put(self, request, body):
+        status, headers, content = super().put(request, body)
+        return status, {**headers, "x-amz-version-id": "3HL4kqtJ"}, content
+
+
+def with_deleted_topic(name: str, store: S3Mock, period_ms: int) -> CopyingBroker:
+    broker = CopyingBroker(name, [*store.settings(), "penstock.tier.delete.delay.ms=%d" % period_ms])
+    broker.url, broker.environment = store.url, store.environment()
+    broker.start().create_tiered("gone")
+    broker.fill("gone", 9)
+    broker.wait_for_offset("gone", EARLIEST_LOCAL, 8)
+    assert broker.client().delete_topic("gone") == 0
+    broker.stop_completely()
+    return broker
+
+
+def segments_in(store: S3Mock) -> list[str]:
+    return [key for key in list(store.objects) if key.endswith(".seg")]
+
+
+def test_a_full_store_frees_what_has_expired():
+    store = S3Mock()
+    store.fail((403, "AccessDenied"), "DELETE")
+    broker = with_deleted_topic("full", store, 500)
+    assert len(segments_in(store)) == 2
+    store.fail((507, "QuotaExceeded"), "PUT")
+    create(broker.start().client(), "later")
+    broker.fill("later", 1)
+    wait_for(lambda: not segments_in(store), "the sweep")
+    store.release()
+    broker.stop_completely()
+    store.stop()
+
+
+def test_an_erasure_warns_of_versions():
+    for store in S3Mock(), VersionedMock():
+        broker = with_deleted_topic(type(store).__name__, store, 604800000)
+        for key in segments_in(store):  # the mock's times have whole seconds, and must precede the last round
+            store.modified[key] -= 2
+        assert ("old versions" in broker.look("erase", "gone", "--execute").errors) == isinstance(store, VersionedMock)
+        assert not segments_in(store)
+        store.stop()
+
+
+def test_a_copy_of_the_directory_keeps_a_silent_originals_records_until_they_are_forgotten():
+    if subprocess.check_output(["stat", "-c", "%W", TMP]).strip() == b"0":
+        print("the file system has no birth times")
+        return
+    original = CopyingBroker("silent").start()
+    original.create_tiered("t")
+    original.fill("t", 9)
+    original.wait_for_offset("t", EARLIEST_LOCAL, 8)
+    original.stop_completely()
+    clone = CopyingBroker("staging", bucket=original.bucket)
+    shutil.copytree(original.dir, clone.dir)
+    assert clone.start().client().delete_topic("t") == 0
+    clone.restart().let_rounds_pass()
+    assert clone.client().delete_topic("witness") == 0
+    clone.wait_for_event(" tier.topic.deleted topic=witness ")
+    assert len(original.objects("t")) == 2
+    clone.look("forget", clone.manifest_in("stray_objects"), "--execute")
+    wait_for(lambda: not original.objects("t") and not clone.problems(), "the sweep")
+    clone.stop()
+
+
+run(test_a_full_store_frees_what_has_expired, test_an_erasure_warns_of_versions,
+    test_a_copy_of_the_directory_keeps_a_silent_originals_records_until_they_are_forgotten)
