@@ -3,6 +3,7 @@ import contextlib
 import os
 import random
 import re
+import shutil
 import signal
 import ssl
 import subprocess
@@ -19,6 +20,7 @@ from tests.cluster.test_promote_steps import free_port_range
 from tests.cluster.testbed import Testbed
 from tests.harness import manual, penstock
 from tests.harness.client import Client
+from tests.harness.real_stores import SeaweedFS
 
 NODES = (1, 2, 3, 4)
 # A life takes a minute, so the timers are short. None of these settings decides what a broker keeps.
@@ -35,6 +37,7 @@ class Node(penstock.Broker):
         self.site, self.node_id, self.expected = site, node_id, False
         self.port, self.file, self.disks = site.ports[node_id], site.path("node%d.properties" % node_id), [os.path.join(self.dir, "data")]
         self.drive = LoopDrive(self) if site.has_loop_devices else FolderDrive(self, "no synced topic")
+        self.environment.update(site.store_variables)
         os.makedirs(self.disks[0])
 
     def can_fill_up(self) -> bool:
@@ -78,12 +81,14 @@ class SiteRoutes(Routes):
 class Site(Testbed):
     """Has the waits of a cluster's testbed. `programs` is the folder of the release that is installed."""
 
-    def __init__(self, name: str, programs: str, patience: float, has_loop_devices: bool) -> None:
+    def __init__(self, name: str, programs: str, patience: float, has_loop_devices: bool, has_seaweedfs: bool = False) -> None:
         self.name, self.programs, self.patience, self.has_loop_devices = name, programs, patience, has_loop_devices
         self.folder = os.path.join(os.path.realpath(penstock.TMP), name)
         self.ports = {node_id: free_port_range() for node_id in NODES}
         self.http_ports = dict(zip(NODES, free_ports(len(NODES))))
-        self.bucket = "file://" + self.path("bucket")
+        self.store = SeaweedFS(tls=False).__enter__() if has_seaweedfs else None
+        self.bucket = self.store.url if self.store else "file://" + self.path("bucket")
+        self.store_variables = {name: value for name, value in (self.store.environment() if self.store else {}).items() if name.startswith("AWS_")}
         self.daemons: dict[int, Node] = {}
         self.workers, self.routes = [], SiteRoutes(self)
         self.is_combined = self.is_secured = False
@@ -109,7 +114,8 @@ class Site(Testbed):
     def environment(self) -> dict[str, str]:
         inherited = {name: value for name, value in os.environ.items()
                      if not name.startswith(("KAFKA_", "KCAT_", "XDG_", "AWS_", "PENSTOCK_PROFILE")) and "proxy" not in name.lower()}
-        return dict(inherited, HOME=self.folder, TMPDIR=self.folder, PATH=self.programs + ":" + os.environ["PATH"], PENSTOCK_BROKER=self.addresses())
+        return dict(inherited | self.store_variables, HOME=self.folder, TMPDIR=self.folder,
+                    PATH=self.programs + ":" + os.environ["PATH"], PENSTOCK_BROKER=self.addresses())
 
     def shell(self, line: str, is_logged: bool = True) -> subprocess.CompletedProcess:
         """Runs a command line of the operator. One that takes too long has the status 124."""
@@ -142,6 +148,10 @@ class Site(Testbed):
     def close(self, keep: bool) -> None:
         self.routes.forget()
         with contextlib.ExitStack() as steps:
+            if self.store and not keep:
+                steps.callback(shutil.rmtree, self.store.folder)
+            if self.store:
+                steps.push(self.store)
             for node in self.daemons.values():
                 steps.callback(node.drive.close, keep)
                 if node.process:

@@ -39,9 +39,9 @@ def known_fault(step: str, finding: Finding) -> str | None:
 
 
 class Life:
-    def __init__(self, seed: int, patience: float, has_loop_devices: bool) -> None:
+    def __init__(self, seed: int, patience: float, has_loop_devices: bool, has_seaweedfs: bool) -> None:
         self.seed = seed
-        self.site = Site("life%d" % seed, build_commit(PREVIOUS_RELEASE, PROGRAMS), patience, has_loop_devices)
+        self.site = Site("life%d" % seed, build_commit(PREVIOUS_RELEASE, PROGRAMS), patience, has_loop_devices, has_seaweedfs)
         self.apps = Apps(self.site)
         self.judge = Judge(self.site.routes, self.apps)
         self.site.add_node(1)
@@ -135,7 +135,7 @@ class LifeTrial:
         return dict(self.counts)
 
     def live(self, seed: int) -> list[str]:
-        life, found, is_interrupted = Life(seed, self.options.patience, self.has_loop_devices), [], True
+        life, found, is_interrupted = Life(seed, self.options.patience, self.has_loop_devices, self.options.seaweedfs), [], True
         self.counts["lives"] += 1
         try:
             for number, step in enumerate([Step("install", {}), *life_history.draw(seed)]):
