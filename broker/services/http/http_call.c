@@ -10,6 +10,8 @@
 #include "common/text/prometheus.h"
 
 #include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/bufferevent_struct.h>
 #include <event2/event.h>
 #include <event2/http_struct.h>
 #include <stdarg.h>
@@ -134,6 +136,14 @@ static void put_body(struct http_exchange *exchange)
     }
 }
 
+/* libevent would first ask the kernel whether the socket has room, which it nearly always has. If it has
+ * none, the write waits as usual. */
+static void write_in_this_turn(struct bufferevent *socket)
+{
+    if (event_pending(&socket->ev_write, EV_WRITE, NULL))
+        event_active(&socket->ev_write, EV_WRITE, 0);
+}
+
 static void respond(struct http_exchange *exchange)
 {
     const struct http_route *route = exchange->call.route;
@@ -142,13 +152,17 @@ static void respond(struct http_exchange *exchange)
                     route == NULL ? "" : method_name(route->method), exchange->status,
                     clock_monotonic_us(&real_clock) - exchange->begun_us);
     if (exchange->request != NULL) {
-        evhttp_connection_set_closecb(evhttp_request_get_connection(exchange->request), NULL, NULL);
+        struct evhttp_connection *connection = evhttp_request_get_connection(exchange->request);
+
+        evhttp_connection_set_closecb(connection, NULL, NULL);
         if (exchange->streaming) {
             evhttp_send_reply_end(exchange->request);
         } else {
             put_own_headers(exchange);
             put_body(exchange);
             evhttp_send_reply(exchange->request, exchange->status, http_status_title(exchange->status), NULL);
+            if (exchange->server->certificates == NULL)
+                write_in_this_turn(evhttp_connection_get_bufferevent(connection));
         }
     }
     http_exchange_free(exchange);

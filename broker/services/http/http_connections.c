@@ -9,7 +9,6 @@
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 #include "common/os/memory.h"
-#include "common/os/peer_address.h"
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
@@ -45,6 +44,7 @@ struct http_connection {
     bool was_paused;        /* during this request */
     bool has_turn;          /* is in all->turns */
     uint32_t sender;        /* of this request; see guess_sender */
+    struct http_peer peer;  /* empty until the first request */
 };
 
 struct http_connections {
@@ -179,6 +179,17 @@ static void release_slot(struct http_connection *connection)
     connection->all->count--;
 }
 
+static void find_peer(struct bufferevent *socket, struct http_peer *ret)
+{
+    struct sockaddr_storage address = {0};
+    socklen_t length = sizeof address;
+
+    /* fails if the client is gone */
+    (void)getpeername(bufferevent_getfd(socket), (struct sockaddr *)&address, &length);
+    peer_text(&address, ret->text);
+    peer_host(&address, ret->host);
+}
+
 /* Simulates a timeout, which makes libevent free the connection in the same turn of its loop. Logs nothing
  * if `reason` is NULL. */
 static void close_slot(struct http_connection *connection, const char *reason)
@@ -187,13 +198,10 @@ static void close_slot(struct http_connection *connection, const char *reason)
     int fd = bufferevent_getfd(connection->socket);
 
     if (reason != NULL) {
-        struct sockaddr_storage address = {0};
-        socklen_t length = sizeof address;
-        char peer[PEER_TEXT_BYTES];
+        struct http_peer peer;
 
-        (void)getpeername(fd, (struct sockaddr *)&address, &length);
-        peer_text(&address, peer);
-        LOG_WARN("http.closed", "peer=%s reason=\"%s\"", peer, reason);
+        find_peer(connection->socket, &peer);
+        LOG_WARN("http.closed", "peer=%s reason=\"%s\"", peer.text, reason);
         setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
     }
     bufferevent_disable(connection->socket, EV_READ);
@@ -364,6 +372,20 @@ bool http_connections_add(struct http_connections *connections, struct buffereve
         evbuffer_add_cb(bufferevent_get_input(socket), on_input, connection) == NULL)
         close_slot(connection, "out of memory");
     return is_full || has_closed;
+}
+
+void http_connections_peer(struct http_connections *connections, struct bufferevent *socket,
+                           struct http_peer *ret)
+{
+    struct http_connection *connection = hashmap_get(connections->by_socket, key_of_socket(&socket));
+
+    if (connection == NULL) {
+        find_peer(socket, ret);
+        return;
+    }
+    if (connection->peer.text[0] == '\0')
+        find_peer(socket, &connection->peer);
+    *ret = connection->peer;
 }
 
 void http_connections_keep_body(struct http_connections *connections, struct bufferevent *socket,

@@ -8,6 +8,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_HTTP_CONNECTIONS_H
 #define PENSTOCK_BROKER_SERVICES_HTTP_HTTP_CONNECTIONS_H
 
+#include "common/os/peer_address.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -32,6 +34,11 @@ enum http_phase {
     HTTP_SENDING,
 };
 
+struct http_peer {
+    char text[PEER_TEXT_BYTES]; /* with the port */
+    char host[PEER_HOST_BYTES]; /* in the form that ACLs use */
+};
+
 /* Returns how many connections the descriptors and the memory of this process allow. */
 unsigned http_connections_limit(void);
 
@@ -46,6 +53,9 @@ void http_connections_free(struct http_connections *connections); /* accepts NUL
 bool http_connections_add(struct http_connections *connections, struct bufferevent *socket);
 /* Returns whether the socket has one of the descriptors that are reserved for files. */
 bool http_connections_uses_reserve(const struct http_connections *connections, struct bufferevent *socket);
+/* Gets the client's address. Only the first call for a connection asks the kernel. */
+void http_connections_peer(struct http_connections *connections, struct bufferevent *socket,
+                           struct http_peer *ret);
 /* Counts the body of a complete request until its handler has ended. Call it in phase HTTP_RECEIVING. */
 void http_connections_keep_body(struct http_connections *connections, struct bufferevent *socket,
                                 size_t bytes);

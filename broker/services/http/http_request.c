@@ -596,19 +596,6 @@ static void serve(struct http_exchange *exchange)
         run(exchange);
 }
 
-/* `ret_host` gets the address in the form that ACLs use. */
-static void find_peer(struct bufferevent *socket, char ret_peer[PEER_TEXT_BYTES],
-                      char ret_host[PEER_HOST_BYTES])
-{
-    struct sockaddr_storage peer = {0};
-    socklen_t length = sizeof peer;
-
-    /* fails if the client is gone */
-    (void)getpeername(bufferevent_getfd(socket), (struct sockaddr *)&peer, &length);
-    peer_text(&peer, ret_peer);
-    peer_host(&peer, ret_host);
-}
-
 static size_t measure_request_headers(struct evhttp_request *request)
 {
     size_t bytes = request->headers_size;
@@ -626,15 +613,16 @@ void http_on_request(struct evhttp_request *request, void *arg)
     const struct ssl_st *session = bufferevent_openssl_get_ssl(socket_of(request));
     struct http_exchange *exchange = calloc(1, sizeof *exchange);
     struct arena *arena = arena_new(ARENA_BYTES_MAX);
-    char peer[PEER_TEXT_BYTES], host[PEER_HOST_BYTES];
+    struct http_peer peer;
 
     http_connections_keep_body(server->connections, socket_of(request),
                                evbuffer_get_length(evhttp_request_get_input_buffer(request)));
     http_connections_set_phase(server->connections, socket_of(request), HTTP_SENDING);
     evhttp_request_set_on_complete_cb(request, on_response_sent, server);
-    find_peer(socket_of(request), peer, host);
+    http_connections_peer(server->connections, socket_of(request), &peer);
     if (exchange != NULL)
-        exchange->call.principal = principal_new(STR_LITERAL("User"), STR_LITERAL("ANONYMOUS"), str_of(host));
+        exchange->call.principal =
+            principal_new(STR_LITERAL("User"), STR_LITERAL("ANONYMOUS"), str_of(peer.host));
     if (exchange == NULL || arena == NULL || exchange->call.principal == NULL) {
         arena_free(arena);
         free(exchange);
@@ -646,7 +634,7 @@ void http_on_request(struct evhttp_request *request, void *arg)
     exchange->request = request;
     exchange->header_bytes = measure_request_headers(request);
     exchange->certificate = session == NULL ? NULL : http_certificate_of(session);
-    memcpy(exchange->peer, peer, sizeof peer);
+    memcpy(exchange->peer, peer.text, sizeof peer.text);
     exchange->call.arena = arena;
     exchange->call.health = server->settings.health;
     exchange->call.options = server->settings.options;
