@@ -17,63 +17,83 @@ from pathlib import Path
 
 from tests import ROOT
 from tests.bench.brokers import HERE, Conditions, Penstock
-from tests.bench.http_queue import NUMBERS, VALUE, Worker
+from tests.bench.http_queue import VALUE, Worker
 from tests.bench.method import Failed, Meter, Series, add_arguments
 from tests.bench.tables import median, record, table
 from tests.clients.kafka import free_ports
+from tests.harness import manual
 from tests.harness.penstock import wait_for
 from tests.harness.queue_client import create_queue
 
 # What has happened to a change when the server confirms it: Penstock's settings, and Redis's appendfsync
 DURABILITIES: dict[str, tuple[list[str], str]] = {"written": ([], "no"), "synced": (["log.flush.interval.messages=1"], "always")}
-# The durability, the clients, the jobs in a list, and all jobs
-LOADS = [("written", 16, 10, 20000), ("written", 1, 10, 10000), ("written", 16, 1, 4000), ("synced", 16, 10, 8000)]
+# The durability, the senders, the jobs in a list, all jobs, and whether the manual's worker takes the place of one worker for each sender
+LOADS = [("written", 16, 10, 20000, False), ("written", 1, 10, 10000, False), ("written", 16, 1, 4000, False), ("written", 16, 1, 6000, True),
+         ("synced", 16, 10, 8000, False)]
+MANUAL_PLACES = 10  # the jobs that the manual's worker runs at a time
 
 
 class QueueWorker(Worker):
     ROOT = b"queues"
 
-    def __init__(self, port: int, name: str, limit: int) -> None:
-        super().__init__(port, name)
-        self.limit = limit
-
-    def receive(self, wait_ms: int = 60000) -> None:
-        self.held = 0
-        self.post(b"receive", b'{"limit":%d,"wait_ms":%d}' % (self.limit, wait_ms))
+    def accept_and_receive(self, receipts: list[bytes], limit: int, wait_ms: int) -> None:
+        self.post(b"receive", b'{"accept":[%s],"limit":%d,"wait_ms":%d}' % (b",".join(receipts), limit, wait_ms))
 
 
 class QueueServer:
     name = "auto"
+    QUEUE = "mail"  # as in the manual
 
-    def __init__(self, broker: Penstock) -> None:
-        self.http, self.process, self.queue = broker.server, broker.process, "jobs-%d" % next(NUMBERS)
-        create_queue(self.http, self.queue).join()
+    def __init__(self, broker: Penstock, folder: str) -> None:
+        self.http, self.process, self.program = broker.server, broker.process, Path(folder, "worker.mjs")
+        self.queue = create_queue(self.http, self.QUEUE).join()
+        self.program.write_text(next(block.text for block in manual.blocks("broker/docs/http-queue.md") if "tested by" in block.notes))
 
-    def run(self, clients: int, list_jobs: int, jobs: int) -> float:
+    def connect(self, stack: contextlib.ExitStack, ready: selectors.BaseSelector, is_sender: bool) -> QueueWorker:
+        client = QueueWorker(self.http.http_port, self.QUEUE)
+        ready.register(stack.enter_context(client.socket), selectors.EVENT_READ, (client, is_sender))
+        return client
+
+    @contextlib.contextmanager
+    def manual_worker(self, ready: selectors.BaseSelector) -> Iterator[None]:
+        with subprocess.Popen(["node", self.program, "http://127.0.0.1:%d" % self.http.http_port], stdout=subprocess.PIPE) as worker:
+            try:
+                ready.register(worker.stdout, selectors.EVENT_READ, (None, False))
+                self.queue.put({"body": "first"})
+                worker.stdout.readline()  # the worker has started
+                yield
+            finally:
+                worker.kill()
+
+    def run(self, clients: int, list_jobs: int, jobs: int, is_manual: bool) -> float:
         """Returns the seconds until all jobs were accepted."""
-        port, began, sent, finished = self.http.http_port, time.monotonic(), clients * list_jobs, 0
-        body = json.dumps({"jobs": [{"body": VALUE.decode()}] * list_jobs}).encode()
-        with selectors.DefaultSelector() as ready, contextlib.ExitStack() as sockets:
+        body, sent, received = json.dumps({"jobs": [{"body": VALUE.decode()}] * list_jobs}).encode(), clients * list_jobs, 0
+        with selectors.DefaultSelector() as ready, contextlib.ExitStack() as stack:
+            if is_manual:
+                stack.enter_context(self.manual_worker(ready))
+            began = time.monotonic()
             for _ in range(clients):
-                sender, worker = QueueWorker(port, self.queue, list_jobs), QueueWorker(port, self.queue, list_jobs)
-                sender.post(b"jobs", body)
-                worker.receive()
-                for client in (sender, worker):
-                    ready.register(sockets.enter_context(client.socket), selectors.EVENT_READ, (client, client is sender))
-            while finished < jobs:
-                for client, is_sender in (key.data for key, _ in ready.select()):
-                    if receipts := client.read():
-                        client.accept(receipts)
-                    elif client.held:
-                        finished += client.held
-                        client.receive()
+                self.connect(stack, ready, True).post(b"jobs", body)
+                if not is_manual:
+                    self.connect(stack, ready, False).accept_and_receive([], list_jobs, 60000)
+            while received < jobs:
+                for key, _ in ready.select():
+                    client, is_sender = key.data
+                    if client is None:  # the manual's worker prints a line for each job
+                        if not (lines := os.read(key.fd, 1 << 20)):
+                            raise Failed("the manual's worker has ended")
+                        received += lines.count(b"\n")
+                    elif receipts := client.read():
+                        received += len(receipts)
+                        client.accept_and_receive(receipts, list_jobs, 60000)
                     elif not is_sender:
-                        raise Failed("only %d of %d jobs have arrived" % (finished, jobs))
+                        raise Failed("only %d of %d jobs have arrived" % (received, jobs))
                     elif sent < jobs:
                         sent += list_jobs
                         client.post(b"jobs", body)
                     else:
                         ready.unregister(client.socket)
+            wait_for(lambda: self.http.get("/queues/" + self.QUEUE)["status"]["running"] == 0, "the last acknowledgements")
             return time.monotonic() - began
 
 
@@ -88,9 +108,10 @@ class Redis:
             [program, "--bind", "127.0.0.1", "--port", self.port, "--dir", folder, "--logfile", self.log, "--save", "", "--appendonly", "yes",
              "--appendfsync", appendfsync, "--auto-aof-rewrite-percentage", "0"], preexec_fn=conditions.on_broker_cpu)
 
-    def run(self, clients: int, list_jobs: int, jobs: int) -> float:
+    def run(self, clients: int, list_jobs: int, jobs: int, is_manual: bool) -> float:
+        places = MANUAL_PLACES if is_manual else clients * list_jobs
         wait_for(lambda: self.log.exists() and "Ready to accept" in self.log.read_text(), "the start of Redis")
-        return float(subprocess.check_output(["node", self.load, self.port, str(clients), str(list_jobs), str(jobs)], timeout=120))
+        return float(subprocess.check_output(["node", self.load, self.port, *map(str, (clients, list_jobs, jobs, places))], timeout=120))
 
 
 @contextlib.contextmanager
@@ -101,7 +122,7 @@ def servers(durability: str, build: str, redis_program: str, conditions: Conditi
     try:
         broker.start()
         broker.server.wait_until_ready()
-        yield [QueueServer(broker), redis]
+        yield [QueueServer(broker, conditions.folder), redis]
     finally:
         broker.kill()
         redis.process.kill()
@@ -115,10 +136,10 @@ def install_bullmq(conditions: Conditions) -> str:
     return json.loads((folder / "package.json").read_text())["dependencies"]["bullmq"]
 
 
-def measure(server: QueueServer | Redis, row: str, clients: int, list_jobs: int, jobs: int) -> dict[str, dict[str, float]]:
+def measure(server: QueueServer | Redis, row: str, clients: int, list_jobs: int, jobs: int, is_manual: bool) -> dict[str, dict[str, float]]:
     os.sync()
     meter = Meter(server)
-    return {row: {"rate": jobs / server.run(clients, list_jobs, jobs), **meter.stop(1e6 / jobs)}}
+    return {row: {"rate": jobs / server.run(clients, list_jobs, jobs, is_manual), **meter.stop(1e6 / jobs)}}
 
 
 def report(series: Series) -> str:
@@ -143,10 +164,11 @@ def main() -> int:
         pairs = {name: stack.enter_context(servers(name, options.build, redis, conditions)) for name in DURABILITIES}
         conditions.on_client_cpu()
         for _ in series.turns():
-            for durability, clients, list_jobs, jobs in LOADS:
+            for durability, clients, list_jobs, jobs, is_manual in LOADS:
                 for server in series.in_order(pairs[durability]):
-                    row = "%s, %d × %d" % (durability, clients, list_jobs)
-                    series.measure(server.name, row, functools.partial(measure, server, row, clients, list_jobs, 500 if options.quick else jobs))
+                    row = "%s, %d × %d%s" % (durability, clients, list_jobs, ", the manual's worker" if is_manual else "")
+                    load = functools.partial(measure, server, row, clients, list_jobs, 500 if options.quick else jobs, is_manual)
+                    series.measure(server.name, row, load)
         text = report(series) + "\n\n" + series.describe(conditions)
     print(text)
     if options.record:

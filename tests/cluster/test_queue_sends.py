@@ -1,11 +1,14 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Any of three secured nodes takes jobs for a queue, and none that it has confirmed is lost with a leader."""
+"""Any of three secured nodes takes jobs for a queue, and a change of leader neither loses nor repeats one."""
+import signal
 from dataclasses import replace
+from pathlib import Path
 
 from tests.cluster.combined import CombinedCluster
 from tests.cluster.nodes import eventually
 from tests.cluster.test_two_teams import Node
 from tests.harness.http_workers import answer_of
+from tests.harness.messages import ask
 from tests.harness.penstock import run
 from tests.harness.queue_client import create_queue
 from tests.harness.teams import grant, log_in
@@ -31,10 +34,36 @@ def forwarded_jobs_count_against_the_quota() -> None:
         eventually(lambda queue=queue: replace(queue, login="bob:secret").try_put({"body": "x" * 10000, "delay_ms": 3600000})[0] == 429)
 
 
-def only_the_jobs_of_a_dead_leader_fail() -> None:
-    before, after = keyed_jobs("before"), keyed_jobs("after")
-    wanted, bodies = {job["body"] for job in before + after}, set()
-    queues[3].put(*before)
+def a_retry_at_a_new_leader_stores_no_job_twice() -> None:
+    """Node 3 is paused, so the old leader cannot confirm the job that it has already given to the new one."""
+    admin = log_in(nodes[1].port, "admin")
+    queue = create_queue(nodes[1], "a.moved", "alice:secret", partitions=1, replicas=3).join()
+
+    def is_led_by(leader: int) -> bool:
+        ask(admin, "AlterPartitionReassignments", 0, {"timeoutMs": 10000, "topics": [
+            {"name": "a.moved", "partitions": [{"partitionIndex": 0, "replicas": [leader, 3 - leader, 3]}]}]})
+        ask(admin, "ElectLeaders", 2, {"electionType": 0, "timeoutMs": 10000, "topicPartitions": [{"topic": "a.moved", "partitions": [0]}]})
+        return ask(admin, "Metadata", 12, {"topics": [{"name": "a.moved"}]})["topics"][0]["partitions"][0]["leaderId"] == leader
+
+    def copies(node_id: int, body: str) -> int:
+        return sum(path.read_bytes().count(body.encode()) for path in Path(nodes[node_id].dir).glob("a.moved-0/*.log"))
+
+    eventually(lambda: is_led_by(1), 60)
+    for new, body in ((2, "sent to the leader"), (1, "forwarded")):
+        eventually(lambda: queue.try_put({"body": "all replicas follow"})[0] == 200, 60)
+        nodes[3].process.send_signal(signal.SIGSTOP)
+        send = queue.begin("jobs", jobs=[{"body": body}])
+        eventually(lambda new=new, body=body: copies(new, body), 60)
+        eventually(lambda new=new: is_led_by(new), 60)
+        nodes[3].process.send_signal(signal.SIGCONT)
+        assert answer_of(send)[0] in (200, 503) and copies(new, body) == 1, body
+
+
+def only_the_jobs_of_a_dead_leader_fail_and_repeats_are_safe() -> None:
+    before, after = ([job | {"idempotency_key": job["body"]} for job in keyed_jobs(prefix)] for prefix in ("before", "after"))
+    before += [{"body": "without a key %d" % number, "idempotency_key": str(number), "delay_ms": number % 2} for number in range(30)]
+    wanted, bodies = [job["body"] for job in before + after], {}
+    assert {answer_of(send)[0] for send in [queue.begin("jobs", jobs=before) for queue in queues.values()]} == {200}
     nodes[3].kill()
 
     def is_sent() -> bool:
@@ -44,7 +73,15 @@ def only_the_jobs_of_a_dead_leader_fail() -> None:
         return not after
 
     eventually(is_sent, 120)
-    eventually(lambda: bodies.update(job["body"] for job in queues[2].receive()) or bodies == wanted, 120)
+    eventually(lambda: queues[2].try_put(*before, {"body": "last", "idempotency_key": "last", "delay_ms": 2})[0] == 200, 120)
+
+    def is_drained() -> bool:
+        has_last, jobs = "last" in bodies.values(), queues[2].receive()
+        bodies.update((job["receipt"][:40], job["body"]) for job in jobs)  # that part of a receipt names the record
+        return has_last and not jobs and len(bodies) > len(wanted)
+
+    eventually(is_drained, 120)
+    assert sorted(bodies.values()) == sorted([*wanted, "last"])
 
 
 if __name__ == "__main__":
@@ -59,4 +96,5 @@ if __name__ == "__main__":
             grant(log_in(nodes[1].port, "admin"), user, "ALL Topic a.", "ALL Group a.")
         first = create_queue(nodes[1], "a.mail", "alice:secret", partitions=3, replicas=3)
         queues = {node_id: replace(first, broker=node).join() for node_id, node in nodes.items()}
-        run(each_node_reaches_all_leaders, forwarded_jobs_count_against_the_quota, only_the_jobs_of_a_dead_leader_fail)
+        run(each_node_reaches_all_leaders, forwarded_jobs_count_against_the_quota, a_retry_at_a_new_leader_stores_no_job_twice,
+            only_the_jobs_of_a_dead_leader_fail_and_repeats_are_safe)

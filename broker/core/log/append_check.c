@@ -4,6 +4,7 @@
 #include "broker/core/log/log_internal.h"
 #include "common/codec/gzip_block.h"
 #include "common/minmax.h"
+#include "protocol/idempotency_key.h"
 #include "protocol/ops/scheduled/check.h"
 #include "protocol/record_stream.h"
 
@@ -185,6 +186,14 @@ static int64_t time_bound(int64_t now_ms, int64_t span_ms, bool after)
     return __builtin_sub_overflow(now_ms, span_ms, &bound) ? INT64_MIN : bound;
 }
 
+/* The timestamps say how long a key is remembered. */
+static bool has_key_with_wrong_time(const struct record_batch_info *info, int64_t timestamp_ms,
+                                    int64_t now_ms)
+{
+    return producer_id_is_key(info->producer_id) &&
+           (timestamp_ms < now_ms - IDEMPOTENCY_SKEW_MS || timestamp_ms > now_ms + IDEMPOTENCY_SKEW_MS);
+}
+
 /* Checks the records, and sets the timestamp that the batch will have in the log. */
 static bool check_batch_records(const struct log *log, const struct log_config *config,
                                 struct append_batch *batch)
@@ -220,6 +229,10 @@ static bool check_batch_records(const struct log *log, const struct log_config *
         refuse_records(
             append, APPEND_INVALID_TIMESTAMP, earliest, latest,
             "the timestamp is outside what message.timestamp.before.max.ms and .after.max.ms allow");
+    else if (!config->log_append_time && has_key_with_wrong_time(info, summary.max_timestamp_ms, now_ms))
+        append_refuse(
+            append, APPEND_INVALID_TIMESTAMP,
+            "an idempotency key needs the clocks of the sender and the leader to agree within a minute");
     else
         status = PST_EOF; /* all checks passed */
     if (status != PST_EOF)

@@ -2,6 +2,7 @@
  * is then muted for that long. */
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/peers/peers.h"
+#include "broker/core/quota/key_rate.h"
 #include "broker/core/request/session.h"
 #include "protocol/api.h"
 #include "protocol/message_error.h"
@@ -24,6 +25,14 @@ static bool is_counted(const struct call *call)
 {
     return call->row->operation != ACL_CLUSTER_ACTION && session_is_open(call->session) &&
            !is_from_other_broker(call);
+}
+
+bool call_may_send_key(const struct call *call)
+{
+    if (call->session != NULL && is_from_other_broker(call)) /* that broker has counted it for its user */
+        return true;
+    return key_rate_take(key_rate_of_process(), call->principal->name, 1,
+                         clock_monotonic_us(call->env->clock)) == 0;
 }
 
 void call_find_quotas(struct call *call)

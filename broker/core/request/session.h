@@ -76,6 +76,8 @@ void call_note_errors(const struct call *call, const void *response);
 
 /* Looks up the client's quotas once the request is decoded. Loop thread. */
 void call_find_quotas(struct call *call);
+/* Counts an idempotency key, or returns false if the user sends too many; see quota/key_rate.h. */
+bool call_may_send_key(const struct call *call);
 /* Runs handler(call) and charges the time to the client's request quota. */
 void call_work_counted(struct call *call, api_handler handler);
 

@@ -1,8 +1,10 @@
 #include "broker/services/queue/api_receive.h"
 
+#include "broker/services/http/http_users.h"
 #include "broker/services/queue/job_json.h"
 #include "broker/services/queue/queue_input.h"
 #include "broker/services/queue/receipt.h"
+#include "common/json/json_writer.h"
 #include "protocol/error_codes.h"
 
 #define RECEIVE_WAIT_MS_MAX 60000
@@ -70,20 +72,51 @@ static uint32_t count_job_outcomes(const struct job_fetch *fetch, enum job_outco
     return count;
 }
 
-static void send_received_jobs(struct job_receive *receive)
+static void send_received_jobs(struct http_call *call)
 {
+    struct job_receive *receive = call->state;
     enum pst_status status = job_json_write(receive);
     bool is_empty = count_job_outcomes(receive->fetch, JOB_ABSENT) == receive->fetch->job_count;
 
+    if (status == PST_AGAIN && receive->is_brief) {
+        receive->is_brief = false;
+        buf_reset(&call->response_body);
+        http_suspend(call);
+        http_resume(call, send_received_jobs);
+        return;
+    }
     receive->sent_count = count_job_outcomes(receive->fetch, JOB_SENT);
     receive->lock_ms = receive->fetch->lock_duration_ms;
     job_fetch_free(receive->fetch); /* first, so that the worker's next receive finds the unsent jobs */
     if (is_empty && job_receive_repeat(receive))
         return;
     if (status == PST_OK)
-        http_respond(receive->call, 200, API_JSON);
+        http_respond(call, 200, API_JSON);
     else
-        refuse_receive(receive->call, status == PST_IO ? KAFKA_KAFKA_STORAGE_ERROR : QUEUE_NO_MEMORY);
+        refuse_receive(call, status == PST_IO ? KAFKA_KAFKA_STORAGE_ERROR : QUEUE_NO_MEMORY);
+}
+
+static void respond_without_jobs(const struct job_receive *receive)
+{
+    struct buf *to = &receive->call->response_body;
+
+    buf_append_text(to, "{\"jobs\":[],\"unreadable\":[],\"lock_ms\":null");
+    if (receive->accepted != NULL)
+        receipt_list_put_results(receive->accepted, to);
+    json_close(to, '}');
+    api_respond(receive->call);
+}
+
+/* The whole receive fails, so that a worker that only repeats failed requests loses no acknowledgement. */
+static void refuse_for_receipts(const struct job_receive *receive)
+{
+    struct buf *to = &receive->call->response_body;
+
+    json_open(to, NULL, '{');
+    receipt_list_put_problem(receive->accepted, to);
+    receipt_list_put_results(receive->accepted, to);
+    json_close(to, '}');
+    receipt_list_respond_with_problem(receive->accepted);
 }
 
 static void respond_to_receive(struct http_call *call)
@@ -93,14 +126,29 @@ static void respond_to_receive(struct http_call *call)
 
     if ((receive->has_waited && !http_admit_again(call)) || !may_receive_jobs(receive)) {
         job_fetch_free(fetch);
+    } else if (receive->accepted != NULL && receipt_list_status(receive->accepted) == 503) {
+        job_fetch_free(fetch);
+        refuse_for_receipts(receive);
     } else if (fetch != NULL) {
-        send_received_jobs(receive);
+        send_received_jobs(call);
     } else if (receive->error != KAFKA_NONE) {
         refuse_receive(call, receive->error);
     } else {
-        buf_append_text(&call->response_body, "{\"jobs\":[],\"unreadable\":[],\"lock_ms\":null}");
-        api_respond(call);
+        respond_without_jobs(receive);
     }
+}
+
+/* Returns false if out of memory. */
+static bool read_accepted_receipts(struct job_receive *receive, struct json_reader *reader)
+{
+    if (receive->accepted == NULL) {
+        receive->accepted = arena_alloc(receive->call->arena, sizeof *receive->accepted);
+        if (receive->accepted == NULL)
+            return false;
+        receipt_list_init(receive->accepted, receive->call, "accept");
+    }
+    receipt_list_read(receive->accepted, reader);
+    return true;
 }
 
 static bool read_receive_body(struct http_call *call, struct job_receive *receive)
@@ -118,8 +166,12 @@ static bool read_receive_body(struct http_call *call, struct job_receive *receiv
             json_number(&reader, &limit);
         else if (str_equal_text(name, "wait_ms"))
             json_number(&reader, &wait_ms);
-        else
+        else if (!str_equal_text(name, "accept"))
             api_body_unknown(&reader);
+        else if (!read_accepted_receipts(receive, &reader)) {
+            api_no_memory(call);
+            return false;
+        }
     }
     if (reader.problem == NULL && receive->topic.length == 0)
         json_fail(&reader, "the field topic is missing");
@@ -145,6 +197,9 @@ static void receive_jobs(struct http_call *call, struct str queue)
                                     .is_of_queue = !str_is_null(queue),
                                     .done = respond_to_receive};
     if (!read_receive_body(call, receive) || !may_receive_jobs(receive))
+        return;
+    if (receive->accepted != NULL &&
+        (!receipt_list_resolve(receive->accepted, ACK_ACCEPT) || !http_count_memory(call)))
         return;
     if (!job_receive_start(receive))
         api_no_memory(call);

@@ -1,5 +1,6 @@
 #include "broker/services/queue/api_send.h"
 
+#include "broker/core/quota/key_rate.h"
 #include "broker/services/http/http_quota.h"
 #include "broker/services/http/http_users.h"
 #include "broker/services/http/local_client.h"
@@ -25,6 +26,9 @@ enum send_step { SEND_MARKS, SEND_READY_JOBS, SEND_DELAY_RECORDS, SEND_STEP_COUN
 struct sent_job {
     struct queue_job job;
     struct job_route route;
+    struct key_identity identity;
+    struct key_identity
+        mark_identity; /* a repeat gets the offset of the first mark, so it cancels no later job */
     struct record_header cancellation[2];
     char cancel_below[sizeof "-9223372036854775808"];
     bool is_replacing;                 /* the job is stored, and `record` cancels the delayed one */
@@ -39,6 +43,7 @@ struct send_call {
     struct sent_job *jobs[JOBS_PER_REQUEST_MAX];
     uint32_t count;
     uint32_t delay_record_count;
+    uint32_t identity_count;
     enum send_step next_step;
     struct str delay_topic;
     char delay_topic_text[QUEUE_TOPIC_BYTES];
@@ -123,6 +128,8 @@ static void add_job_record(struct job_send *send, struct sent_job *sent, struct 
     sent->record = &send->jobs[send->count];
     send->jobs[send->count++] = (struct outgoing_job){.topic = topic,
                                                       .partition = sent->route.partition,
+                                                      .identity = sent->identity,
+                                                      .id = sent->job.id,
                                                       .headers = sent->job.headers,
                                                       .header_count = sent->job.header_count,
                                                       .key = sent->job.key,
@@ -130,23 +137,26 @@ static void add_job_record(struct job_send *send, struct sent_job *sent, struct 
 }
 
 static void add_cancelling_record(struct job_send *send, struct sent_job *sent, struct str topic,
-                                  int64_t below)
+                                  int64_t below, struct key_identity identity)
 {
     snprintf(sent->cancel_below, sizeof sent->cancel_below, "%" PRId64, below);
     sent->cancellation[0] = (struct record_header){STR_LITERAL(HEADER_CANCEL_ID), sent->job.id};
     sent->cancellation[1] =
         (struct record_header){STR_LITERAL(HEADER_CANCEL_BELOW), str_of(sent->cancel_below)};
     sent->record = &send->jobs[send->count];
-    send->jobs[send->count++] =
-        (struct outgoing_job){.topic = topic, .headers = sent->cancellation, .header_count = 2};
+    send->jobs[send->count++] = (struct outgoing_job){.topic = topic,
+                                                      .identity = identity,
+                                                      .id = sent->job.id,
+                                                      .headers = sent->cancellation,
+                                                      .header_count = 2};
 }
 
-/* This broker's Produce handler charges its own records, but another leader sees only the broker's user. */
+/* No leader charges the records to the user. */
 static void end_send_call(struct http_call *call)
 {
     const struct send_call *sending = call->state;
 
-    (void)http_quota_write(call, (int64_t)sending->send.forwarded_bytes); /* a later request gets the delay */
+    (void)http_quota_write(call, (int64_t)sending->send.sent_bytes); /* a later request gets the delay */
     respond_to_send(call);
 }
 
@@ -166,12 +176,13 @@ static void add_replacing_record(struct send_call *sending, struct sent_job *sen
     if (step != SEND_MARKS && sent->record->error != KAFKA_NONE)
         return;
     if (step == SEND_MARKS) {
-        add_cancelling_record(&sending->send, sent, sending->delay_topic, 0);
+        add_cancelling_record(&sending->send, sent, sending->delay_topic, 0, sent->mark_identity);
         sent->mark = sent->record;
     } else if (step == SEND_READY_JOBS) {
         add_job_record(&sending->send, sent, sending->call->values[0]);
     } else {
-        add_cancelling_record(&sending->send, sent, sending->delay_topic, sent->mark->offset);
+        add_cancelling_record(&sending->send, sent, sending->delay_topic, sent->mark->offset,
+                              (struct key_identity){0});
         sent->is_replacing = true;
     }
 }
@@ -219,6 +230,22 @@ static void send_step_ended(struct job_send *send)
         http_resume(sending->call, run_send_step);
 }
 
+static bool may_send_keys(const struct send_call *sending)
+{
+    struct http_call *call = sending->call;
+    int64_t now_us = clock_monotonic_us(call->admin->api->clock);
+    int64_t wait_ms =
+        key_rate_take(key_rate_of_process(), call->principal->name, sending->identity_count, now_us);
+    char seconds[sizeof "-9223372036854775808"];
+
+    if (wait_ms == 0)
+        return true;
+    snprintf(seconds, sizeof seconds, "%" PRId64, (wait_ms + 999) / 1000);
+    http_header(call, "Retry-After", seconds);
+    http_problem(call, 429, kafka_error_name(KAFKA_THROTTLING_QUOTA_EXCEEDED), NULL, KEY_RATE_TEXT);
+    return false;
+}
+
 static void send_routed_jobs(struct send_call *sending)
 {
     struct http_call *call = sending->call;
@@ -230,7 +257,7 @@ static void send_routed_jobs(struct send_call *sending)
         return;
     }
     send->done = send_step_ended;
-    if (http_count_memory(call))
+    if (http_count_memory(call) && (sending->identity_count == 0 || may_send_keys(sending)))
         run_send_step(call);
 }
 
@@ -246,6 +273,26 @@ static uint32_t turn_with_leader(const struct metadata_topic *topic, uint32_t tu
     return turn;
 }
 
+/* A repeat must reach the same partition, so the idempotency key takes the place of `turn`. Returns false if
+ * out of memory. */
+static bool route_sent_job(struct send_call *sending, struct sent_job *sent, int32_t partition_count,
+                           uint32_t turn)
+{
+    const struct queue_job *job = &sent->job;
+    bool has_identity = !str_is_null(job->idempotency_key);
+
+    if (has_identity && !key_identity_of(job->idempotency_key, 0, &sent->identity))
+        return false;
+    sent->route = queue_route_job(job->id, job->key, job->delay_ms, partition_count,
+                                  has_identity ? (uint32_t)sent->identity.sequence : turn);
+    sending->delay_record_count += sent->route.cancels_id ? 2 : sent->route.topic == QUEUE_DELAYED;
+    if (!has_identity)
+        return true;
+    sending->identity_count += sent->route.cancels_id ? 2 : 1;
+    return !sent->route.cancels_id ||
+           key_identity_of(job->idempotency_key, KEY_NUMBER_OF_MARK, &sent->mark_identity);
+}
+
 static bool route_sent_jobs(struct send_call *sending)
 {
     struct http_call *call = sending->call;
@@ -259,11 +306,10 @@ static bool route_sent_jobs(struct send_call *sending)
     topic = metadata_topic_find(image, call->values[0]);
     turn = turn_with_leader(topic, murmur2(&period, sizeof period));
     for (uint32_t i = 0; i < sending->count; i++) {
-        struct sent_job *sent = sending->jobs[i];
-
-        sent->route =
-            queue_route_job(sent->job.id, sent->job.key, sent->job.delay_ms, topic->partition_count, turn);
-        sending->delay_record_count += sent->route.cancels_id ? 2 : sent->route.topic == QUEUE_DELAYED;
+        if (!route_sent_job(sending, sending->jobs[i], topic->partition_count, turn)) {
+            api_no_memory(call);
+            return false;
+        }
     }
     if (sending->delay_record_count == 0)
         return true;

@@ -95,6 +95,7 @@ static void add_fetched_jobs(struct job_fetch *fetch, struct job_batches batches
         return;
     }
     *kept = batches;
+    fetch->batch_bytes += batches.slice != NULL ? batches.slice->length_bytes : batches.copy.length;
     for (int32_t i = 0; i < range_count; i++)
         add_job_range(fetch, kept, &ranges[i]);
 }

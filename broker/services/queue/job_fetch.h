@@ -49,6 +49,7 @@ struct job_fetch {
     int32_t lock_duration_ms;
     struct fetched_job *jobs; /* those of one partition are together, in the order of their offsets */
     uint32_t job_count;
+    size_t batch_bytes; /* of all batches that have those jobs */
 
     /* private */
     struct http_queues *queues;

@@ -18,6 +18,7 @@ struct job_writer {
     struct claimed_bufs memory;
     struct buf text; /* one record, which can grow sixfold when it is escaped */
     int32_t sent_count;
+    bool must_block;                            /* so a brief receive has to begin again in the pool */
     bool is_full;                               /* the response takes no further job */
     const char *problems[JOBS_PER_REQUEST_MAX]; /* by job; NULL unless it cannot be read */
     int64_t failed_until;                       /* the last offset of the batch that has failed last */
@@ -28,8 +29,13 @@ struct job_writer {
 
 static void close_job_batches(struct job_writer *writer)
 {
+    struct partition *source = writer->reader.partition;
+
+    if (source != NULL && !writer->must_block)
+        atomic_fetch_add_explicit(&source->read_bytes, writer->batches->slice->length_bytes,
+                                  memory_order_relaxed);
     batch_reader_free(&writer->reader);
-    partition_unref(writer->reader.partition);
+    partition_unref(source);
     writer->reader.partition = NULL;
 }
 
@@ -37,14 +43,14 @@ static void open_local_job_batches(struct job_writer *writer)
 {
     const struct job_batches *batches = writer->batches;
     struct partition_table *partition_table = writer->receive->call->admin->api->partition_table;
+    struct log_slice slice = *batches->slice;
     struct partition *source;
 
     if (partition_table_find_by_id(partition_table, &writer->receive->fetch->topic_id, batches->partition,
-                                   &source) == PST_OK) {
-        atomic_fetch_add_explicit(&source->read_bytes, batches->slice->length_bytes, memory_order_relaxed);
+                                   &source) == PST_OK)
         writer->reader.partition = source; /* it learns of damage */
-    }
-    batch_reader_open_slice(&writer->reader, batches->slice);
+    slice.hot = false;                     /* health probes share this thread, so a guess is not enough */
+    batch_reader_open_slice(&writer->reader, &slice);
 }
 
 static void open_job_batches(struct job_writer *writer, const struct job_batches *batches)
@@ -85,6 +91,8 @@ static enum pst_status find_job_record(struct job_writer *writer, const struct f
     status = find_job_batch(reader, job->offset);
     if (status != PST_OK)
         return status;
+    if (writer->receive->is_brief && (reader->batch.attributes & RECORD_BATCH_CODEC_MASK) != COMPRESS_NONE)
+        return PST_AGAIN;
     status = batch_reader_record(reader);
     if (status == PST_OK)
         return reader->record.offset == job->offset ? PST_OK : PST_EOF;
@@ -165,7 +173,8 @@ static enum pst_status put_readable_jobs(struct job_writer *writer)
         writer->is_full |= writer->sent_count == receive->jobs_max || writer->to->length >= JOBS_JSON_BYTES;
     }
     json_close(writer->to, ']');
-    return writer->sent_count > 0 ? PST_OK : status;
+    writer->must_block = status == PST_AGAIN;
+    return writer->sent_count > 0 && !writer->must_block ? PST_OK : status;
 }
 
 static void put_unreadable_jobs(const struct job_writer *writer)
@@ -191,7 +200,7 @@ static enum pst_status put_jobs_response(const struct job_receive *receive, stru
     struct job_writer writer = {.receive = receive, .to = to};
     enum pst_status status;
 
-    writer.reader = BATCH_READER(.may_block = true, .reads_headers = true);
+    writer.reader = BATCH_READER(.may_block = !receive->is_brief, .reads_headers = true);
     claimed_bufs_init(&writer.memory, &writer.reader.claim);
     buf_init(&writer.text, to->length_max / 2);
     buf_set_account(&writer.text, &writer.memory.account);
@@ -199,6 +208,8 @@ static enum pst_status put_jobs_response(const struct job_receive *receive, stru
     status = put_readable_jobs(&writer);
     put_unreadable_jobs(&writer);
     json_put_number(to, "lock_ms", receive->fetch->lock_duration_ms);
+    if (receive->accepted != NULL)
+        receipt_list_put_results(receive->accepted, to);
     json_close(to, '}');
     buf_put_u8(to, '\n');
     buf_free(&writer.text);

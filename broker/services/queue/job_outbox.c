@@ -1,64 +1,83 @@
 #include "broker/services/queue/job_outbox.h"
 
-#include "broker/core/replication/internal_producer.h"
-#include "broker/services/http/other_brokers.h"
+#include "broker/core/peers/in_cluster.h"
+#include "broker/core/quota/user_workers.h"
+#include "broker/services/queue/produce_attempt.h"
+#include "common/bytes.h"
 #include "common/hashmap.h"
-#include "protocol/api.h"
 #include "protocol/record_batch_builder.h"
 
+#include <event2/event.h>
 #include <stdlib.h>
 
 #define OUTBOX_THREADS_PER_USER 4u
-#define OUTBOX_PRODUCE_VERSION  9
-#define OUTBOX_TIMEOUT_MS       (INTERNAL_PRODUCE_TIMEOUT_MS + 5000)
 #define OUTBOX_RETRY_MS         100
 #define OUTBOX_RETRIES_END_MS   5000
+#define OUTBOX_WATCH_SECONDS    1
 #define OUTBOX_ARENA_BYTES_MAX  (16u << 20)
-#define OUTBOX_BATCHES_MAX      32u          /* in a request */
+#define OUTBOX_BATCHES_MAX      100u         /* in a request */
 #define OUTBOX_REQUEST_BYTES    (256u << 10) /* a request of this size takes no further job */
 #define OUTBOX_BATCH_JOBS_MAX   100u         /* a receive reads a whole batch, even for one job */
+#define OUTBOX_SPARE_IDS_MAX    256u
 #define JOB_OVERHEAD_BYTES      8u
+
+/* In a cluster, the batches of a request have this producer id and epoch, and the sequence number 0, so a new
+ * leader recognizes a retry. Each request has a higher epoch, which spares a sequence for each partition. */
+struct outbox_identity {
+    int64_t producer_id; /* 0: none yet */
+    int16_t epoch;
+};
 
 struct job_outbox {
     struct http_queues *queues;
+    bool is_watched;              /* only the HTTP server's thread uses it */
     pthread_mutex_t lock;         /* guards the rest, the producers' lists, and the sends */
     struct user_workers *workers; /* NULL until the first send */
     struct hashmap *producers;    /* struct job_producer, by its key */
+    struct list all_producers;    /* the same */
+    /* Those of producers that have ended. Logs keep a state for each id, so the ids are used again. */
+    struct outbox_identity spare_ids[OUTBOX_SPARE_IDS_MAX];
+    unsigned spare_count;
 };
 
+/* A job with an idempotency key has a batch of its own. The other jobs for a partition share one. */
 struct outgoing_batch {
+    struct list link;
     struct list jobs;
     uint32_t count;
-    uint32_t count_max;
-    struct record_batch_builder *builder;
-    struct produce_request_partition_produce_data data;
+    bool is_in_doubt; /* an earlier attempt may have stored it */
 };
 
-/* Sends the jobs of one user and host to one leader. It exists while it has jobs. */
+/* Sends the jobs of one user and host that had the same leader when they arrived. It exists while it has
+ * jobs. */
 struct job_producer {
     struct job_outbox *outbox;
+    struct list link;
     struct principal *user; /* a reference */
-    int32_t leader;
     struct list waiting;
+    struct mail start;
     struct user_job step;
+    struct outbox_identity identity;
 
-    /* the request that is under way; topics[i] has batches[i] */
+    /* the request that is under way */
     struct arena *arena;
-    struct produce_request request;
-    struct produce_response response;
-    struct produce_request_topic_produce_data topics[OUTBOX_BATCHES_MAX];
-    struct outgoing_batch batches[OUTBOX_BATCHES_MAX];
-    struct peer_call call;
-    struct peer_calls calls;
+    struct list batches; /* those without a result, in the order of the attempt's */
+    uint32_t batch_count;
+    struct produce_attempt attempt;
+    struct arena *attempt_arena;
+    _Atomic int64_t
+        attempt_began_ms; /* 0 while no attempt is under way; otherwise no thread reads the jobs */
+    bool is_abandoned;    /* the jobs have timed out, and only the attempt keeps the producer */
 
     struct str key;
     char text[];
 };
 
-#define OUTGOING_JOB(at) CONTAINER_OF(at, struct outgoing_job, link)
+#define OUTGOING_JOB(at)   CONTAINER_OF(at, struct outgoing_job, link)
+#define OUTGOING_BATCH(at) CONTAINER_OF(at, struct outgoing_batch, link)
 
-static void retry_job_send(struct user_job *retry);
 static void produce_waiting_jobs(struct user_job *step);
+static void attempt_job_request(struct user_job *step);
 
 static size_t outgoing_job_bytes(const struct outgoing_job *job)
 {
@@ -69,57 +88,28 @@ static size_t outgoing_job_bytes(const struct outgoing_job *job)
     return bytes;
 }
 
-static bool is_job_for(const struct outgoing_job *job, const struct produce_request_topic_produce_data *topic)
+static bool have_same_partition(const struct outgoing_job *a, const struct outgoing_job *b)
 {
-    return job->partition == topic->partition_data->index && str_equal(job->topic, topic->name);
+    return a->partition == b->partition && str_equal(a->topic, b->topic);
+}
+
+static const struct outgoing_job *first_job_of(const struct outgoing_batch *batch)
+{
+    return OUTGOING_JOB(batch->jobs.next);
+}
+
+/* Returns when the newest job of the batch has arrived. */
+static int64_t batch_begun_ms(const struct outgoing_batch *batch)
+{
+    return OUTGOING_JOB(batch->jobs.previous)->send->begun_ms;
 }
 
 /* ---- results; the caller holds the lock ---- */
 
-static bool job_needs_leader(const struct outgoing_job *job)
+static bool is_error_of_leadership(enum kafka_error error)
 {
-    return job->error == KAFKA_LEADER_NOT_AVAILABLE || job->error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
-           job->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-}
-
-static bool should_retry_send(const struct job_send *send)
-{
-    for (uint32_t i = 0; i < send->count; i++) {
-        if (job_needs_leader(&send->jobs[i]))
-            return send->outbox->queues->stopped_ms == 0 &&
-                   queue_time_ms() - send->begun_ms < OUTBOX_RETRIES_END_MS;
-    }
-    return false;
-}
-
-static void end_send_attempt(struct job_send *send)
-{
-    send->retry.run = retry_job_send;
-    if (should_retry_send(send))
-        user_workers_submit(send->outbox->workers, send->user->name, OUTBOX_RETRY_MS, &send->retry);
-    else
-        send->done(send);
-}
-
-static void end_outgoing_job(struct outgoing_job *job, enum kafka_error error, struct str detail)
-{
-    list_remove(&job->link);
-    job->error = error;
-    job->detail = detail.length == 0 ? NULL : arena_str_dup(job->send->arena, detail);
-    if (--job->send->open_count == 0)
-        end_send_attempt(job->send);
-}
-
-/* A leader refuses a whole batch for one bad record. Halving the batch finds that record. */
-static void split_refused_batch(struct job_producer *producer, struct outgoing_batch *batch)
-{
-    while (!list_is_empty(&batch->jobs)) {
-        struct outgoing_job *job = OUTGOING_JOB(batch->jobs.previous);
-
-        job->batch_jobs_max = batch->count / 2;
-        list_remove(&job->link);
-        list_push_front(&producer->waiting, &job->link);
-    }
+    return error == KAFKA_LEADER_NOT_AVAILABLE || error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
+           error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
 static bool is_error_of_a_record(enum kafka_error error)
@@ -128,55 +118,96 @@ static bool is_error_of_a_record(enum kafka_error error)
            error == KAFKA_RECORD_LIST_TOO_LARGE || error == KAFKA_INVALID_TIMESTAMP;
 }
 
-static void end_outgoing_batch(struct job_producer *producer, int32_t index, enum kafka_error error,
-                               struct str detail)
+static void end_outgoing_job(struct outgoing_job *job, enum kafka_error error, struct str detail)
 {
-    struct outgoing_batch *batch = &producer->batches[index];
+    list_remove(&job->link);
+    job->batch = NULL;
+    job->error = error;
+    job->detail = detail.length == 0 ? NULL : arena_str_dup(job->send->arena, detail);
+    if (--job->send->open_count == 0)
+        job->send->done(job->send);
+}
 
-    if (is_error_of_a_record(error) && batch->count > 1) {
-        split_refused_batch(producer, batch);
-        return;
+/* A leader refuses a whole batch for one bad record. Halving the batch finds that record. */
+static void split_refused_batch(struct job_producer *producer, struct outgoing_batch *batch)
+{
+    while (!list_is_empty(&batch->jobs)) {
+        struct outgoing_job *job = OUTGOING_JOB(batch->jobs.previous);
+
+        job->batch = NULL;
+        job->batch_jobs_max = batch->count / 2;
+        list_remove(&job->link);
+        list_push_front(&producer->waiting, &job->link);
     }
-    /* Later jobs must not overtake a retry, and should not wait for one timeout after another. */
-    if (error != KAFKA_NONE && !is_error_of_a_record(error)) {
-        LIST_FOR_EACH (link, &producer->waiting) {
-            if (is_job_for(OUTGOING_JOB(link), &producer->topics[index]))
-                end_outgoing_job(OUTGOING_JOB(link), error, detail);
+}
+
+/* Later jobs must not overtake a failed one of their send, and should not wait for one timeout after another.
+ * But each send gets its own time to find a leader. */
+static void fail_following_jobs(struct job_producer *producer, const struct outgoing_batch *batch,
+                                enum kafka_error error, struct str detail)
+{
+    int64_t begun_until_ms = is_error_of_leadership(error) ? batch_begun_ms(batch) : INT64_MAX;
+
+    LIST_FOR_EACH (link, &producer->waiting) {
+        struct outgoing_job *job = OUTGOING_JOB(link);
+
+        if (have_same_partition(job, first_job_of(batch)) && job->send->begun_ms <= begun_until_ms)
+            end_outgoing_job(job, error, detail);
+    }
+}
+
+static void end_outgoing_batch(struct job_producer *producer, struct outgoing_batch *batch,
+                               struct attempted_batch result)
+{
+    list_remove(&batch->link);
+    producer->batch_count--;
+    if (is_error_of_a_record(result.error) && batch->count > 1) {
+        if (!batch->is_in_doubt) {
+            split_refused_batch(producer, batch);
+            return;
         }
+        /* A leader would not recognize the halves as a retry. */
+        result = (struct attempted_batch){.error = KAFKA_NOT_LEADER_OR_FOLLOWER};
     }
+    if (result.error != KAFKA_NONE && !is_error_of_a_record(result.error))
+        fail_following_jobs(producer, batch, result.error, result.detail);
     LIST_FOR_EACH (link, &batch->jobs) {
         struct outgoing_job *job = OUTGOING_JOB(link);
 
-        if (producer->leader != producer->outbox->queues->admin->api->node_id)
-            job->send->forwarded_bytes += outgoing_job_bytes(job);
-        end_outgoing_job(job, error, detail);
+        job->offset = result.base_offset++;
+        job->send->sent_bytes += outgoing_job_bytes(job);
+        end_outgoing_job(job, result.error, result.detail);
     }
 }
 
-static void note_job_offsets(struct outgoing_batch *batch, int64_t offset)
+static void fail_job_request(struct job_producer *producer, enum kafka_error error)
 {
-    LIST_FOR_EACH (link, &batch->jobs)
-        OUTGOING_JOB(link)->offset = offset++;
+    LIST_FOR_EACH (link, &producer->batches)
+        end_outgoing_batch(producer, OUTGOING_BATCH(link), (struct attempted_batch){.error = error});
 }
 
-static void take_batch_result(struct job_producer *producer, int32_t index)
+/* The batches that need another attempt stay in the request. */
+static void take_attempt_results(struct job_producer *producer)
 {
-    const struct outgoing_job *job = OUTGOING_JOB(producer->batches[index].jobs.next);
+    const struct attempted_batch *result = producer->attempt.batches;
 
-    for (int32_t t = 0; t < producer->response.responses_count; t++) {
-        const struct produce_response_topic_produce_response *topic = &producer->response.responses[t];
+    LIST_FOR_EACH (link, &producer->batches) {
+        struct outgoing_batch *batch = OUTGOING_BATCH(link);
 
-        for (int32_t p = 0; p < topic->partition_responses_count; p++) {
-            const struct produce_response_partition_produce_response *part = &topic->partition_responses[p];
-
-            if (part->index == job->partition && str_equal(topic->name, job->topic)) {
-                note_job_offsets(&producer->batches[index], part->base_offset);
-                end_outgoing_batch(producer, index, part->error_code, part->error_message);
-                return;
-            }
-        }
+        if (is_error_of_leadership(result->error) && producer->outbox->queues->stopped_ms == 0 &&
+            queue_time_ms() - batch_begun_ms(batch) < OUTBOX_RETRIES_END_MS)
+            batch->is_in_doubt |= result->may_be_stored;
+        else
+            end_outgoing_batch(producer, batch, *result);
+        result++;
     }
-    end_outgoing_batch(producer, index, KAFKA_NETWORK_EXCEPTION, str_null());
+}
+
+/* Later jobs get another producer. */
+static void retire_job_producer(struct job_producer *producer)
+{
+    hashmap_remove(producer->outbox->producers, producer->key);
+    list_remove(&producer->link);
 }
 
 /* ---- a producer's steps ---- */
@@ -185,254 +216,361 @@ static void free_job_producer(struct job_producer *producer)
 {
     principal_unref(producer->user);
     arena_free(producer->arena);
+    arena_free(producer->attempt_arena);
     free(producer);
 }
 
-static void submit_producer_step(struct job_producer *producer, void (*run)(struct user_job *step))
+static void submit_producer_step(struct job_producer *producer, int32_t delay_ms,
+                                 void (*run)(struct user_job *step))
 {
     producer->step.run = run;
-    user_workers_submit(producer->outbox->workers, producer->user->name, 0, &producer->step);
+    user_workers_submit(producer->outbox->workers, producer->user->name, delay_ms, &producer->step);
 }
 
-static void end_job_request(struct job_producer *producer, enum pst_status status)
+/* The caller holds the lock, and this function releases it. */
+static void continue_job_producer(struct job_producer *producer)
 {
     struct job_outbox *outbox = producer->outbox;
-    enum kafka_error error = error_of_send(outbox->queues->admin->api, API_PRODUCE, status);
-    bool is_idle;
+    bool is_idle = producer->batch_count == 0 && list_is_empty(&producer->waiting);
 
-    pthread_mutex_lock(&outbox->lock);
-    for (int32_t i = 0; i < producer->request.topic_data_count; i++) {
-        record_batch_builder_free(producer->batches[i].builder);
-        if (error == KAFKA_NONE)
-            take_batch_result(producer, i);
-        else
-            end_outgoing_batch(producer, i, error, str_null());
-    }
-    is_idle = list_is_empty(&producer->waiting);
-    if (is_idle)
-        hashmap_remove(outbox->producers, producer->key);
+    if (is_idle && !producer->is_abandoned)
+        retire_job_producer(producer);
+    if (is_idle && producer->identity.producer_id != 0 && outbox->spare_count < OUTBOX_SPARE_IDS_MAX)
+        outbox->spare_ids[outbox->spare_count++] = producer->identity;
+    if (producer->batch_count > 0)
+        submit_producer_step(producer, OUTBOX_RETRY_MS, attempt_job_request);
+    else if (!is_idle)
+        submit_producer_step(producer, 0, produce_waiting_jobs);
     pthread_mutex_unlock(&outbox->lock);
     if (is_idle)
         free_job_producer(producer);
-    else
-        submit_producer_step(producer, produce_waiting_jobs);
 }
 
-static void read_forwarded_jobs_response(struct user_job *step)
+static void job_attempt_ended(struct produce_attempt *attempt)
 {
-    struct job_producer *producer = CONTAINER_OF(step, struct job_producer, step);
+    struct job_producer *producer = CONTAINER_OF(attempt, struct job_producer, attempt);
 
-    peer_calls_decode(&producer->calls, producer->arena);
-    end_job_request(producer, producer->call.status);
-}
-
-static void forwarded_jobs_answered(void *producer)
-{
-    submit_producer_step(producer, read_forwarded_jobs_response);
-}
-
-/* No thread waits for another broker, which may be down. */
-static void forward_job_request(struct job_producer *producer)
-{
-    producer->call = (struct peer_call){producer->leader, API_PRODUCE, OUTBOX_PRODUCE_VERSION,
-                                        &producer->request, .response = &producer->response};
-    producer->calls = (struct peer_calls){.api = producer->outbox->queues->admin->api,
-                                          .user = producer->user,
-                                          .at = &producer->call,
-                                          .count = 1,
-                                          .timeout_ms = OUTBOX_TIMEOUT_MS,
-                                          .skips_audit = true};
-    peer_calls_send(&producer->calls, forwarded_jobs_answered, producer);
-}
-
-/* Returns NULL if the job has to wait for the next request. */
-static struct outgoing_batch *batch_for_job(struct job_producer *producer, const struct outgoing_job *job)
-{
-    int32_t count = producer->request.topic_data_count;
-    struct outgoing_batch *batch = producer->batches;
-
-    for (int32_t i = 0; i < count; i++, batch++) {
-        if (is_job_for(job, &producer->topics[i]))
-            return batch->count < batch->count_max ? batch : NULL;
-    }
-    if (count == OUTBOX_BATCHES_MAX)
-        return NULL;
-    *batch = (struct outgoing_batch){.count_max = job->batch_jobs_max, .data.index = job->partition};
-    list_init(&batch->jobs);
-    producer->topics[producer->request.topic_data_count++] = (struct produce_request_topic_produce_data){
-        .name = job->topic, .partition_data = &batch->data, .partition_data_count = 1};
-    return batch;
-}
-
-static void take_waiting_jobs(struct job_producer *producer)
-{
-    size_t bytes = 0;
-
-    producer->request = (struct produce_request){
-        .acks = -1, .timeout_ms = INTERNAL_PRODUCE_TIMEOUT_MS, .topic_data = producer->topics};
     pthread_mutex_lock(&producer->outbox->lock);
-    while (bytes < OUTBOX_REQUEST_BYTES && !list_is_empty(&producer->waiting)) {
-        struct outgoing_job *job = OUTGOING_JOB(producer->waiting.next);
-        struct outgoing_batch *batch = batch_for_job(producer, job);
-
-        if (batch == NULL)
-            break;
-        list_remove(&job->link);
-        list_push_back(&batch->jobs, &job->link);
-        batch->count++;
-        bytes += outgoing_job_bytes(job);
-    }
-    pthread_mutex_unlock(&producer->outbox->lock);
+    producer->attempt_began_ms = 0;
+    take_attempt_results(producer);
+    continue_job_producer(producer);
 }
 
-static enum pst_status build_outgoing_batch(struct outgoing_batch *batch)
+static struct record_batch_settings settings_of_batch(const struct job_producer *producer,
+                                                      const struct outgoing_batch *batch)
 {
-    static const struct record_batch_settings settings = {.codec = COMPRESS_NONE,
-                                                          .producer_id = NO_PRODUCER_ID,
-                                                          .producer_epoch = -1,
-                                                          .base_sequence = NO_SEQUENCE,
-                                                          .size_max = INT32_MAX};
-    struct str bytes = str_null();
-    enum pst_status status;
+    const struct key_identity *key = &first_job_of(batch)->identity;
+    struct record_batch_settings settings = {.codec = COMPRESS_NONE, .size_max = INT32_MAX};
 
-    batch->builder = record_batch_builder_new();
-    if (batch->builder == NULL)
-        return PST_NOMEM;
-    record_batch_builder_reset(batch->builder, &settings);
+    if (key->producer_id != 0) {
+        settings.producer_id = key->producer_id;
+        settings.base_sequence = key->sequence;
+    } else if (producer->identity.producer_id != 0) {
+        settings.producer_id = producer->identity.producer_id;
+        settings.producer_epoch = producer->identity.epoch;
+    } else {
+        settings.producer_id = NO_PRODUCER_ID;
+        settings.producer_epoch = -1;
+        settings.base_sequence = NO_SEQUENCE;
+    }
+    return settings;
+}
+
+/* The attempt gets copies, because it may outlive the jobs. Returns false if out of memory. */
+static bool build_outgoing_batch(struct job_producer *producer, const struct outgoing_batch *batch,
+                                 struct record_batch_builder *builder, struct attempted_batch *ret)
+{
+    const struct record_batch_settings settings = settings_of_batch(producer, batch);
+    const struct outgoing_job *first = first_job_of(batch);
+    struct str bytes;
+
+    record_batch_builder_reset(builder, &settings);
     LIST_FOR_EACH (link, &batch->jobs) {
         const struct outgoing_job *job = OUTGOING_JOB(link);
 
-        status = record_batch_builder_add(batch->builder, job->send->time_ms, job->key, job->value,
-                                          job->headers, job->header_count);
-        if (status != PST_OK)
-            return status;
+        if (record_batch_builder_add(builder, job->send->time_ms, job->key, job->value, job->headers,
+                                     job->header_count) != PST_OK)
+            return false;
     }
-    status = record_batch_builder_finish(batch->builder, &bytes);
-    batch->data.records = (struct wire_records){.at = (const uint8_t *)bytes.at, .length = bytes.length};
-    return status;
+    if (record_batch_builder_finish(builder, &bytes) != PST_OK)
+        return false;
+    ret->topic = (struct str){arena_str_dup(producer->attempt_arena, first->topic), first->topic.length};
+    ret->partition = first->partition;
+    ret->bytes = (uint8_t *)arena_str_dup(producer->attempt_arena, bytes);
+    ret->size_bytes = (uint32_t)bytes.length;
+    return ret->topic.at != NULL && ret->bytes != NULL;
+}
+
+static bool build_job_attempt(struct job_producer *producer)
+{
+    struct produce_attempt *attempt = &producer->attempt;
+    struct record_batch_builder *builder = record_batch_builder_new();
+    bool is_built;
+
+    arena_clear(producer->attempt_arena);
+    *attempt = (struct produce_attempt){
+        .api = producer->outbox->queues->admin->api,
+        .user = producer->user,
+        .arena = producer->attempt_arena,
+        .batches = arena_array(producer->attempt_arena, producer->batch_count, sizeof *attempt->batches),
+        .done = job_attempt_ended};
+    is_built = builder != NULL && attempt->batches != NULL;
+    LIST_FOR_EACH (link, &producer->batches)
+        is_built = is_built && build_outgoing_batch(producer, OUTGOING_BATCH(link), builder,
+                                                    &attempt->batches[attempt->count++]);
+    record_batch_builder_free(builder);
+    return is_built;
+}
+
+static void attempt_job_request(struct user_job *step)
+{
+    struct job_producer *producer = CONTAINER_OF(step, struct job_producer, step);
+
+    if (producer->batch_count > 0 && build_job_attempt(producer)) {
+        producer->attempt_began_ms = queue_time_ms();
+        produce_attempt_begin(&producer->attempt);
+        return;
+    }
+    pthread_mutex_lock(&producer->outbox->lock);
+    fail_job_request(producer, QUEUE_NO_MEMORY);
+    continue_job_producer(producer);
+}
+
+/* ---- a new request; the caller holds the lock ---- */
+
+static bool is_same_name(struct str a, struct str b)
+{
+    return !str_is_null(a) && !str_is_null(b) && str_equal(a, b);
+}
+
+/* Each batch of a request succeeds or fails on its own, so a job must not be in another one than a job that
+ * it has to follow. `batch` is NULL for a new one. */
+static bool would_overtake(const struct outgoing_job *job, const struct outgoing_batch *batch)
+{
+    if (str_is_null(job->key) && str_is_null(job->id))
+        return false;
+    for (const struct outgoing_job *earlier = job->send->jobs; earlier < job; earlier++) {
+        if (earlier->batch != NULL && earlier->batch != batch && have_same_partition(earlier, job) &&
+            (is_same_name(earlier->key, job->key) || is_same_name(earlier->id, job->id)))
+            return true;
+    }
+    return false;
+}
+
+static struct outgoing_batch *find_shared_batch(struct job_producer *producer, const struct outgoing_job *job)
+{
+    if (job->identity.producer_id != 0)
+        return NULL;
+    LIST_FOR_EACH (link, &producer->batches) {
+        const struct outgoing_job *first = first_job_of(OUTGOING_BATCH(link));
+
+        if (first->identity.producer_id == 0 && have_same_partition(first, job))
+            return OUTGOING_BATCH(link);
+    }
+    return NULL;
+}
+
+/* Returns false if the job has to wait for the next request. */
+static bool take_waiting_job(struct job_producer *producer, struct outgoing_job *job)
+{
+    struct outgoing_batch *batch = find_shared_batch(producer, job);
+
+    if (batch != NULL ? batch->count >= first_job_of(batch)->batch_jobs_max
+                      : producer->batch_count == OUTBOX_BATCHES_MAX)
+        return false;
+    if (would_overtake(job, batch))
+        return false;
+    if (batch == NULL) {
+        batch = arena_alloc_zero(producer->arena, sizeof *batch);
+        if (batch == NULL) {
+            end_outgoing_job(job, QUEUE_NO_MEMORY, str_null());
+            return true;
+        }
+        list_init(&batch->jobs);
+        list_push_back(&producer->batches, &batch->link);
+        producer->batch_count++;
+    }
+    list_remove(&job->link);
+    list_push_back(&batch->jobs, &job->link);
+    job->batch = batch;
+    batch->count++;
+    return true;
+}
+
+/* A single node never retries a batch that it may have stored, so it needs no producer id. */
+static void advance_producer_identity(struct job_producer *producer)
+{
+    struct job_outbox *outbox = producer->outbox;
+    struct outbox_identity *identity = &producer->identity;
+    struct uuid random;
+
+    if (!in_cluster(outbox->queues->admin->api->peers))
+        return;
+    if (identity->producer_id == 0 && outbox->spare_count > 0)
+        *identity = outbox->spare_ids[--outbox->spare_count];
+    if (identity->producer_id != 0 && ++identity->epoch < INT16_MAX)
+        return;
+    random = uuid_random();
+    *identity = (struct outbox_identity){
+        PRODUCER_IDS_OF_OUTBOXES | (int64_t)(load_be64(random.bytes + 8) & PRODUCER_ID_SENDER_MASK), 0};
 }
 
 static void produce_waiting_jobs(struct user_job *step)
 {
     struct job_producer *producer = CONTAINER_OF(step, struct job_producer, step);
-    const struct broker_client client = http_broker_client(producer->outbox->queues->admin, producer->user,
-                                                           producer->arena, OUTBOX_TIMEOUT_MS);
-    enum pst_status status = PST_OK;
+    size_t bytes = 0;
 
     arena_clear(producer->arena);
-    take_waiting_jobs(producer);
-    for (int32_t i = 0; i < producer->request.topic_data_count && status == PST_OK; i++)
-        status = build_outgoing_batch(&producer->batches[i]);
-    if (status != PST_OK)
-        end_job_request(producer, status);
-    else if (producer->leader != client.api->node_id)
-        forward_job_request(producer);
-    else
-        end_job_request(producer,
-                        send_to_broker(&client, producer->leader, API_PRODUCE, OUTBOX_PRODUCE_VERSION,
-                                       &producer->request, &producer->response));
+    pthread_mutex_lock(&producer->outbox->lock);
+    advance_producer_identity(producer);
+    while (bytes < OUTBOX_REQUEST_BYTES && !list_is_empty(&producer->waiting)) {
+        struct outgoing_job *job = OUTGOING_JOB(producer->waiting.next);
+
+        bytes += outgoing_job_bytes(job);
+        if (!take_waiting_job(producer, job))
+            break;
+    }
+    pthread_mutex_unlock(&producer->outbox->lock);
+    attempt_job_request(step);
+}
+
+/* ---- on the HTTP server's thread ---- */
+
+static void watch_job_producers(struct job_outbox *outbox);
+
+/* The caller holds the lock. */
+static void abandon_job_producer(struct job_producer *producer)
+{
+    fail_job_request(producer, KAFKA_REQUEST_TIMED_OUT);
+    LIST_FOR_EACH (link, &producer->waiting)
+        end_outgoing_job(OUTGOING_JOB(link), KAFKA_REQUEST_TIMED_OUT, str_null());
+    retire_job_producer(producer);
+    producer->is_abandoned = true;
+}
+
+/* An append or a sync on a stalled disk has no deadline of its own. */
+static void on_outbox_watch(evutil_socket_t fd, short what, void *arg)
+{
+    struct job_outbox *outbox = arg;
+    bool has_slow_attempt = false;
+    bool has_producers;
+
+    (void)fd;
+    (void)what;
+    pthread_mutex_lock(&outbox->lock);
+    LIST_FOR_EACH (link, &outbox->all_producers) {
+        struct job_producer *producer = CONTAINER_OF(link, struct job_producer, link);
+        int64_t began_ms = producer->attempt_began_ms;
+        int64_t passed_ms = began_ms == 0 ? 0 : queue_time_ms() - began_ms;
+
+        has_slow_attempt |= passed_ms > OUTBOX_RETRIES_END_MS;
+        if (passed_ms > PRODUCE_ATTEMPT_MS)
+            abandon_job_producer(producer);
+    }
+    has_producers = !list_is_empty(&outbox->all_producers);
+    pthread_mutex_unlock(&outbox->lock);
+    if (has_slow_attempt)
+        user_workers_replace_stuck(outbox->workers);
+    outbox->is_watched = false;
+    if (has_producers)
+        watch_job_producers(outbox);
+}
+
+static void watch_job_producers(struct job_outbox *outbox)
+{
+    const struct timeval interval = {.tv_sec = OUTBOX_WATCH_SECONDS};
+
+    if (!outbox->is_watched)
+        outbox->is_watched = event_base_once(http_server_base(outbox->queues->server), -1, EV_TIMEOUT,
+                                             on_outbox_watch, outbox, &interval) == 0;
+}
+
+/* The mail arrives after the other requests of the server's turn, whose jobs then share the first request. */
+static void run_job_producer(struct mail *mail)
+{
+    struct job_producer *producer = CONTAINER_OF(mail, struct job_producer, start);
+
+    watch_job_producers(producer->outbox);
+    submit_producer_step(producer, 0, produce_waiting_jobs);
 }
 
 /* ---- finding a job's producer; the caller holds the lock, and NULL means out of memory ---- */
 
-static struct job_producer *start_job_producer(const struct job_send *send, int32_t leader, struct str key)
+static struct job_producer *start_job_producer(struct job_outbox *outbox, struct principal *user,
+                                               struct str key)
 {
     struct job_producer *producer = malloc(sizeof *producer + key.length);
 
     if (producer == NULL)
         return NULL;
-    *producer = (struct job_producer){.outbox = send->outbox,
-                                      .user = principal_ref(send->user),
-                                      .leader = leader,
-                                      .arena = arena_new(OUTBOX_ARENA_BYTES_MAX)};
+    *producer = (struct job_producer){.outbox = outbox,
+                                      .user = principal_ref(user),
+                                      .start.deliver = run_job_producer,
+                                      .arena = arena_new(OUTBOX_ARENA_BYTES_MAX),
+                                      .attempt_arena = arena_new(OUTBOX_ARENA_BYTES_MAX)};
     producer->key = str_of_bytes(memcpy(producer->text, key.at, key.length), key.length);
     list_init(&producer->waiting);
-    if (producer->arena == NULL || hashmap_put(send->outbox->producers, producer->key, producer) != PST_OK) {
+    list_init(&producer->batches);
+    if (producer->arena == NULL || producer->attempt_arena == NULL ||
+        hashmap_put(outbox->producers, producer->key, producer) != PST_OK) {
         free_job_producer(producer);
         return NULL;
     }
-    submit_producer_step(producer, produce_waiting_jobs);
+    list_push_back(&outbox->all_producers, &producer->link);
+    http_server_post(outbox->queues->server, &producer->start);
     return producer;
 }
 
 /* The key has the host, because ACLs can depend on it. */
-static struct job_producer *job_producer_for(const struct job_send *send, int32_t leader)
+static struct job_producer *job_producer_for(struct job_outbox *outbox, struct principal *user,
+                                             int32_t leader)
 {
     struct job_producer *producer = NULL;
     struct buf key;
 
+    if (outbox->workers == NULL && user_workers_new(OUTBOX_THREADS_PER_USER, &outbox->workers) != PST_OK)
+        return NULL;
     buf_init(&key, OUTBOX_ARENA_BYTES_MAX);
     buf_put_be32(&key, (uint32_t)leader);
-    buf_append_str(&key, send->user->host);
+    buf_append_str(&key, user->host);
     buf_put_u8(&key, ' ');
-    buf_append_str(&key, send->user->name);
-    if (key.status == PST_OK && (producer = hashmap_get(send->outbox->producers, buf_view(&key))) == NULL)
-        producer = start_job_producer(send, leader, buf_view(&key));
+    buf_append_str(&key, user->name);
+    if (key.status == PST_OK && (producer = hashmap_get(outbox->producers, buf_view(&key))) == NULL)
+        producer = start_job_producer(outbox, user, buf_view(&key));
     buf_free(&key);
     return producer;
 }
 
-/* *producer is that of the send's previous job, or NULL. */
-static enum kafka_error enqueue_outgoing_job(struct outgoing_job *job, const struct metadata_image *image,
-                                             struct job_producer **producer)
-{
-    const struct metadata_topic *topic = metadata_topic_find(image, job->topic);
-    struct job_outbox *outbox = job->send->outbox;
-    int32_t leader;
-
-    if (outbox->workers == NULL && user_workers_new(OUTBOX_THREADS_PER_USER, &outbox->workers) != PST_OK)
-        return QUEUE_NO_MEMORY;
-    if (topic == NULL || job->partition >= topic->partition_count)
-        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    leader = topic->partitions[job->partition]->leader;
-    if (leader == METADATA_NO_LEADER)
-        return KAFKA_LEADER_NOT_AVAILABLE;
-    if (*producer == NULL || (*producer)->leader != leader)
-        *producer = job_producer_for(job->send, leader);
-    if (*producer == NULL)
-        return QUEUE_NO_MEMORY;
-    list_push_back(&(*producer)->waiting, &job->link);
-    job->send->open_count++;
-    return KAFKA_NONE;
-}
-
 /* ---- sends ---- */
-
-static void begin_send_attempt(struct job_send *send)
-{
-    struct job_outbox *outbox = send->outbox;
-    const struct metadata_image *image = metadata_acquire(outbox->queues->admin->api->metadata);
-    struct job_producer *producer = NULL;
-
-    pthread_mutex_lock(&outbox->lock);
-    for (struct outgoing_job *job = send->jobs; job < send->jobs + send->count; job++) {
-        if (!job_needs_leader(job))
-            continue;
-        job->detail = NULL;
-        job->error = enqueue_outgoing_job(job, image, &producer);
-    }
-    metadata_release(image);
-    if (send->open_count == 0)
-        end_send_attempt(send);
-    pthread_mutex_unlock(&outbox->lock);
-}
-
-static void retry_job_send(struct user_job *retry)
-{
-    begin_send_attempt(CONTAINER_OF(retry, struct job_send, retry));
-}
 
 void job_outbox_send(struct job_outbox *outbox, struct job_send *send)
 {
-    send->outbox = outbox;
+    const struct metadata_image *image = metadata_acquire(outbox->queues->admin->api->metadata);
+    struct job_producer *producer = NULL;
+    int32_t previous_leader = METADATA_NO_LEADER;
+
+    pthread_mutex_lock(&outbox->lock);
     send->begun_ms = queue_time_ms();
     send->open_count = 0;
     for (struct outgoing_job *job = send->jobs; job < send->jobs + send->count; job++) {
+        int32_t leader = leader_of_partition(image, job->topic, job->partition);
+
+        if (producer == NULL || leader != previous_leader)
+            producer = job_producer_for(outbox, send->user, leader);
+        previous_leader = leader;
         job->send = send;
-        job->error = KAFKA_LEADER_NOT_AVAILABLE;
         job->batch_jobs_max = OUTBOX_BATCH_JOBS_MAX;
+        if (producer == NULL) {
+            job->error = QUEUE_NO_MEMORY;
+            continue;
+        }
+        list_push_back(&producer->waiting, &job->link);
+        send->open_count++;
     }
-    begin_send_attempt(send);
+    if (send->open_count == 0)
+        send->done(send);
+    pthread_mutex_unlock(&outbox->lock);
+    metadata_release(image);
 }
 
 struct job_outbox *job_outbox_new(struct http_queues *queues)
@@ -442,6 +580,7 @@ struct job_outbox *job_outbox_new(struct http_queues *queues)
     if (outbox == NULL)
         return NULL;
     *outbox = (struct job_outbox){.queues = queues, .producers = hashmap_new()};
+    list_init(&outbox->all_producers);
     pthread_mutex_init(&outbox->lock, NULL);
     if (outbox->producers != NULL)
         return outbox;
@@ -449,11 +588,14 @@ struct job_outbox *job_outbox_new(struct http_queues *queues)
     return NULL;
 }
 
+/* The thread that has called the last `done` may still hold the lock. */
 void job_outbox_free(struct job_outbox *outbox)
 {
     if (outbox == NULL)
         return;
     user_workers_free(outbox->workers);
+    pthread_mutex_lock(&outbox->lock);
+    pthread_mutex_unlock(&outbox->lock);
     hashmap_free(outbox->producers);
     pthread_mutex_destroy(&outbox->lock);
     free(outbox);

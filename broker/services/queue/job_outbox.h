@@ -1,12 +1,11 @@
-/* Produces the jobs that HTTP users send. A user has one Produce request under way for each leader. Jobs that
- * arrive meanwhile wait without a thread, and share the next request. The requests are the user's own, so the
- * permissions, limits and schema validation of any producer apply. Thread: any; only the last function
- * blocks. */
+/* Produces the jobs that HTTP users send. A user has one request under way for each leader. Jobs that arrive
+ * meanwhile wait without a thread, and share the next request. The permissions, limits and schema validation
+ * of any producer apply. Thread: any; only the last function blocks. */
 #ifndef PENSTOCK_BROKER_SERVICES_QUEUE_JOB_OUTBOX_H
 #define PENSTOCK_BROKER_SERVICES_QUEUE_JOB_OUTBOX_H
 
-#include "broker/core/quota/user_workers.h"
 #include "broker/services/queue/queue_state.h"
+#include "protocol/idempotency_key.h"
 #include "protocol/record_batch.h"
 
 struct outgoing_job {
@@ -16,6 +15,8 @@ struct outgoing_job {
     const struct record_header *headers;
     struct str key;
     struct str value;
+    struct str id; /* that the headers give or cancel; may be null */
+    struct key_identity identity;
 
     /* out */
     enum kafka_error error; /* after a retriable one, the job may be stored nevertheless */
@@ -25,6 +26,7 @@ struct outgoing_job {
     /* private */
     struct job_send *send;
     struct list link;
+    const struct outgoing_batch *batch; /* NULL unless the job is in a request */
     uint32_t batch_jobs_max;
 };
 
@@ -38,18 +40,17 @@ struct job_send {
     /* Called once, on any thread, when each job is committed or has failed. It must not block. */
     void (*done)(struct job_send *send);
 
-    size_t forwarded_bytes; /* grows by what has gone to other leaders */
+    size_t sent_bytes; /* grows by what has gone to a leader */
 
     /* private */
-    struct job_outbox *outbox;
-    struct user_job retry;
     int64_t begun_ms;
     uint32_t open_count;
 };
 
 /* Borrows `queues`. Returns NULL if out of memory. */
 struct job_outbox *job_outbox_new(struct http_queues *queues);
-/* Jobs for one partition are stored in their order. A change of leader is retried for a few seconds. */
+/* Jobs for one partition that share a key or an id are stored in their order. A change of leader is retried
+ * for a few seconds, which stores no job twice. */
 void job_outbox_send(struct job_outbox *outbox, struct job_send *send);
 /* Call it after the last `done`. Accepts NULL. */
 void job_outbox_free(struct job_outbox *outbox);

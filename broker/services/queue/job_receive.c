@@ -2,14 +2,16 @@
 
 #include "broker/core/quota/quotas.h"
 #include "broker/services/http/api_read.h"
+#include "broker/services/http/http_login.h"
 #include "broker/services/queue/queue_member.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <event2/event.h>
 
-#define RECEIVE_BYTES_MAX   (1 << 20) /* of batches; the first may be larger */
-#define BUSY_RECEIVES_MAX   16u       /* of a member; polls may add as many again */
+#define RECEIVE_BYTES_MAX   (1 << 20)   /* of batches; the first may be larger */
+#define BRIEF_FETCH_BYTES   (16u << 10) /* of batches; reading them costs less than waking a thread */
+#define BUSY_RECEIVES_MAX   16u         /* of a member; polls may add as many again */
 #define RECEIVE_RETRY_MS    50
 #define RECEIVE_ERROR_MS    5000 /* a receive reports no error sooner, because most pass */
 #define POLL_WAIT_MS        1000 /* the next poll includes new partitions */
@@ -105,13 +107,25 @@ static void end_receive_wait(struct job_receive *receive)
     http_unwatch_client(receive->call);
 }
 
-/* The receive belongs to the pool afterwards. */
+static void resume_receive(struct job_receive *receive)
+{
+    receive->has_waited |= queue_time_ms() - receive->begun_ms > RECEIVE_RETRY_MS;
+    receive->is_brief = (receive->fetch == NULL || receive->fetch->batch_bytes <= BRIEF_FETCH_BYTES) &&
+                        (!receive->has_waited || http_login_is_quick(receive->call));
+    if (receive->is_brief)
+        http_resume_briefly(receive->call, receive->done);
+    else
+        http_resume(receive->call, receive->done);
+}
+
+/* The receive may belong to the pool afterwards. */
 static void finish_receive(struct job_receive *receive, enum kafka_error error)
 {
     end_receive_wait(receive);
     receive->error = error;
-    receive->has_waited |= queue_time_ms() - receive->begun_ms > RECEIVE_RETRY_MS;
-    http_resume(receive->call, receive->done);
+    receive->is_finished = receive->is_accepting;
+    if (!receive->is_accepting)
+        resume_receive(receive);
 }
 
 /* Finishes the receive. Returns false, and leaves the fetch to the caller, if the client has left. */
@@ -273,7 +287,7 @@ static void end_receive_round(struct job_receive *receive)
     enum kafka_error final_error = final_member_error(receive->member);
 
     set_receive_busy(receive, false);
-    if (final_error != KAFKA_NONE)
+    if (final_error != KAFKA_NONE || receive->must_not_wait)
         finish_receive(receive, final_error);
     else if (passed_ms < receive->wait_ms)
         begin_receive_wait(receive, receive->wait_ms - passed_ms);
@@ -425,6 +439,40 @@ void job_receive_note_acks(struct principal *user, const struct job_acks *acks)
     metadata_release(image);
 }
 
+static void take_accepted_jobs(struct mail *mail)
+{
+    struct job_receive *receive = CONTAINER_OF(mail, struct job_receive, accepted_mail);
+    struct queue_member *member = receive->member;
+
+    job_receive_note_acks(receive->call->principal, &receive->accepted->acks);
+    receive->is_accepting = false;
+    if (receive->is_finished) {
+        resume_receive(receive);
+    } else if (receipt_list_status(receive->accepted) == 503) {
+        receive->must_not_wait = true;
+        if (receive->timer != NULL) {
+            finish_receive(receive, KAFKA_NONE);
+            advance_receives(member);
+        }
+    }
+}
+
+static void post_accepted_jobs(struct job_acks *acks)
+{
+    struct job_receive *receive = CONTAINER_OF(acks, struct receipt_list, acks)->call->state;
+
+    http_server_post(acks->queues->server, &receive->accepted_mail);
+}
+
+/* A leader gets the receipts before the fetch, so an ordered queue can give out the next job of their key. */
+static void begin_accepting_jobs(struct job_receive *receive)
+{
+    receive->is_accepting = true;
+    receive->accepted_mail.deliver = take_accepted_jobs;
+    receive->accepted->acks.done = post_accepted_jobs;
+    job_acks_send(&receive->accepted->acks);
+}
+
 /* ---- the start ---- */
 
 static void receive_has_arrived(struct mail *mail)
@@ -434,6 +482,8 @@ static void receive_has_arrived(struct mail *mail)
     const struct member_name name = {receive->call->principal, receive->group, receive->topic};
     enum kafka_error error = KAFKA_BROKER_NOT_AVAILABLE;
 
+    if (receive->accepted != NULL)
+        begin_accepting_jobs(receive);
     if (queues->stopped_ms == 0)
         error = queue_member_get(queues, &name, review_member_receives, &receive->member);
     if (error == KAFKA_NONE)

@@ -1,6 +1,7 @@
 #include "broker/services/queue/queue_job.h"
 
 #include "broker/services/http/api_read.h"
+#include "protocol/idempotency_key.h"
 #include "protocol/ops/scheduled/headers.h"
 
 #define JOB_HEADERS_MAX 1000
@@ -66,6 +67,8 @@ static void read_job_fields(struct json_reader *reader, struct queue_job *job)
             has_body = true;
         else if (str_equal_text(name, "id"))
             json_text(reader, &job->id);
+        else if (str_equal_text(name, "idempotency_key"))
+            json_text(reader, &job->idempotency_key);
         else if (str_equal_text(name, "delay_ms"))
             (void)(json_take_null(reader) || json_number(reader, &job->delay_ms));
         else if (str_equal_text(name, "headers"))
@@ -79,6 +82,9 @@ static void read_job_fields(struct json_reader *reader, struct queue_job *job)
         json_fail(reader, "a job needs the field body");
     if (!str_is_null(job->id) && (job->id.length == 0 || job->id.length > SCHEDULE_ID_BYTES_MAX))
         json_fail(reader, "a job's id has 1 to 255 bytes");
+    if (!str_is_null(job->idempotency_key) &&
+        (job->idempotency_key.length == 0 || job->idempotency_key.length > IDEMPOTENCY_KEY_BYTES_MAX))
+        json_fail(reader, "a job's idempotency_key has 1 to 255 bytes");
     if (job->delay_ms < 0 || job->delay_ms > SCHEDULE_NUMBER_MAX)
         json_fail(reader, "delay_ms is negative or too large");
 }

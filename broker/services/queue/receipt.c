@@ -58,13 +58,19 @@ bool receipt_parse(struct str text, struct receipt *ret)
     return ret->partition >= 0 && ret->offset >= 0;
 }
 
+/* One system call serves many fetches. getrandom(2) returns up to 256 bytes whole. */
 uint64_t receipt_new_secret(void)
 {
-    uint64_t secret;
-    ssize_t got = getrandom(&secret, sizeof secret, 0);
+    static _Thread_local uint64_t secrets[256 / sizeof(uint64_t)];
+    static _Thread_local size_t left;
 
-    BUG_ON(got != sizeof secret); /* never short (getrandom(2)) */
-    return secret;
+    if (left == 0) {
+        ssize_t got = getrandom(secrets, sizeof secrets, 0);
+
+        BUG_ON(got != sizeof secrets);
+        left = sizeof secrets / sizeof secrets[0];
+    }
+    return secrets[--left];
 }
 
 static pthread_once_t receipt_digest_once = PTHREAD_ONCE_INIT;

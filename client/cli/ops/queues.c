@@ -30,6 +30,7 @@ static const char usage[] =
 
 static const char examples[] = "  penstock queues create mail --max-attempts 3 --backoff 5s,1m\n"
                                "  penstock queues send mail 'welcome ann'\n"
+                               "  penstock queues send mail 'bill ann' --idempotency-key order-17\n"
                                "  penstock queues send mail 'remind ann' --id remind-ann --delay 1d\n"
                                "  penstock queues cancel mail remind-ann\n"
                                "  penstock queues receive mail -c 1\n"
@@ -59,6 +60,9 @@ static const struct cli_flag flags[] = {
      "how many brokers store each job (default: the broker's)"},
     {0, "id", "ID", CLI_TEXT(struct queues_command, id), "send",
      "names the job, which replaces a delayed job of that name"},
+    {0, "idempotency-key", "TEXT", CLI_TEXT(struct queues_command, idempotency_key), "send",
+     "makes the command safe to repeat for five minutes: with the same TEXT and input, it stores only the "
+     "missing jobs"},
     {'k', "key", "KEY", CLI_TEXT(struct queues_command, key), "send", "the key of the jobs"},
     {0, "delay", "DURATION", CLI_DURATION(struct queues_command, delay_ms, 0, SCHEDULE_NUMBER_MAX), "send",
      "run the jobs this much later"},

@@ -9,7 +9,7 @@ struct queues_command {
     struct cli cli;
     const char *rules[QUEUE_RULE_COUNT]; /* as typed; NULL: not given */
     bool is_ordered, is_unordered;
-    const char *id, *key, *ack, *exec, *doubt;
+    const char *id, *idempotency_key, *key, *ack, *exec, *doubt;
     int64_t delay_ms, count, rate, jobs, timeout_ms;
     bool exits_at_end, skips_missing;
 

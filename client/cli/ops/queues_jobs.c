@@ -2,6 +2,7 @@
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/lines.h"
+#include "client/cli/ops/keyed_sender.h"
 #include "client/cli/ops/queues.h"
 #include "protocol/ops/redrive/redrive.h"
 #include "protocol/ops/scheduled/headers.h"
@@ -14,6 +15,7 @@
 struct job_sender {
     const struct queues_command *command;
     struct pst_producer *producer;
+    struct keyed_sender *keyed; /* NULL without an idempotency key */
     int32_t partition_count;
     uint32_t turn;
     _Atomic uint64_t stored; /* jobs */
@@ -38,11 +40,30 @@ static struct pst_header text_header(const char *name, const char *value)
     return (struct pst_header){name, strlen(name), value, strlen(value)};
 }
 
-static bool produce_to_queue(struct job_sender *sender, enum queue_topic which, struct pst_record record)
+/* Leaves *ret empty without an idempotency key. */
+static bool find_key_identity(const struct job_sender *sender, uint64_t number, struct key_identity *ret)
+{
+    *ret = (struct key_identity){0};
+    if (sender->keyed == NULL || key_identity_of(str_of(sender->command->idempotency_key), number, ret))
+        return true;
+    cli_error(&sender->command->cli, "out of memory");
+    return false;
+}
+
+static bool produce_to_queue(struct job_sender *sender, enum queue_topic which, struct pst_record record,
+                             struct key_identity identity)
 {
     char topic[QUEUE_TOPIC_BYTES];
     struct pst_error error;
+    int64_t offset;
 
+    if (identity.producer_id != 0) {
+        if (!keyed_sender_send(sender->keyed, which, &record, identity, &offset))
+            return false;
+        sender->last_offset = offset;
+        sender->stored++;
+        return true;
+    }
     record.topic = queue_topic_name(str_of(sender->command->cli.argv[1]), which, topic).at;
     if (pst_produce(sender->producer, &record, NULL, &error) == 0)
         return !sender->has_failed;
@@ -57,7 +78,7 @@ static bool flush_sent_jobs(struct job_sender *sender)
     return !sender->has_failed;
 }
 
-static bool cancel_job_below(struct job_sender *sender, int64_t offset)
+static bool cancel_job_below(struct job_sender *sender, int64_t offset, struct key_identity identity)
 {
     struct pst_header headers[2] = {text_header(HEADER_CANCEL_ID, sender->command->id)};
     struct pst_record record = PST_RECORD_INIT;
@@ -68,23 +89,26 @@ static bool cancel_job_below(struct job_sender *sender, int64_t offset)
     record.partition = 0;
     record.headers = headers;
     record.header_count = 2;
-    if (!produce_to_queue(sender, QUEUE_DELAYED, record) || !flush_sent_jobs(sender))
+    if (!produce_to_queue(sender, QUEUE_DELAYED, record, identity) || !flush_sent_jobs(sender))
         return false;
     sender->stored--; /* that record is no job */
     return true;
 }
 
 /* struct job_route explains the three writes. */
-static bool replace_delayed_job(struct job_sender *sender, struct pst_record record)
+static bool replace_delayed_job(struct job_sender *sender, struct pst_record record,
+                                struct key_identity identity)
 {
+    struct key_identity mark_identity;
     int64_t mark;
 
-    if (!cancel_job_below(sender, 0))
+    if (!find_key_identity(sender, KEY_NUMBER_OF_MARK, &mark_identity) ||
+        !cancel_job_below(sender, 0, mark_identity))
         return false;
     mark = sender->last_offset;
-    if (!produce_to_queue(sender, QUEUE_JOBS, record) || !flush_sent_jobs(sender))
+    if (!produce_to_queue(sender, QUEUE_JOBS, record, identity) || !flush_sent_jobs(sender))
         return false;
-    if (cancel_job_below(sender, mark))
+    if (cancel_job_below(sender, mark, (struct key_identity){0}))
         return true;
     cli_error(&sender->command->cli, QUEUE_NOT_REPLACED);
     return false;
@@ -93,12 +117,17 @@ static bool replace_delayed_job(struct job_sender *sender, struct pst_record rec
 static bool send_one_job(struct job_sender *sender, struct str body)
 {
     const struct queues_command *command = sender->command;
-    struct job_route route = queue_route_job(str_of(command->id), str_of(command->key), command->delay_ms,
-                                             sender->partition_count, sender->turn++);
+    struct key_identity identity;
+    struct job_route route;
     struct pst_record record = PST_RECORD_INIT;
     struct pst_header headers[2];
     char delay[24];
 
+    if (!find_key_identity(sender, sender->stored, &identity)) /* those jobs are sent one by one */
+        return false;
+    route =
+        queue_route_job(str_of(command->id), str_of(command->key), command->delay_ms, sender->partition_count,
+                        sender->keyed != NULL ? (uint32_t)identity.sequence : sender->turn++);
     snprintf(delay, sizeof delay, "%" PRId64, command->delay_ms);
     if (command->id != NULL)
         headers[record.header_count++] = text_header(HEADER_ID, command->id);
@@ -111,8 +140,8 @@ static bool send_one_job(struct job_sender *sender, struct str body)
     record.value = body.at;
     record.value_bytes = body.length;
     if (route.cancels_id)
-        return replace_delayed_job(sender, record);
-    return produce_to_queue(sender, route.topic, record);
+        return replace_delayed_job(sender, record, identity);
+    return produce_to_queue(sender, route.topic, record, identity);
 }
 
 static bool send_input_jobs(struct job_sender *sender)
@@ -152,6 +181,9 @@ int queues_send(void *arg)
         return cli_usage(cli, "--id names one job, so give exactly one BODY");
     if (command->id != NULL && check_job_id(cli, command->id) != CLI_OK)
         return CLI_USAGE;
+    if (command->idempotency_key != NULL &&
+        (command->idempotency_key[0] == '\0' || strlen(command->idempotency_key) > IDEMPOTENCY_KEY_BYTES_MAX))
+        return cli_usage(cli, "an idempotency key has 1 to %d bytes", IDEMPOTENCY_KEY_BYTES_MAX);
     if (command->id != NULL && !cli_set(cli, "acks", "all"))
         return CLI_FAILED;
     if (queues_open(command) != CLI_OK || !cli_partition_count(cli, cli->argv[1], &sender.partition_count))
@@ -160,14 +192,19 @@ int queues_send(void *arg)
         cli_report_error(cli, "producer", &error);
         return CLI_FAILED;
     }
-    is_sent = cli->argc > 2 || send_input_jobs(&sender);
+    is_sent = command->idempotency_key == NULL ||
+              (sender.keyed = keyed_sender_new(&command->sender, cli->argv[1])) != NULL;
+    is_sent = is_sent && (cli->argc > 2 || send_input_jobs(&sender));
     for (int i = 2; i < cli->argc && is_sent; i++)
         is_sent = send_one_job(&sender, str_of(cli->argv[i]));
     is_sent = flush_sent_jobs(&sender) && is_sent;
     pst_producer_free(sender.producer);
+    keyed_sender_free(sender.keyed);
     if (!is_sent && sender.stored > 0)
-        cli_error(cli, "jobs that were sent: %" PRIu64 "; sending the same input again would repeat them",
-                  atomic_load(&sender.stored));
+        cli_error(cli, "jobs that were sent: %" PRIu64 "; sending the same input again %s",
+                  atomic_load(&sender.stored),
+                  command->idempotency_key == NULL ? "would repeat them"
+                                                   : "skips those of the last five minutes");
     return is_sent ? CLI_OK : CLI_FAILED;
 }
 

@@ -245,7 +245,7 @@ def the_manuals_worker_goes_on_beside_a_slow_job() -> None:
     queue.put({"body": "slow"})
     with subprocess.Popen(["node", path, "http://127.0.0.1:%d" % broker.http_port], stdout=subprocess.PIPE) as process:
         try:
-            await_waiting(broker, 9)
+            wait_for(lambda: broker.get("/queues/mail")["status"]["running"] == 1, "the slow job", 60)
             queue.put({"body": None}, {"body": "quick"})
             wanted = {"ready": 0, "running": 1, "dead": 1}
             wait_for(lambda: wanted.items() <= broker.get("/queues/mail")["status"].items(), "the end of the other jobs", 60)
@@ -253,6 +253,24 @@ def the_manuals_worker_goes_on_beside_a_slow_job() -> None:
             process.kill()
         assert process.stdout.read() == b"quick\n"
     await_waiting(broker, 0)
+
+
+def a_receive_accepts_the_previous_jobs() -> None:
+    queue = create_queue(broker, "carried", ordered=True, partitions=1)
+    queue.put(*({"body": body, "key": "k"} for body in "abc"))
+    first = [queue.take(1)[0]["receipt"]]
+    status, found = answer_of(queue.begin("receive", accept=first, wait_ms=60000))
+    assert (status, found["succeeded"], found["failed"], [job["body"] for job in found["jobs"]]) == (200, 1, [], ["b"]), found
+    second = [found["jobs"][0]["receipt"]]
+    status, found = answer_of(queue.begin("receive", accept=first))
+    assert (status, found["jobs"], [(one["receipt"], one["status"]) for one in found["failed"]]) == (200, [], [(first[0], 409)]), found
+    assert answer_of(queue.begin("receive", accept=[*second, "wrong"]))[1]["field"] == "accept"
+    assert answer_of(queue.begin("receive", accept=second * 101))[0] == 400 and queue.receive() == []
+    third = [answer_of(queue.begin("receive", accept=second, wait_ms=60000))[1]["jobs"][0]["receipt"]]
+    waiting = queue.begin("receive", accept=third, wait_ms=60000)
+    wait_for(lambda: broker.get("/queues/carried")["status"]["running"] == 0, "the acknowledgement, which does not wait for a job")
+    queue.put({"body": "d"})
+    assert answer_of(waiting)[1]["jobs"][0]["body"] == "d"
 
 
 def only_stored_results_are_confirmed() -> None:
@@ -264,6 +282,8 @@ def only_stored_results_are_confirmed() -> None:
     worker.settle("accept", jobs[:1])
     faulty.fail("pwritev", STATE_TOPIC, "ENOSPC")
     assert worker.send("accept", jobs[1:2])[0] == 503
+    status, found = answer_of(worker.begin("receive", topic="faults", accept=[jobs[1]["receipt"]], wait_ms=60000))
+    assert (status, found["succeeded"], "jobs" in found) == (503, 0, False), found
     faulty.work()
     wait_for(lambda: worker.send("accept", jobs[1:2])[0] == 200, "the coordinator")
     faulty.fail("*", STATE_TOPIC, "EIO")
@@ -334,6 +354,7 @@ run(a_worker_begins_a_long_job,
     a_client_that_leaves_uses_no_delivery, a_waiting_receive_keeps_its_own_limit_and_sees_new_partitions, compressed_jobs_come_in_bounded_responses,
     a_job_that_is_too_large_holds_up_no_other,
     transactions_follow_the_groups_isolation_level, offsets_that_compaction_has_removed_are_finished, a_damaged_job_can_be_rejected,
-    the_manuals_worker_goes_on_beside_a_slow_job, workers_take_no_partitions_from_consumers, a_plain_group_says_what_it_skips,
+    the_manuals_worker_goes_on_beside_a_slow_job,
+    a_receive_accepts_the_previous_jobs, workers_take_no_partitions_from_consumers, a_plain_group_says_what_it_skips,
     only_stored_results_are_confirmed, members_leave_when_they_are_idle_or_the_broker_stops)
 broker.stop()

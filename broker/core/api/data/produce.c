@@ -22,6 +22,7 @@
 #include "common/bug.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/idempotency_key.h"
 #include "protocol/record_batch.h"
 
 #include <stdlib.h>
@@ -40,7 +41,8 @@ struct produce_ack {
 
 /* Checks the rules of the request, as opposed to those of the log: exactly one batch with magic 2, and no
  * zstd before version 7. */
-static enum kafka_error check_produce_records(const struct wire_records *records, int16_t version)
+static enum kafka_error check_produce_records(const struct wire_records *records, int16_t version,
+                                              bool *ret_has_key)
 {
     struct record_batch_info info;
     enum pst_status status;
@@ -56,6 +58,7 @@ static enum kafka_error check_produce_records(const struct wire_records *records
         return KAFKA_INVALID_RECORD; /* an incomplete batch, or more than one */
     if ((info.attributes & RECORD_BATCH_CODEC_MASK) == COMPRESS_ZSTD && version < 7)
         return KAFKA_UNSUPPORTED_COMPRESSION_TYPE;
+    *ret_has_key = producer_id_is_key(info.producer_id);
     return KAFKA_NONE;
 }
 
@@ -361,6 +364,7 @@ static void append_partition(struct produce *produce, const struct produce_reque
     };
     struct partition *partition = NULL;
     bool needs_verification = false;
+    bool has_key = false;
     enum kafka_error lookup_error = find_produced_partition(call, topic, data->index, &partition);
     enum kafka_error error;
 
@@ -369,13 +373,15 @@ static void append_partition(struct produce *produce, const struct produce_reque
         return;
     }
     /* Kafka's order: the topic and the permission, the records, acks, and only then the leadership. */
-    error = check_produce_records(&data->records, call->version);
+    error = check_produce_records(&data->records, call->version, &has_key);
     if (error == KAFKA_NONE && (produce->acks < ACKS_ALL || produce->acks > 1))
         error = KAFKA_INVALID_REQUIRED_ACKS;
     if (error == KAFKA_NONE)
         error = lookup_error;
     if (error == KAFKA_NONE)
         error = check_partition(call, partition, produce->acks);
+    if (error == KAFKA_NONE && has_key && !call_may_send_key(call))
+        error = KAFKA_THROTTLING_QUOTA_EXCEEDED;
     if (error == KAFKA_NONE)
         error = produce_check_txn(call, partition, &append, &needs_verification);
     if (error != KAFKA_NONE) {

@@ -5,6 +5,7 @@
 #include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/list.h"
+#include "protocol/idempotency_key.h"
 
 #include <stdlib.h>
 
@@ -13,6 +14,10 @@
 #define EVICT_STEPS 64u
 /* The most unknown producers whose refused first batch is remembered. */
 #define AWAITED_MAX 64u
+/* The most idempotency keys, beside the producers. The limits on their rate keep a log below it. */
+#define KEYS_MAX    (4 * PRODUCER_STATE_COUNT_MAX)
+/* The most old keys that one new key removes. */
+#define KEY_STEPS   4u
 
 struct remembered_batch {
     int64_t last_offset;
@@ -33,7 +38,8 @@ struct log_txn {
 };
 
 struct producer {
-    struct list link; /* in producer_state.producers, most recent append last */
+    struct list link;     /* in producer_state.producers, most recent append last */
+    struct list key_link; /* in producer_state.keys, if the producer stands for an idempotency key */
     struct producer *next_in_bucket;
     struct log_txn *txn; /* the open transaction, in producer_state.txns; or NULL */
     int64_t id;
@@ -57,7 +63,9 @@ struct producer_state {
     struct producer **buckets; /* bucket_count of them, a power of two */
     unsigned bucket_count;
     unsigned count;
+    unsigned key_count;     /* among them */
     struct list producers;  /* struct producer */
+    struct list keys;       /* the same order */
     struct list txns;       /* struct log_txn */
     struct list ended;      /* the transactions in `txns` that have ended */
     struct list *expire_at; /* where producer_state_expire continues; NULL: at the front */
@@ -121,6 +129,7 @@ static void unlink_producer(struct producer_state *state, struct producer *produ
     if (state->expire_at == &producer->link)
         state->expire_at = producer->link.next;
     list_remove(&producer->link);
+    list_remove(&producer->key_link);
 }
 
 static void forget(struct producer_state *state, struct producer *producer)
@@ -133,7 +142,14 @@ static void forget(struct producer_state *state, struct producer *producer)
     *at = producer->next_in_bucket;
     unlink_producer(state, producer);
     state->count--;
+    state->key_count -= producer_id_is_key(producer->id);
     free(producer);
+}
+
+static bool is_later_by(int64_t timestamp_ms, const struct producer *producer, uint64_t span_ms)
+{
+    return timestamp_ms >= producer->last_timestamp_ms &&
+           (uint64_t)timestamp_ms - (uint64_t)producer->last_timestamp_ms >= span_ms;
 }
 
 /* If all examined producers have open transactions, none is evicted and the limit is exceeded for now. */
@@ -153,6 +169,22 @@ static void evict_one(struct producer_state *state)
     }
 }
 
+/* New keys remove the old ones, so their memory depends neither on how often producers are expired, nor on
+ * how much of a log is replayed. */
+static void forget_old_keys(struct producer_state *state, int64_t timestamp_ms)
+{
+    for (unsigned step = 0; step < KEY_STEPS && !list_is_empty(&state->keys); step++) {
+        struct producer *oldest = CONTAINER_OF(state->keys.next, struct producer, key_link);
+
+        if (state->key_count < KEYS_MAX && !is_later_by(timestamp_ms, oldest, IDEMPOTENCY_KEPT_MS))
+            return;
+        if (oldest->txn == NULL)
+            forget(state, oldest);
+        else
+            list_remove(&oldest->key_link);
+    }
+}
+
 /* ---- lifecycle ---- */
 
 struct producer_state *producer_state_new(int64_t expiration_ms)
@@ -163,6 +195,7 @@ struct producer_state *producer_state_new(int64_t expiration_ms)
         return NULL;
     state->expiration_ms = expiration_ms;
     list_init(&state->producers);
+    list_init(&state->keys);
     list_init(&state->txns);
     list_init(&state->ended);
     return state;
@@ -180,12 +213,13 @@ void producer_state_clear(struct producer_state *state)
     LIST_FOR_EACH (txn_link, &state->txns)
         free(CONTAINER_OF(txn_link, struct log_txn, link));
     list_init(&state->producers);
+    list_init(&state->keys);
     list_init(&state->txns);
     list_init(&state->ended);
     free(state->buckets);
     state->buckets = NULL;
     state->bucket_count = 0;
-    state->count = 0;
+    state->count = state->key_count = 0;
     state->expire_at = NULL;
 }
 
@@ -297,7 +331,7 @@ static enum pst_status prepare_producer(struct producer_state *state, const stru
     }
     if (producer != NULL)
         return PST_OK;
-    if (state->count >= PRODUCER_STATE_COUNT_MAX)
+    if (state->count - state->key_count >= PRODUCER_STATE_COUNT_MAX)
         evict_one(state);
     if (state->spare == NULL)
         state->spare = calloc(1, sizeof *state->spare);
@@ -320,6 +354,13 @@ static const struct remembered_batch *find_duplicate(const struct producer *prod
             return known;
     }
     return NULL;
+}
+
+/* After its window, a key may stand for a new job. */
+static bool is_key_free_again(const struct producer *producer, const struct record_batch_info *batch)
+{
+    return producer_id_is_key(producer->id) && producer->txn == NULL && !batch_is_transactional(batch) &&
+           is_later_by(batch->max_timestamp_ms, producer, IDEMPOTENCY_WINDOW_MS);
 }
 
 static bool sequence_fits(const struct producer *producer, const struct record_batch_info *batch)
@@ -424,6 +465,8 @@ enum producer_verdict producer_state_check(struct producer_state *state,
     if (txn_open && producer->txn->is_in_doubt && origin != APPEND_FROM_LEADER)
         return PRODUCER_TXN_IN_DOUBT;
     if (producer != NULL && origin == APPEND_FROM_CLIENT) {
+        if (is_key_free_again(producer, batch))
+            return PRODUCER_OK;
         known = find_duplicate(producer, batch);
         if (known != NULL) {
             *ret_duplicate = (struct producer_duplicate){known->last_offset - known->offset_delta,
@@ -495,12 +538,16 @@ static struct producer *touch(struct producer_state *state, int64_t producer_id)
         producer = state->spare;
         state->spare = NULL;
         *producer = (struct producer){.id = producer_id, .epoch = -1, .coordinator_epoch = -1};
+        list_init(&producer->key_link);
         put_in_bucket(state, producer);
         state->count++;
+        state->key_count += producer_id_is_key(producer_id);
     } else {
         unlink_producer(state, producer);
     }
     list_push_back(&state->producers, &producer->link);
+    if (producer_id_is_key(producer_id))
+        list_push_back(&state->keys, &producer->key_link);
     return producer;
 }
 
@@ -533,16 +580,21 @@ enum pst_status producer_state_update(struct producer_state *state, const struct
     struct remembered_batch remembered = remembered_batch_of(batch);
     struct producer *producer = find_producer(state, batch->producer_id);
     bool opens_txn = batch_is_transactional(batch) && (producer == NULL || producer->txn == NULL);
+    bool is_key = producer_id_is_key(batch->producer_id);
     enum pst_status status = prepare_producer(state, producer, opens_txn);
 
     if (status != PST_OK)
         return PST_NOMEM;
     producer = touch(state, batch->producer_id);
     set_epoch(producer, batch->producer_epoch);
+    if (is_key)
+        producer->batch_count = producer->batch_next = 0;
     remember(producer, &remembered);
     producer->last_timestamp_ms = batch->max_timestamp_ms;
     if (opens_txn)
         open_txn(state, producer, batch->base_offset);
+    if (is_key)
+        forget_old_keys(state, batch->max_timestamp_ms);
     return PST_OK;
 }
 
@@ -554,6 +606,8 @@ bool producer_state_lacks_earlier(const struct producer_state *state)
         const struct producer *producer = CONTAINER_OF(link, const struct producer, link);
         const struct remembered_batch *newest = newest_batch(producer);
 
+        if (producer_id_is_key(producer->id))
+            continue;
         if (producer->batch_count > 1)
             return false;
         if (newest != NULL && newest->last_sequence != NO_SEQUENCE && first_sequence_of(newest) != 0)
@@ -567,8 +621,8 @@ void producer_state_add_earlier(struct producer_state *state, const struct recor
     struct producer *producer = find_producer(state, batch->producer_id);
     struct remembered_batch remembered;
 
-    if (producer == NULL || producer->epoch != batch->producer_epoch || batch->base_sequence < 0 ||
-        (batch->attributes & RECORD_BATCH_CONTROL) != 0)
+    if (producer == NULL || producer_id_is_key(producer->id) || producer->epoch != batch->producer_epoch ||
+        batch->base_sequence < 0 || (batch->attributes & RECORD_BATCH_CONTROL) != 0)
         return;
     remembered = remembered_batch_of(batch);
     remember_earlier(producer, &remembered);
@@ -698,6 +752,8 @@ bool producer_state_doubt(struct producer_state *state, const struct log_open_tx
 static bool producer_is_expired(const struct producer_state *state, const struct producer *producer,
                                 int64_t now_ms)
 {
+    if (producer_id_is_key(producer->id))
+        return producer->txn == NULL && is_later_by(now_ms, producer, IDEMPOTENCY_KEPT_MS);
     if (producer->id >= PRODUCER_IDS_PERMANENT ||
         (producer->id >= PRODUCER_IDS_LASTING && producer->last_timestamp_ms > now_ms - PRODUCER_LASTING_MS))
         return false;
@@ -728,15 +784,17 @@ enum pst_status producer_state_list(const struct producer_state *state, struct l
 
     *ret = NULL;
     *ret_count = 0;
-    if (state->count == 0)
+    if (state->count == state->key_count)
         return PST_OK;
-    all = calloc(state->count, sizeof *all);
+    all = calloc(state->count - state->key_count, sizeof *all);
     if (all == NULL)
         return PST_NOMEM;
     LIST_FOR_EACH (link, &state->producers) {
         const struct producer *producer = CONTAINER_OF(link, const struct producer, link);
         const struct remembered_batch *newest = newest_batch(producer);
 
+        if (producer_id_is_key(producer->id))
+            continue;
         all[count++] = (struct log_producer){
             .producer_id = producer->id,
             .producer_epoch = producer->epoch,

@@ -1,0 +1,62 @@
+"""Counts the system calls for a job that is sent alone, received and accepted, while nothing else happens. It times nothing.
+
+A change that needs a higher limit here changes the design."""
+import collections
+import http.client
+import json
+import re
+import shutil
+import sys
+from pathlib import Path
+
+from tests.harness.penstock import TMP, Broker, is_sanitized, left_out, run
+from tests.harness.queue_client import create_queue
+
+SMALL = [topic + ".num.partitions=1" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")]
+JOBS, TRACE = 200, Path(TMP, "trace")
+# For each job, with its two requests. On a slow machine, timers add calls that wait, and heartbeats add a few of the others.
+LIMITS = {"epoll_ctl": 4.5, "writev": 2.1, "socketpair": 0.2, "getpeername": 0.2, "getrandom": 0.2}
+READS_MAX = 2.5  # of the log: one by the share thread, and one for the response
+
+
+def post(action: str, **body: object) -> dict:
+    connection.request("POST", "/api/v1/queues/mail/" + action, json.dumps(body).encode(), {"Content-Type": "application/json"})
+    response = connection.getresponse()
+    assert response.status == 200
+    return json.load(response)
+
+
+def thread_names() -> dict[str, str]:
+    return {task.name: (task / "comm").read_text().strip() for task in Path("/proc/%d/task" % broker.process.pid).iterdir()}
+
+
+def a_job_needs_two_requests_and_no_other_socket() -> None:
+    receipts: list[str] = []
+    for number in range(-20, JOBS):
+        if number == 0:
+            began = TRACE.stat().st_size
+        post("jobs", jobs=[{"body": "v" * 100}])
+        receipts = [job["receipt"] for job in post("receive", accept=receipts, wait_ms=60000)["jobs"]]
+    calls, names = collections.Counter(), thread_names()
+    for thread, call in re.findall(r"^(\d+) +(\w+)\(", TRACE.read_text()[began:], re.M):
+        calls[call] += 1 / JOBS
+        calls["by the pool"] += names.get(thread, "").startswith("http-queue") / JOBS
+    print({call: round(count, 1) for call, count in calls.most_common(16)})
+    assert calls["writev"] >= 1.9, "the trace lacks the HTTP server"
+    for call, limit in LIMITS.items():
+        assert calls[call] <= limit, "%s: %.1f for each job, and the limit is %.1f" % (call, calls[call], limit)
+    assert calls["pread64"] + calls["preadv2"] <= READS_MAX and calls["by the pool"] <= 0.5, calls
+
+
+if __name__ == "__main__":
+    if is_sanitized():
+        print("a sanitizer makes system calls of its own")
+        sys.exit(77)
+    if not shutil.which("strace"):
+        left_out("no strace on this machine")
+        sys.exit(77)
+    broker = Broker(settings=SMALL, http=True, wrapper=["strace", "--daemonize", "--follow-forks", "--string-limit=0", "--output", str(TRACE)]).start()
+    create_queue(broker, "mail", partitions=1).join()
+    connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=120)
+    run(a_job_needs_two_requests_and_no_other_socket)
+    broker.stop()
