@@ -4,6 +4,7 @@
  * A member takes and accepts what it may until nothing is left. It must get each record at most once, only
  * records that pass the filter, all of those that do not expire, and no record while an earlier one with its
  * key is unfinished. */
+#include "broker/core/metadata/configs/record_selector.h"
 #include "broker/core/share/record_notes.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
@@ -26,6 +27,7 @@ struct fuzzed_records {
 static struct str build_fuzzed_batch(struct record_batch_builder *builder, struct wire_reader *reader,
                                      struct str filter, struct fuzzed_records *ret)
 {
+    struct record_selector selector;
     struct record_walker *walker;
     struct record_header header;
     struct record record;
@@ -43,8 +45,10 @@ static struct str build_fuzzed_batch(struct record_batch_builder *builder, struc
         return str_null();
     BUG_ON(record_batch_builder_finish(builder, &batch) != PST_OK);
     BUG_ON(record_walker_open(batch.at, batch.length, 0, &walker) != PST_OK);
+    BUG_ON(record_selector_open(filter, &selector, NULL) != PST_OK);
     while (record_walker_next(walker, &record) == PST_OK)
-        ret->matches[record.offset] = extra_filter_matches(filter, record.raw_headers);
+        ret->matches[record.offset] = record_selector_test(&selector, &record, NULL) != PST_NOT_FOUND;
+    record_selector_close(&selector);
     record_walker_close(walker);
     return batch;
 }

@@ -1,5 +1,6 @@
 #include "broker/core/share/note_taking.h"
 
+#include "broker/core/metadata/configs/record_selector.h"
 #include "broker/core/partition/chunk_wait.h"
 #include "common/minmax.h"
 
@@ -125,7 +126,11 @@ enum pst_status share_take_notes(struct share_partition *share, const struct bat
         LOG_SHARE(LOGGER_WARN, "coordinator.share.ttl", share, "offset=%" PRId64 " reason=\"%s\"",
                   notes->bad_ttl_offset - 1,
                   "the header " TTL_HEADER " must be a number of milliseconds; this record does not expire");
-    notes->bad_ttl_offset = 0;
+    if (notes->undecided_offset != 0)
+        LOG_SHARE(LOGGER_WARN, "coordinator.share.undecided", share,
+                  "offset=%" PRId64 " reason=\"%s\" effect=\"%s\"", notes->undecided_offset - 1,
+                  SELECTOR_UNDECIDED_TEXT, "the record is delivered");
+    notes->bad_ttl_offset = notes->undecided_offset = 0;
     if (status == PST_BUSY)
         share->notes_retry_ms = max_i64(shares_time_ms(shares_of(share)) + READER_BUSY_MS,
                                         share->account->paused_until_us / 1000);

@@ -1,5 +1,6 @@
 #include "broker/core/share/record_notes.h"
 
+#include "broker/core/metadata/configs/record_selector.h"
 #include "common/minmax.h"
 
 #include <stdlib.h>
@@ -195,12 +196,12 @@ static bool has_room_for_note(const struct in_flight *flight, int64_t offset)
 }
 
 static enum pst_status note_one_record(struct record_notes *notes, struct in_flight *flight,
-                                       const struct record_rules *rules, const struct record *record)
+                                       const struct record_rules *rules, const struct record *record,
+                                       enum pst_status selection)
 {
     struct record_note note = {.offset = record->offset, .expires_ms = NEVER_MS};
     int state = note.offset < flight->end ? in_flight_find(flight, note.offset)->state : RECORD_AVAILABLE;
-    bool passes =
-        extra_filter_matches(str_of_bytes(rules->filter, rules->filter_length), record->raw_headers);
+    bool passes = selection != PST_NOT_FOUND;
 
     if (state != RECORD_ACQUIRED && (state != RECORD_AVAILABLE || !passes)) {
         if (state == RECORD_AVAILABLE)
@@ -208,6 +209,8 @@ static enum pst_status note_one_record(struct record_notes *notes, struct in_fli
         record_notes_pass(notes, flight, note.offset);
         return PST_OK;
     }
+    if (selection == PST_INVALID)
+        notes->undecided_offset = note.offset + 1;
     if (!passes)
         note.expires_ms = FILTERED_MS;
     else if (rules->has_expiry)
@@ -217,15 +220,18 @@ static enum pst_status note_one_record(struct record_notes *notes, struct in_fli
     return add_record_note(notes, flight, &note);
 }
 
-enum pst_status record_notes_add(struct record_notes *notes, struct in_flight *flight,
-                                 const struct record_rules *rules, struct batch_reader *reader)
+static enum pst_status note_selected_records(struct record_notes *notes, struct in_flight *flight,
+                                             const struct record_rules *rules,
+                                             const struct record_selector *selector,
+                                             struct batch_reader *reader)
 {
     enum pst_status status;
 
     while ((status = batch_reader_record(reader)) == PST_OK) {
         record_notes_pass(notes, flight, reader->record.offset - 1);
         if (has_room_for_note(flight, reader->record.offset))
-            status = note_one_record(notes, flight, rules, &reader->record);
+            status = note_one_record(notes, flight, rules, &reader->record,
+                                     record_selector_test(selector, &reader->record, reader->step));
         reader->offset = notes->end;
         if (status != PST_OK || notes->end <= reader->record.offset)
             return status;
@@ -234,6 +240,19 @@ enum pst_status record_notes_add(struct record_notes *notes, struct in_flight *f
         return status;
     record_notes_pass(notes, flight, reader->batch.last_offset);
     return PST_OK;
+}
+
+enum pst_status record_notes_add(struct record_notes *notes, struct in_flight *flight,
+                                 const struct record_rules *rules, struct batch_reader *reader)
+{
+    struct record_selector selector;
+    enum pst_status status =
+        record_selector_open(str_of_bytes(rules->filter, rules->filter_length), &selector, reader->step);
+
+    if (status == PST_OK)
+        status = note_selected_records(notes, flight, rules, &selector, reader);
+    record_selector_close(&selector);
+    return status;
 }
 
 void record_notes_add_unread(struct record_notes *notes, struct in_flight *flight, int64_t last)

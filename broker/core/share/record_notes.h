@@ -20,10 +20,11 @@ struct record_notes {
     uint32_t capacity;
     uint32_t open_count; /* of records that may still be delivered */
     uint32_t key_mask;
-    int32_t *last_of_keys;  /* a hash table of key_mask + 1 indexes into `at` */
-    int64_t next_expiry_ms; /* wall clock; no open note expires earlier */
-    int64_t end;            /* the records below this offset have been looked at */
-    int64_t bad_ttl_offset; /* set to 1 + the offset of a record whose TTL_HEADER is not a number */
+    int32_t *last_of_keys;    /* a hash table of key_mask + 1 indexes into `at` */
+    int64_t next_expiry_ms;   /* wall clock; no open note expires earlier */
+    int64_t end;              /* the records below this offset have been looked at */
+    int64_t bad_ttl_offset;   /* set to 1 + the offset of a record whose TTL_HEADER is not a number */
+    int64_t undecided_offset; /* likewise, of a record that passes because the filter cannot be evaluated */
 };
 
 /* Frees the notes, and undoes their effect on the order of `flight`. They can be taken again afterwards. */

@@ -1,6 +1,6 @@
 #include "broker/services/relay/copied_batch.h"
 
-#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/record_selector.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/scheduled/headers.h"
 
@@ -18,14 +18,18 @@ static bool is_moved_in_source(const struct copied_batch *batch, const struct re
     return schedule_is_moved(&schedule, &batch->source.topic_id);
 }
 
-static bool is_record_copied(const struct copied_batch *batch, const struct log_config *config,
-                             struct str filter)
+/* Returns what record_selector_test does. */
+static enum pst_status select_read_record(const struct copied_batch *batch, const struct log_config *config,
+                                          const struct record_selector *selector)
 {
-    const struct record *record = &batch->task->reader.record;
+    const struct batch_reader *reader = &batch->task->reader;
+    const struct record *record = &reader->record;
+    enum pst_status status;
 
     if (record->timestamp_ms < batch->oldest_ms || (config->compact && str_is_null(record->key)))
-        return false;
-    return extra_filter_matches(filter, record->raw_headers) && !is_moved_in_source(batch, record);
+        return PST_NOT_FOUND;
+    status = record_selector_test(selector, record, reader->step);
+    return status == PST_NOT_FOUND || is_moved_in_source(batch, record) ? PST_NOT_FOUND : status;
 }
 
 static size_t size_of_read_record(const struct batch_reader *reader)
@@ -187,17 +191,25 @@ enum pst_status copied_batch_fill(struct copied_batch *batch, const struct log_c
                                   struct str filter)
 {
     struct batch_reader *reader = &batch->task->reader;
-    enum pst_status status = PST_OK;
+    struct record_selector selector;
+    enum pst_status status = record_selector_open(filter, &selector, reader->step);
     bool is_full = false;
 
     /* A record that fits its source must not fail for the header that the copy adds. */
     batch->bytes_max = (size_t)config->max_message_bytes + relay_added_bytes(&batch->origin);
     while (status == PST_OK && !is_full && (status = batch_reader_committed_record(reader)) == PST_OK) {
-        if (is_record_copied(batch, config, filter))
-            status = copy_read_record(batch, config, &is_full);
-        else
+        enum pst_status selection = select_read_record(batch, config, &selector);
+
+        /* A copy of an undecided record might reveal it, and skipping it might lose it. */
+        batch->is_undecided = selection == PST_INVALID;
+        if (selection == PST_NOT_FOUND)
             reader->offset = reader->record.offset + 1;
+        else
+            status = batch->is_undecided ? selection : copy_read_record(batch, config, &is_full);
     }
+    if (batch->is_undecided)
+        batch->undecided_offset = reader->record.offset;
+    record_selector_close(&selector);
     if (batch->count == 0)
         return status;
     if (!batch->needs_packer) {

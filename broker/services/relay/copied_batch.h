@@ -21,6 +21,8 @@ struct copied_batch {
     struct str bytes; /* with a count above 0; valid until copied_batch_end, or the end of the step */
     /* The batch, or without a count the reader's next record, exceeds the topic's max.message.bytes. */
     bool is_too_large;
+    bool is_undecided; /* the batch ends before a record for which the filter cannot be evaluated */
+    int64_t undecided_offset;
 
     /* private */
     size_t bytes_max;

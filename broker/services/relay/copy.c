@@ -4,6 +4,7 @@
 
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/record_selector.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/chunk_wait.h"
 #include "broker/core/partition/partition_log.h"
@@ -36,6 +37,7 @@ struct topic_copy {
     struct remote_read remote;
     int64_t last_stable; /* of the source; -1: not known in this epoch */
     struct copied_batch batch;
+    int64_t logged_offset; /* 1 + the offset of the last record that was logged as undecided */
 };
 
 static void free_topic_copy(struct relay_task *task)
@@ -196,6 +198,21 @@ static enum pst_status fill_copied_batch(struct topic_copy *copy)
     return status;
 }
 
+static int64_t wait_at_undecided_record(struct topic_copy *copy)
+{
+    static const char problem[] =
+        SELECTOR_UNDECIDED_TEXT "; change penstock.copy.filter, or delete the records up to the one that "
+                                "relay.undecided names in the log";
+    const struct partition *own = copy->task.own.partition;
+    int64_t offset = copy->batch.undecided_offset;
+
+    if (copy->logged_offset != offset + 1)
+        LOG_WARN("relay.undecided", "topic=%s partition=%d source=%s source_partition=%d offset=%" PRId64,
+                 own->topic, own->index, copy->source, copy->task.route.other_partition, offset);
+    copy->logged_offset = offset + 1;
+    return relay_task_retry_rarely(&copy->task, problem);
+}
+
 /* Copies from the reader's slice. Returns TASK_NEVER if it had nothing new. */
 static int64_t copy_from_slice(struct topic_copy *copy)
 {
@@ -216,6 +233,8 @@ static int64_t copy_from_slice(struct topic_copy *copy)
         return wait_ms;
     if (status != PST_OK && status != PST_EOF)
         batch_reader_free(&task->reader);
+    if (copy->batch.is_undecided && copy->offset == before)
+        return wait_at_undecided_record(copy);
     if (status == PST_FULL && copy->offset == before)
         return relay_task_retry_rarely(task, relay_read_problem(status));
     if (status != PST_OK && status != PST_EOF && copy->offset == before)

@@ -1,6 +1,7 @@
 #include "broker/core/api/admin/extra_changes.h"
 
 #include "broker/core/api/admin/schemas_settings.h"
+#include "broker/core/metadata/configs/record_selector.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "broker/core/metadata/configs/topic_links.h"
@@ -35,30 +36,11 @@ static bool lack_extra_memory(struct metadata_altered_resource *resource)
 
 /* ---- the values after the change ---- */
 
-/* Other systems' syntax would be taken as one value here, match nothing, and so drop every record. Only a
- * request is checked, so a filter that is stored keeps its meaning. */
-static const char *advice_on_foreign_filter(struct str filter)
-{
-    struct str header;
-    struct str values;
-
-    if (!config_parse_filter(filter, &header, &values))
-        return NULL;
-    if (memmem(values.at, values.length, " || ", 4) != NULL)
-        return "separates values with one | and no spaces, as in tag:a|b.";
-    if (str_equal_text(values, "*"))
-        return "has no wildcard. Delete the setting to select all records. For the value * itself, write "
-               "tag:*|*.";
-    if (memchr(values.at, ',', values.length) != NULL && memchr(values.at, '|', values.length) == NULL)
-        return "separates values with |, as in tag:a|b. For one value with a comma, write it twice: "
-               "tag:a,b|a,b.";
-    return NULL;
-}
-
+/* Only a request is checked, so a filter that is stored keeps its meaning. */
 static bool check_new_filter(struct arena *arena, struct extra_change *change, enum extra_config which)
 {
     const struct config_row *row = extra_config_rows[which];
-    const char *advice = row->type == CONFIG_FILTER ? advice_on_foreign_filter(change->values[which]) : NULL;
+    const char *advice = row->type == CONFIG_FILTER ? record_selector_advice(change->values[which]) : NULL;
 
     return advice == NULL || refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
                                            arena_printf(arena, "Configuration %s %s", row->name, advice));

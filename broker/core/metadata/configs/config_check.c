@@ -1,5 +1,6 @@
 #include "broker/core/metadata/configs/config_check.h"
 
+#include "broker/core/metadata/configs/record_selector.h"
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "broker/core/options/options.h"
 #include "common/text/properties.h"
@@ -120,19 +121,19 @@ static bool is_usable_topic_name(struct str name)
     return name.length == 0 || (topic_name_is_valid(name) && !str_starts_with(name, "__"));
 }
 
-static bool is_valid_filter(struct str filter)
+static bool filter_fits(const struct config_row *row, struct str value, struct buf *reason)
 {
-    struct str name;
-    struct str values;
-    struct str value;
+    struct buf why;
+    bool is_valid;
 
-    if (!config_parse_filter(filter, &name, &values))
-        return filter.length == 0;
-    while (str_next_part(&values, '|', &value)) {
-        if (value.length == 0)
-            return false;
+    buf_init(&why, reason->length_max);
+    is_valid = record_selector_is_valid(value, &why);
+    if (!is_valid) {
+        refuse_config_value(row, value, "", reason);
+        buf_append(reason, why.at, why.length);
     }
-    return true;
+    buf_free(&why);
+    return is_valid;
 }
 
 /* "PARTITION:BROKER" */
@@ -256,9 +257,7 @@ bool config_value_is_valid(const struct config_row *row, struct str value, struc
                refuse_config_value(row, value, "Expected the name of a topic that does not begin with __",
                                    reason);
     case CONFIG_FILTER:
-        return is_valid_filter(bare) ||
-               refuse_config_value(row, value, "Expected a header's name and its values, such as tag:a|b",
-                                   reason);
+        return filter_fits(row, bare, reason);
     case CONFIG_REPLICA_LIST:
         return replicas_fit(row, bare, reason);
     default:

@@ -38,7 +38,7 @@ enum config_value_type {
     CONFIG_WORD,         /* one of the row's words, or of its option's */
     CONFIG_OFFSET_RESET, /* "earliest", "latest" or "by_duration:PT1H" */
     CONFIG_TOPIC_NAME,   /* empty: none */
-    CONFIG_FILTER,       /* "tag:a|b" */
+    CONFIG_FILTER,       /* see record_selector.h */
     /* the lists */
     CONFIG_WORD_LIST,
     CONFIG_REPLICA_LIST, /* "*", or items of the form partition:broker */

@@ -5,8 +5,9 @@
  * setting. So the metadata has them as "penstock.config.topic.<topic id>.<name>" and
  * "penstock.config.group.<group id>.<name>", and the API shows them as settings of the topic or group.
  *
- * A lookup is a binary search and allocates nothing. A change appears in a metadata delta as a change of the
- * broker resource "". Strings point into the image or are static. Thread: any. */
+ * A lookup is a binary search, and allocates only to validate a filter's condition. A change appears in a
+ * metadata delta as a change of the broker resource "". Strings point into the image or are static. Thread:
+ * any. */
 #ifndef PENSTOCK_BROKER_CORE_METADATA_CONFIGS_EXTRA_CONFIGS_H
 #define PENSTOCK_BROKER_CORE_METADATA_CONFIGS_EXTRA_CONFIGS_H
 
@@ -46,8 +47,8 @@ bool extra_config_is_unusable(const struct metadata_image *image, enum extra_con
 /* Like extra_config_text, for a number or a boolean (0 or 1). */
 int64_t extra_config_number(const struct metadata_image *image, enum extra_config which, struct str owner);
 
-/* Returns true if the filter is empty, or if a header has the filter's name and one of its values.
- * `raw_headers` is that of a struct record. */
+/* For record_selector.h. Returns true if the filter is empty, or if a header has its name and one of its
+ * values. `raw_headers` is that of a struct record. */
 bool extra_filter_matches(struct str filter, struct str raw_headers);
 
 /* ---- validating and storing ---- */

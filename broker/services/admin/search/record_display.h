@@ -4,9 +4,9 @@
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_DISPLAY_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_DISPLAY_H
 
-#include "broker/services/admin/search/record_field.h"
 #include "broker/services/http/http_call.h"
 #include "common/os/memory_budget.h"
+#include "protocol/decode/record_field.h"
 
 #define DISPLAY_FIELDS_MAX 16u
 

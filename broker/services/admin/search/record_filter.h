@@ -2,10 +2,10 @@
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_FILTER_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_FILTER_H
 
-#include "broker/services/admin/search/record_where.h"
 #include "broker/services/http/http_path.h"
 #include "common/json/json_path.h"
 #include "common/text/regex.h"
+#include "protocol/decode/record_where.h"
 #include "protocol/record_batch.h"
 
 struct record_filter {

@@ -1,4 +1,4 @@
-#include "broker/services/admin/search/record_field.h"
+#include "protocol/decode/record_field.h"
 
 #include "common/json/emit.h"
 #include "common/json/json_scan.h"

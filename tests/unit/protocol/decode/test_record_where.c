@@ -1,4 +1,4 @@
-#include "broker/services/admin/search/record_where.h"
+#include "protocol/decode/record_where.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "broker/services/admin/search/record_where.h"
+#include "protocol/decode/record_where.h"
 
 #include "common/json/emit.h"
 #include "common/json/json_scan.h"
@@ -55,13 +55,13 @@ struct where_term {
 
 struct record_where {
     struct where_term *root;
-    struct where_term terms[WHERE_TERMS_MAX];
     unsigned term_count;
     struct str outermost[2][WHERE_TERMS_MAX + 1];
     struct decode_focus focus[2];
     struct buf scratch;
-    struct time_check *check; /* of the running test */
-    char text[];              /* quoted literals are unescaped in place */
+    struct time_check *check;                 /* of the running test */
+    struct where_term terms[WHERE_TERMS_MAX]; /* large, so only those in use are initialized */
+    char text[];                              /* quoted literals are unescaped in place */
 };
 
 /* ---- parsing: the functions return NULL or false after setting the reason ---- */
@@ -69,15 +69,18 @@ struct record_where {
 struct where_parser {
     struct record_where *where;
     struct str rest;
+    bool takes_only_properties;
     char *reason;
 };
 
 static void *refuse_where(struct where_parser *parser, const char *problem)
 {
+    const char *prefix = parser->takes_only_properties ? "" : "where: ";
+
     if (parser->rest.length == 0)
-        snprintf(parser->reason, FILTER_REASON_BYTES, "where: at the end: %s", problem);
+        snprintf(parser->reason, FILTER_REASON_BYTES, "%sat the end: %s", prefix, problem);
     else
-        snprintf(parser->reason, FILTER_REASON_BYTES, "where: at \"%.*s\": %s",
+        snprintf(parser->reason, FILTER_REASON_BYTES, "%sat \"%.*s\": %s", prefix,
                  (int)(parser->rest.length < 20 ? parser->rest.length : 20), parser->rest.at, problem);
     return NULL;
 }
@@ -108,7 +111,7 @@ static struct where_term *new_where_term(struct where_parser *parser, enum where
 
     if (where->term_count == WHERE_TERMS_MAX)
         return refuse_where(parser, "the filter has too many parts");
-    where->terms[where->term_count].kind = kind;
+    where->terms[where->term_count] = (struct where_term){.kind = kind};
     return &where->terms[where->term_count++];
 }
 
@@ -156,10 +159,21 @@ static struct where_term *parse_where_literal(struct where_parser *parser, struc
     return term;
 }
 
+static const char *take_where_field(struct where_parser *parser, struct record_field *ret)
+{
+    struct str rest = parser->rest;
+    const char *problem = record_field_take(&rest, ret);
+
+    if (parser->takes_only_properties && ret->source != FIELD_OF_KEY && ret->source != FIELD_OF_HEADER)
+        return "expected header.NAME or key; only a search can read other fields";
+    parser->rest = rest;
+    return problem;
+}
+
 static struct where_term *parse_comparison(struct where_parser *parser)
 {
     struct where_term *term = new_where_term(parser, WHERE_COMPARE);
-    const char *problem = term == NULL ? NULL : record_field_take(&parser->rest, &term->field);
+    const char *problem = term == NULL ? NULL : take_where_field(parser, &term->field);
     char fault[REGEX_ERROR_BYTES] = "out of memory";
     size_t i = 0, count = sizeof where_operators / sizeof where_operators[0];
 
@@ -170,6 +184,10 @@ static struct where_term *parse_comparison(struct where_parser *parser)
         i++;
     if (i == count)
         return refuse_where(parser, "expected =, !=, <, <=, >, >=, contains, matches or exists");
+    if (where_operators[i].kind == WHERE_MATCHES && parser->takes_only_properties)
+        return refuse_where(parser,
+                            "a pattern is too expensive to run on every record; use contains, or for a "
+                            "prefix key >= 'a' and key < 'b'");
     term->kind = where_operators[i].kind;
     term->outcomes = where_operators[i].outcomes;
     if (term->kind != WHERE_EXISTS && parse_where_literal(parser, term) == NULL)
@@ -229,18 +247,16 @@ static void focus_where(struct record_where *where, enum record_part part)
     where->focus[part].fields = where->outermost[part];
 }
 
-enum pst_status record_where_parse(struct str text, struct record_where **ret,
-                                   char reason[FILTER_REASON_BYTES])
+static enum pst_status parse_where(struct where_parser parser, struct record_where **ret)
 {
-    struct where_parser parser = {.reason = reason};
-    struct record_where *where;
+    struct str text = parser.rest;
+    struct record_where *where = parser.where = malloc(sizeof *where + text.length + 1);
 
     *ret = NULL;
-    if (text.length == 0)
-        return PST_OK;
-    where = parser.where = calloc(1, sizeof *where + text.length + 1);
     if (where == NULL)
         return PST_NOMEM;
+    memset(where, 0, offsetof(struct record_where, terms));
+    where->text[text.length] = '\0';
     buf_init(&where->scratch, DECODE_BYTES_MAX);
     parser.rest = str_of_bytes(memcpy(where->text, text.at, text.length), text.length);
     advance_where(&parser, 0);
@@ -255,6 +271,21 @@ enum pst_status record_where_parse(struct str text, struct record_where **ret,
     focus_where(where, RECORD_VALUE);
     *ret = where;
     return PST_OK;
+}
+
+enum pst_status record_where_parse(struct str text, struct record_where **ret,
+                                   char reason[FILTER_REASON_BYTES])
+{
+    *ret = NULL;
+    return text.length == 0 ? PST_OK
+                            : parse_where((struct where_parser){.rest = text, .reason = reason}, ret);
+}
+
+enum pst_status record_where_parse_properties(struct str text, struct record_where **ret,
+                                              char reason[FILTER_REASON_BYTES])
+{
+    return parse_where((struct where_parser){.rest = text, .takes_only_properties = true, .reason = reason},
+                       ret);
 }
 
 void record_where_free(struct record_where *where)
@@ -333,8 +364,11 @@ static enum pst_status test_where_term(struct record_where *where, struct where_
 
     if (term->kind >= WHERE_COMPARE) {
         struct where_test test = {.term = term, .scratch = &where->scratch, .check = where->check};
+        const struct record *record = parts->record;
+        size_t bytes = term->field.source == FIELD_OF_HEADER ? record->raw_headers.length
+                                                             : record->key.length + record->value.length;
 
-        if (!time_check_add(where->check, parts->record->key.length + parts->record->value.length))
+        if (!time_check_add(where->check, VALUE_COST_BYTES + bytes))
             return PST_INVALID;
         left = record_field_select(&term->field, parts, satisfies_term, &test);
         term->was_absent |= left == PST_NOT_FOUND && !term->was_present;

@@ -1,7 +1,7 @@
 /* Names something in a record, for filters and columns: a path into the key or the value, a header, or a
- * number such as the offset. Thread: the search's. */
-#ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_FIELD_H
-#define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_FIELD_H
+ * number such as the offset. Thread: any. */
+#ifndef PENSTOCK_PROTOCOL_DECODE_RECORD_FIELD_H
+#define PENSTOCK_PROTOCOL_DECODE_RECORD_FIELD_H
 
 #include "common/json/json_path.h"
 #include "protocol/decode/decoder.h"

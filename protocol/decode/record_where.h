@@ -1,10 +1,10 @@
-/* The parameter `where` of a search: comparisons of fields, joined by and, or and not. Thread: the search's.
- */
-#ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_WHERE_H
-#define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_RECORD_WHERE_H
+/* The condition of a search, a share group or a filtered topic: comparisons of fields, joined by and, or and
+ * not. Thread: one at a time. */
+#ifndef PENSTOCK_PROTOCOL_DECODE_RECORD_WHERE_H
+#define PENSTOCK_PROTOCOL_DECODE_RECORD_WHERE_H
 
-#include "broker/services/admin/search/record_field.h"
 #include "common/time_check.h"
+#include "protocol/decode/record_field.h"
 
 #define WHERE_TERMS_MAX     64u /* comparisons, operators and pairs of parentheses */
 #define FILTER_REASON_BYTES 256
@@ -14,6 +14,10 @@ struct record_where;
 /* Copies the text. *ret is NULL if it is empty. Returns PST_INVALID with a `reason`, or PST_NOMEM. */
 MUST_CHECK enum pst_status record_where_parse(struct str text, struct record_where **ret,
                                               char reason[FILTER_REASON_BYTES]);
+/* The same for a thread that all users share. It refuses an empty text, patterns, and all fields but the
+ * headers and the key, so that a test costs no more than the bytes that it reports to its time check. */
+MUST_CHECK enum pst_status record_where_parse_properties(struct str text, struct record_where **ret,
+                                                         char reason[FILTER_REASON_BYTES]);
 void record_where_free(struct record_where *where); /* accepts NULL */
 /* See buf_set_account. */
 void record_where_set_account(struct record_where *where, struct buf_account *account);

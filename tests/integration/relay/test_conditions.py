@@ -1,0 +1,85 @@
+"""Share groups and filtered topics select records by a condition on the headers and the key."""
+import os
+
+from tests.harness.admin import GROUP, TOPIC, alter, create
+from tests.harness.batches import Sent
+from tests.harness.penstock import run
+from tests.harness.relaying import RelayBroker, read, read_until, send, values
+from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.share_client import SETTINGS, Queue, offsets
+
+SHARE, COPY, SOURCE = "penstock.share.filter", "penstock.copy.filter", "penstock.copy.of"
+INVALID_CONFIG = 40
+RECORDS = [(b"eu-1", {"region": b"eu", "total": b"99.5"}), (b"eu-2", {"region": b"eu", "total": b"100"}), (b"us-1", {"region": b"us", "total": b"1e3"}),
+           (None, {}), (b"user:7", {"region": b"eu", "total": b"many"}), (b'{"tenant":7}', {"test": b""}), ((7).to_bytes(8, "big"), {})]
+SELECTED = {"header.region = 'eu' and header.total >= 100": [1], "header.region = 'us' OR header.test exists": [2, 5], "header.region != 'eu'": [2],
+            "not header.region exists": [3, 5, 6], "key >= 'eu-' and key < 'eu.'": [0, 1], ":key = 'user:7'": [4], "key = null || key = 7": [3, 6],
+            "key contains '{' and key.tenant = 7": [5], "region:us|asia": [2]}
+
+
+def both_select_the_same_records() -> None:
+    for number, (condition, wanted) in enumerate(SELECTED.items()):
+        queue = Queue(broker, "source-%d" % number, {SHARE: condition})
+        queue.add_records([(key, b"%d" % index, headers) for index, (key, headers) in enumerate(RECORDS)])
+        assert offsets(queue.member().take()) == wanted, condition
+        create(queue.client, "copy-%d" % number, {SOURCE: queue.name, COPY: condition})
+        broker.await_status("copy-%d" % number, "copy", lag=0, copied=len(wanted))
+        assert values(read_until(queue.client, "copy-%d" % number, b"%d" % wanted[-1])) == [b"%d" % index for index in wanted], condition
+
+
+def a_bad_or_expensive_condition_is_refused_with_its_remedy() -> None:
+    client = broker.client(120)
+    create(client, "refused")
+    for condition, words in (("region = 'eu'", "expected header.NAME or key"), ("value contains 'x'", "only a search"), ("header.a = eu", "text in quotes"),
+                             ("key matches 'a+'", "too expensive"), (" or ".join(["key = 1"] * 33), "too many parts"), (":", "at the end"),
+                             ("key = 'user:7'", "Put a colon in front"), ("key = 'user:7' andd", "Put a colon in front"),
+                             ("header.a:b exists", "Put a colon in front"), ("key = 'a:b' || key = 1", "Put a colon in front")):
+        for kind, setting in ((GROUP, SHARE), (TOPIC, COPY)):
+            error, text = alter(client, kind, "refused", {setting: condition})
+            assert error == INVALID_CONFIG and words in text, (condition, text)
+    for tags in "header.kind:a", "key:a", "my tag:it's":
+        assert alter(client, GROUP, "refused", {SHARE: tags})[0] == 0, tags
+
+
+def a_group_gets_the_records_that_cannot_be_tested() -> None:
+    queue = Queue(broker, "undecided", {SHARE: "key.tenant = 7" + " or header.a contains 'y'" * 8})
+    queue.add_records([(b'{"tenant":8}', b"v" * 200000, {}), (b"guest", b"", {}), (None, b"", {"a": b"x" * 1000}), (None, b"", {"a": b"x" * 200000})])
+    assert offsets(queue.member().take()) == [1, 3]
+    assert "is delivered" in broker.logged_lines('coordinator.share.undecided group="undecided"')[0]
+
+
+def a_filtered_topic_waits_at_such_a_record() -> None:
+    client = broker.client(120)
+    create(client, "tenants")
+    send(client, "tenants", [Sent(b"first", [], b'{"tenant":7}'), Sent(b"secret", [], b"guest"), Sent(b"last", [], b'{"tenant":7}')])
+    create(client, "seven", {SOURCE: "tenants", COPY: "key.tenant = 7"})
+    broker.await_status("seven", "copy", problem="cannot be evaluated", lag=2)
+    assert values(read_until(client, "seven", b"first")) == [b"first"] and "offset=1" in broker.logged_lines(" relay.undecided ")[0]
+    assert alter(client, TOPIC, "seven", {COPY: "key contains '{' and key.tenant = 7"})[0] == 0
+    assert values(read_until(client, "seven", b"last")) == [b"first", b"last"]
+
+
+def the_previous_release_drops_nothing() -> None:
+    if not has_commit(PREVIOUS_RELEASE):
+        return
+    condition, newest = ":key = 'user:7'", broker.program
+    queue = Queue(broker, "older", {SHARE: condition})
+    create(queue.client, "older.copy", {SOURCE: "older", COPY: condition})
+    broker.stop()
+    broker.program = os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd")
+    broker.start()
+    queue.reconnect()
+    queue.add_records([(b"user:8", b"other", {}), (b"user:7", b"wanted", {})])
+    assert offsets(queue.member().take()) == [0, 1]
+    broker.await_status("older.copy", "copy", problem="invalid")
+    assert read(queue.client, "older.copy") == []
+    broker.stop()
+    broker.program = newest
+    assert values(read_until(broker.start().client(120), "older.copy", b"wanted")) == [b"wanted"]
+
+
+if __name__ == "__main__":
+    broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1"]).start()
+    run(both_select_the_same_records, a_bad_or_expensive_condition_is_refused_with_its_remedy, a_group_gets_the_records_that_cannot_be_tested,
+        a_filtered_topic_waits_at_such_a_record, the_previous_release_drops_nothing)
+    broker.stop()
