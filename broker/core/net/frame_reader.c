@@ -35,12 +35,8 @@ void conn_update_reading(struct conn *conn)
     if (wanted == conn->reading)
         return;
     conn->reading = wanted;
-    if (wanted) {
-        event_add(&conn->read_event, NULL);
-        want_buffered(conn);
-    } else {
-        event_del(&conn->read_event);
-    }
+    conn_poll_for(conn, EPOLLIN, wanted);
+    want_buffered(conn);
 }
 
 /* ---- the shared memory of incomplete frames ---- */
@@ -495,12 +491,8 @@ static void receive_input(struct conn *conn)
         receive_small(conn, room);
 }
 
-void conn_on_readable(evutil_socket_t fd, short what, void *arg)
+void conn_on_readable(struct conn *conn)
 {
-    struct conn *conn = arg;
-
-    (void)fd;
-    (void)what;
     receive_input(conn);
     want_buffered(conn);
 }

@@ -20,6 +20,7 @@
 #include "protocol/ops/apply/file.h"
 #include "protocol/ops/apply/target.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 

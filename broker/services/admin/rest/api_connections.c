@@ -10,6 +10,7 @@
 #include "common/os/completion.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 /* A connection's id in the API is "LOOP-ID". It locates the connection, and serves as the cursor for
  * paging. */
