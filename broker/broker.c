@@ -38,6 +38,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#define STORE_CANCEL_US      20000000
+
 #define OPEN_FILES_MAX       65536u
 #define OWN_DESCRIPTORS      24u /* listeners, locks, the metadata log, and the loops that serve no clients */
 #define DESCRIPTORS_PER_LOOP 5u
@@ -562,8 +564,10 @@ static void run_stop_stage(void *arg)
         if (broker->has_served)
             services_stop(&broker->services, SERVICE_FLUSH);
         break;
-    case STOP_CLOSE:
+    case STOP_CANCEL:
         services_stop(&broker->services, SERVICE_CLOSE);
+        break;
+    case STOP_CLOSE:
         end_held_requests(broker);
         broker->stop_status = close_broker_data(broker);
         services_stop(&broker->services, SERVICE_EXIT);
@@ -574,7 +578,12 @@ static void run_stop_stage(void *arg)
 /* Returns false if a disk does not respond. The current stage may then still run. */
 static bool run_stop_stages(struct broker *broker)
 {
-    for (; disk_watch_run_stop(broker->disk_watch, run_stop_stage, broker); broker->stop_stage++) {
+    /* A call to a store in a directory cannot be cancelled, so the stop gives up on it. */
+    bool may_hang = text_starts_with(broker->options->tier_url, "file:");
+
+    for (; disk_watch_run_stop(broker->disk_watch, run_stop_stage, broker,
+                               may_hang && broker->stop_stage == STOP_CANCEL ? STORE_CANCEL_US : INT64_MAX);
+         broker->stop_stage++) {
         if (broker->stop_stage == STOP_CLOSE)
             return true;
     }

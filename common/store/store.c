@@ -212,6 +212,8 @@ enum pst_status store_get(struct store *store, const char *key, struct store_dow
         status = store->driver->get(store, key, download, error);
     if (status != PST_OK)
         store_download_rewind(download);
+    if (status == PST_NOT_FOUND && download->may_be_absent)
+        return status;
     return end_store_call(store, STORE_GET, key, status, error);
 }
 

@@ -92,6 +92,7 @@ struct store_download {
     int fd;              /* is neither truncated nor synced; -1 discards the bytes */
     int64_t fd_position; /* where the bytes go */
     bool is_unmetered;   /* it neither waits for the readers' rate limit, nor counts as their progress */
+    bool may_be_absent;  /* PST_NOT_FOUND then does not count as a failure */
     /* Results. The store cannot tell a flipped bit, so the caller must compare the CRC. */
     int64_t received_bytes;
     uint32_t crc; /* CRC-32C */

@@ -119,6 +119,7 @@ groups:
           action: Check penstock.tier.url and the bucket's lifecycle rules. `penstock bucket verify` names the missing offsets.
       - alert: PenstockBucketTaken
         expr: penstock_store_problem{check="bucket_taken"} == 1
+        for: 5m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} shares its bucket with a clone, an old copy or a restored broker"

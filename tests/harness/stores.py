@@ -228,8 +228,10 @@ class S3Mock(S3Server):
                           {name.lower(): value for name, value in handler.headers.items()}, handler.client_address[1])
         with self.lock:
             choose, released = self.choose_fault, self.released
-        request.fault = choose(request.method, request.key) if choose else None
-        self.requests.append(request)
+        # Before an upload, the broker asks whether the key is free. Tests that count or disturb downloads do not mean that request.
+        if request.method != "GET" or not request.key.endswith(".seg") or request.key in self.modified:
+            request.fault = choose(request.method, request.key) if choose else None
+            self.requests.append(request)
         if request.fault == SILENCE:
             handler.rfile.read()
             return

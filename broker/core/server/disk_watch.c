@@ -443,8 +443,10 @@ static bool find_stall_during_stop(struct disk_watch *watch)
     return is_found;
 }
 
-bool disk_watch_run_stop(struct disk_watch *watch, void (*stop)(void *arg), void *arg)
+bool disk_watch_run_stop(struct disk_watch *watch, void (*stop)(void *arg), void *arg, int64_t timeout_us)
 {
+    int64_t began_us = clock_monotonic_us(&real_clock);
+
     if (watch == NULL) {
         stop(arg);
         return true;
@@ -456,7 +458,7 @@ bool disk_watch_run_stop(struct disk_watch *watch, void (*stop)(void *arg), void
     (void)find_stall_during_stop(watch); /* starts the probes, so that even a short call notices a stall */
     workers_submit(watch->probers, &watch->last_job);
     while (!workers_drain_until(watch->probers, next_watch_tick_us())) {
-        if (find_stall_during_stop(watch))
+        if (find_stall_during_stop(watch) || clock_monotonic_us(&real_clock) - began_us > timeout_us)
             return false;
     }
     return true;

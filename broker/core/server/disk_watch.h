@@ -43,9 +43,10 @@ MUST_CHECK enum pst_status disk_watch_start(const struct disk_watch_settings *se
  * running, if a directory stays stalled for ten more seconds. Call it before the loops stop. Accepts NULL. */
 MUST_CHECK bool disk_watch_stop(struct disk_watch *watch);
 /* Calls `stop` on another thread, and probes the disks until it returns. Returns false if a disk stalls
- * meanwhile; `stop` may then still run. Call it after disk_watch_stop. With a NULL watch it only calls
- * `stop`. */
-MUST_CHECK bool disk_watch_run_stop(struct disk_watch *watch, void (*stop)(void *arg), void *arg);
+ * meanwhile or the timeout passes; `stop` may then still run. Call it after disk_watch_stop. With a NULL
+ * watch it only calls `stop`. */
+MUST_CHECK bool disk_watch_run_stop(struct disk_watch *watch, void (*stop)(void *arg), void *arg,
+                                    int64_t timeout_us);
 /* Call it after the control thread has ended. Accepts NULL. */
 void disk_watch_free(struct disk_watch *watch);
 

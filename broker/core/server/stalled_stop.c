@@ -81,8 +81,9 @@ void stop_beside_stalled_disk(struct socket_server *network, enum stop_stage rea
 {
     struct workers *syncs;
 
-    LOG_ERROR("daemon.stop.stalled", "reason=\"a log directory does not respond\" effect=\"the broker syncs "
-                                     "the other directories and ends; the next start recovers the logs\"");
+    LOG_ERROR("daemon.stop.stalled",
+              "reason=\"a log directory or the store does not respond\" effect=\"the broker syncs "
+              "the other directories and ends; the next start recovers the logs\"");
     if (reached < STOP_WRITES)
         (void)await_last_jobs(begin_loop_stops(network), LOOP_STOP_US); /* a loop that hangs serves nobody */
     syncs = begin_last_syncs(network->api->logs);

@@ -8,7 +8,7 @@
 struct socket_server;
 
 /* The last stage that the orderly stop has begun. */
-enum stop_stage { STOP_SERVICES, STOP_WRITES, STOP_FLUSH, STOP_CLOSE };
+enum stop_stage { STOP_SERVICES, STOP_WRITES, STOP_FLUSH, STOP_CANCEL, STOP_CLOSE };
 
 /* Syncs the other directories. Also stops the loops and flushes the services, unless the orderly stop has
  * begun to. Each wait has a deadline. It frees nothing, and the process must end afterwards. */

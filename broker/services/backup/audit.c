@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 struct bucket_audit {
+    struct backup_writer *writer;
     const struct bucket_manifest *manifest;
     size_t *found_counts;  /* of each log's objects */
     struct hashmap *packs; /* their sizes */
@@ -37,17 +38,27 @@ static enum pst_status visit_audited_key(void *context, const struct store_entry
     const struct manifest_log *log;
     struct partition_key key;
     struct tier_object object;
+    struct partition *partition;
     struct run_id pack;
 
-    if (run_id_parse(tier_key_last_part(entry->key), &pack) && entry->size_bytes > 0)
+    if (run_id_parse(tier_key_last_part(entry->key), &pack) && entry->size_bytes > 0 && !entry->is_archived)
         return hashmap_put(audit->packs, str_of_bytes(&pack, sizeof pack),
                            (void *)(uintptr_t)entry->size_bytes);
     if (!backup_split_key(entry->key, &key) || !tier_object_parse(key.name, &object) ||
         object.size_bytes != entry->size_bytes)
         return PST_OK;
     log = bucket_manifest_find(audit->manifest, &key.id, (int32_t)key.index);
-    if (log != NULL && names_object(log, &object))
-        audit->found_counts[log - audit->manifest->logs]++;
+    if (log == NULL || !names_object(log, &object))
+        return PST_OK;
+    audit->found_counts[log - audit->manifest->logs]++;
+    if (!entry->is_archived || partition_table_find_by_id(audit->writer->settings->partition_table, &key.id,
+                                                          log->partition, &partition) != PST_OK)
+        return PST_OK;
+    if (partition_is_led(partition))
+        (void)backup_replace_segment(
+            audit->writer, partition, &object,
+            tier_key_of("%.*s is in an archive storage class", STR_FORMAT(entry->key)).text);
+    partition_unref(partition);
     return PST_OK;
 }
 
@@ -80,17 +91,18 @@ static enum pst_status audit_log(struct backup_writer *writer, const struct buck
 enum pst_status backup_audit(struct backup_writer *writer, bool *ret_is_intact)
 {
     const struct publisher *publisher = &writer->publisher;
-    struct bucket_audit audit = {&publisher->last, calloc(publisher->last.log_count + 1, sizeof(size_t)),
-                                 hashmap_new()};
+    struct bucket_audit audit = {writer, &publisher->last,
+                                 calloc(publisher->last.log_count + 1, sizeof(size_t)), hashmap_new()};
     struct tier_key prefix = tier_key_of("%s/", publisher->index.cluster_id);
     struct tier_key after =
         tier_key_of("%spack", prefix.text); /* the manifests sort before it, and the topics after */
     const struct store_listing listing = {
         .prefix = prefix.text, .after = after.text, .visit = visit_audited_key, .context = &audit};
-    enum pst_status status = audit.found_counts == NULL || audit.packs == NULL
-                                 ? PST_NOMEM
-                                 : store_list(publisher->index.store, &listing, &writer->error);
+    enum pst_status status = PST_NOMEM;
 
+    writer->unreadable[0] = '\0';
+    if (audit.found_counts != NULL && audit.packs != NULL)
+        status = store_list(publisher->index.store, &listing, &writer->error);
     *ret_is_intact = true;
     if (status == PST_OK)
         status = publisher_read_back(&writer->publisher, ret_is_intact, &writer->error);

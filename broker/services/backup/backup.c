@@ -17,17 +17,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PASS_MS            1000
-#define QUICK_PASS_MS      20    /* while the broker hands over, or a round waits for the tier */
-#define LATE_PASS_MS       10000 /* after this time without a pass, the age is unknown */
-#define RETRY_PAUSE_MS     10000
-#define FINAL_PAUSE_MS     200
-#define URGENT_GAP_MS      5000          /* between rounds that are brought forward */
-#define UNFINISHED_GAP_MS  60000         /* between rounds while the uploads of segments catch up */
-#define FULL_LISTING_MS    (6 * 3600000) /* the longest time between sweeps, and between audits */
-#define ROUNDS_PER_AUDIT   100
-#define DISK_WAIT_THREADS  4
-#define BACKUP_JOB_THREADS 4
+#define PASS_MS              1000
+#define QUICK_PASS_MS        20    /* while the broker hands over, or a round waits for the tier */
+#define LATE_PASS_MS         10000 /* after this time without a pass, the age is unknown */
+#define RETRY_PAUSE_MS       10000
+#define FINAL_PAUSE_MS       200
+#define URGENT_GAP_MS        5000  /* between rounds that are brought forward */
+#define UNFINISHED_GAP_MS    60000 /* between rounds while segments catch up, or a head is taken over */
+#define FULL_LISTING_MS      (6 * 3600000) /* the longest time between sweeps, and between audits */
+#define FIRST_ROUND_GRACE_MS 30000
+#define ROUNDS_PER_AUDIT     100
+#define DISK_WAIT_THREADS    4
+#define BACKUP_JOB_THREADS   4
 
 enum final_stage { FINAL_NOT_YET, FINAL_UPLOADING, FINAL_AUDITING, FINAL_DONE };
 
@@ -73,7 +74,8 @@ struct backup {
     size_t saved_logs;
     unsigned gaps; /* as in the writer */
     struct backup_pass last_pass;
-    int64_t known_ms;            /* the time of the last pass that knew the age, or of the start */
+    int64_t started_ms;
+    int64_t known_ms; /* of the last pass that knew the age, or else of the last round before the start */
     struct backup_status status; /* only its texts */
 };
 
@@ -247,7 +249,9 @@ static bool is_round_due(struct backup *backup)
     pthread_mutex_unlock(&backup->lock);
     if (backup->round_us == 0 || (is_urgent && since_us >= shortened_us(backup, URGENT_GAP_MS)))
         return true;
-    if (backup->writer.unfinished > 0 && since_us >= shortened_us(backup, UNFINISHED_GAP_MS))
+    if ((backup->writer.unfinished > 0 ||
+         (backup->writer.suspect_ms != 0 && backup->writer.rival[0] == '\0')) &&
+        since_us >= shortened_us(backup, UNFINISHED_GAP_MS))
         return true;
     return since_us >= backup_regular_gap_ms(backup->settings.options) * 1000;
 }
@@ -269,10 +273,13 @@ static enum pst_status audit_if_due(struct backup *backup)
     if (llabs(now_ms - backup->writer.audited_ms) < every_ms)
         return PST_OK;
     status = backup_audit(&backup->writer, &is_intact);
-    if (status == PST_OK)
-        backup->writer.audited_ms = now_ms;
-    backup->is_in_round |= status == PST_OK && !is_intact;
-    return status;
+    if (status != PST_OK)
+        return status;
+    if (backup->is_on)
+        backup_spot_check(&backup->writer, &is_intact);
+    backup->writer.audited_ms = now_ms;
+    backup->is_in_round |= !is_intact;
+    return PST_OK;
 }
 
 static enum pst_status publish_round(struct backup *backup, bool is_final)
@@ -358,6 +365,7 @@ static void report_writing(struct backup *backup, enum pst_status status)
     pthread_mutex_lock(&backup->lock);
     memcpy(backup->status.error, error, sizeof error);
     memcpy(backup->status.rival, writer->rival, sizeof writer->rival);
+    memcpy(backup->status.unreadable, writer->unreadable, sizeof writer->unreadable);
     memcpy(backup->status.kept, writer->kept, sizeof writer->kept);
     pthread_mutex_unlock(&backup->lock);
 }
@@ -391,6 +399,7 @@ static void run_write_job(struct worker_job *job)
 static struct backup *new_backup(const struct backup_settings *settings)
 {
     struct backup *backup = calloc(1, sizeof *backup);
+    struct bucket_note note;
 
     if (backup == NULL)
         return NULL;
@@ -406,7 +415,9 @@ static struct backup *new_backup(const struct backup_settings *settings)
     backup->sweeper = (struct bucket_sweeper){&real_clock, backup->writer.publisher.run};
     backup->saved_ms = -1;
     backup->last_pass.oldest_ms = -1;
-    backup->known_ms = clock_wall_ms(settings->clock);
+    backup->known_ms = backup->started_ms = clock_wall_ms(settings->clock);
+    if (bucket_note_load(settings->dir, &note) == PST_OK && note.checked.id.run != 0)
+        backup->known_ms = min_i64(backup->known_ms, note.checked.time_ms);
     completion_init(&backup->handed_over);
     completion_init(&backup->finished);
     pthread_mutex_init(&backup->watch_lock, NULL);
@@ -538,5 +549,7 @@ void backup_status(struct backup *backup, struct backup_status *ret)
         ret->age_ms = now_ms - pass.now_ms < LATE_PASS_MS ? 0 : -1;
     else
         ret->age_ms = pass.oldest_ms < 0 ? -1 : max_i64(now_ms - pass.oldest_ms, 1);
-    ret->unknown_ms = ret->age_ms < 0 ? now_ms - known_ms : 0;
+    /* After a long stop, the first round gets a moment before the time of the stop counts. */
+    ret->unknown_ms =
+        ret->age_ms < 0 && now_ms - backup->started_ms > FIRST_ROUND_GRACE_MS ? now_ms - known_ms : 0;
 }

@@ -29,10 +29,11 @@ struct backup_status {
      * is none. -1: unknown. */
     int64_t age_ms;
     int64_t unknown_ms;           /* for how long the age has been unknown, or 0 */
-    bool is_on;                   /* the broker backs up; otherwise only the next two fields apply */
+    bool is_on;                   /* the broker backs up; otherwise only the next three fields apply */
     char rival[TIER_ERROR_BYTES]; /* describes the head of another history; or empty */
     char kept[TIER_ERROR_BYTES];  /* describes a manifest with records that this broker has lost; or empty */
-    char error[TIER_ERROR_BYTES]; /* a failure that still lasts, with advice; or empty */
+    char unreadable[TIER_ERROR_BYTES]; /* describes a damaged or archived segment; or empty */
+    char error[TIER_ERROR_BYTES];      /* a failure that still lasts, with advice; or empty */
 };
 
 /* Any thread; never waits for a store or disk. */

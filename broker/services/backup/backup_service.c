@@ -84,6 +84,13 @@ static void check_backup_health(const struct api_env *api, struct store_health *
         store_health_fail(health, CHECK_BUCKET_TAKEN, "%s", backup.rival);
     if (backup.kept[0] != '\0')
         store_health_fail(health, CHECK_STRAY_OBJECTS, "%s", backup.kept);
+    if (backup.unreadable[0] != '\0')
+        store_health_fail(health, CHECK_STORE_FAILING, "%s", backup.unreadable);
+    if (!backup.is_on && api->options->tier_backup)
+        store_health_fail(
+            health, CHECK_BACKUP_BEHIND,
+            "this broker is a rehearsal, so it only reads the bucket and backs up nothing; to keep "
+            "its data, restore without --rehearse");
     if (!backup.is_on)
         return;
     health->has_backup = true;

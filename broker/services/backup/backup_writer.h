@@ -10,6 +10,15 @@
 
 struct metadata_image;
 
+struct spot_check {
+    bool has_begun;
+    size_t log;                      /* the next one to read, modulo their number */
+    size_t item;                     /* among its segments and parts */
+    int64_t credit_bytes;            /* below 0 after a large object, so that the next audits read less */
+    struct manifest_log damaged_log; /* has only the id and the index; the id is zero if nothing is damaged */
+    struct tier_object damaged;
+};
+
 struct backup_writer {
     const struct backup_settings *settings;
     struct backup_logs *logs;
@@ -21,6 +30,7 @@ struct backup_writer {
     struct peer_manifests peers;
     struct bucket_manifest attempt; /* of a failed round, whose packs the next one uses */
     struct run_ids lost_packs;
+    struct spot_check spot_check;
     int64_t step_bytes; /* what a round packs while the backup catches up */
     bool is_loaded;
     int64_t registered_offset; /* of this run's first metadata record */
@@ -34,6 +44,10 @@ struct backup_writer {
     /* of the last survey; each may be empty */
     char rival[TIER_ERROR_BYTES];
     char kept[TIER_ERROR_BYTES];
+    int64_t suspect_ms;        /* since when a cluster has had a head that may be a rival; 0: it has none */
+    int64_t suspect_stored_ms; /* of the newest such head, by the store's clock */
+    char unreadable[TIER_ERROR_BYTES]; /* a damaged or archived segment that the last audit has left; or empty
+                                        */
     /* of the last round */
     char problem[TIER_ERROR_BYTES]; /* why some log could not be saved; waiting does not help; or empty */
     unsigned gaps;                  /* logs of which the store has lost records */
@@ -60,5 +74,14 @@ MUST_CHECK enum pst_status backup_survey(struct backup_writer *writer);
 /* Lists the bucket, because a lifecycle rule or an operator may have removed something that the last manifest
  * names. The next round uploads that again, if the disk has it. */
 MUST_CHECK enum pst_status backup_audit(struct backup_writer *writer, bool *ret_is_intact);
+
+/* ---- spot_check.c ---- */
+
+/* Follows an audit. It replaces the damaged segments that it finds. For a damaged pack it clears *is_intact,
+ * and the next round replaces that. */
+void backup_spot_check(struct backup_writer *writer, bool *is_intact);
+/* Returns false, and fills writer->unreadable, if the disk lacks that segment or the upload fails. */
+bool backup_replace_segment(struct backup_writer *writer, struct partition *partition,
+                            const struct tier_object *object, const char *reason);
 
 #endif

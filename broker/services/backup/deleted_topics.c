@@ -306,7 +306,6 @@ static enum pst_status publish_remainder(struct topic_remainder *remainder, cons
     if (manifest->metadata.status != PST_OK || !bucket_manifest_add_topic(manifest, topic_id))
         return PST_NOMEM;
     bucket_manifest_sort(manifest);
-    buf_free(&writer->publisher.base_content); /* it is a series of its own */
     return publisher_open(&writer->publisher, manifest, &writer->error);
 }
 

@@ -19,6 +19,7 @@
 #define BACKUP_GAP_MS     21600000 /* a short period brings rounds no closer than this */
 #define TIER_GAP_MS       1000     /* likewise, without a backup */
 #define FIRST_STEP_BYTES  (16 << 20)
+#define TAKEOVER_MS       60000 /* a cluster gets at least this long to take a head over */
 #define SILENT_GAPS       3
 
 void backup_writer_init(struct backup_writer *writer, const struct backup_settings *settings,
@@ -174,7 +175,6 @@ static enum pst_status look_for_later_history(struct backup_writer *writer)
 
         if (!manifest_series_is_head(head) || !publisher_is_overtaken_by(&writer->publisher, head))
             continue;
-        tier_note_rival(writer->settings->tier);
         tier_pause_cleanup(writer->settings->tier,
                            tier_key_of("head=%s", run_id_text(head->last->name.id).text).text);
         status = manifest_index_get(index, head->last->name.id, &later, &writer->error);
@@ -211,7 +211,6 @@ static void report_rival(struct backup_writer *writer, const struct manifest_ser
     bool is_restored = rival->header.generation > own->header.generation;
     bool is_new = writer->rival[0] == '\0';
 
-    tier_note_rival(writer->settings->tier);
     if (rival->status != PST_OK) { /* it may be a peer's, and the next download may be intact */
         snprintf(writer->rival, sizeof writer->rival,
                  "the head %.40s cannot be read, so its writer is unknown",
@@ -236,6 +235,35 @@ static void report_rival(struct backup_writer *writer, const struct manifest_ser
                  writer->rival);
 }
 
+static bool is_registered_run(const struct backup_writer *writer, uint64_t run)
+{
+    const struct metadata_image *image = metadata_acquire(writer->settings->metadata);
+    bool is_registered = false;
+
+    for (unsigned i = 0; i < metadata_broker_count(image); i++)
+        is_registered |= run_of_incarnation(&metadata_broker_at(image, i)->incarnation) == run;
+    metadata_release(image);
+    return is_registered;
+}
+
+/* A replaced disk, a removed broker and a promotion leave a head that looks like a rival until a later round
+ * takes it over. Such a head publishes nothing more, whereas a running clone does. */
+static bool may_be_taken_over(struct backup_writer *writer, const struct manifest_series *own,
+                              const struct manifest_series *head)
+{
+    int64_t now_ms = clock_wall_ms(writer->settings->clock);
+    bool has_published = writer->suspect_ms != 0 && head->last->stored_ms > writer->suspect_stored_ms;
+
+    if (own->header.is_standalone || head->status != PST_OK ||
+        head->header.generation != own->header.generation)
+        return false;
+    if (writer->suspect_ms == 0)
+        writer->suspect_ms = now_ms;
+    writer->suspect_stored_ms = head->last->stored_ms;
+    return writer->rival[0] == '\0' && !has_published &&
+           now_ms - writer->suspect_ms < max_i64(2 * own->header.silence_ms, TAKEOVER_MS);
+}
+
 static void look_for_other_histories(struct backup_writer *writer)
 {
     const struct publisher *publisher = &writer->publisher;
@@ -245,14 +273,19 @@ static void look_for_other_histories(struct backup_writer *writer)
     /* Without its own header, the broker would take every peer for a restored broker. */
     if (own == NULL || own->header.is_empty || own->status != PST_OK)
         return;
-    for (size_t i = 0; i < index->series_count && rival == NULL; i++)
-        if (manifest_series_is_head(&index->series[i]) &&
-            manifest_heads_are_rivals(index, own, &index->series[i]))
-            rival = &index->series[i];
-    if (rival != NULL)
-        report_rival(writer, own, rival);
-    else
+    for (const struct manifest_series *head = index->series; head < index->series + index->series_count;
+         head++)
+        if (manifest_series_is_head(head) && manifest_heads_are_rivals(index, own, head) &&
+            (rival == NULL || head->last->stored_ms > rival->last->stored_ms) &&
+            (own->header.is_standalone || head->status != PST_OK ||
+             !is_registered_run(writer, head->base.run)))
+            rival = head;
+    if (rival == NULL) {
         writer->rival[0] = '\0';
+        writer->suspect_ms = 0;
+    } else if (!may_be_taken_over(writer, own, rival)) {
+        report_rival(writer, own, rival);
+    }
     publisher_describe_kept(publisher, writer->kept, sizeof writer->kept);
 }
 

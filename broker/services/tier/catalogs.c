@@ -22,11 +22,6 @@ void tier_begin_survey(struct tier *tier)
     tier->begun_surveys++;
 }
 
-void tier_note_rival(struct tier *tier)
-{
-    tier->has_rival = true;
-}
-
 static void wake_after_survey(struct partition *partition, void *arg)
 {
     struct tier_task *task = tier_task_of(partition);

@@ -20,8 +20,6 @@ unsigned tier_take_wishes(struct tier *tier);
  * manifest names. */
 void tier_begin_survey(struct tier *tier);
 void tier_end_survey(struct tier *tier, bool has_succeeded, bool trusts_listings);
-/* Another history shares the bucket, so from now on each upload first checks that its key is free. */
-void tier_note_rival(struct tier *tier);
 /* The objects count if they fit the log. Those below start_offset may have expired. False: out of memory. */
 MUST_CHECK bool tier_offer_objects(struct partition *partition, const struct tier_object *objects,
                                    size_t count, int64_t start_offset);

@@ -24,7 +24,6 @@ struct tier {
     _Atomic uint64_t begun_surveys;
     _Atomic uint64_t ended_surveys;
     _Atomic bool has_surveyed;
-    _Atomic bool has_rival;
     _Atomic bool trusts_listings;  /* see tier_end_survey */
     _Atomic bool are_all_compared; /* no listing can still show that the data is an old copy */
     _Atomic int pause_state;

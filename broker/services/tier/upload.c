@@ -36,8 +36,11 @@ static enum pst_status avoid_rival_objects(struct tier_task *task, struct str ta
     uint32_t own_crc = crc32c(0, tail.at + tail.length - crc_bytes, sizeof(uint32_t));
 
     for (; object->uploader_epoch >= -1; object->uploader_epoch--) {
-        struct store_download end = {
-            .position = object->size_bytes - crc_bytes, .length = crc_bytes, .fd = -1, .is_unmetered = true};
+        struct store_download end = {.may_be_absent = true,
+                                     .position = object->size_bytes - crc_bytes,
+                                     .length = crc_bytes,
+                                     .fd = -1,
+                                     .is_unmetered = true};
         enum pst_status status =
             store_get(task->tier->env.store, remote_log_key(&task->remote, object).text, &end, error);
 
@@ -63,7 +66,7 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
     enum pst_status status = tier_check_store(task->tier, error);
     struct tier_key key;
 
-    if (status == PST_OK && task->tier->has_rival)
+    if (status == PST_OK)
         status = avoid_rival_objects(task, body.tail, &object, error);
     key = remote_log_key(&task->remote, &object);
     if (status == PST_OK)

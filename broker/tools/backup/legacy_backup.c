@@ -389,14 +389,18 @@ static bool starts_over(const struct bucket_manifest *round, const struct bucket
     return metadata_topic_count(snapshot->image) > 0;
 }
 
-static struct run_id first_round_of(const struct bucket_contents *bucket, const struct bucket_manifest *round)
+/* After a downgrade and another upgrade, the history has rounds from before the snapshot too. */
+static struct run_id first_round_after(const struct bucket_contents *bucket,
+                                       const struct bucket_manifest *round,
+                                       const struct bucket_metadata *snapshot)
 {
+    int64_t from_ms = round->name.time_ms >= snapshot->time_ms ? snapshot->time_ms : 0;
     struct manifest_name first = round->name;
 
     for (size_t i = 0; i < bucket->index.series_count; i++) {
         const struct manifest_series *series = &bucket->index.series[i];
 
-        if (series->status == PST_OK && !series->header.is_empty &&
+        if (series->status == PST_OK && !series->header.is_empty && series->first->name.time_ms >= from_ms &&
             series->first->name.time_ms < first.time_ms &&
             (series->base.run == round->name.id.run || run_ids_reach(&round->header.ancestors, series->base)))
             first = series->first->name;
@@ -416,7 +420,8 @@ static enum pst_status require_continued_snapshot(const struct bucket_contents *
     enum pst_status status = read_legacy_snapshot(bucket, object, &snapshot, error);
 
     if (status == PST_OK && round->header.generation <= snapshot.generation) {
-        status = manifest_index_get(&bucket->index, first_round_of(bucket, round), &first, error);
+        status =
+            manifest_index_get(&bucket->index, first_round_after(bucket, round, &snapshot), &first, error);
         if (status == PST_OK && starts_over(&first, &snapshot) &&
             (round->header.is_standalone || starts_over(round, &snapshot)))
             status = store_fail(error, PST_BUSY, "choose one with --head",

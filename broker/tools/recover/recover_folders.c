@@ -1,4 +1,5 @@
 /* penstock recover: sets whole folders aside, brings them back, moves and deletes them. */
+#include "broker/services/backup/bucket_note.h"
 #include "broker/tools/recover/recover.h"
 
 #include "broker/core/log/files/listing.h"
@@ -228,7 +229,11 @@ bool recover_discard(struct recover *recover, const char *path)
 
 /* ---- --move-metadata ---- */
 
-static const char *const metadata_entries[] = {METADATA_COPY_FILE, METADATA_DIR_NAME, CONTROLLER_DIR_NAME};
+/* The broker looks for the bucket's files beside the metadata, so their originals go last. */
+static const char *const metadata_entries[] = {METADATA_COPY_FILE,   METADATA_DIR_NAME,
+                                               CONTROLLER_DIR_NAME,  BUCKET_NOTE_FILE,
+                                               BUCKET_RESTORED_FILE, BUCKET_REHEARSAL_FILE};
+#define FIRST_BUCKET_ENTRY   3
 #define METADATA_ENTRY_COUNT (sizeof metadata_entries / sizeof metadata_entries[0])
 
 /* A copy that is already there is from an interrupted move, and may be out of date. */
@@ -267,6 +272,10 @@ bool recover_move_metadata(struct recover *recover)
         sources[i] = recover_dir_with(&old, metadata_entries[i]);
         if (status == PST_OK && sources[i] != NULL)
             status = copy_metadata_entry(recover, sources[i], target, metadata_entries[i]);
+        else if (status == PST_OK && i >= FIRST_BUCKET_ENTRY &&
+                 recover_dir_with(&old, METADATA_DIR_NAME) != NULL &&
+                 data_dir_has(target, metadata_entries[i])) /* it belongs to the metadata that is replaced */
+            status = set_entry_aside(recover, target, metadata_entries[i]);
     }
     for (size_t i = 0; i < METADATA_ENTRY_COUNT && status == PST_OK; i++)
         if (sources[i] != NULL)

@@ -145,7 +145,7 @@ def a_rehearsal_changes_nothing() -> None:
     before = contents()
     Path(trial.dir, "penstock-rehearsal").touch()
     values += trial.start().fill("t", 8)
-    assert trial.restart().values("t") == values and not trial.problems() and trial.backup_age() is None
+    assert trial.restart().values("t") == values and list(trial.problems()) == ["backup_behind"] and trial.backup_age() is None
     assert trial.client().delete_topic("t") == 0
     trial.stop()
     assert contents() == before and " tier.failed " not in trial.text()

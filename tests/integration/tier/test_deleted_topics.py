@@ -83,5 +83,17 @@ def test_a_folder_goes_once_the_backup_is_off_and_stays_if_it_cannot_be_read():
     assert [os.path.basename(path).split(".")[0] for path in glob.glob(broker.dir + "/*-stray")] == ["unreadable-0"]
 
 
+def test_a_folder_that_cannot_be_marked_goes_with_a_warning():
+    broker = BackedUpBroker("unmarked", SELDOM, faults=True).start()
+    create(broker.client(), "t")
+    broker.fill("t", 2)
+    take_store_away(broker)
+    broker.fail("open", ".topic.unsaved", "ENOSPC")
+    assert broker.client().delete_topic("t") == 0
+    broker.wait_for_event(" backup.deleted.unsaved ")
+    wait_for(lambda: not deleted_folders(broker), "the folder goes")
+    broker.kill()
+
+
 run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_has_seen_survives_an_outage_and_a_kill,
-    test_a_folder_goes_once_the_backup_is_off_and_stays_if_it_cannot_be_read)
+    test_a_folder_goes_once_the_backup_is_off_and_stays_if_it_cannot_be_read, test_a_folder_that_cannot_be_marked_goes_with_a_warning)

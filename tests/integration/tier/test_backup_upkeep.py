@@ -1,0 +1,131 @@
+"""The backup finds and replaces damage by itself, and stays one history through a move of the metadata or a downgrade."""
+import os
+from pathlib import Path
+
+from tests.harness.admin import create
+from tests.harness.copying import NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
+from tests.harness.penstock import run, wait_for
+from tests.harness.releases import OLDER_RELEASE, build_commit
+from tests.harness.restoring import flipped
+from tests.harness.stores import S3Mock
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS
+
+
+def flip(path, position):
+    """The file keeps its inode."""
+    with open(path, "r+b") as file:
+        changed = flipped(position)(file.read())
+        file.seek(position)
+        file.write(changed[position:position + 1])
+
+
+def test_damaged_objects_are_uploaded_again():
+    broker = CopyingBroker("objects", [SELDOM, WEEK]).start()
+    create(broker.client(), "plain", SMALL_SEGMENTS)
+    broker.create_tiered("tiered")
+    wanted = broker.fill("plain", 6)
+    broker.fill("tiered", 6)
+    broker.wait_for_offset("plain", EARLIEST_PENDING, 4)
+    broker.wait_for_offset("tiered", EARLIEST_LOCAL, 4)
+    broker.stop_completely()
+    for path in *broker.objects("plain"), *broker.objects("tiered"), *broker.in_bucket("packs/*"):
+        flip(path, 100)
+    broker.look("verify", "plain", code=1)
+    broker.start()
+    assert "/tiered/" in wait_for(lambda: broker.problems().get("store_failing"), "the segment that only the store has")
+    broker.stop_completely()
+    flip(*broker.objects("tiered"), 100)
+    broker.come_back()
+    assert broker.values("plain") == wanted
+    broker.kill()
+
+
+def test_archived_objects_are_uploaded_again():
+    store = S3Mock()
+    broker = CopyingBroker("archived", [*store.settings(), SELDOM, WEEK], environment=store.environment()).start()
+    create(broker.client(), "plain", SMALL_SEGMENTS)
+    broker.fill("plain", 6)
+    broker.wait_for_offset("plain", EARLIEST_PENDING, 4)
+    broker.stop_completely()
+    store.archived.update(key for key in store.objects if "/packs/" in key or key.endswith(".seg"))
+    segments, packs = store.count("PUT", ".seg"), store.count("PUT", "/packs/")
+    broker.start()
+    wait_for(lambda: store.count("PUT", ".seg") > segments and store.count("PUT", "/packs/") > packs, "the uploads")
+    broker.kill()
+    store.stop()
+
+
+def test_damage_on_the_disk_starts_the_repair_and_the_backup_goes_on():
+    broker = CopyingBroker("disk", [WEEK]).start()
+    create(broker.client(), "plain")
+    wanted = broker.fill("plain", 2)
+    broker.wait_for_round()
+    flip(Path(broker.dir, "plain-0", "%020d.log" % 0), 100)
+    wanted += broker.fill("plain", 8)
+    broker.wait_for_event(" backup.repaired topic=plain ")
+    broker.stop_completely()
+    assert broker.start().values("plain") == wanted
+    broker.come_back()
+    assert broker.values("plain") == wanted
+    broker.kill()
+
+
+def test_the_files_of_the_bucket_move_with_the_metadata():
+    broker = CopyingBroker("moved", [WEEK]).start_with_table(NEVER_CLEANED, 3)
+    for flags in (), ("--rehearse",):
+        broker.come_back(*flags)
+        broker.stop()
+        target = "%s.metadata%d" % (broker.dir, len(flags))
+        os.mkdir(target)
+        broker.offline("recover", "--move-metadata", target, broker.dir)
+        before = broker.bucket_files()
+        broker.settings.append("metadata.log.dir=" + target)
+        problems = broker.start().problems()
+        broker.stop()
+        broker.settings.pop()
+        assert len(broker.heads()) == 1
+    assert broker.bucket_files() == before and "rehearsal" in problems["backup_behind"]
+
+
+def test_a_downgrade_leaves_one_history():
+    broker = CopyingBroker("downgraded", [WEEK]).start_with_table(NEVER_CLEANED, 3)
+    broker.stop_completely()
+    broker.program = os.path.join(build_commit(OLDER_RELEASE), "penstockd")
+    create(broker.start().client(), "later")
+    wanted = broker.fill("later", 2)
+    broker.stop_completely()
+    broker.program = "penstockd"
+    broker.start().stop_completely()
+    broker.look("verify")
+    broker.come_back()
+    assert broker.values("later") == wanted
+    broker.kill()
+
+
+def test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind():
+    broker = CopyingBroker("restarted", [SELDOM, WEEK], faults=True).start()
+    create(broker.client(), "table", NEVER_CLEANED)
+    broker.stop_completely()
+    broker.settings.append("penstock.tier.backup=false")
+    broker.start().update(20)
+    broker.stop()
+    broker.settings[-1] = "remote.log.manager.copy.max.bytes.per.second=1"
+    broker.shift_clock(3600000)
+    assert not broker.start().problems()
+    broker.shift_clock(3660000)
+    wait_for(lambda: "backup_behind" in broker.problems(), "the warning")
+    broker.kill()
+
+
+def test_a_store_that_hangs_does_not_hold_up_the_stop():
+    broker = CopyingBroker("hanging", [SELDOM, WEEK, "penstock.tier.stop.timeout.ms=100"], faults=True).start()
+    wait_for(lambda: broker.backup_age() == 0, "the first round")
+    broker.fail("*", ".bucket", "HOLD")
+    broker.process.terminate()
+    broker.process.wait(120)
+    assert broker.has_logged("daemon.stop.stalled")
+
+
+run(test_damaged_objects_are_uploaded_again, test_archived_objects_are_uploaded_again, test_damage_on_the_disk_starts_the_repair_and_the_backup_goes_on,
+    test_the_files_of_the_bucket_move_with_the_metadata, test_a_downgrade_leaves_one_history,
+    test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind, test_a_store_that_hangs_does_not_hold_up_the_stop)
