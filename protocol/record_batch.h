@@ -49,6 +49,8 @@ static_assert(offsetof(struct record_batch_header, attributes) == 21, "on-disk f
 #define NO_TIMESTAMP                 (-1)
 #define NO_PRODUCER_ID               (-1)
 #define NO_SEQUENCE                  (-1)
+/* The base sequence of a control batch without a producer, if a client has installed it. */
+#define INSTALLED_SEQUENCE           0
 
 /* The decoded header, in host byte order. */
 struct record_batch_info {

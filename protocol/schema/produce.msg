@@ -10,6 +10,13 @@ message ProduceRequest request 0 3-13 flexible 9+ {
             Records records 0+ null 0+
         }
     }
+    Install Install 13+ tag 1000 ignorable { # a Penstock extension, in place of TopicData: see broker/core/api/data/produce_install.h
+        TopicId uuid 13+
+        Partition int32 13+
+        StartOffset int64 13+
+        KnownEndOffset int64 13+
+        Batches bytes 13+ null 13+ default null
+    }
 }
 
 message ProduceResponse response 0 3-13 flexible 9+ {

@@ -42,7 +42,5 @@ def draw(seed: int) -> list[Step]:
         arguments = {"node": chance.choice((1, 2, 3)) if "promote" in done else 1} if name in (*ACCIDENTS, "replace_node") else {}
         for argument in ACCIDENTS.get(name, ("after",) if name == "upgrade" else ()):
             arguments[argument] = chance.choice(CHOICES[argument])
-        if name == "delete_and_undelete":
-            arguments["producer"] = "rests" if (seed + len(steps)) % 3 != 2 else "writes"
         steps.append(Step(name, arguments))
     return steps

@@ -119,18 +119,13 @@ class Judge:
         """The group has lost its commits beyond the offset, in an accident or at the operator's wish."""
         self.finished[partition] &= {value for at, value in self.names[partition].items() if at < offset}
 
-    def note_deletion(self, partition: Partition, saved_below: int) -> None:
-        """The operator has given up what the backup lacks. A later topic of this name has offsets of its own."""
+    def note_merge(self, partition: Partition, names: dict[int, str]) -> None:
+        """A deleted topic is back, and must have the offsets in `names` again. The records that were written in between have moved up."""
         self.listen()
-        self.owed[partition] = {key: line._replace(offset=-1) for key, line in self.owed[partition].items() if line.offset < saved_below}
-        self.names[partition] = {}
-
-    def note_new_name(self, partition: Partition, topic: str) -> bool:
-        """The operator has brought a deleted topic back under another name. The records that it serves are no longer owed under the old one."""
-        self.routes.forget()
-        moved = set(read_partition(self.routes, topic, partition[1]).readable.values())
-        self.owed[partition] = {key: line for key, line in self.owed[partition].items() if line.value not in moved}
-        return True
+        old = set(names.values())
+        self.owed[partition] = {key: line if line.value in old else line._replace(offset=-1) for key, line in self.owed[partition].items()}
+        self.names[partition] = names
+        self.reused[partition].clear()
 
     def note_outage(self, partition: Partition, remedy: str) -> None:
         """The operator has followed the manual, and yet had to do more before the partition could be read."""

@@ -1,4 +1,5 @@
 """The operator of a run with --life, who types what the manual and the commands print."""
+import concurrent.futures
 import json
 import os
 import re
@@ -203,29 +204,31 @@ class LifeOperator(Operator):
         self.apps.configure()
         self.start()
 
-    def delete_and_undelete(self, producer: str) -> None:
-        """The topic is deleted by mistake. Its consumer goes on until the operator has noticed, and its producer may write in that time."""
-        partition, consumers = ("invoices", 0), [app for app in self.apps.services if app.group == "books"]
+    def delete_and_undelete(self) -> None:
+        """The topic is deleted by mistake. Its consumer and its producer never rest, so they create it again and use it."""
+        def work() -> None:
+            self.apps.keep_running()
+            self.apps.run_batch_jobs()
+            time.sleep(0.1)
+
+        partition = "invoices", 0
         if not self.site.has_backup:  # a promotion has dropped the setting
             self.back_up()
         self.wait_for_round()
-        saved_below = self.saved_ends()[partition]
+        self.judge.listen()
+        names = dict(self.judge.names[partition])
         self.follow("bucket-backup.md", "penstock topics delete", orders="invoices")
-        self.judge.note_deletion(partition, saved_below)
-        self.apps.stop(consumers)  # Java's consumer would create the topic at once, but ours has to subscribe again
-        self.site.wait(lambda: self.apps.keep_running() or time.sleep(0.3) or partition in self.committed(), "the consumer to go on")
-        if producer == "writes":
-            self.apps.run_batch_jobs()
-            self.site.wait(lambda: not any(app.is_running() for app in self.apps.batch_jobs), "the end of the batch jobs")
-        time.sleep(1)
-        self.apps.stop(consumers)
-        line = self.command_of("bucket-backup.md", "penstock undelete", orders="invoices") + self.head()
-        if producer == "writes" and "another name with --as" in self.type(line + " --dry-run").stdout:
-            name = "invoices-%d" % time.monotonic_ns()
-            self.follow_printed(self.must(line + " --as " + name))
-            self.site.wait(lambda: self.judge.note_new_name(partition, name), "the records of " + name)
-        else:
-            self.follow_printed(self.must(line))
+        # Java's consumer would create the topic at once, but ours has to subscribe again.
+        self.apps.stop([app for app in self.apps.services if app.group == "books"])
+        self.site.wait(lambda: work() or self.committed().get(partition, 0) > 0, "the applications to go on")
+        if self.head():  # the flag names one round, which must follow the deletion
+            self.wait_for_round()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            undelete = pool.submit(self.must, self.command_of("bucket-backup.md", "penstock undelete", orders="invoices") + " --merge" + self.head())
+            while not undelete.done():
+                work()
+        self.judge.note_merge(partition, names)
+        self.follow_printed(undelete.result())
 
     def clean_up_groups(self) -> None:
         """The operator has looked at a topic with a group, and later deletes all groups without members. A refusal is fine."""

@@ -24,6 +24,7 @@ static enum kafka_error error_of_write(enum append_outcome outcome)
     case APPEND_INVALID_TXN_STATE:
         return KAFKA_INVALID_TXN_STATE;
     case APPEND_TXN_IN_DOUBT:
+    case APPEND_CLOSED:
         return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     case APPEND_COORDINATOR_FENCED:
         return KAFKA_TRANSACTION_COORDINATOR_FENCED;

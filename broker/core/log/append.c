@@ -350,6 +350,10 @@ static bool check_state(struct log *log, struct append_batch *batch)
     } else if (append->leader_epoch >= 0 && append->leader_epoch < epoch_cache_latest(log->epochs)) {
         /* Recovery would truncate a batch whose leader epoch falls. */
         append_refuse(append, APPEND_STALE_LEADER, "the log already has a later leader epoch");
+    } else if (log->config.is_closed && !(batch->is_marker && log->first_unstable >= 0)) {
+        append_refuse(append, APPEND_CLOSED, "the topic is closed until penstock undelete has finished");
+        if (append->origin == APPEND_FROM_CLIENT && batch->info.producer_id >= 0)
+            producer_state_await(log->producers, &batch->info);
     } else {
         return check_producer(log, batch);
     }

@@ -186,8 +186,12 @@ static enum pst_status append_run(struct log *log, struct received_batches *rest
 /* Whether the log's state allows these batches to be appended. The caller holds append_lock. */
 static bool follows_end(struct log *log, struct log_replicated *append, const struct record_batch_info *first)
 {
-    log_forget_empty_epochs(log);
-    if (log->paused || log->truncating) {
+    if (!append->is_own)
+        log_forget_empty_epochs(log);
+    if (append->is_own && (!log->config.is_closed || log->role == LOG_FOLLOWER ||
+                           (log->role == LOG_LEADER && append->leader_epoch != log->leader_epoch))) {
+        refuse_replicated(append, APPEND_STALE_LEADER, "the partition is open, or has a new leader epoch");
+    } else if (log->paused || log->truncating) {
         refuse_replicated(append, APPEND_MOVING, NULL);
     } else if (log->offline || log->deleted) {
         refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
@@ -260,7 +264,7 @@ void log_append_replicated(struct log *log, struct log_replicated *append)
     spare_reserve(log, append, &rest);
     if (next_received(&rest, &first)) {
         status = log->gap_sealing ? PST_AGAIN : undo_unsealed_gap(log);
-        if (status == PST_OK && begins_earlier(log, &first))
+        if (status == PST_OK && !append->is_own && begins_earlier(log, &first))
             status = log_restart(log, first.base_offset);
         log_append_prepare(log);
         pthread_mutex_lock(&log->append_lock);

@@ -121,6 +121,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     log->env = *env;
     log->dir = dir;
     log->config = *config;
+    atomic_store(&log->is_closed, config->is_closed);
     atomic_init(&log->ttl_ms, config->ttl_ms);
     log->ordering_key = atomic_fetch_add(&ordering_keys, 1) + 1;
     pthread_mutex_init(&log->seal_lock, NULL);
@@ -217,6 +218,7 @@ void log_set_config(struct log *log, const struct log_config *config)
     needs_visit = config->compact || config->flush_ms < log->config.flush_ms;
     pthread_mutex_lock(&log->state_lock);
     log->config = *config;
+    atomic_store(&log->is_closed, config->is_closed);
     pthread_mutex_unlock(&log->state_lock);
     if (atomic_exchange(&log->ttl_ms, config->ttl_ms) != config->ttl_ms)
         atomic_store(&log->unexpired_until_us, 0);
@@ -581,6 +583,11 @@ bool log_is_offline(const struct log *log)
 {
     return atomic_load_explicit(&log->offline, memory_order_relaxed) ||
            (log->dir != NULL && log_dir_is_offline(log->dir));
+}
+
+bool log_is_closed(const struct log *log)
+{
+    return atomic_load(&log->is_closed);
 }
 
 bool log_is_paused(const struct log *log)

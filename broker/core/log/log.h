@@ -82,6 +82,9 @@ struct log_config {
     bool compact;        /* cleanup.policy has "compact": records need keys */
     bool delete_expired; /* cleanup.policy has "delete" */
     bool cleanup_paused; /* no compaction, and no retention by time or size */
+    /* Clients can neither read nor write, so that partition_install can fill the log. Markers still
+     * arrive while it has an open transaction. */
+    bool is_closed;
     /* penstock.deliver.to is set: appends check the headers of protocol/ops/scheduled/headers.h, and
      * retention stops at the offset of log_keep_from */
     bool schedules;
@@ -178,6 +181,7 @@ enum append_outcome {
     APPEND_MOVING,       /* the log is being moved, truncated or sealed before a gap, or is short; retry */
     APPEND_BLOCKS,       /* the append must run on a worker: it may block, or exceeds its budget */
     APPEND_NOMEM,
+    APPEND_CLOSED, /* see log_config.is_closed; retry */
 };
 
 /* The records that caused a batch to be refused. */
@@ -267,6 +271,9 @@ struct log_replicated {
     /* of the fetch request; a batch with a later epoch is ignored, as are all after it */
     int32_t leader_epoch;
     bool is_internal; /* the topic of a coordinator, which may use the directory's reserve */
+    /* This broker fills a closed log as the leader in leader_epoch. Otherwise the outcome is
+     * APPEND_STALE_LEADER. */
+    bool is_own;
     /* out */
     /* Batches before the first problem stay appended.
      * - APPEND_OK: also if there was nothing to append
@@ -343,6 +350,7 @@ const char *log_path(const struct log *log);
 struct log_dir *log_dir_of(const struct log *log);
 bool log_is_offline(const struct log *log);
 bool log_is_paused(const struct log *log);
+bool log_is_closed(const struct log *log); /* log_config.is_closed, without a lock */
 
 /* ---- reading ---- */
 

@@ -35,6 +35,7 @@ enum kafka_error error_of_append(enum append_outcome outcome)
     case APPEND_BLOCKS:
         return KAFKA_NOT_LEADER_OR_FOLLOWER; /* clients retry at once */
     case APPEND_TXN_IN_DOUBT:
+    case APPEND_CLOSED:
     case APPEND_NOMEM: /* nothing was written, and clients retry this error */
         return KAFKA_NOT_ENOUGH_REPLICAS;
     }

@@ -327,6 +327,8 @@ enum pst_status partition_read(struct partition *partition, struct partition_rea
         return status_without_log(partition);
     if (atomic_load_explicit(&partition->deleted, memory_order_acquire)) {
         status = PST_NOT_FOUND;
+    } else if (log_is_closed(log) && read->view != VIEW_END) {
+        status = PST_OFFLINE; /* a consumer keeps its position, and retries */
     } else {
         status = read_pinned_log(partition, log, read);
     }

@@ -4,6 +4,7 @@
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/truncation.h"
 #include "broker/core/partition/partition_internal.h"
+#include "protocol/record_batch.h"
 
 #include <stdlib.h>
 
@@ -45,20 +46,57 @@ void partition_await_backup(struct partition *partition)
     partition_unpin_log(partition, pin);
 }
 
-enum pst_status partition_extend(struct partition *partition, const uint8_t *bytes, size_t size_bytes)
+/* Drops the batches that the log has, and gives the others the leader's epoch if they are its own. */
+static void prepare_installed(struct log_replicated *append, uint8_t *bytes, size_t size_bytes,
+                              int64_t end_offset)
 {
-    struct log_replicated append = {.bytes = bytes,
-                                    .size_bytes = size_bytes,
-                                    .leader_epoch = INT32_MAX,
-                                    .is_internal = partition->internal};
-    unsigned pin;
-    struct log *log = partition_pin_any_log(partition, &pin);
+    struct record_batch_info batch;
+    size_t from = 0;
 
-    if (log == NULL)
-        return PST_OFFLINE;
-    log_append_replicated(log, &append);
-    partition_unpin_log(partition, pin);
-    return append_outcome_status(append.outcome);
+    for (size_t at = 0; record_batch_read_header(bytes + at, size_bytes - at, &batch) == PST_OK &&
+                        batch.size_bytes <= size_bytes - at;
+         at += batch.size_bytes) {
+        if (at == from && batch.last_offset < end_offset)
+            from += batch.size_bytes;
+        else if (append->is_own)
+            record_batch_set_offsets(bytes + at, batch.base_offset, append->leader_epoch);
+    }
+    append->bytes = bytes + from;
+    append->size_bytes = size_bytes - from;
+}
+
+enum append_outcome partition_install(struct partition *partition, uint8_t *bytes, size_t size_bytes,
+                                      struct pending_ack *ret_ack)
+{
+    struct log_replicated append = {.leader_epoch =
+                                        ret_ack != NULL ? partition_leader_epoch(partition) : INT32_MAX,
+                                    .is_internal = partition->internal,
+                                    .is_own = ret_ack != NULL,
+                                    .outcome = APPEND_OFFLINE};
+    struct log *log;
+    unsigned pin;
+
+    pthread_mutex_lock(&partition->following);
+    log = append.is_own ? partition_pin_log(partition, &pin) : partition_pin_any_log(partition, &pin);
+    if (log != NULL && append.is_own && !log_is_closed(log)) {
+        append.outcome = APPEND_STALE_LEADER; /* this broker may not have heard of the setting yet */
+    } else if (log != NULL) {
+        prepare_installed(&append, bytes, size_bytes, log_offsets(log).end);
+        log_append_replicated(log, &append);
+    }
+    if (log != NULL)
+        partition_unpin_log(partition, pin);
+    pthread_mutex_unlock(&partition->following);
+    if (ret_ack == NULL)
+        return append.outcome;
+    *ret_ack = (struct pending_ack){.end_offset = append.end_offset,
+                                    .leader_epoch = append.leader_epoch,
+                                    .synced = size_bytes > 0,
+                                    .replicated = partition->env != NULL};
+    partition_notify(partition);
+    if (partition->env != NULL)
+        partition_advance_high_watermark(partition);
+    return append.outcome;
 }
 
 enum pst_status partition_restart(struct partition *partition, int64_t start_offset,

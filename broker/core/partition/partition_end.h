@@ -1,6 +1,6 @@
-/* What the start and the backup may do with a partition whose log is short, and therefore not served.
- * log/lost_end.h has the rules and the threads. Without a log, the functions do nothing, and those with a
- * status return PST_OFFLINE. */
+/* What the start and the backup may do with a partition that is not served, because its log is short or
+ * closed. log/lost_end.h has the rules and the threads. Without a log, the functions do nothing, and those
+ * with a status return PST_OFFLINE. */
 #ifndef PENSTOCK_BROKER_CORE_PARTITION_PARTITION_END_H
 #define PENSTOCK_BROKER_CORE_PARTITION_PARTITION_END_H
 
@@ -21,9 +21,13 @@ MUST_CHECK bool partition_end_of(struct partition *partition, struct partition_e
 void partition_note_reached(struct partition *partition, int64_t offset);
 void partition_await_backup(struct partition *partition);
 
-/* Appends whole batches at their own offsets. Fails as append_outcome_status does. Blocks. */
-MUST_CHECK enum pst_status partition_extend(struct partition *partition, const uint8_t *bytes,
-                                            size_t size_bytes);
+/* The one way to put batches into a partition at their own offsets. It skips those that the log has, so a
+ * call can be repeated. The outcomes are those of log_append_replicated. Blocks.
+ * - Without ret_ack, the log is short, and gets its own batches back unchanged.
+ * - With ret_ack, the log must be closed (log_config.is_closed) and led by this broker. The batches get its
+ *   leader epoch in place, and *ret_ack waits until the whole log is synced and replicated. */
+MUST_CHECK enum append_outcome partition_install(struct partition *partition, uint8_t *bytes,
+                                                 size_t size_bytes, struct pending_ack *ret_ack);
 /* Empties the log, which then begins at start_offset. With a tail, it has the store's objects up to that one.
  * Fails as log_restart_from_tail does. Blocks. */
 MUST_CHECK enum pst_status partition_restart(struct partition *partition, int64_t start_offset,

@@ -4,11 +4,11 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/replication/partition_repair.h"
+#include "broker/services/backup/entry_reader.h"
 #include "broker/services/backup/publisher.h"
 #include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_catalogs.h"
 #include "common/array.h"
-#include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -16,9 +16,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define REPAIR_DOWNLOAD_BYTES (4 << 20)
-#define DAMAGED_SEGMENTS_MAX  1024
-#define OUTAGE_TICKS_MAX      30 /* between attempts while the store or the disk is at fault */
+#define DAMAGED_SEGMENTS_MAX 1024
+#define OUTAGE_TICKS_MAX     30 /* between attempts while the store or the disk is at fault */
 #define REFUSAL_TICKS_MAX                                                                                    \
     3600 /* while the bucket cannot help, because each attempt may download a segment                        \
           */
@@ -40,21 +39,13 @@ struct damaged_segment {
 struct bucket_supply {
     struct publisher noted; /* only reads the manifest */
     bool is_loaded;
-    const struct manifest_log *entry;
-    struct tier_key prefix;
+    struct entry_reader reader;
     struct log_repair *repair;  /* NULL while a short log is extended */
     struct partition *extended; /* the partition of that log */
-    struct buf bytes;
     struct store_error error;
 };
 
 /* ---- downloading. PST_BUSY stands for the store's error. ---- */
-
-static enum pst_status blame_object(struct bucket_supply *supply, const char *key)
-{
-    store_fail(&supply->error, PST_CORRUPT, "run penstock bucket verify", "%s is damaged", key);
-    return PST_BUSY;
-}
 
 static struct log_gap missing_offsets(const struct bucket_supply *supply)
 {
@@ -63,161 +54,64 @@ static struct log_gap missing_offsets(const struct bucket_supply *supply)
     if (supply->repair != NULL)
         return log_repair_missing(supply->repair);
     return (struct log_gap){partition_end_of(supply->extended, &end) ? end.offset : INT64_MAX,
-                            manifest_log_saved_end(supply->entry)};
+                            manifest_log_saved_end(supply->reader.entry)};
 }
 
-/* Adds the missing ones of the buffer's whole batches, and leaves only the incomplete rest in it. */
-static enum pst_status supply_whole_batches(struct bucket_supply *supply)
+static enum pst_status supply_missing_batches(struct entry_reader *reader, uint8_t *bytes, size_t size_bytes)
 {
+    struct bucket_supply *supply = CONTAINER_OF(reader, struct bucket_supply, reader);
     struct log_gap missing = missing_offsets(supply);
-    struct buf *bytes = &supply->bytes;
     struct record_batch_info batch;
     enum pst_status status = PST_OK;
     int64_t reached = missing.first;
-    size_t from = 0, to = 0;
+    size_t from = 0;
 
-    while (record_batch_read_header(bytes->at + to, bytes->length - to, &batch) == PST_OK &&
-           batch.size_bytes <= bytes->length - to) {
-        to += batch.size_bytes;
+    for (size_t at = 0; record_batch_read_header(bytes + at, size_bytes - at, &batch) == PST_OK;) {
+        at += batch.size_bytes;
         if (batch.last_offset < missing.first)
-            from = to;
+            from = at;
         else
             reached = min_i64(batch.last_offset, missing.end - 1) + 1;
     }
-    if (reached > missing.first)
-        status = supply->repair != NULL ? log_repair_add(supply->repair, bytes->at + from, to - from)
-                                        : partition_extend(supply->extended, bytes->at + from, to - from);
-    memmove(bytes->at, bytes->at + to, bytes->length - to);
-    bytes->length -= to;
+    if (reached > missing.first && supply->repair != NULL)
+        status = log_repair_add(supply->repair, bytes + from, size_bytes - from);
+    else if (reached > missing.first)
+        status = append_outcome_status(partition_install(supply->extended, bytes, size_bytes, NULL));
     return status == PST_CORRUPT || (status == PST_OK && missing_offsets(supply).first < reached)
                ? PST_INVALID
                : status;
 }
 
-/* It reads the whole range, because only that CRC covers the batches' offsets. */
-static enum pst_status supply_range(struct bucket_supply *supply, const char *key, int64_t position,
-                                    int64_t size_bytes, uint32_t wanted_crc)
+static struct tier_key key_of_supplied_part(const struct entry_reader *reader, const struct copy_part *part)
 {
-    struct buf *bytes = &supply->bytes;
-    enum pst_status status = PST_OK;
-    uint32_t crc = 0;
-
-    buf_reset(bytes);
-    for (int64_t done = 0; done < size_bytes && status == PST_OK;) {
-        int64_t length = min_i64(size_bytes - done, REPAIR_DOWNLOAD_BYTES);
-
-        if (store_get_bytes(supply->noted.index.store, key, position + done, length, bytes, &supply->error) !=
-            PST_OK)
-            return PST_BUSY;
-        crc = crc32c(crc, bytes->at + bytes->length - length, (size_t)length);
-        done += length;
-        status = done == size_bytes && crc != wanted_crc ? blame_object(supply, key)
-                                                         : supply_whole_batches(supply);
-    }
-    return status;
+    return bucket_pack_key(CONTAINER_OF(reader, struct bucket_supply, reader)->noted.index.cluster_id,
+                           part->pack);
 }
 
-static enum pst_status supply_from_copy(struct bucket_supply *supply, struct log_gap gap)
-{
-    const struct copy_list *copy = &supply->entry->copy;
-    enum pst_status status = PST_OK;
-
-    for (size_t i = 0; i < copy->part_count && gap.first < gap.end && status == PST_OK; i++) {
-        const struct copy_part *part = &copy->parts[i];
-
-        if (part->next_offset <= gap.first || part->object.base_offset >= gap.end)
-            continue;
-        status = supply_range(supply, bucket_pack_key(supply->noted.index.cluster_id, part->pack).text,
-                              part->pack_position, part->object.size_bytes, part->object.crc);
-        gap.first = part->next_offset;
-    }
-    return status;
-}
-
-static struct tier_key key_of_supplied(const struct bucket_supply *supply, const struct tier_object *object)
-{
-    char name[TIER_OBJECT_NAME_BYTES];
-
-    tier_object_format(object, name);
-    return tier_key_of("%s%s", supply->prefix.text, name);
-}
-
-static enum pst_status download_supplied_tail(struct bucket_supply *supply, const struct tier_object *object,
-                                              struct tier_tail *ret)
-{
-    struct tier_key key = key_of_supplied(supply, object);
-    enum pst_status status;
-
-    buf_reset(&supply->bytes);
-    if (store_get_bytes(supply->noted.index.store, key.text, object->log_bytes,
-                        object->size_bytes - object->log_bytes, &supply->bytes, &supply->error) != PST_OK)
-        return PST_BUSY;
-    status = tier_tail_decode(object, buf_view(&supply->bytes), ret);
-    return status == PST_CORRUPT ? blame_object(supply, key.text) : status;
-}
-
-static enum pst_status supply_from_object(struct bucket_supply *supply, const struct tier_object *object,
-                                          struct log_gap gap)
-{
-    struct tier_key key = key_of_supplied(supply, object);
-    struct tier_tail tail;
-    enum pst_status status = download_supplied_tail(supply, object, &tail);
-
-    if (status != PST_OK)
-        return status;
-    for (unsigned i = tier_tail_find(&tail, gap.first);
-         i < tail.chunk_count && tail.chunks[i].first_offset < gap.end && status == PST_OK; i++)
-        status = supply_range(supply, key.text, tail.chunks[i].position, tail.chunks[i].size_bytes,
-                              tail.chunks[i].crc);
-    tier_tail_free(&tail);
-    return status;
-}
-
-static const struct tier_object *entry_object_with(const struct manifest_log *entry, int64_t offset)
-{
-    for (size_t i = 0; i < entry->object_count; i++)
-        if (entry->objects[i].first_offset <= offset && offset < entry->objects[i].next_offset)
-            return &entry->objects[i];
-    return NULL;
-}
-
-/* The copy comes first, because it follows compaction and the objects do not. */
 static enum pst_status supply_from_bucket(void *arg, struct log_repair *repair)
 {
     struct bucket_supply *supply = arg;
-    const struct manifest_log *entry = supply->entry;
-    enum pst_status status = PST_OK;
+    enum pst_status status;
     struct log_gap gap;
 
     supply->repair = repair;
     gap = missing_offsets(supply);
-    while (gap.first < gap.end && status == PST_OK) {
-        const struct tier_object *object = entry_object_with(entry, gap.first);
-
-        if (entry->has_copy && entry->copy.local_start <= gap.first && gap.first < entry->copy.end_offset) {
-            status = supply_from_copy(supply, gap);
-            gap.first = entry->copy.end_offset;
-        } else if (object != NULL) {
-            status = supply_from_object(supply, object, gap);
-            gap.first = object->next_offset;
-        } else {
-            status = PST_NOT_FOUND;
-        }
-    }
-    return status;
+    status = entry_read(&supply->reader, gap.first, gap.end);
+    return supply->reader.blames_store ? PST_BUSY : status;
 }
 
 /* ---- attempts ---- */
 
-/* Sets supply->entry, which is NULL if the manifest lacks the partition. Returns false if the store fails. */
+/* Sets supply->reader.entry, which is NULL if the manifest lacks the partition. Returns false if the store
+ * fails. */
 static bool find_supplied_entry(struct bucket_supply *supply, const struct partition *partition)
 {
     if (!supply->is_loaded && publisher_load(&supply->noted, &supply->error) != PST_OK)
         return false;
     supply->is_loaded = true;
-    supply->entry = bucket_manifest_find(&supply->noted.last, &partition->topic_id, partition->index);
-    supply->prefix = tier_partition_prefix(supply->noted.index.cluster_id, str_of(partition->topic),
-                                           &partition->topic_id, partition->index);
+    supply->reader.entry = bucket_manifest_find(&supply->noted.last, &partition->topic_id, partition->index);
+    supply->reader.prefix = tier_partition_prefix(supply->noted.index.cluster_id, str_of(partition->topic),
+                                                  &partition->topic_id, partition->index);
     return true;
 }
 
@@ -234,7 +128,7 @@ static void report_repaired(struct bucket_repairs *repairs, const struct bucket_
  * expired, or belong to a tiered topic, whose objects may not fit on the disk. */
 static enum pst_status skip_unneeded_records(struct bucket_supply *supply)
 {
-    const struct manifest_log *entry = supply->entry;
+    const struct manifest_log *entry = supply->reader.entry;
     const struct tier_object *last =
         entry->object_count == 0 ? NULL : &entry->objects[entry->object_count - 1];
     struct log_summary summary;
@@ -256,9 +150,8 @@ static enum pst_status skip_unneeded_records(struct bucket_supply *supply)
         return end_offset < entry->start_offset
                    ? partition_restart(supply->extended, entry->start_offset, NULL)
                    : PST_OK;
-    status = download_supplied_tail(supply, last, &tail);
-    if (status != PST_OK)
-        return status;
+    if (entry_read_tail(&supply->reader, last, &tail) != PST_OK)
+        return PST_BUSY;
     status = partition_restart(supply->extended, entry->start_offset, &tail);
     tier_tail_free(&tail);
     return status;
@@ -278,8 +171,8 @@ static enum pst_status extend_from_bucket(struct bucket_repairs *repairs, struct
         return PST_BUSY;
     supply->extended = partition;
     supply->repair = NULL;
-    if (supply->entry != NULL && manifest_log_saved_end(supply->entry) >= end.offset) {
-        partition_note_reached(partition, manifest_log_saved_end(supply->entry));
+    if (supply->reader.entry != NULL && manifest_log_saved_end(supply->reader.entry) >= end.offset) {
+        partition_note_reached(partition, manifest_log_saved_end(supply->reader.entry));
         status = skip_unneeded_records(supply);
         if (status == PST_OK)
             status = supply_from_bucket(supply, NULL);
@@ -292,9 +185,9 @@ static enum pst_status extend_from_bucket(struct bucket_repairs *repairs, struct
     if (status != PST_OK)
         return status;
     /* The survey and the last round have left the log out. */
-    if (supply->entry != NULL &&
-        !tier_offer_objects(partition, supply->entry->objects, supply->entry->object_count,
-                            supply->entry->start_offset))
+    if (supply->reader.entry != NULL &&
+        !tier_offer_objects(partition, supply->reader.entry->objects, supply->reader.entry->object_count,
+                            supply->reader.entry->start_offset))
         return PST_NOMEM;
     repairs->has_repaired = true;
     return PST_EOF;
@@ -312,7 +205,7 @@ static enum pst_status repair_from_bucket(struct bucket_repairs *repairs, struct
         return extend_from_bucket(repairs, supply, partition);
     if (!find_supplied_entry(supply, partition))
         return PST_BUSY;
-    if (supply->entry == NULL || manifest_log_saved_end(supply->entry) <= offset)
+    if (supply->reader.entry == NULL || manifest_log_saved_end(supply->reader.entry) <= offset)
         return PST_NOT_FOUND;
     while ((status = partition_repair(partition, offset, &source, &gap)) == PST_OK &&
            gap.first != before.first) {
@@ -405,7 +298,10 @@ void bucket_repairs_run(struct bucket_repairs *repairs, int64_t tick_us)
                                              .dir = settings->dir}};
     size_t kept = 0;
 
-    buf_init(&supply.bytes, INT32_MAX);
+    supply.reader = (struct entry_reader){.store = supply.noted.index.store,
+                                          .key_of_part = key_of_supplied_part,
+                                          .take = supply_missing_batches,
+                                          .error = &supply.error};
     partition_table_each(settings->partition_table, note_damaged_segments, repairs);
     for (size_t i = 0; i < repairs->count && !repairs->stop; i++) {
         struct damaged_segment segment = repairs->segments[i];
@@ -421,7 +317,6 @@ void bucket_repairs_run(struct bucket_repairs *repairs, int64_t tick_us)
     }
     repairs->count = kept;
     publisher_free(&supply.noted);
-    buf_free(&supply.bytes);
 }
 
 void bucket_repairs_free(struct bucket_repairs *repairs)

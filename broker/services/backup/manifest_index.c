@@ -299,11 +299,16 @@ static bool group_into_series(struct manifest_index *index)
     return true;
 }
 
-static enum pst_status read_series_header(const struct manifest_index *index, struct manifest_series *series,
-                                          struct store_error *error)
+/* It reads no other series, so it can run for several at once. */
+static enum pst_status read_series_header(void *arg, size_t number, struct store_error *error)
 {
-    struct bucket_manifest full;
-    enum pst_status status = manifest_index_get(index, series->base, &full, error);
+    const struct manifest_index *index = arg;
+    struct manifest_series *series = &index->series[number];
+    const struct listed_manifest *base = manifest_index_find(index, series->base);
+    struct bucket_manifest full = {0};
+    enum pst_status status = base == NULL ? PST_NOT_FOUND
+                                          : bucket_manifest_get(index->store, index->cluster_id, &base->name,
+                                                                &base->name, &full, error);
 
     if (status == PST_OK) {
         series->header = full.header;
@@ -331,6 +336,11 @@ static enum pst_status read_series_headers(struct manifest_index *index, struct 
     const struct manifest_series *replacing = NULL;
     enum pst_status status = PST_OK;
 
+    if (known->run_parallel != NULL && known->series_count == 0)
+        return known->run_parallel(known, index->series_count, read_series_header, index)
+                   ? PST_OK
+                   : store_fail(error, PST_IO, "remove the cause, and try again",
+                                "the manifests cannot be read");
     for (size_t i = index->series_count; i > 0 && status == PST_OK; i--) {
         struct manifest_series *series = &index->series[i - 1];
         const struct manifest_header *header = known_header_of(known, series->base);
@@ -338,7 +348,7 @@ static enum pst_status read_series_headers(struct manifest_index *index, struct 
         series->is_skipped = header == NULL && index->skips_replaced && replacing != NULL &&
                              replacing->base.run == series->base.run;
         if (header == NULL && !series->is_skipped) {
-            status = read_series_header(index, series, error);
+            status = read_series_header(index, i - 1, error);
             header = &series->header;
         }
         if (header != NULL && series->status == PST_OK && !header->is_empty)

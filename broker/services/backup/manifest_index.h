@@ -40,6 +40,11 @@ struct manifest_index {
     /* The owner may set this if it needs only the heads and what they keep. A series is then not read if a
      * later one of its run replaces it. */
     bool skips_replaced;
+    /* The owner may set this before the first reading. It calls `run` with each number below `count` on
+     * several threads, and returns false after reporting a failure. */
+    bool (*run_parallel)(const struct manifest_index *index, size_t count,
+                         enum pst_status (*run)(void *arg, size_t number, struct store_error *error),
+                         void *arg);
 };
 
 void manifest_index_free(struct manifest_index *index);

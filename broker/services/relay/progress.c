@@ -94,6 +94,9 @@ enum pst_status relay_progress_decode(const uint8_t *batch, const struct record_
         status = PST_NOT_FOUND;
     else
         status = read_progress_value(record.value, info->base_offset, ret);
+    /* The client that has installed this record may lack the permission to write to its target. */
+    if (status == PST_OK && info->base_sequence == INSTALLED_SEQUENCE)
+        ret->target_id = (struct uuid){0};
     record_walker_close(walker);
     return status;
 }

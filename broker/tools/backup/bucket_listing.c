@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/image/image_change.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/tools/backup/bucket_reads.h"
 #include "broker/tools/backup/bucket_rounds.h"
 #include "broker/tools/backup/legacy_backup.h"
 #include "client/cli/core/when.h"
@@ -309,6 +310,14 @@ static bool add_backed_up_topics(struct bucket_contents *bucket)
 
 /* ---- the whole ---- */
 
+static bool read_manifests_in_parallel(const struct manifest_index *index, size_t count,
+                                       enum pst_status (*run)(void *arg, size_t number,
+                                                              struct store_error *error),
+                                       void *arg)
+{
+    return bucket_run_parallel(CONTAINER_OF(index, struct bucket_contents, index), "rounds", count, run, arg);
+}
+
 int bucket_open(const struct cli *cli, struct store_flags *flags, const char *url,
                 struct bucket_contents *ret)
 {
@@ -319,7 +328,8 @@ int bucket_open(const struct cli *cli, struct store_flags *flags, const char *ur
     code = store_flags_open(cli, flags, url, &ret->store);
     if (code != CLI_OK)
         return code;
-    ret->index = (struct manifest_index){.store = ret->store, .cluster_id = ret->cluster_id};
+    ret->index = (struct manifest_index){
+        .store = ret->store, .cluster_id = ret->cluster_id, .run_parallel = read_manifests_in_parallel};
     if (!choose_bucket_cluster(ret, flags->cluster_id) || !legacy_list(ret))
         return CLI_FAILED;
     return manifest_index_read(&ret->index, &error) == PST_OK || bucket_fail(ret, &error) ? CLI_OK

@@ -10,25 +10,8 @@
 
 #include <stdatomic.h>
 
-#define DAMAGE_ADVICE "put back an intact copy of the object"
-#define BAR_STEP_US   100000
-#define LINE_STEP_US  10000000 /* without a terminal */
-
-bool bucket_is_damage(enum pst_status status)
-{
-    return status == PST_CORRUPT || status == PST_NOT_FOUND || status == PST_OUT_OF_RANGE;
-}
-
-enum pst_status bucket_explain(const char *key, enum pst_status status, struct store_error *error)
-{
-    if (status == PST_OK)
-        return status;
-    if (status == PST_UNSUPPORTED)
-        return store_fail(error, status, "use that release", "a later release has written %s", key);
-    if (status == PST_CORRUPT)
-        return store_fail(error, status, DAMAGE_ADVICE, "%s is damaged", key);
-    return store_fail(error, status, "try again", "%s: %s", key, pst_status_text(status));
-}
+#define BAR_STEP_US  100000
+#define LINE_STEP_US 10000000 /* without a terminal */
 
 enum pst_status bucket_check_listed(const struct bucket_contents *bucket, const char *key, int64_t size_bytes,
                                     struct store_error *error)
@@ -43,41 +26,6 @@ enum pst_status bucket_check_listed(const struct bucket_contents *bucket, const 
         return PST_OK;
     /* An object that was retrieved from the archive keeps its storage class. */
     return store_get(bucket->store, key, &(struct store_download){.length = 1, .fd = -1}, error);
-}
-
-enum pst_status bucket_read_range(struct store *store, const struct bucket_range *range,
-                                  struct store_download to, struct store_error *error)
-{
-    to.position = range->position;
-    to.length = range->size_bytes;
-    for (int i = 0; i < DOWNLOAD_ATTEMPTS; i++) {
-        enum pst_status status = store_get(store, range->key.text, &to, error);
-
-        if (status != PST_OK || to.crc == range->crc)
-            return status;
-        if (to.buf != NULL)
-            to.buf->length -= (size_t)to.received_bytes;
-    }
-    return bucket_explain(range->key.text, PST_CORRUPT, error);
-}
-
-enum pst_status bucket_read_tail(struct store *store, const char *key, const struct tier_object *object,
-                                 struct tier_tail *ret, struct store_error *error)
-{
-    enum pst_status status = PST_CORRUPT;
-    struct buf bytes;
-
-    *ret = (struct tier_tail){0};
-    buf_init(&bytes, TIER_TAIL_BYTES_MAX);
-    for (int i = 0; i < DOWNLOAD_ATTEMPTS && status == PST_CORRUPT; i++) {
-        buf_reset(&bytes);
-        status = store_get_bytes(store, key, object->log_bytes, object->size_bytes - object->log_bytes,
-                                 &bytes, error);
-        if (status == PST_OK)
-            status = bucket_explain(key, tier_tail_decode(object, buf_view(&bytes), ret), error);
-    }
-    buf_free(&bytes);
-    return status;
 }
 
 /* ---- the metadata ---- */

@@ -560,8 +560,7 @@ static bool add_chosen_rounds(struct bucket_contents *bucket, struct run_ids *ro
 {
     size_t chosen_count = rounds->count;
 
-    if (bucket->flags->deleted_topic != NULL && bucket->flags->reads_past_deletion &&
-        !find_rounds_after_deletion(bucket, rounds))
+    if (bucket->flags->deleted_topic != NULL && !find_rounds_after_deletion(bucket, rounds))
         return false;
     bucket->rounds = calloc(rounds->count + 1, sizeof *bucket->rounds);
     if (bucket->rounds == NULL)

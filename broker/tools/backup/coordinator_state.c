@@ -37,8 +37,10 @@ static enum pst_status replace_latest_value(void *latest, const struct record *r
     return PST_OK;
 }
 
-bool latest_records_visit(const struct partition_history *history, const struct decided_txns *decided,
-                          enum pst_status (*visit)(void *arg, struct str key, struct str value), void *arg)
+/* Visits the last value of each key, unless it is a tombstone. Each key has at least its type. */
+static bool latest_records_visit(const struct partition_history *history,
+                                 enum pst_status (*visit)(void *arg, struct str key, struct str value),
+                                 void *arg)
 {
     struct hashmap *latest = hashmap_new();
     struct store_error error;
@@ -49,7 +51,8 @@ bool latest_records_visit(const struct partition_history *history, const struct 
 
     if (latest == NULL)
         return bucket_lacks_memory(history->bucket);
-    status = history_read_records(history, decided, replace_latest_value, latest, &error);
+    status = history_read_batches(history, 0, NULL, history_walk_records,
+                                  &(struct history_walk){replace_latest_value, latest}, &error);
     while (hashmap_next(latest, &cursor, &key, &found)) {
         const struct latest_value *value = found;
 
@@ -114,7 +117,7 @@ bool decided_txns_read(const struct bucket_contents *bucket, struct decided_txns
     for (size_t i = 0; i < decided->states.count; i++) {
         const struct partition_history *state = &decided->states.at[i];
 
-        if (state->problems.length == 0 && !latest_records_visit(state, NULL, note_decided_txn, decided))
+        if (state->problems.length == 0 && !latest_records_visit(state, note_decided_txn, decided))
             return false;
     }
     return true;

@@ -5,11 +5,7 @@
 #include "broker/tools/backup/decided_txns.h"
 #include "protocol/message.h"
 
-/* Visits the last committed value of each key, unless it is a tombstone. Each key has at least its type.
- * Blocks, and returns false after printing an error. `decided` may be NULL. */
-bool latest_records_visit(const struct partition_history *history, const struct decided_txns *decided,
-                          enum pst_status (*visit)(void *arg, struct str key, struct str value), void *arg);
-/* Decodes such a key or value. The result points only into the arena. */
+/* Decodes a key or a value of a coordinator's record. The result points only into the arena. */
 bool latest_record_decode(struct str bytes, const struct message_schema *schema, bool is_key,
                           struct arena *arena, void *ret);
 

@@ -7,15 +7,25 @@
 
 struct decided_txns;
 
-/* The record is valid during the call. PST_EOF ends the reading with PST_OK. A reader that fails may fill the
- * error. */
-typedef enum pst_status (*history_record_reader)(void *arg, const struct record *record,
-                                                 struct store_error *error);
+/* The reader may change the bytes, which are valid during the call. If it fails, it may fill the error. */
+typedef enum pst_status (*history_batch_reader)(void *arg, uint8_t *bytes,
+                                                const struct record_batch_info *batch,
+                                                struct store_error *error);
 
-/* Passes the committed records to `read`, in order. `decided` may be NULL. */
-MUST_CHECK enum pst_status history_read_records(const struct partition_history *history,
-                                                const struct decided_txns *decided,
-                                                history_record_reader read, void *arg,
+/* Passes the batches from the one with the offset `first` on to `read`, without those of aborted transactions
+ * and without any transaction's marker. `decided` may be NULL. */
+MUST_CHECK enum pst_status history_read_batches(const struct partition_history *history, int64_t first,
+                                                const struct decided_txns *decided, history_batch_reader read,
+                                                void *arg, struct store_error *error);
+
+struct history_walk {
+    enum pst_status (*read)(void *arg, const struct record *record, struct store_error *error);
+    void *arg;
+};
+
+/* A history_batch_reader that passes each record, except control records, to a struct history_walk. */
+MUST_CHECK enum pst_status history_walk_records(void *walk, uint8_t *bytes,
+                                                const struct record_batch_info *batch,
                                                 struct store_error *error);
 /* Finds out whether the copy has a transactional batch. */
 MUST_CHECK enum pst_status history_has_transactions(const struct partition_history *history, bool *ret,

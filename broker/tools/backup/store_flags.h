@@ -25,7 +25,6 @@ struct store_flags {
     const char *deleted_topic; /* if not NULL, the last round with a topic of this name applies, */
     struct uuid existing_id;   /* unless the topic has this id */
     struct uuid wanted_id;     /* if not zero, only the deleted topic with this id applies */
-    bool reads_past_deletion;  /* the internal topics then come from the rounds that follow the deletion */
 };
 
 /* clang-format off */

@@ -1,259 +1,358 @@
 #include "broker/tools/undelete/topic_import.h"
 
-#include "broker/tools/backup/coordinator_state.h"
+#include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/history_records.h"
-#include "common/arena.h"
-#include "common/array.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "client/cli/ops/cli_sender.h"
+#include "client/core/leaders.h"
+#include "common/minmax.h"
+#include "common/os/clock.h"
+#include "protocol/api.h"
+#include "protocol/ops/scheduled/headers.h"
+#include "protocol/record_batch_builder.h"
+#include "protocol/txn_marker.h"
 
-#include "msg/offset_commit_log.h"
+#include "msg/produce.h"
 
-#include <stdatomic.h>
-#include <stdlib.h>
+#include <inttypes.h>
 
-/* ---- the groups' positions ---- */
+#define REQUEST_BYTES      (2u << 20)
+#define INSTALL_VERSION    13
+#define INSTALL_TIMEOUT_MS 120000 /* an open transaction lasts for a minute by default */
+#define INSTALL_PAUSE_US   100000
+#define HEADER_AT(field)   offsetof(struct record_batch_header, field)
 
-static enum pst_status note_imported_position(void *arg, struct str key_bytes, struct str value_bytes)
+/* One partition of one source, on its own thread. */
+struct partition_sender {
+    const struct topic_import *import;
+    const struct deleted_topic *source;
+    int32_t index;
+    int64_t shift;
+    bool keeps_producers;
+    const struct old_position *jobs; /* the state of the queue's group, or NULL */
+    uint32_t next_state;             /* in jobs->batches */
+    bool is_delay_topic;
+    int64_t first_offset; /* the records before it are left out */
+    int64_t record_count;
+    struct record_batch_builder *builder;
+    enum compress_codec codec;
+    int64_t built_end; /* of the builder's records; -1: it has none */
+    struct buf batches;
+    int64_t batches_end; /* after the last batch that was added */
+    struct produce_request request;
+};
+
+/* ---- requests ---- */
+
+static void *build_install_request(struct arena *arena, const struct leader_item *items, const size_t *chosen,
+                                   size_t count, void *request)
 {
-    struct topic_import *import = arg;
-    const struct bucket_topic *topic = import->partitions[0].history->topic;
-    struct imported_position position;
-    struct offset_commit_value value;
-    struct offset_commit_key key;
-
-    if (load_be16(key_bytes.at) > 1)
-        return PST_OK;
-    if (!latest_record_decode(key_bytes, &offset_commit_key_schema, true, import->arena, &key) ||
-        !latest_record_decode(value_bytes, &offset_commit_value_schema, false, import->arena, &value))
-        return PST_CORRUPT;
-    if (!str_equal_text(key.topic, topic->name) || key.partition < 0 ||
-        key.partition >= topic->partition_count || value.offset < 0 ||
-        (!uuid_is_zero(&value.topic_id) && !uuid_equal(&value.topic_id, &topic->id)))
-        return PST_OK;
-    position = (struct imported_position){.group = arena_str_dup(import->arena, key.group),
-                                          .metadata = arena_str_dup(import->arena, value.metadata),
-                                          .partition = key.partition,
-                                          .old_offset = value.offset};
-    if (position.group == NULL ||
-        !ARRAY_RESERVE(import->positions, import->position_capacity, import->position_count + 1))
-        return PST_NOMEM;
-    import->positions[import->position_count++] = position;
-    return PST_OK;
+    (void)arena, (void)items, (void)chosen, (void)count;
+    return request;
 }
 
-static int compare_imported_positions(const void *left, const void *right)
+static void take_install_response(const void *message, int16_t version, struct leader_item *items,
+                                  const size_t *chosen, size_t count, void *request)
 {
-    const struct imported_position *a = left, *b = right;
+    const struct produce_response *response = message;
+    const struct produce_response_partition_produce_response *part;
 
-    if (a->partition != b->partition)
-        return a->partition < b->partition ? -1 : 1;
-    return (a->old_offset > b->old_offset) - (a->old_offset < b->old_offset);
-}
-
-bool topic_import_plan(struct topic_import *import, const struct bucket_topic *topic,
-                       const struct bucket_histories *histories)
-{
-    import->partition_count = topic->partition_count;
-    import->partitions =
-        arena_array(import->arena, (size_t)topic->partition_count, sizeof *import->partitions);
-    if (import->partitions == NULL)
-        return bucket_lacks_memory(histories->at[0].bucket);
-    for (size_t i = 0; i < histories->count; i++)
-        if (histories->at[i].topic == topic)
-            import->partitions[histories->at[i].index].history = &histories->at[i];
-    for (size_t i = 0; i < histories->count; i++)
-        if (histories->at[i].topic != topic &&
-            !latest_records_visit(&histories->at[i], import->decided, note_imported_position, import))
-            return false;
-    if (import->position_count > 0)
-        qsort(import->positions, import->position_count, sizeof *import->positions,
-              compare_imported_positions);
-    for (size_t i = 0; i < import->position_count; i++) {
-        struct imported_partition *partition = &import->partitions[import->positions[i].partition];
-
-        if (partition->position_count++ == 0)
-            partition->positions = &import->positions[i];
+    (void)version, (void)chosen, (void)count;
+    if (response->responses_count != 1 || response->responses->partition_responses_count != 1) {
+        outcome_set(
+            items->outcome, KAFKA_UNSUPPORTED_VERSION,
+            STR_LITERAL("its leader runs an earlier release, which cannot put records at their old offsets"));
+        return;
     }
+    part = response->responses->partition_responses;
+    outcome_set(items->outcome, part->error_code, part->error_message);
+    if (part->error_code == KAFKA_NONE)
+        ((struct produce_request *)request)->install.known_end_offset = part->base_offset;
+}
+
+static struct produce_request install_request_of(const struct topic_import *import, int32_t partition)
+{
+    return (struct produce_request){.acks = -1,
+                                    .timeout_ms = CLI_TIMEOUT_MS / 2,
+                                    .install = {.topic_id = import->live.id, .partition = partition}};
+}
+
+/* Sets the request's known_end_offset to the log's end. */
+static enum pst_status send_install_request(const struct topic_import *import,
+                                            struct produce_request *request, struct store_error *error)
+{
+    int64_t deadline_us = cli_now_us() + INT64_C(1000) * INSTALL_TIMEOUT_MS;
+    struct pst_outcome outcome = {0};
+    struct pst_error refusal;
+
+    do {
+        struct leader_item item = {import->name, request->install.partition, &outcome, true, -1};
+        struct leader_work work = {.call = {.api_key = API_PRODUCE,
+                                            .version_min = INSTALL_VERSION,
+                                            .version_max = INSTALL_VERSION,
+                                            .request_schema = &produce_request_schema,
+                                            .response_schema = &produce_response_schema},
+                                   .build = build_install_request,
+                                   .take = take_install_response,
+                                   .arg = request};
+
+        if (leaders_do(import->cli->client, &work, &item, 1, INSTALL_TIMEOUT_MS, &refusal) != 0)
+            outcome_set(&outcome, refusal.code, str_of(refusal.text));
+    } while (outcome.code > 0 && kafka_error_is_retriable((enum kafka_error)outcome.code) &&
+             cli_now_us() < deadline_us && cli_sender_wait(NULL, INSTALL_PAUSE_US));
+    if (outcome.code == 0)
+        return PST_OK;
+    return store_fail(error, PST_IO, "remove the cause, and run the command again",
+                      "cannot write to %s-%d: %s", import->name, request->install.partition, outcome.text);
+}
+
+bool topic_import_probe(const struct topic_import *import, int32_t partition, int64_t *ret_end)
+{
+    struct produce_request request = install_request_of(import, partition);
+    struct store_error error;
+
+    if (send_install_request(import, &request, &error) != PST_OK)
+        return bucket_fail(&import->sources->bucket, &error);
+    *ret_end = request.install.known_end_offset;
     return true;
 }
 
-/* ---- what an earlier attempt has written ---- */
-
-struct last_record_check {
-    struct pst_message last;
-    int64_t count;
-    bool is_same;
-};
-
-static enum pst_status compare_with_last_record(void *arg, const struct record *record,
-                                                struct store_error *error)
+static enum pst_status flush_imported_batches(struct partition_sender *sender, struct store_error *error)
 {
-    struct last_record_check *check = arg;
-    const struct pst_message *last = &check->last;
+    enum pst_status status = sender->batches.status;
 
-    (void)error;
-    if (check->count++ < last->offset)
-        return PST_OK;
-    check->is_same = (record->timestamp_ms < 0 || record->timestamp_ms == last->timestamp_ms) &&
-                     str_equal(record->key, (struct str){last->key, last->key_bytes}) &&
-                     str_equal(record->value, (struct str){last->value, last->value_bytes});
-    return PST_EOF;
-}
-
-static bool resume_imported_partition(const struct topic_import *import, struct imported_partition *partition,
-                                      struct pst_consumer *consumer)
-{
-    struct pst_assignment at = {import->name, partition->history->index, 0};
-    struct last_record_check check = {0};
-    struct store_error store_error;
-    struct pst_error error;
-    pst_err_t code = pst_watermarks(import->cli->client, at.topic, at.partition, CLI_TIMEOUT_MS, &at.offset,
-                                    &partition->present_count, &error);
-
-    if (code == 0 && partition->present_count == 0)
-        return true;
-    at.offset = partition->present_count - 1;
-    if (code == 0)
-        code = pst_consumer_assign(consumer, &at, 1, &error);
-    if (code == 0)
-        code = pst_consumer_poll(consumer, CLI_TIMEOUT_MS, &check.last, &error);
-    if (code != 0 && code != PST_ERR_PARTITION_EOF) {
-        cli_report_error(import->cli, import->name, &error);
-        return false;
-    }
-    if (code == 0 && check.last.offset == at.offset &&
-        history_read_records(partition->history, import->decided, compare_with_last_record, &check,
-                             &store_error) != PST_OK)
-        return bucket_fail(partition->history->bucket, &store_error);
-    if (!check.is_same)
-        cli_error(import->cli, "the topic %s exists, and has other records; choose another name with --as",
-                  import->name);
-    return check.is_same;
-}
-
-bool topic_import_resume(struct topic_import *import)
-{
-    struct pst_consumer *consumer;
-    struct pst_error error;
-    bool fits = true;
-
-    if (pst_consumer_new(import->cli->client, &consumer, &error) != 0) {
-        cli_report_error(import->cli, import->name, &error);
-        return false;
-    }
-    for (int32_t i = 0; i < import->partition_count && fits; i++)
-        fits = resume_imported_partition(import, &import->partitions[i], consumer);
-    pst_consumer_free(consumer);
-    return fits;
-}
-
-/* ---- sending ---- */
-
-struct import_sender {
-    struct topic_import *import;
-    struct pst_producer *producer;
-    atomic_bool has_failed;
-    struct store_error error; /* of the first delivery that has failed; is written before has_failed */
-};
-
-struct partition_sender {
-    struct import_sender *sender;
-    struct imported_partition *partition;
-    size_t next_position;
-    struct pst_header *headers;
-    size_t header_capacity;
-};
-
-static enum pst_status fail_import(const struct topic_import *import, const char *text,
-                                   struct store_error *error)
-{
-    return store_fail(error, PST_IO, "remove the cause, and run the command again", "cannot write to %s: %s",
-                      import->name, text);
-}
-
-static void note_import_delivery(const struct pst_delivery *delivery, void *arg)
-{
-    struct imported_partition *partition = delivery->tag;
-    struct import_sender *sender = arg;
-
-    if (delivery->code == 0) {
-        int64_t planned = partition->present_count + partition->delivered_count++;
-
-        sender->import->has_other_writers |= delivery->offset > planned;
-    } else if (!sender->has_failed) {
-        fail_import(sender->import, delivery->text, &sender->error);
-        sender->has_failed = true;
-    }
-}
-
-static void translate_positions_up_to(struct partition_sender *sending, int64_t old_offset)
-{
-    struct imported_partition *partition = sending->partition;
-
-    while (sending->next_position < partition->position_count &&
-           partition->positions[sending->next_position].old_offset <= old_offset)
-        partition->positions[sending->next_position++].offset = partition->record_count;
-}
-
-static enum pst_status send_imported_record(void *arg, const struct record *record, struct store_error *error)
-{
-    struct partition_sender *sending = arg;
-    struct imported_partition *partition = sending->partition;
-    struct import_sender *sender = sending->sender;
-    struct pst_record copy = {.topic = sender->import->name,
-                              .partition = partition->history->index,
-                              .timestamp_ms =
-                                  record->timestamp_ms == 0 ? PST_TIMESTAMP_EPOCH : record->timestamp_ms,
-                              .key = record->key.at,
-                              .key_bytes = record->key.length,
-                              .value = record->value.at,
-                              .value_bytes = record->value.length};
-    struct str rest = record->raw_headers;
-    struct record_header header;
-    struct pst_error refusal;
-
-    translate_positions_up_to(sending, record->offset);
-    partition->has_new_offsets |= record->offset != partition->record_count;
-    if (partition->record_count++ < partition->present_count)
-        return PST_OK;
-    if (sender->has_failed)
-        return PST_EOF;
-    while (record_header_next(&rest, &header)) {
-        if (!ARRAY_RESERVE(sending->headers, sending->header_capacity, copy.header_count + 1))
-            return PST_NOMEM;
-        sending->headers[copy.header_count++] =
-            (struct pst_header){header.key.at, header.key.length, header.value.at, header.value.length};
-    }
-    copy.headers = sending->headers;
-    return pst_produce(sender->producer, &copy, partition, &refusal) == 0
-               ? PST_OK
-               : fail_import(sender->import, refusal.text, error);
-}
-
-static enum pst_status send_imported_partition(void *arg, size_t index, struct store_error *error)
-{
-    struct import_sender *sender = arg;
-    struct partition_sender sending = {.sender = sender, .partition = &sender->import->partitions[index]};
-    enum pst_status status = history_read_records(sending.partition->history, sender->import->decided,
-                                                  send_imported_record, &sending, error);
-
-    translate_positions_up_to(&sending, INT64_MAX);
-    free(sending.headers);
+    sender->request.install.batches = buf_view(&sender->batches);
+    if (status == PST_OK)
+        status = send_install_request(sender->import, &sender->request, error);
+    buf_reset(&sender->batches);
     return status;
+}
+
+/* ---- batches ---- */
+
+/* Only committed records come back, so their transactions are over. */
+static void remove_batch_producer(uint8_t *bytes, const struct record_batch_info *batch)
+{
+    bool is_control = (batch->attributes & RECORD_BATCH_CONTROL) != 0;
+
+    store_be16(bytes + HEADER_AT(attributes), batch->attributes & (uint16_t)~RECORD_BATCH_TRANSACTIONAL);
+    store_be64(bytes + HEADER_AT(producer_id), (uint64_t)NO_PRODUCER_ID);
+    store_be16(bytes + HEADER_AT(producer_epoch), UINT16_MAX);
+    store_be32(bytes + HEADER_AT(base_sequence), (uint32_t)(is_control ? INSTALLED_SEQUENCE : NO_SEQUENCE));
+    store_be32(bytes + HEADER_AT(crc), record_batch_crc(bytes, batch->size_bytes));
+}
+
+static enum pst_status add_imported_batch(struct partition_sender *sender, struct str bytes,
+                                          struct store_error *error)
+{
+    size_t at = sender->batches.length;
+    struct record_batch_info batch;
+    enum pst_status status = record_batch_read_header(bytes.at, bytes.length, &batch);
+
+    if (status != PST_OK)
+        return status;
+    if ((batch.attributes & RECORD_BATCH_CONTROL) == 0)
+        sender->record_count += batch.record_count;
+    sender->batches_end = batch.last_offset + 1;
+    if (batch.last_offset + sender->shift < sender->request.install.known_end_offset)
+        return PST_OK; /* an earlier attempt has sent it */
+    buf_append_str(&sender->batches, bytes);
+    if (sender->batches.status != PST_OK)
+        return PST_NOMEM;
+    record_batch_set_offsets(sender->batches.at + at, batch.base_offset + sender->shift, 0);
+    if (!sender->keeps_producers ||
+        (batch.attributes & (RECORD_BATCH_CONTROL | RECORD_BATCH_TRANSACTIONAL)) != 0)
+        remove_batch_producer(sender->batches.at + at, &batch);
+    return sender->batches.length < REQUEST_BYTES ? PST_OK : flush_imported_batches(sender, error);
+}
+
+static enum pst_status add_built_batch(struct partition_sender *sender, struct store_error *error)
+{
+    enum pst_status status;
+    struct str bytes;
+
+    if (sender->built_end < 0)
+        return PST_OK;
+    sender->built_end = -1;
+    status = record_batch_builder_finish(sender->builder, &bytes);
+    return status == PST_OK ? add_imported_batch(sender, bytes, error) : status;
+}
+
+/* Returns the first range of finished jobs that ends at or after the offset, or NULL. The offsets must rise.
+ */
+static const struct state_batch *next_finished_jobs(struct partition_sender *sender, int64_t offset)
+{
+    for (; sender->jobs != NULL && sender->next_state < sender->jobs->batches.count; sender->next_state++) {
+        const struct state_batch *state = &sender->jobs->batches.at[sender->next_state];
+
+        if (state->last_offset >= offset &&
+            (state->delivery_state == RECORD_ACKNOWLEDGED || state->delivery_state == RECORD_ARCHIVED))
+            return state;
+    }
+    return NULL;
+}
+
+/* A queue counts its jobs by the offsets of its batches, so each run of records gets a batch of its own. */
+static enum pst_status rebuild_imported_record(void *arg, const struct record *record,
+                                               struct store_error *error)
+{
+    struct partition_sender *sender = arg;
+    const struct state_batch *finished = next_finished_jobs(sender, record->offset);
+    struct record_schedule schedule;
+    char id[UUID_TEXT_LENGTH + 1];
+
+    if (record->offset < sender->first_offset ||
+        (finished != NULL && finished->first_offset <= record->offset))
+        return PST_OK;
+    /* A cancellation by offset and a moved record count only in the topic whose id they have. */
+    (void)schedule_read(record->raw_headers, &schedule);
+    uuid_format(&sender->import->live.id, id);
+    if (sender->is_delay_topic && schedule_is_of_topic(&schedule, &sender->source->topic->id))
+        memcpy((char *)(uintptr_t)schedule.topic_id.at, id,
+               min_size(schedule.topic_id.length, UUID_TEXT_LENGTH));
+    if (record->offset != sender->built_end) {
+        enum pst_status status = add_built_batch(sender, error);
+
+        if (status != PST_OK)
+            return status;
+        record_batch_builder_reset(sender->builder,
+                                   &(struct record_batch_settings){.codec = sender->codec,
+                                                                   .compress_level = COMPRESS_LEVEL_DEFAULT,
+                                                                   .base_offset = record->offset,
+                                                                   .producer_id = NO_PRODUCER_ID,
+                                                                   .producer_epoch = -1,
+                                                                   .base_sequence = NO_SEQUENCE,
+                                                                   .size_max = INT32_MAX});
+    }
+    sender->built_end = record->offset + 1;
+    return record_batch_builder_keep(sender->builder, record);
+}
+
+static enum pst_status import_batch(void *arg, uint8_t *bytes, const struct record_batch_info *batch,
+                                    struct store_error *error)
+{
+    struct partition_sender *sender = arg;
+    const struct state_batch *finished = next_finished_jobs(sender, batch->base_offset);
+    bool is_control = (batch->attributes & RECORD_BATCH_CONTROL) != 0;
+    enum pst_status status;
+
+    if (is_control && sender->shift > 0)
+        return PST_OK; /* the offsets in it would be wrong */
+    if (is_control || (!sender->is_delay_topic && batch->base_offset >= sender->first_offset &&
+                       (finished == NULL || finished->first_offset > batch->last_offset)))
+        return add_imported_batch(sender, str_of_bytes(bytes, batch->size_bytes), error);
+    sender->codec = (enum compress_codec)(batch->attributes & RECORD_BATCH_CODEC_MASK);
+    status =
+        history_walk_records(&(struct history_walk){rebuild_imported_record, sender}, bytes, batch, error);
+    return status == PST_OK ? add_built_batch(sender, error) : status;
+}
+
+/* ---- partitions ---- */
+
+int64_t topic_import_shift(const struct topic_import *import, size_t source, int32_t partition)
+{
+    int64_t shift = 0;
+
+    for (const struct deleted_topic *earlier = import->sources; earlier < import->sources + source; earlier++)
+        shift += partition < earlier->topic->partition_count ? earlier->partitions[partition].end : 0;
+    return shift;
+}
+
+/* A log that ends with records that do not come back gets a marker there, as at the end of a gap. */
+static enum pst_status send_imported_partition(void *senders, size_t index, struct store_error *error)
+{
+    struct partition_sender *sender = (struct partition_sender *)senders + index;
+    const struct partition_history *history = &sender->source->partitions[index];
+    enum pst_status status;
+    uint8_t marker[TXN_MARKER_BYTES];
+
+    buf_init(&sender->batches, INT32_MAX);
+    sender->builder = record_batch_builder_new();
+    status = sender->builder == NULL ? PST_NOMEM : flush_imported_batches(sender, error); /* finds the end */
+    if (status == PST_OK)
+        status = history_read_batches(history, sender->first_offset, &sender->source->decided, import_batch,
+                                      sender, error);
+    if (status == PST_OK && sender->batches_end < history->end) {
+        txn_marker_encode(&(struct txn_marker){.commit = true}, clock_wall_ms(&real_clock), marker);
+        record_batch_set_offsets(marker, history->end - 1, 0);
+        status = add_imported_batch(sender, str_of_bytes(marker, sizeof marker), error);
+    }
+    if (status == PST_OK)
+        status = flush_imported_batches(sender, error);
+    record_batch_builder_free(sender->builder);
+    buf_free(&sender->batches);
+    return status == PST_NOMEM ? manifests_lack_memory(error) : status;
+}
+
+static struct partition_sender partition_sender_of(const struct topic_import *import, size_t source,
+                                                   int32_t index)
+{
+    const struct deleted_topic *from = &import->sources[source];
+    bool has_jobs =
+        import->is_of_queue &&
+        str_equal_text(deleted_topic_setting(from, extra_config_rows[EXTRA_TOPIC_QUEUE]), import->name);
+    struct partition_sender sender = {
+        .import = import,
+        .source = from,
+        .index = index,
+        .shift = topic_import_shift(import, source, index),
+        .jobs = has_jobs ? deleted_topic_position(from, true, str_of(import->name), index) : NULL,
+        .is_delay_topic = deleted_topic_setting(from, extra_config_rows[EXTRA_TOPIC_DELIVER_TO]).length > 0,
+        .first_offset = from->partitions[index].start,
+        .built_end = -1,
+        .request = install_request_of(import, index)};
+
+    /* A producer's retry is then known as a duplicate. Anywhere else its id or its sequence would mislead. */
+    sender.keeps_producers = import->is_in_old_cluster && from->flags.at == NULL && !import->is_of_queue &&
+                             strcmp(from->topic->name, import->name) == 0;
+    if (sender.jobs != NULL)
+        sender.first_offset = max_i64(sender.first_offset, sender.jobs->old_offset);
+    /* A running worker may have started its queue at 0, and jobs below the log start would count as lost. */
+    if (source == 0 && !has_jobs)
+        sender.request.install.start_offset = sender.first_offset;
+    return sender;
+}
+
+static void print_imported_partition(const struct partition_sender *sender)
+{
+    const struct partition_history *history = &sender->source->partitions[sender->index];
+    const struct topic_import *import = sender->import;
+
+    if (import->cli->json) {
+        struct buf *json = bucket_report_line("undeleted");
+
+        json_put_text(json, "topic", str_of(import->name));
+        json_put_number(json, "partition", history->index);
+        json_put_number(json, "records", sender->record_count);
+        json_put_number(json, "oldStartOffset", history->start);
+        json_put_number(json, "oldEndOffset", history->end);
+        json_put_bool(json, "keepsOffsets", sender->shift == 0);
+        json_line_end(stdout);
+    } else if (sender->shift == 0) {
+        cli_printf(stdout, "%s-%d: %" PRId64 " records, at their old offsets\n", import->name, history->index,
+                   sender->record_count);
+    } else {
+        cli_printf(stdout, "%s-%d: %" PRId64 " newer records, at offsets that are higher by %" PRId64 "\n",
+                   import->name, history->index, sender->record_count, sender->shift);
+    }
 }
 
 bool topic_import_send(struct topic_import *import)
 {
-    const struct bucket_contents *bucket = import->partitions[0].history->bucket;
-    struct import_sender sender = {.import = import};
-    struct pst_error error;
-    bool is_read;
+    for (size_t source = 0; source < import->mark.count; source++) {
+        const struct deleted_topic *from = &import->sources[source];
+        size_t count = (size_t)from->topic->partition_count;
+        struct partition_sender *senders = arena_array(import->arena, count, sizeof *senders);
 
-    if (pst_producer_new(import->cli->client, note_import_delivery, &sender, &sender.producer, &error) != 0)
-        return bucket_lacks_memory(bucket);
-    is_read = bucket_run_parallel(bucket, "partitions", (size_t)import->partition_count,
-                                  send_imported_partition, &sender);
-    while (pst_producer_flush(sender.producer, CLI_TIMEOUT_MS, &error) == PST_ERR_TIMED_OUT)
-        continue; /* delivery.timeout.ms ends this */
-    pst_producer_free(sender.producer);
-    return is_read && (!sender.has_failed || bucket_fail(bucket, &sender.error));
+        if (senders == NULL)
+            return bucket_lacks_memory(&from->bucket);
+        for (size_t i = 0; i < count; i++)
+            senders[i] = partition_sender_of(import, source, (int32_t)i);
+        if (!bucket_run_parallel(&from->bucket, "partitions", count, send_imported_partition, senders))
+            return false;
+        for (size_t i = 0; i < count && !import->cli->quiet; i++)
+            print_imported_partition(&senders[i]);
+    }
+    return true;
 }

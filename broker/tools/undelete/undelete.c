@@ -1,292 +1,362 @@
-/* penstock undelete: brings a topic back from the backup into a running broker. */
+/* penstock undelete: brings a topic or a queue back from the backup into a running broker. */
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/backup/bucket_report.h"
-#include "broker/tools/backup/coordinator_state.h"
-#include "broker/tools/undelete/imported_settings.h"
-#include "client/cli/core/json_line.h"
+#include "broker/tools/undelete/topic_import.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
-#include "common/arena.h"
-#include "protocol/decode/internal_records.h"
+#include "client/cli/ops/cli_sender.h"
+#include "protocol/ops/queue/names.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 static const char usage[] =
     "usage: penstock undelete [OPTION]... URL TOPIC\n"
     "\n"
-    "Creates a deleted topic again in a running broker or cluster, from the last round of the backup that\n"
-    "has it.  URL is the brokers' penstock.tier.url.  With --at and --as, it copies an earlier state of\n"
-    "any topic.  Stop the topic's clients first.  If the command is interrupted, run it again.\n"
+    "Brings a deleted topic or queue back from the backup into a running broker or cluster.  URL is the\n"
+    "brokers' penstock.tier.url.  With --at and --as, it copies an earlier state of any topic.\n"
     "\n"
-    "The committed records keep their partitions, order and timestamps.  Their offsets begin at 0 and have\n"
-    "no gaps, so they may change.  Each consumer group continues at the record at which it was; a share\n"
-    "group begins anew.  The topic gets its old settings, except for those that the command prints.\n"
+    "The committed records get their old offsets, and each group continues where it was.  Applications may\n"
+    "keep running: they retry while the topic is being filled, and consumers join their groups again.  The\n"
+    "topic gets its old settings, except for those that the command prints.  A queue gets its unfinished,\n"
+    "delayed and dead jobs.  If the command is interrupted, run it again.\n"
     "\n" STORE_KEYS_HELP;
 
 static const char examples[] = "  penstock undelete file:///mnt/backup orders\n"
+                               "  penstock undelete --merge file:///mnt/backup orders\n"
                                "  penstock undelete --at -2h --as orders-earlier file:///mnt/backup orders\n";
 
 struct undelete {
     struct cli cli;
     struct store_flags flags;
+    const char *new_name;
     bool dry_run;
     bool accepts_loss;
-    struct bucket_contents bucket;
-    const struct bucket_topic *topic;
-    struct bucket_histories histories;
-    struct decided_txns decided;
-    struct topic_import import;
+    bool merges;
+    const struct pst_cluster *cluster;
+    struct arena *arena;
+    struct topic_import *imports; /* the topic, and then the other parts of its queue */
+    size_t import_count;
 };
 
 static const struct cli_flag undelete_flags[] = {
     {'n', "dry-run", NULL, CLI_SWITCH(struct undelete, dry_run), NULL,
      "show what the backup has, and change nothing"},
-    {0, "as", "TOPIC", CLI_TEXT(struct undelete, import.name), NULL, "give the topic another name"},
+    {0, "as", "TOPIC", CLI_TEXT(struct undelete, new_name), NULL, "give the topic another name"},
+    {0, "merge", NULL, CLI_SWITCH(struct undelete, merges), NULL,
+     "if a new topic of that name has records, put them after the old ones"},
     {0, "accept-loss", NULL, CLI_SWITCH(struct undelete, accepts_loss), NULL,
      "leave out the records of missing and damaged objects"},
     STORE_FLAGS(struct undelete, flags, NULL, NULL),
 };
 
-struct existing_topic {
-    struct uuid id;
-    int32_t partition_count; /* 0: there is no such topic */
-};
+/* ---- the sources ---- */
 
-static bool connect_for_import(struct cli *cli)
+static struct import_mark import_mark_of(const struct deleted_topic *source)
 {
-    static const struct pst_setting defaults[] = {
-        {"max.request.size", "104857600"}, {"buffer.memory", "134217728"}, {"compression.type", "lz4"}};
-
-    for (size_t i = 0; i < sizeof defaults / sizeof defaults[0]; i++)
-        if (!cli_has_setting(cli, defaults[i].name) && !cli_set(cli, defaults[i].name, defaults[i].value))
-            return false;
-    return cli_override(cli, "acks", "all", "here") &&
-           cli_override(cli, "enable.idempotence", "true", "here") &&
-           cli_set(cli, "enable.partition.eof", "true") &&
-           cli_set(cli, "isolation.level", "read_uncommitted") && cli_connect(cli);
+    return import_mark_parse(deleted_topic_setting(source, extra_config_rows[EXTRA_TOPIC_UNDELETE]));
 }
 
-static bool describe_existing_topic(const struct cli *cli, const char *name, struct existing_topic *ret)
+static bool find_source(struct undelete *command, struct deleted_topic *source, const char *name)
 {
-    const struct pst_topics *found;
-    struct pst_error error;
-    pst_err_t code;
-
-    if (pst_describe_topics(cli->client, &name, 1, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_report_error(cli, name, &error);
+    if (!deleted_topic_find(source, &command->cli, command->cli.argv[0], name))
         return false;
-    }
-    *ret = (struct existing_topic){0};
-    code = found->count == 0 ? PST_KAFKA_UNKNOWN_TOPIC_OR_PARTITION : found->topics[0].code;
-    if (code == 0) {
-        memcpy(&ret->id, found->topics[0].topic_id, sizeof ret->id);
-        ret->partition_count = (int32_t)found->topics[0].partition_count;
-    }
-    pst_result_free(found);
-    if (code == 0 || code == PST_KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
-        return true;
-    cli_report_code(cli, code, NULL, "%s", name);
-    return false;
-}
-
-/* ---- the backup ---- */
-
-static bool is_read_for_import(const void *arg, const struct bucket_topic *topic)
-{
-    return topic == arg ||
-           (topic->is_in_metadata && internal_topic_named(str_of(topic->name)) == INTERNAL_GROUPS);
-}
-
-static bool find_deleted_topic(struct undelete *command, const char *name)
-{
-    struct bucket_contents *bucket = &command->bucket;
-    struct existing_topic existing;
-
-    if (!describe_existing_topic(&command->cli, name, &existing))
-        return false;
-    command->flags.existing_id = existing.id;
-    command->flags.deleted_topic = command->flags.at == NULL ? name : NULL;
-    if (!bucket_contents_read(bucket))
-        return false;
-    for (size_t i = 0; i < bucket->topic_count; i++)
-        if (bucket->topics[i]->is_in_metadata && strcmp(bucket->topics[i]->name, name) == 0 &&
-            bucket_wants_image(bucket, bucket->metadata.image))
-            command->topic = bucket->topics[i];
-    if (command->topic == NULL && command->flags.at != NULL)
+    if (source->topic == NULL && source->flags.at != NULL)
         cli_error(&command->cli,
                   "the round of that time has no topic %s; leave out --at to search all rounds", name);
-    else if (command->topic == NULL)
+    else if (source->topic == NULL)
         cli_error(
             &command->cli,
             "no round has a deleted topic %s; for an earlier state of an existing topic, add --at and --as",
             name);
-    else if (command->topic->is_erased)
-        cli_error(&command->cli, "the topic %s was erased from the bucket", name);
-    return command->topic != NULL && !command->topic->is_erased;
+    return source->topic != NULL;
 }
 
-static bool read_deleted_topic(struct undelete *command)
+/* The running brokers have written the later sources, whatever the flags choose for the first one. */
+static struct deleted_topic later_source_of(const struct undelete *command)
 {
-    const struct bucket_contents *bucket = &command->bucket;
-    bool is_whole;
+    struct deleted_topic source = {command->flags, command->cluster, command->accepts_loss};
 
-    if (!bucket_histories_read(bucket, command->accepts_loss ? HISTORY_ALL : HISTORY_NAMES,
-                               is_read_for_import, command->topic, &command->histories) ||
-        !decided_txns_read(bucket, &command->decided))
+    source.flags.at = source.flags.heads = NULL;
+    source.flags.cluster_id = command->cluster->cluster_id;
+    source.flags.takes_any_head = true;
+    return source;
+}
+
+/* The last deleted topic of this name may be what an earlier attempt has left. Its mark names the sources. */
+static bool read_first_source(struct undelete *command, struct topic_import *import, const char *name)
+{
+    struct deleted_topic *first = import->sources;
+    struct import_mark *mark = &import->mark;
+    struct live_topic existing;
+
+    if (!live_topic_describe(&command->cli, name, false, &existing))
         return false;
-    is_whole = command->histories.damaged_count + command->histories.unfinished_count +
-                   command->decided.states.damaged_count ==
-               0;
-    if (command->dry_run)
-        bucket_report_partitions(bucket, &command->histories);
-    else
-        bucket_report_problems(&command->histories);
-    bucket_report_problems(&command->decided.states);
-    if ((is_whole && bucket->metadata.has_backup) || command->accepts_loss)
-        return topic_import_plan(&command->import, command->topic, &command->histories);
-    cli_error(&command->cli, "%s; add --accept-loss to bring back the rest",
-              is_whole ? "the backup was off, so the bucket has only the tiered records"
-                       : "records are missing or damaged");
+    *first = (struct deleted_topic){command->flags, command->cluster, command->accepts_loss};
+    first->flags.existing_id = existing.id;
+    first->flags.deleted_topic = command->flags.at == NULL ? name : NULL;
+    if (!find_source(command, first, name))
+        return false;
+    *mark = import_mark_of(first);
+    if (command->flags.at != NULL || mark->state == IMPORT_DONE)
+        *mark = (struct import_mark){0};
+    if (mark->state != IMPORT_FILLING && mark->count < IMPORT_SOURCES_MAX)
+        mark->ids[mark->count++] = first->topic->id;
+    if (!uuid_equal(mark->ids, &first->topic->id)) {
+        deleted_topic_close(first);
+        first->flags.wanted_id = mark->ids[0];
+        if (!find_source(command, first, name))
+            return false;
+    }
+    import->is_in_old_cluster =
+        str_equal_text(str_of(command->cluster->cluster_id), first->bucket.cluster_id);
+    return deleted_topic_read(first);
+}
+
+static bool read_later_sources(struct undelete *command, struct topic_import *import)
+{
+    for (size_t i = 1; i < import->mark.count; i++) {
+        struct deleted_topic *source = &import->sources[i];
+
+        *source = later_source_of(command);
+        source->flags.deleted_topic = import->name;
+        source->flags.wanted_id = import->mark.ids[i];
+        if (!find_source(command, source, import->name) || !deleted_topic_read(source))
+            return false;
+    }
+    return true;
+}
+
+/* ---- the topic that has the name now ---- */
+
+static bool refuse_new_records(const struct topic_import *import)
+{
+    cli_error(
+        import->cli,
+        "the topic %s exists, and has new records; add --merge to put them after the old ones, at higher "
+        "offsets, or leave them alone and choose another name with --as",
+        import->name);
     return false;
 }
 
-/* ---- the cluster ---- */
-
-static bool check_existing_topic(struct undelete *command, const struct existing_topic *existing)
+/* Changes nothing. It takes the mark of an earlier attempt. */
+static bool check_live_topic(const struct undelete *command, struct topic_import *import)
 {
-    if (existing->partition_count == command->topic->partition_count &&
-        !uuid_equal(&existing->id, &command->topic->id))
-        return topic_import_resume(&command->import);
-    cli_error(&command->cli, "the topic %s exists; choose another name with --as", command->import.name);
-    return false;
-}
-
-static void print_imported_partition(const struct topic_import *import,
-                                     const struct imported_partition *partition)
-{
-    const struct partition_history *history = partition->history;
-    bool keeps_offsets = !partition->has_new_offsets && !import->has_other_writers;
-
-    if (import->cli->json) {
-        struct buf *json = bucket_report_line("undeleted");
-
-        json_put_text(json, "topic", str_of(import->name));
-        json_put_number(json, "partition", history->index);
-        json_put_number(json, "records", partition->record_count);
-        json_put_number(json, "oldStartOffset", history->start);
-        json_put_number(json, "oldEndOffset", history->end);
-        json_put_bool(json, "keepsOffsets", keeps_offsets);
-        json_line_end(stdout);
-    } else if (keeps_offsets) {
-        cli_printf(stdout, "%s-%d: %" PRId64 " records, at their old offsets\n", import->name, history->index,
-                   partition->record_count);
-    } else {
-        cli_printf(stdout,
-                   "%s-%d: %" PRId64 " records, at new offsets from 0 on; the old ones were %" PRId64
-                   " to %" PRId64 "\n",
-                   import->name, history->index, partition->record_count, history->start, history->end - 1);
-    }
-}
-
-static void print_imported_position(const struct topic_import *import,
-                                    const struct imported_position *position)
-{
-    if (import->cli->json) {
-        struct buf *json = bucket_report_position(str_of(position->group), str_of(import->name),
-                                                  position->partition, position->offset);
-
-        json_put_number(json, "oldOffset", position->old_offset);
-        json_line_end(stdout);
-    } else if (!import->cli->quiet) {
-        cli_printf(stdout, "%s-%d: group %s continues at offset %" PRId64 ", and was at %" PRId64 "\n",
-                   import->name, position->partition, position->group, position->offset,
-                   position->old_offset);
-    }
-}
-
-/* A group that has committed since keeps its position. */
-static bool commit_imported_position(const struct topic_import *import, struct imported_position *position)
-{
-    struct pst_commit commit = {.topic = import->name,
-                                .partition = position->partition,
-                                .offset = position->offset,
-                                .leader_epoch = -1,
-                                .metadata = position->metadata};
-    const struct pst_group_offsets *found = NULL;
+    const struct live_topic *live = &import->live;
+    bool is_ours = live->mark.count > 0 && uuid_equal(live->mark.ids, import->mark.ids), has_records = false;
     struct pst_error error;
-    pst_err_t code = pst_group_offsets(import->cli->client, position->group,
-                                       &(struct pst_partition_name){import->name, position->partition}, 1,
-                                       CLI_TIMEOUT_MS, &found, &error);
 
-    if (code == 0 && found->count > 0 && found->offsets[0].offset >= 0)
-        position->offset = found->offsets[0].offset;
-    else if (code == 0)
-        code =
-            pst_alter_group_offsets(import->cli->client, position->group, &commit, 1, CLI_TIMEOUT_MS, &error);
-    pst_result_free(found);
-    if (code == 0)
-        code = commit.outcome.code;
-    if (code == 0)
-        print_imported_position(import, position);
-    else
-        cli_report_code(import->cli, code,
-                        code == PST_KAFKA_UNKNOWN_MEMBER_ID ? "stop its members, and run the command again"
-                                                            : NULL,
-                        "%s-%d: group %s is not set to offset %" PRId64, import->name, position->partition,
-                        position->group, position->offset);
-    return code == 0;
+    if (uuid_equal(&live->id, import->mark.ids) ||
+        (is_ours && live->mark.state == IMPORT_DONE && command->flags.at != NULL) ||
+        (!is_ours && (live->mark.state == IMPORT_CHECKING || live->mark.state == IMPORT_FILLING))) {
+        cli_error(import->cli, "the topic %s exists; choose another name with --as", import->name);
+        return false;
+    }
+    import->mark.state = IMPORT_NONE;
+    if (is_ours)
+        import->mark = live->mark;
+    if (import->mark.state != IMPORT_NONE)
+        return true;
+    for (int32_t i = 0; i < live->partition_count && !has_records; i++) {
+        int64_t start, end;
+
+        if (pst_watermarks(import->cli->client, import->name, i, CLI_TIMEOUT_MS, &start, &end, &error) != 0) {
+            cli_report_error(import->cli, import->name, &error);
+            return false;
+        }
+        has_records = end > 0;
+    }
+    if (live->repeating != NULL && (has_records || !import->is_of_queue)) {
+        cli_error(
+            import->cli,
+            "the topic %s exists with %s, which would repeat records; %s, or choose another name with --as",
+            import->name, live->repeating, live->is_of_queue ? "delete that queue" : "delete that setting");
+        return false;
+    }
+    return (!has_records || command->merges || refuse_new_records(import)) &&
+           live_topic_check_filtered(import);
 }
 
-static bool import_deleted_topic(struct undelete *command, bool topic_exists)
+static bool is_live_topic(const void *import, const struct bucket_topic *topic)
 {
-    struct topic_import *import = &command->import;
-    char when[ROUND_TIME_BYTES];
-    bool is_whole = true;
+    return uuid_equal(&topic->id, &((const struct topic_import *)import)->live.id);
+}
 
-    if (!imported_settings_begin(import, topic_exists) || !topic_import_send(import))
-        return false;
-    if (!command->cli.json && !command->cli.quiet)
-        cli_printf(stdout, "%s is back as of %s\n", import->name,
-                   bucket_round_time(command->bucket.metadata.time_ms, when));
-    for (int32_t i = 0; i < import->partition_count && !command->cli.quiet; i++)
-        print_imported_partition(import, &import->partitions[i]);
-    for (size_t i = 0; i < import->position_count; i++)
-        is_whole &= commit_imported_position(import, &import->positions[i]);
-    if (import->has_other_writers)
+/* The topic is about to be deleted, so this reads all its objects. Its mark must be saved too, which leads
+ * the next attempt to the earlier sources. */
+static bool await_saved_topic(const struct undelete *command, const struct topic_import *import,
+                              const int64_t *ends)
+{
+    struct deleted_topic saved = later_source_of(command);
+    bool is_read = true, is_saved = false;
+
+    for (int pauses = 0; is_read && !is_saved && pauses < ROUND_PAUSES_MAX; pauses++) {
+        cli_sender_wait(NULL, pauses > 0 ? ROUND_PAUSE_US : 0);
+        is_read = deleted_topic_find(&saved, &command->cli, command->cli.argv[0], import->name) &&
+                  bucket_histories_read(&saved.bucket, HISTORY_ALL, is_live_topic, import, &saved.histories);
+        is_saved = is_read && saved.histories.count == (size_t)import->live.partition_count &&
+                   saved.histories.damaged_count == 0 && import_mark_of(&saved).state == IMPORT_CHECKING;
+        for (size_t i = 0; is_saved && i < saved.histories.count; i++)
+            is_saved = saved.histories.at[i].end >= ends[i];
+        deleted_topic_close(&saved);
+    }
+    if (!is_saved)
         cli_error(&command->cli,
-                  "another producer has written to %s meanwhile, so its records lie between the old ones, "
-                  "and the groups' positions are not exact",
+                  "the backup has not saved the new records of %s, so they stay where they are; check "
+                  "penstock cluster "
+                  "status, or choose another name with --as",
                   import->name);
-    return imported_settings_finish(import) && is_whole && !import->has_other_writers;
+    return is_saved;
+}
+
+/* Returns once the topic is closed and empty. A topic with records cannot get earlier ones, so it becomes a
+ * source: it is saved in the bucket, deleted, and created again. Its clients may be faster than that. */
+static bool empty_live_topic(const struct undelete *command, struct topic_import *import)
+{
+    while (import->mark.state != IMPORT_FILLING) {
+        bool is_closed = live_topic_mark(import, IMPORT_CHECKING), has_records = false;
+        int64_t *ends = arena_array(import->arena, (size_t)import->live.partition_count, sizeof *ends);
+
+        if (!is_closed || (ends == NULL && !bucket_lacks_memory(&import->sources->bucket)))
+            return false;
+        for (int32_t i = 0; is_closed && i < import->live.partition_count; i++) {
+            is_closed = topic_import_probe(import, i, &ends[i]);
+            has_records |= ends[i] > 0;
+        }
+        if (is_closed && !has_records)
+            return true;
+        if (is_closed &&
+            (!command->merges || import->live.repeating != NULL || import->mark.count == IMPORT_SOURCES_MAX))
+            is_closed = refuse_new_records(import);
+        if (!is_closed || !await_saved_topic(command, import, ends) || !live_topic_delete(import)) {
+            (void)live_topic_mark(import, IMPORT_NONE);
+            return false;
+        }
+        import->mark.ids[import->mark.count++] = import->live.id;
+        import->live = (struct live_topic){0};
+    }
+    return true;
+}
+
+/* ---- the steps ---- */
+
+static bool plan_import(struct undelete *command, const char *name, const char *new_name,
+                        const struct topic_import *jobs)
+{
+    struct topic_import *import = &command->imports[command->import_count];
+
+    *import = (struct topic_import){.cli = &command->cli, .arena = command->arena, .name = new_name};
+    if (!live_topic_describe(&command->cli, new_name, true, &import->live))
+        return false;
+    if (jobs != NULL && import->live.is_of_queue && !jobs->live.is_of_queue)
+        return true; /* this part has outlived the queue's own topic, or is back already */
+    command->import_count++;
+    if (!read_first_source(command, import, name))
+        return false;
+    import->is_of_queue =
+        jobs != NULL ||
+        (strcmp(name, new_name) == 0 &&
+         str_equal_text(deleted_topic_setting(import->sources, extra_config_rows[EXTRA_TOPIC_QUEUE]), name));
+    if (command->dry_run)
+        bucket_report_partitions(&import->sources->bucket, &import->sources->histories);
+    return check_live_topic(command, import);
+}
+
+static bool plan_undelete(struct undelete *command, const char *name)
+{
+    const struct topic_import *jobs = command->imports;
+    struct pst_error error;
+
+    if (pst_describe_cluster(command->cli.client, CLI_TIMEOUT_MS, &command->cluster, &error) != 0) {
+        cli_report_error(&command->cli, "the cluster", &error);
+        return false;
+    }
+    if (!plan_import(command, name, command->new_name, NULL))
+        return false;
+    for (enum queue_topic which = QUEUE_DELAYED;
+         jobs->is_of_queue && jobs->mark.state != IMPORT_DONE && which < QUEUE_TOPIC_COUNT; which++) {
+        char room[QUEUE_TOPIC_BYTES];
+        const char *part = arena_str_dup(command->arena, queue_topic_name(str_of(name), which, room));
+
+        if (part == NULL ? !bucket_lacks_memory(&jobs->sources->bucket)
+                         : !plan_import(command, part, part, jobs))
+            return false;
+    }
+    return true;
+}
+
+/* The first topic opens last, so its mark says whether the whole queue is back. A group that cannot be set
+ * keeps no other client waiting. */
+static bool fill_topics(struct undelete *command, bool *ret_has_positions)
+{
+    struct topic_import *first = command->imports, *end = first + command->import_count;
+
+    for (struct topic_import *import = first; import < end; import++)
+        if (!empty_live_topic(command, import))
+            return false;
+    if (first->is_of_queue && !live_queue_configure(first, false))
+        return false;
+    for (struct topic_import *import = end; import-- > first;) {
+        if (!read_later_sources(command, import) || !live_topic_mark(import, IMPORT_FILLING) ||
+            !topic_import_send(import))
+            return false;
+        *ret_has_positions &= imported_positions_commit(import);
+        if ((import == first && first->is_of_queue && !live_queue_configure(first, true)) ||
+            !live_topic_mark(import, IMPORT_DONE))
+            return false;
+    }
+    return true;
+}
+
+static bool execute_undelete(struct undelete *command)
+{
+    const struct topic_import *first = command->imports;
+    bool was_done = first->mark.state == IMPORT_DONE, has_positions = true;
+    char when[ROUND_TIME_BYTES];
+
+    if (!was_done && !fill_topics(command, &has_positions)) {
+        for (const struct topic_import *import = first; import < first + command->import_count; import++)
+            if (import->live.partition_count > 0 &&
+                (import->mark.state == IMPORT_CHECKING || import->mark.state == IMPORT_FILLING))
+                cli_error(&command->cli,
+                          "%s stays closed to its clients until this command has finished; to give up, "
+                          "delete the topic",
+                          import->name);
+        return false;
+    }
+    if (!command->cli.json && !command->cli.quiet)
+        cli_printf(stdout, "%s is %sback as of %s\n", first->name, was_done ? "already " : "",
+                   bucket_round_time(first->sources->bucket.metadata.time_ms, when));
+    return has_positions;
 }
 
 static int run_undelete(struct undelete *command)
 {
     struct cli *cli = &command->cli;
-    struct existing_topic existing;
+    struct store_flags flags = command->flags;
+    struct store *store;
     int code;
 
     if (cli->argc != 2)
         return cli_usage(cli, "expected the bucket's URL and a topic");
-    if (command->import.name == NULL)
-        command->import.name = cli->argv[1];
+    if (command->new_name == NULL)
+        command->new_name = cli->argv[1];
     if (metadata_name_is_internal(str_of(cli->argv[1])) ||
-        metadata_name_is_internal(str_of(command->import.name)))
+        metadata_name_is_internal(str_of(command->new_name)))
         return cli_usage(cli, "only penstock restore can bring back an internal topic");
-    code = bucket_open(cli, &command->flags, cli->argv[0], &command->bucket);
+    code = store_flags_open(cli, &flags, cli->argv[0], &store); /* a wrong flag needs no broker */
     if (code != CLI_OK)
         return code;
-    command->import.arena = arena_new(INT32_MAX);
-    if ((command->import.arena == NULL && !bucket_lacks_memory(&command->bucket)) ||
-        !connect_for_import(cli) || !find_deleted_topic(command, cli->argv[1]) ||
-        !read_deleted_topic(command) || !describe_existing_topic(cli, command->import.name, &existing))
+    store_close(store);
+    command->arena = arena_new(INT32_MAX);
+    command->imports = calloc(QUEUE_TOPIC_COUNT, sizeof *command->imports);
+    if (command->arena == NULL || command->imports == NULL) {
+        cli_error(cli, "%s", pst_status_text(PST_NOMEM));
         return CLI_FAILED;
-    if ((existing.partition_count > 0 && !check_existing_topic(command, &existing)) ||
-        !imported_settings_check(&command->import, existing.partition_count > 0))
-        return CLI_FAILED;
-    return command->dry_run || import_deleted_topic(command, existing.partition_count > 0) ? CLI_OK
-                                                                                           : CLI_FAILED;
+    }
+    return cli_connect(cli) && plan_undelete(command, cli->argv[1]) &&
+                   (command->dry_run || execute_undelete(command))
+               ? CLI_OK
+               : CLI_FAILED;
 }
 
 static const struct cli_syntax syntax = {
@@ -294,17 +364,16 @@ static const struct cli_syntax syntax = {
 
 int cli_undelete(int argc, char **argv)
 {
-    struct undelete command = {.flags = STORE_FLAGS_INIT,
-                               .import = {.cli = &command.cli, .decided = &command.decided}};
+    struct undelete command = {.flags = STORE_FLAGS_INIT};
     int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
     if (code == CLI_OK)
         code = run_undelete(&command);
-    free(command.import.positions);
-    arena_free(command.import.arena);
-    decided_txns_free(&command.decided);
-    bucket_histories_free(&command.histories);
-    bucket_close(&command.bucket);
+    for (size_t i = 0; i < command.import_count * IMPORT_SOURCES_MAX; i++)
+        deleted_topic_close(&command.imports[i / IMPORT_SOURCES_MAX].sources[i % IMPORT_SOURCES_MAX]);
+    free(command.imports);
+    pst_result_free(command.cluster);
+    arena_free(command.arena);
     cli_end(&command.cli);
     return code;
 }

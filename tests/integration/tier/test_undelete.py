@@ -1,15 +1,23 @@
 """A deleted topic comes back into a running broker, unless it was erased."""
+import concurrent.futures
+import contextlib
 import json
 import os
 import shutil
+import subprocess
+from pathlib import Path
 
-from tests.harness.admin import BROKER, TOPIC, alter, create, own_settings
-from tests.harness.penstock import run
+from tests.harness.admin import GROUP, TOPIC, create, own_settings
+from tests.harness.batches import batch
+from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
+from tests.harness.share_client import ACCEPT, REJECT, Member, topic_id
 from tests.harness.tiering import EARLIEST_LOCAL, LATEST, value_at
-from tests.harness.transactions import Producer
+from tests.harness.transactions import Producer, fetch, read_committed
 
-broker = BackedUpBroker("running", FREQUENT).start()
+EARLIEST = -2
+NOT_ENOUGH_REPLICAS, STORAGE_ERROR = 19, 56
+broker = BackedUpBroker("running", [*FREQUENT, "group.initial.rebalance.delay.ms=0"]).start()
 
 
 def delete(topic):
@@ -20,7 +28,7 @@ def delete(topic):
 
 def records(topic, partition):
     lines = broker.cli("consume", topic, "-p", str(partition), "-o", "beginning", "-e", "-J", "-q", "-X", "isolation.level=read_committed")
-    return [(one["ts"], one["key"], one["payload"], one.get("headers")) for one in map(json.loads, lines.splitlines())]
+    return [(one["offset"], one["ts"], one["key"], one["payload"], one.get("headers")) for one in map(json.loads, lines.splitlines())]
 
 
 def test_records_settings_and_groups_come_back():
@@ -39,23 +47,112 @@ def test_records_settings_and_groups_come_back():
     assert broker.undelete("orders", "--dry-run").partition("orders", 1)["endOffset"] == 2 and "orders" not in broker.cli("topics", "list")
     outcome = broker.undelete("orders")
     assert [records("orders", index) for index in (0, 1)] == before
-    assert [(line["records"], line["keepsOffsets"]) for line in outcome.of("undeleted")] == [(6, False), (2, True)]
-    assert broker.positions("billing") == {("orders", 0): 2, ("orders", 1): 2} and before[0][2][2] == value_at(5).decode()
-    assert broker.groups().committed_by_id("billing", "orders", 0) == 2
-    assert own_settings(broker.client(), TOPIC, "orders") == {**settings, "retention.ms": "-1"}
+    assert [(line["records"], line["keepsOffsets"]) for line in outcome.of("undeleted")] == [(6, True), (2, True)]
+    assert (broker.offset("orders", EARLIEST), broker.offset("orders", LATEST)) == (3, 25)
+    assert broker.positions("billing") == {("orders", 0): 10, ("orders", 1): 2} and broker.groups().committed_by_id("billing", "orders", 0) == 10
+    after = own_settings(broker.client(), TOPIC, "orders")
+    assert after.pop("penstock.undelete").startswith("done,") and after == {**settings, "retention.ms": "-1"}
     assert [(line["name"], line["value"]) for line in outcome.of("withheld")] == [("retention.ms", "86400000")]
+    broker.kill()
+    assert broker.start() and [records("orders", index) for index in (0, 1)] == before
 
 
 def test_a_second_run_continues_the_first():
-    broker.create_tiered("long")
-    wanted = broker.fill("long", 14)
-    broker.wait_for_offset("long", EARLIEST_LOCAL, 12)
+    """Each segment is longer than one read from the store, and than one request."""
+    create(broker.client(), "long", {"segment.bytes": "5000000"})
+    wanted = [b"%d" % index * 900000 for index in range(10)] + [b"last" * 200000]
+    for value in wanted:
+        assert broker.client().produce("long", batch([value]))[0] == 0
+    wait_for(lambda: len(broker.objects("long")) == 2, "the uploads")
     delete("long")
-    with changed(broker.objects("long")[1], flipped(100)):
-        assert "damaged" in broker.undelete("long", code=1).errors and broker.offset("long", LATEST) == 4
+    with changed(broker.objects("long")[1], flipped(7)):  # the first batch's offset, which its own CRC does not cover
+        errors = broker.undelete("long", code=1).errors
+    assert "damaged" in errors and "stays closed" in errors and 0 < broker.offset("long", LATEST) <= 5
+    broker.kill()
+    assert broker.start().client().produce("long", batch([b"early"]))[0] == NOT_ENOUGH_REPLICAS
+    assert fetch(broker.client(), "long", 11)["errorCode"] == STORAGE_ERROR
     for _ in range(2):
         broker.undelete("long")
         assert broker.values("long") == wanted
+
+
+def test_a_producers_retry_is_a_duplicate():
+    create(broker.client(), "once")
+    sent = batch([b"a"], producer=(7, 0, 0))
+    assert broker.client().produce("once", sent) == (0, 0)
+    delete("once")
+    broker.undelete("once")
+    broker.undelete("once", "--at", broker.wait_for_round(), "--as", "twice")
+    assert (broker.client().produce("once", sent), broker.client().produce("twice", sent)) == ((0, 0), (0, 1))
+
+
+@contextlib.contextmanager
+def consuming(group, topic):
+    """Yields a function that returns what a running member has got."""
+    output = Path(broker.dir + "." + group)
+    with output.open("w") as file:
+        member = subprocess.Popen([os.path.join(BUILD, "penstock"), "consume", "-b", "127.0.0.1:%d" % broker.port, "-G", group, topic,
+                                   "-X", "auto.offset.reset=earliest", "-X", "auto.commit.interval.ms=50", "-X", "heartbeat.interval.ms=100"],
+                                  stdout=file, stderr=subprocess.DEVNULL)
+    try:
+        yield lambda: output.read_text().split()
+    finally:
+        member.kill()
+        member.wait()
+
+
+def test_a_running_group_goes_on_where_it_was():
+    create(broker.client(), "busy", partitions=3)
+    broker.cli("produce", "-t", "busy", "-p", "0", stdin="done\ndone\nwaiting\n")
+    assert broker.groups().commit("app", {("busy", 0): 2}) == 0
+    delete("busy")
+    create(broker.client(), "busy")
+    delete("busy")  # it never had a record
+    create(broker.client(), "busy")
+    with consuming("app", "busy") as got:
+        wait_for(lambda: broker.positions("app") == {("busy", 0): 0}, "a commit on the new topic")
+        assert len(broker.undelete("busy").of("undeleted")) == 3
+        broker.cli("produce", "-t", "busy", "-p", "0", stdin="new\n")
+        wait_for(lambda: "new" in got(), "the new record")
+        assert got() == ["waiting", "new"]
+        outcome = broker.undelete("busy", "--at", broker.wait_for_round(), "--as", "busy-earlier")
+        assert "group app is not set" in outcome.errors and got() == ["waiting", "new"]
+
+
+def test_new_records_follow_the_old_ones():
+    create(broker.client(), "both", partitions=2)
+    old = broker.fill("both", 3)
+    assert broker.groups().commit("ahead", {("both", 0): 3}) == broker.groups().commit("behind", {("both", 0): 1}) == 0
+    delete("both")
+    create(broker.client(), "both")
+    new = broker.fill("both", 2, tag=b"new")
+    assert broker.groups().commit("ahead", {("both", 0): 1}) == broker.groups().commit("behind", {("both", 0): 2}) == 0
+    assert "--merge" in broker.undelete("both", code=1).errors
+    producer = Producer(broker.client(), "till")
+    assert producer.send("both", [b"open"])[0] == 0
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        merging = pool.submit(broker.undelete, "both", "--merge")
+        wait_for(lambda: "penstock.undelete" in own_settings(broker.client(), TOPIC, "both"), "the closing")
+        assert producer.end() == 0
+        assert [(line["records"], line["keepsOffsets"]) for line in merging.result().of("undeleted")] == [(3, True), (0, True), (3, False)]
+    assert not broker.undelete("both", "--merge").lines
+    assert read_committed(broker.client(), "both") == [*old, *new, b"open"]
+    assert (broker.positions("ahead"), broker.positions("behind")) == ({("both", 0): 4}, {("both", 0): 1})
+
+
+def test_an_interrupted_merge_forgets_neither_topic():
+    broker.create_tiered("halves")
+    old = broker.fill("halves", 10)
+    broker.wait_for_offset("halves", EARLIEST_LOCAL, 8)
+    delete("halves")
+    damaged = broker.objects("halves")[1]
+    create(broker.client(), "halves")
+    new = broker.fill("halves", 1, tag=b"new")
+    with changed(damaged, flipped(100)):
+        broker.undelete("halves", "--merge", code=1)
+    delete("halves")
+    broker.undelete("halves")
+    assert broker.values("halves") == old + new
 
 
 def test_a_new_topic_of_that_name_is_left_alone():
@@ -70,7 +167,7 @@ def test_a_new_topic_of_that_name_is_left_alone():
     os.unlink(broker.objects("reused")[1])
     assert "--accept-loss" in broker.undelete("reused", "--as", "old", code=1).errors
     broker.undelete("reused", "--as", "old", "--accept-loss")
-    assert (broker.values("old"), broker.values("reused")) == (old[:4] + old[8:], new)
+    assert (read_committed(broker.client(), "old"), broker.values("reused")) == (old[:4] + old[8:], new)
 
 
 def test_an_erased_topic_is_gone_from_every_round():
@@ -97,18 +194,15 @@ def test_an_erased_topic_is_gone_from_every_round():
     assert broker.look("verify").partition("people")["endOffset"] == 1
 
 
-def test_a_size_limit_is_withheld():
-    for topic, settings in ("limited", {"retention.bytes": "100000"}), ("inheriting", {}):
-        create(broker.client(), topic, {**settings, "cleanup.policy": "compact,delete", "segment.bytes": "1048576"})
-        broker.cli("produce", "-t", topic, "-K", ":", "-z", "zstd", "-X", "max.request.size=2000000",
-                   stdin="".join("%d:%s\n" % (key, "x" * 1100000) for key in range(4)))
-        before = records(topic, 0)
-        delete(topic)
-        assert alter(broker.client(), BROKER, "", {"log.retention.bytes": None if settings else "100000"})[0] == 0
-        withheld = {line["name"]: line["value"] for line in broker.undelete(topic).of("withheld")}
-        assert len(records(topic, 0)) == 4 and withheld["retention.bytes"] == settings.get("retention.bytes")
-        assert records(topic, 0) == before and own_settings(broker.client(), TOPIC, topic)["retention.bytes"] == "-1"
-    assert alter(broker.client(), BROKER, "", {"log.retention.bytes": None})[0] == 0
+def test_a_compacted_topic_keeps_its_batches():
+    create(broker.client(), "table", {"retention.bytes": "100000", "cleanup.policy": "compact,delete", "segment.bytes": "1048576"})
+    broker.cli("produce", "-t", "table", "-K", ":", "-z", "zstd", "-X", "max.request.size=2000000",
+               stdin="".join("%d:%s\n" % (key, "x" * 1100000) for key in range(4)))
+    before = broker.batches("table")
+    delete("table")
+    broker.undelete("table")
+    assert [one[16:] for one in broker.batches("table")] == [one[16:] for one in before]  # without the leader epoch
+    assert own_settings(broker.client(), TOPIC, "table")["retention.bytes"] == "100000"
 
 
 def test_a_new_waiting_topic_delivers_nothing_again():
@@ -139,7 +233,7 @@ def test_an_abandoned_run_is_not_taken_for_the_topic():
     with changed(broker.objects("abandoned")[1], flipped(100)):
         broker.undelete("abandoned", code=1)
     delete("abandoned")
-    broker.undelete("abandoned", "--at", broker.undelete("abandoned", code=1).errors.split("--at ")[1].split()[0])
+    broker.undelete("abandoned")
     assert broker.values("abandoned") == wanted
 
 
@@ -182,20 +276,40 @@ def test_an_erased_topic_that_returns_is_backed_up():
     other.kill()
 
 
-def test_a_queue_runs_no_job_again():
-    broker.cli("queues", "create", "mail")
-    broker.cli("queues", "send", "mail", "finished")
-    broker.cli("queues", "receive", "mail", "-c", "1")
-    delete("mail")
-    assert "--as" in broker.undelete("mail", code=1).errors
-    broker.undelete("mail", "--as", "old-mail")
-    assert "penstock.queue" not in own_settings(broker.client(), TOPIC, "old-mail")
+def test_a_queue_comes_back_with_its_jobs():
+    def counts():
+        status = json.loads(broker.cli("queues", "describe", "mail", "-J"))["status"]
+        return status["ready"], status["delayed"], status["dead"]
+
+    broker.cli("queues", "create", "mail", "--max-attempts", "2")
+    broker.cli("queues", "send", "mail", "delivered", "--delay", "1ms")
+    assert broker.cli("queues", "receive", "mail", "-c", "1") == "delivered\n"
+    broker.cli("produce", "-t", "mail", "-X", "linger.ms=1000", stdin="first\nfinished\ndead\nlast\n")
+    worker = Member(broker.client(), "mail", [(topic_id(broker.client(), "mail"), 0)])
+    assert len(worker.take()) == 4
+    assert worker.ack((2, 2, ACCEPT), (3, 3, REJECT)) == 0
+    worker.close()
+    for job in "later", "cancelled":
+        broker.cli("queues", "send", "mail", job, "--delay", "1h")
+    offset = [one["offset"] for one in map(json.loads, broker.cli("scheduled", "list", "mail.later", "-J").splitlines())][-1]
+    broker.cli("scheduled", "cancel", "mail.later", "-p", "0", "-o", str(offset))
+    wait_for(lambda: counts()[2] == 1, "the dead letter")
+    rules = own_settings(broker.client(), GROUP, "mail")
+    broker.cli("queues", "delete", "mail")
+    assert len(broker.undelete("mail", "--as", "old-mail").of("undeleted")) == 1
+    assert len(records("old-mail", 0)) == 5 and "penstock.queue" not in own_settings(broker.client(), TOPIC, "old-mail")
+    for line in broker.undelete("mail").of("withheld"):
+        broker.cli("configs", "set", "-t", line["topic"], "%(name)s=%(value)s" % line)
+    wait_for(lambda: counts() == (2, 1, 1), "the jobs")
+    assert own_settings(broker.client(), GROUP, "mail") == rules and json.loads(broker.cli("queues", "describe", "mail", "-J"))["complete"]
+    assert broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
 
 
 try:
-    run(test_records_settings_and_groups_come_back, test_a_second_run_continues_the_first, test_a_new_topic_of_that_name_is_left_alone,
-        test_an_erased_topic_is_gone_from_every_round, test_a_size_limit_is_withheld, test_a_new_waiting_topic_delivers_nothing_again,
-        test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up,
-        test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic, test_a_queue_runs_no_job_again)
+    run(test_records_settings_and_groups_come_back, test_a_second_run_continues_the_first, test_a_producers_retry_is_a_duplicate,
+        test_a_running_group_goes_on_where_it_was, test_new_records_follow_the_old_ones, test_an_interrupted_merge_forgets_neither_topic,
+        test_a_new_topic_of_that_name_is_left_alone, test_an_erased_topic_is_gone_from_every_round, test_a_compacted_topic_keeps_its_batches,
+        test_a_new_waiting_topic_delivers_nothing_again, test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up,
+        test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic, test_a_queue_comes_back_with_its_jobs)
 finally:
     broker.stop()

@@ -12,6 +12,7 @@
  * The connection's next request waits until such batches are appended, but not for their replication. */
 #include "broker/core/api/data/produce.h"
 #include "broker/core/api/data/produce_burst.h"
+#include "broker/core/api/data/produce_install.h"
 #include "broker/core/api/data/produce_outcome.h"
 #include "broker/core/api/data/produce_txn.h"
 #include "broker/core/partition/partition_log.h"
@@ -578,9 +579,15 @@ void produce_end_all(struct produce *first)
 void api_handle_produce(struct call *call)
 {
     const struct produce_request *request = call->request;
-    struct produce *produce = produce_begin(call, request);
-    enum kafka_error refusal = produce_check_txns(call, request);
+    enum kafka_error refusal;
+    struct produce *produce;
 
+    if (!uuid_is_zero(&request->install.topic_id)) {
+        produce_install(call);
+        return;
+    }
+    produce = produce_begin(call, request);
+    refusal = produce_check_txns(call, request);
     if (produce == NULL || !produce_burst_join(call_api_loop(call), produce)) {
         call_fail(call, "out of memory");
         return;

@@ -1,0 +1,319 @@
+#include "broker/tools/undelete/deleted_topic.h"
+
+#include "broker/tools/backup/bucket_report.h"
+#include "broker/tools/backup/coordinator_state.h"
+#include "broker/tools/backup/history_records.h"
+#include "client/cli/ops/cli_sender.h"
+#include "common/hashmap.h"
+#include "common/minmax.h"
+#include "protocol/decode/internal_records.h"
+
+#include "msg/offset_commit_log.h"
+#include "msg/share_snapshot_log.h"
+#include "msg/share_update_log.h"
+
+#include <stdlib.h>
+
+#define POSITION_KEY_BYTES (INT16_MAX + 16) /* a record's key holds no longer group id */
+
+/* ---- positions ---- */
+
+struct position_reading {
+    struct deleted_topic *deleted;
+    struct arena *scratch; /* for one record */
+    int64_t later_offset; /* the records from here on are from after the last ordinary round with the topic */
+};
+
+static struct str key_of_position(bool is_share, struct str group, int32_t partition, char *room)
+{
+    int length = snprintf(room, POSITION_KEY_BYTES, "%d %d %.*s", is_share, partition, STR_FORMAT(group));
+
+    return str_of_bytes(room, (size_t)min_i64(length, POSITION_KEY_BYTES - 1));
+}
+
+struct old_position *deleted_topic_position(const struct deleted_topic *deleted, bool is_share,
+                                            struct str group, int32_t partition)
+{
+    char room[POSITION_KEY_BYTES];
+
+    return hashmap_get(deleted->positions, key_of_position(is_share, group, partition, room));
+}
+
+/* Applies a tombstone, and returns PST_EOF if the record needs nothing more. Otherwise *ret is its position.
+ */
+static enum pst_status position_of_record(const struct position_reading *reading, const struct record *record,
+                                          bool is_share, struct str group, int32_t partition,
+                                          struct old_position **ret)
+{
+    struct old_position *position = deleted_topic_position(reading->deleted, is_share, group, partition);
+    char room[POSITION_KEY_BYTES];
+
+    if (position != NULL && str_is_null(record->value) && record->offset >= reading->later_offset)
+        position->has_ended = true;
+    else if (position != NULL && str_is_null(record->value))
+        position->old_offset = -1;
+    if (str_is_null(record->value) || (position != NULL && position->has_ended) || partition < 0 ||
+        partition >= reading->deleted->topic->partition_count)
+        return PST_EOF;
+    if (position == NULL) {
+        position = calloc(1, sizeof *position + group.length + 1);
+        if (position == NULL ||
+            hashmap_put(reading->deleted->positions, key_of_position(is_share, group, partition, room),
+                        position) != PST_OK) {
+            free(position);
+            return PST_NOMEM;
+        }
+        *position = (struct old_position){.is_share = is_share, .partition = partition, .old_offset = -1};
+        snprintf(position->group, group.length + 1, "%.*s", STR_FORMAT(group));
+    }
+    *ret = position;
+    return PST_OK;
+}
+
+static enum pst_status read_committed_offset(const struct position_reading *reading,
+                                             const struct record *record)
+{
+    const struct bucket_topic *topic = reading->deleted->topic;
+    struct offset_commit_value value = {0};
+    struct old_position *position;
+    struct offset_commit_key key;
+    enum pst_status status;
+
+    if (!latest_record_decode(record->key, &offset_commit_key_schema, true, reading->scratch, &key) ||
+        (!str_is_null(record->value) &&
+         !latest_record_decode(record->value, &offset_commit_value_schema, false, reading->scratch, &value)))
+        return PST_CORRUPT;
+    if (!str_equal_text(key.topic, topic->name) ||
+        (!uuid_is_zero(&value.topic_id) && !uuid_equal(&value.topic_id, &topic->id)))
+        return PST_OK;
+    status = position_of_record(reading, record, false, key.group, key.partition, &position);
+    if (status != PST_OK)
+        return status;
+    free(position->metadata);
+    position->metadata = str_dup(value.metadata);
+    position->old_offset = value.offset;
+    return position->metadata != NULL || str_is_null(value.metadata) ? PST_OK : PST_NOMEM;
+}
+
+static enum pst_status read_share_state(const struct position_reading *reading, const struct record *record)
+{
+    struct share_snapshot_value snapshot = {0};
+    struct share_update_value update = {0};
+    bool is_update = load_be16(record->key.at) == 1;
+    struct old_position *position;
+    struct share_snapshot_key key;
+    struct state_batch *batches;
+    enum pst_status status;
+    uint32_t count;
+
+    if (!latest_record_decode(record->key, &share_snapshot_key_schema, true, reading->scratch, &key))
+        return PST_CORRUPT;
+    if (!uuid_equal(&key.topic_id, &reading->deleted->topic->id))
+        return PST_OK;
+    status = position_of_record(reading, record, true, key.group_id, key.partition, &position);
+    if (status != PST_OK)
+        return status;
+    if (!latest_record_decode(record->value,
+                              is_update ? &share_update_value_schema : &share_snapshot_value_schema, false,
+                              reading->scratch, is_update ? (void *)&update : (void *)&snapshot))
+        return PST_CORRUPT;
+    count = (uint32_t)(update.state_batches_count + snapshot.state_batches_count);
+    batches = arena_array(reading->scratch, count, sizeof *batches);
+    if (batches == NULL)
+        return PST_NOMEM;
+    STATE_BATCHES_COPY(batches, update.state_batches, update.state_batches_count)
+    STATE_BATCHES_COPY(batches, snapshot.state_batches, snapshot.state_batches_count)
+    if (!is_update) {
+        free(position->batches.at);
+        position->batches = (struct state_batches){0};
+        position->old_offset = snapshot.start_offset;
+    } else if (update.start_offset >= 0) {
+        position->old_offset = update.start_offset;
+    }
+    return state_batches_are_valid(position->old_offset, batches, count)
+               ? state_batches_merge(&position->batches, batches, count, position->old_offset)
+               : PST_CORRUPT;
+}
+
+struct coordinator_reading {
+    struct position_reading positions;
+    enum pst_status (*read)(const struct position_reading *reading, const struct record *record);
+};
+
+/* In both topics, the types 0 and 1 describe a position. */
+static enum pst_status read_position_record(void *arg, const struct record *record, struct store_error *error)
+{
+    const struct coordinator_reading *reading = arg;
+    enum pst_status status = PST_OK;
+
+    (void)error;
+    if (record->key.length >= sizeof(int16_t) && load_be16(record->key.at) <= 1)
+        status = reading->read(&reading->positions, record);
+    arena_clear(reading->positions.scratch);
+    return status == PST_EOF ? PST_OK : status;
+}
+
+static bool read_old_positions(struct deleted_topic *deleted, const struct partition_history *history)
+{
+    const struct bucket_contents *bucket = &deleted->bucket;
+    struct coordinator_reading reading = {
+        {deleted, arena_new(INT32_MAX), bucket->round_count > 0 ? 0 : INT64_MAX},
+        internal_topic_named(str_of(history->topic->name)) == INTERNAL_GROUPS ? read_committed_offset
+                                                                              : read_share_state};
+    struct store_error error;
+    enum pst_status status;
+
+    if (reading.positions.scratch == NULL)
+        return bucket_lacks_memory(bucket);
+    for (const struct bucket_manifest *round = bucket->rounds; round < bucket->rounds + bucket->round_count;
+         round++) {
+        const struct manifest_log *log = bucket_manifest_find(round, &history->topic->id, history->index);
+
+        if (log != NULL && !round->header.is_empty && bucket_manifest_has_topic(round, &deleted->topic->id))
+            reading.positions.later_offset =
+                max_i64(reading.positions.later_offset, manifest_log_saved_end(log));
+    }
+    status = history_read_batches(history, 0, &deleted->decided, history_walk_records,
+                                  &(struct history_walk){read_position_record, &reading}, &error);
+    arena_free(reading.positions.scratch);
+    return status == PST_OK || bucket_fail(bucket, &error);
+}
+
+/* ---- the topic ---- */
+
+/* Sets *ret if the newest head of this broker still has the deleted topic. */
+static enum pst_status check_head_of_broker(const struct bucket_contents *bucket, int32_t node_id, bool *ret,
+                                            struct store_error *error)
+{
+    const struct manifest_series *head = NULL;
+    const struct metadata_image *image = NULL;
+    struct bucket_manifest round;
+    enum pst_status status;
+
+    for (size_t i = 0; i < bucket->index.series_count; i++) {
+        const struct manifest_series *series = &bucket->index.series[i];
+
+        if (manifest_series_is_head(series) && series->header.node_id == node_id &&
+            (head == NULL || series->last->name.time_ms > head->last->name.time_ms))
+            head = series;
+    }
+    if (head == NULL || !head->header.has_backup)
+        return PST_OK;
+    status = manifest_index_get(&bucket->index, head->last->name.id, &round, error);
+    if (status == PST_OK)
+        status = bucket_load_image(buf_view(&round.metadata), &image, error);
+    *ret |= status == PST_OK && bucket_wants_image(bucket, image);
+    metadata_release(image);
+    bucket_manifest_free(&round);
+    return bucket_is_damage(status) ? PST_OK : status; /* the search reports it */
+}
+
+/* A broker saves a deleted topic's last records before its first round without that topic. */
+static bool await_saved_deletion(struct deleted_topic *deleted)
+{
+    struct bucket_contents *bucket = &deleted->bucket;
+    struct store_error error;
+
+    if (deleted->flags.deleted_topic == NULL || deleted->flags.heads != NULL ||
+        !str_equal_text(str_of(deleted->running->cluster_id), bucket->cluster_id))
+        return true;
+    for (int pauses = 0; pauses < ROUND_PAUSES_MAX; pauses++) {
+        bool is_unsaved = false;
+
+        for (size_t i = 0; i < deleted->running->broker_count; i++)
+            if (check_head_of_broker(bucket, deleted->running->brokers[i].id, &is_unsaved, &error) != PST_OK)
+                return bucket_fail(bucket, &error);
+        if (!is_unsaved)
+            return true;
+        cli_sender_wait(NULL, ROUND_PAUSE_US);
+        if (manifest_index_read(&bucket->index, &error) != PST_OK)
+            return bucket_fail(bucket, &error);
+    }
+    cli_error(bucket->cli,
+              "no round has followed the deletion, so the bucket may lack the last records of %s%s",
+              deleted->flags.deleted_topic,
+              deleted->accepts_loss ? "" : "; check penstock cluster status, or choose a round with --at");
+    return deleted->accepts_loss;
+}
+
+bool deleted_topic_find(struct deleted_topic *deleted, const struct cli *cli, const char *url,
+                        const char *name)
+{
+    struct bucket_contents *bucket = &deleted->bucket;
+
+    if (bucket_open(cli, &deleted->flags, url, bucket) != CLI_OK || !await_saved_deletion(deleted) ||
+        !bucket_contents_read(bucket))
+        return false;
+    for (size_t i = 0; i < bucket->topic_count; i++)
+        if (bucket->topics[i]->is_in_metadata && strcmp(bucket->topics[i]->name, name) == 0 &&
+            bucket_wants_image(bucket, bucket->metadata.image))
+            deleted->topic = bucket->topics[i];
+    if (deleted->topic == NULL || !deleted->topic->is_erased)
+        return true;
+    cli_error(cli, "the topic %s was erased from the bucket", name);
+    return false;
+}
+
+static bool is_read_for_undelete(const void *arg, const struct bucket_topic *topic)
+{
+    enum internal_topic kind = internal_topic_named(str_of(topic->name));
+
+    return topic == arg ||
+           (topic->is_in_metadata && (kind == INTERNAL_GROUPS || kind == INTERNAL_SHARE_STATE));
+}
+
+bool deleted_topic_read(struct deleted_topic *deleted)
+{
+    const struct bucket_contents *bucket = &deleted->bucket;
+    struct bucket_histories *histories = &deleted->histories;
+    bool is_whole;
+
+    deleted->positions = hashmap_new();
+    if (deleted->positions == NULL)
+        return bucket_lacks_memory(bucket);
+    if (!bucket_histories_read(bucket, deleted->accepts_loss ? HISTORY_ALL : HISTORY_NAMES,
+                               is_read_for_undelete, deleted->topic, histories) ||
+        !decided_txns_read(bucket, &deleted->decided))
+        return false;
+    bucket_report_problems(histories);
+    bucket_report_problems(&deleted->decided.states);
+    is_whole =
+        histories->damaged_count + histories->unfinished_count + deleted->decided.states.damaged_count == 0;
+    if (!deleted->accepts_loss && !(is_whole && bucket->metadata.has_backup)) {
+        cli_error(bucket->cli, "%s; add --accept-loss to bring back the rest",
+                  is_whole ? "the backup was off, so the bucket has only the tiered records"
+                           : "records are missing or damaged");
+        return false;
+    }
+    for (const struct partition_history *history = histories->at; history < histories->at + histories->count;
+         history++)
+        if (history->topic == deleted->topic)
+            deleted->partitions = history - history->index;
+        else if (!read_old_positions(deleted, history))
+            return false;
+    return true;
+}
+
+void deleted_topic_close(struct deleted_topic *deleted)
+{
+    void *value;
+
+    for (size_t cursor = 0;
+         deleted->positions != NULL && hashmap_next(deleted->positions, &cursor, NULL, &value);) {
+        struct old_position *position = value;
+
+        free(position->metadata);
+        free(position->batches.at);
+        free(position);
+    }
+    hashmap_free(deleted->positions);
+    decided_txns_free(&deleted->decided);
+    bucket_histories_free(&deleted->histories);
+    bucket_close(&deleted->bucket);
+    *deleted = (struct deleted_topic){deleted->flags, deleted->running, deleted->accepts_loss};
+}
+
+struct str deleted_topic_setting(const struct deleted_topic *deleted, const struct config_row *row)
+{
+    return config_stored(deleted->bucket.metadata.image, row, str_of(deleted->topic->name));
+}

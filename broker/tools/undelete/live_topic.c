@@ -1,0 +1,322 @@
+#include "broker/tools/backup/bucket_report.h"
+#include "broker/tools/undelete/topic_import.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "client/cli/ops/cli_sender.h"
+#include "client/core/call.h"
+#include "common/minmax.h"
+#include "protocol/api.h"
+#include "protocol/ops/queue/queue_types.h"
+
+#include "msg/delete_topics.h"
+
+#define MARK_SETTING       "penstock.undelete"
+/* They would copy, deliver or run records a second time, so only the parts of a queue get them back. */
+#define REPEATING_SETTINGS "penstock.copy.of,penstock.copy.filter,penstock.deliver.to," QUEUE_TOPIC_SETTING
+
+static const char *const state_words[] = {NULL, "checking", "filling", "done"};
+
+struct import_mark import_mark_parse(struct str value)
+{
+    struct import_mark mark = {0};
+    struct str item;
+
+    for (enum import_state state = IMPORT_CHECKING; state <= IMPORT_DONE; state++)
+        if (str_starts_with(value, state_words[state]))
+            mark.state = state;
+    while (mark.count < IMPORT_SOURCES_MAX && str_next_item(&value, &item))
+        mark.count += uuid_parse(item, &mark.ids[mark.count]);
+    return mark.count > 0 ? mark : (struct import_mark){0};
+}
+
+/* Returns NULL for IMPORT_NONE. */
+static const char *format_import_mark(const struct import_mark *mark, char *room)
+{
+    char *end;
+
+    if (mark->state == IMPORT_NONE)
+        return NULL;
+    end = stpcpy(room, state_words[mark->state]);
+    for (size_t i = 0; i < mark->count; i++, end += UUID_TEXT_LENGTH) {
+        *end++ = ',';
+        uuid_format(&mark->ids[i], end);
+    }
+    return room;
+}
+
+static bool check_live_call(const struct cli *cli, const char *name, pst_err_t code,
+                            const struct pst_error *error, const struct pst_outcome *outcome)
+{
+    if (code != 0)
+        cli_report_error(cli, name, error);
+    else if (outcome->code != 0)
+        cli_report_code(cli, outcome->code, outcome->text, "%s", name);
+    return code == 0 && outcome->code == 0;
+}
+
+/* ---- reading ---- */
+
+/* A missing topic has no settings. The caller frees *ret after a failure too. */
+static bool describe_live_settings(const struct cli *cli, const char *name, const struct pst_configs **ret)
+{
+    struct pst_error error;
+    pst_err_t code = pst_describe_configs(cli->client, &(struct pst_resource){PST_RESOURCE_TOPIC, name}, 1,
+                                          false, false, CLI_TIMEOUT_MS, ret, &error);
+
+    if (code != 0)
+        cli_report_error(cli, name, &error);
+    else if ((*ret)->resources->code != PST_KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+             (code = (*ret)->resources->code) != 0)
+        cli_report_code(cli, code, (*ret)->resources->text, "%s", name);
+    return code == 0;
+}
+
+static struct str live_setting(const struct pst_configs *configs, const char *name)
+{
+    for (size_t i = 0; i < configs->resources->value_count; i++)
+        if (strcmp(configs->resources->values[i].name, name) == 0)
+            return str_of(configs->resources->values[i].value);
+    return str_null();
+}
+
+static bool is_repeating_setting(const struct config_row *row)
+{
+    return str_list_has(STR_LITERAL(REPEATING_SETTINGS), str_of(row->name));
+}
+
+bool live_topic_describe(const struct cli *cli, const char *name, bool with_settings, struct live_topic *ret)
+{
+    const struct pst_configs *configs = NULL;
+    const struct pst_topics *found;
+    struct pst_outcome outcome = {0};
+    struct pst_error error;
+    pst_err_t code = pst_describe_topics(cli->client, &name, 1, CLI_TIMEOUT_MS, &found, &error);
+    bool is_read;
+
+    *ret = (struct live_topic){0};
+    if (code == 0 && found->count > 0 && found->topics->code != PST_KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        outcome_set(&outcome, found->topics->code, str_null());
+        memcpy(&ret->id, found->topics->topic_id, sizeof ret->id);
+        ret->partition_count = (int32_t)found->topics->partition_count;
+    }
+    if (code == 0)
+        pst_result_free(found);
+    is_read = check_live_call(cli, name, code, &error, &outcome);
+    if (!is_read || !with_settings || ret->partition_count == 0)
+        return is_read;
+    is_read = describe_live_settings(cli, name, &configs);
+    for (const struct config_row *row = config_rows; is_read && row < config_rows + CONFIG_COUNT; row++)
+        if (is_repeating_setting(row) && live_setting(configs, row->name).length > 0)
+            ret->repeating = row->name;
+    if (is_read) {
+        ret->mark = import_mark_parse(live_setting(configs, MARK_SETTING));
+        ret->is_of_queue = live_setting(configs, QUEUE_TOPIC_SETTING).length > 0;
+    }
+    pst_result_free(configs);
+    return is_read;
+}
+
+bool live_topic_check_filtered(const struct topic_import *import)
+{
+    const struct bucket_contents *bucket = &import->sources->bucket;
+    const struct config_row *row = extra_config_rows[EXTRA_TOPIC_COPY_OF];
+    bool fits = true;
+
+    for (size_t i = 0; i < bucket->topic_count && fits; i++) {
+        const char *name = bucket->topics[i]->name;
+        const struct pst_configs *found = NULL;
+
+        if (!str_equal_text(config_stored(bucket->metadata.image, row, str_of(name)), import->name))
+            continue;
+        fits = describe_live_settings(import->cli, name, &found);
+        if (fits && str_equal_text(live_setting(found, row->name), import->name)) {
+            cli_error(import->cli,
+                      "the filtered topic %s would get all records a second time; delete that topic or its "
+                      "penstock.copy.of, or choose another name with --as",
+                      name);
+            fits = false;
+        }
+        pst_result_free(found);
+    }
+    return fits;
+}
+
+/* ---- changing ---- */
+
+struct settings_change {
+    struct pst_config_change at[CONFIG_COUNT + 1];
+    size_t count;
+    bool lacks_memory;
+};
+
+/* A NULL value deletes the setting. */
+static void change_setting(struct settings_change *change, const char *name, const char *value)
+{
+    change->at[change->count++] =
+        (struct pst_config_change){name, value != NULL ? PST_CONFIG_SET : PST_CONFIG_DELETE, value};
+}
+
+static void restore_setting(const struct topic_import *import, struct settings_change *change,
+                            const struct config_row *row)
+{
+    struct str old = deleted_topic_setting(import->sources, row);
+    const char *value = arena_str_dup(import->arena, old);
+
+    change->lacks_memory |= value == NULL && !str_is_null(old);
+    if (value != NULL)
+        change_setting(change, row->name, value);
+}
+
+static bool send_settings_change(const struct topic_import *import, int type,
+                                 const struct settings_change *change)
+{
+    struct pst_resource_changes resource = {type, import->name, change->at, change->count};
+    struct pst_error error;
+
+    if (change->lacks_memory)
+        return bucket_lacks_memory(&import->sources->bucket);
+    return change->count == 0 || check_live_call(import->cli, import->name,
+                                                 pst_alter_configs(import->cli->client, &resource, 1, false,
+                                                                   CLI_TIMEOUT_MS, &error),
+                                                 &error, &resource.outcome);
+}
+
+/* A client may create the topic first, and then *ret_is_created is false. */
+static bool create_live_topic(struct topic_import *import, const char *mark, bool *ret_is_created)
+{
+    const struct deleted_topic *old = import->sources;
+    int64_t replica_count =
+        metadata_topic_find_by_id(old->bucket.metadata.image, &old->topic->id)->partitions[0]->replica_count;
+    struct pst_new_topic topic = {.name = import->name,
+                                  .partitions = old->topic->partition_count,
+                                  .replication_factor =
+                                      (int16_t)min_i64(replica_count, (int64_t)old->running->broker_count),
+                                  .settings = &(struct pst_setting){MARK_SETTING, mark},
+                                  .setting_count = 1};
+    struct pst_error error;
+    pst_err_t code = pst_create_topics(import->cli->client, &topic, 1, false, CLI_TIMEOUT_MS, &error);
+
+    *ret_is_created = code == 0 && topic.outcome.code == 0;
+    if (*ret_is_created && topic.replication_factor < replica_count)
+        cli_error(import->cli,
+                  "%s gets fewer replicas than it had, because the number of running brokers is %d",
+                  import->name, topic.replication_factor);
+    return (code == 0 && topic.outcome.code == PST_KAFKA_TOPIC_ALREADY_EXISTS) ||
+           check_live_call(import->cli, import->name, code, &error, &topic.outcome);
+}
+
+static bool grow_live_topic(struct topic_import *import)
+{
+    struct pst_more_partitions topic = {import->name, 0};
+    struct pst_error error;
+
+    for (size_t i = 0; i < import->mark.count; i++)
+        topic.partitions = (int32_t)max_i64(topic.partitions, import->sources[i].topic->partition_count);
+    if (max_i64(topic.partitions, import->live.partition_count) > import->sources->topic->partition_count)
+        cli_error(import->cli,
+                  "%s has more partitions than before, so a key's next records may go to another one",
+                  import->name);
+    return topic.partitions <= import->live.partition_count ||
+           check_live_call(
+               import->cli, import->name,
+               pst_create_partitions(import->cli->client, &topic, 1, false, CLI_TIMEOUT_MS, &error), &error,
+               &topic.outcome);
+}
+
+static void print_withheld_setting(const struct topic_import *import, const struct config_row *row)
+{
+    struct str value = deleted_topic_setting(import->sources, row);
+    bool is_retention = row == &config_rows[TOPIC_RETENTION_MS];
+
+    if (is_retention ? str_equal_text(value, "-1")
+                     : !is_repeating_setting(row) || import->is_of_queue || str_is_null(value))
+        return;
+    if (import->cli->json) {
+        struct buf *json = bucket_report_line("withheld");
+
+        json_put_text(json, "name", str_of(row->name));
+        json_put_text(json, "value", value);
+        if (import->is_of_queue)
+            json_put_text(json, "topic", str_of(import->name));
+        json_line_end(stdout);
+        return;
+    }
+    printf("%s is %s. To put it back:\n", row->name,
+           is_retention ? "-1, so that no old record expires yet"
+                        : "left out, because it would repeat records");
+    if (str_is_null(value))
+        cli_printf(stdout, "  penstock configs delete -t %s %s\n", import->name, row->name);
+    else
+        cli_printf(stdout, "  penstock configs set -t %s '%s=%.*s'\n", import->name, row->name,
+                   STR_FORMAT(value));
+}
+
+bool live_topic_mark(struct topic_import *import, enum import_state state)
+{
+    char room[(IMPORT_SOURCES_MAX + 1) * (UUID_TEXT_LENGTH + 1)];
+    struct settings_change change = {0};
+    bool is_created = false;
+
+    import->mark.state = state;
+    change_setting(&change, MARK_SETTING, format_import_mark(&import->mark, room));
+    for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
+        if (row->resource != METADATA_RESOURCE_TOPIC || row == &config_rows[TOPIC_UNDELETE])
+            continue;
+        if (state == IMPORT_FILLING && row == &config_rows[TOPIC_RETENTION_MS])
+            change_setting(&change, row->name, "-1");
+        else if (state == IMPORT_FILLING && is_repeating_setting(row) && import->live.repeating != NULL)
+            change_setting(&change, row->name, NULL); /* of a queue that was created again */
+        else if (is_repeating_setting(row) ? state == IMPORT_DONE && import->is_of_queue
+                                           : state == IMPORT_FILLING)
+            restore_setting(import, &change, row);
+    }
+    if ((state == IMPORT_FILLING && !grow_live_topic(import)) ||
+        (import->live.partition_count == 0 && !create_live_topic(import, change.at->value, &is_created)) ||
+        (!is_created && !send_settings_change(import, PST_RESOURCE_TOPIC, &change)))
+        return false;
+    for (const struct config_row *row = config_rows; state == IMPORT_DONE && row < config_rows + CONFIG_COUNT;
+         row++)
+        print_withheld_setting(import, row);
+    /* In a cluster, a broker hears of a new topic a moment after the controller has confirmed it. */
+    for (int pauses = 0; import->live.partition_count == 0;
+         cli_sender_wait(NULL, pauses++ > 0 ? 100000 : 0)) {
+        if (pauses == CLI_TIMEOUT_MS / 100)
+            cli_error(import->cli, "the topic %s has disappeared; run the command again", import->name);
+        if (pauses == CLI_TIMEOUT_MS / 100 ||
+            !live_topic_describe(import->cli, import->name, false, &import->live))
+            return false;
+    }
+    return true;
+}
+
+/* pst_delete_topics would wait for the brokers, and the topic's clients would create it again meanwhile. */
+bool live_topic_delete(const struct topic_import *import)
+{
+    struct cli_sender sender = cli_sender_of(import->cli, CLI_TIMEOUT_MS);
+    struct delete_topics_request_delete_topic_state topic = {.topic_id = import->live.id};
+    struct delete_topics_request request = {
+        .topics = &topic, .topics_count = 1, .timeout_ms = CLI_TIMEOUT_MS / 2};
+    struct delete_topics_response response;
+    struct pst_outcome outcome = {0};
+    enum kafka_error error =
+        sender.base.send(&sender.base, &(struct outgoing_request){TO_CONTROLLER, API_DELETE_TOPICS, 6,
+                                                                  &request, &response, import->arena});
+
+    if (error == KAFKA_NONE && response.responses_count == 1)
+        outcome_set(&outcome, response.responses->error_code, response.responses->error_message);
+    return check_live_call(import->cli, import->name, error, &sender.error, &outcome);
+}
+
+bool live_queue_configure(const struct topic_import *jobs, bool is_ready)
+{
+    struct settings_change change = {0};
+
+    for (const struct config_row *row = config_rows; is_ready && row < config_rows + CONFIG_COUNT; row++)
+        if (row->resource == METADATA_RESOURCE_GROUP)
+            restore_setting(jobs, &change, row);
+    if (!is_ready) {
+        change_setting(&change, QUEUE_GROUP_SETTING, "incomplete");
+        change_setting(&change, "share.auto.offset.reset", "earliest");
+    }
+    return send_settings_change(jobs, PST_RESOURCE_GROUP, &change);
+}
