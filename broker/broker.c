@@ -23,6 +23,7 @@
 #include "broker/core/server/kafka_remote_logs.h"
 #include "broker/core/server/old_records.h"
 #include "broker/core/server/readiness.h"
+#include "broker/core/share/queue_keeper.h"
 #include "broker/core/share/shares.h"
 #include "broker/core/txn/add_partitions.h"
 #include "broker/services.h"
@@ -345,6 +346,7 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
     broker->services.rows = service_table;
     broker->api.services = &broker->services;
     broker->api.find_row = dispatch_find;
+    queue_remover_init(&broker->queue_remover, &broker->network, &broker->api);
     broker->api.dispatch = dispatch_call;
     replica_manager_init(&broker->replicas, &broker->api);
     status = start_parts(broker, messages);
@@ -455,6 +457,7 @@ static bool begin_broker_stop(struct broker *broker)
 
 static void stop_request_sources(struct broker *broker)
 {
+    queue_remover_stop(&broker->queue_remover);
     unused_settings_stop(&broker->unused_settings);
     user_files_stop(&broker->user_files);
     shares_begin_stop(broker->api.shares);
@@ -622,6 +625,7 @@ int64_t broker_tick(struct broker *broker)
     }
     readiness_update(&broker->api, &broker->health);
     services_tick(&broker->services, &broker->api);
+    queue_keeper_tick(broker->api.shares, broker->api.syncers);
     unused_settings_tick(&broker->unused_settings,
                          &(struct unused_settings_env){broker->api.clock, broker->options,
                                                        broker->api.metadata, broker->api.control,

@@ -68,6 +68,12 @@ static const struct {
     [CHECK_REGISTRY_BROKEN] =
         {"registry_broken", HEALTH_LEVEL_DEGRADED, NULL, NULL,
          "the schema registry cannot store schemas safely: penstock cluster status names the cause"},
+    [CHECK_QUEUE_INCOMPLETE] = {"queue_incomplete", HEALTH_LEVEL_DEGRADED, NULL, NULL,
+                                "a queue lacks one of its parts: penstock cluster status names the queue, "
+                                "and the command that completes it"},
+    [CHECK_QUEUE_BLOCKED] = {"queue_blocked", HEALTH_LEVEL_DEGRADED, NULL, NULL,
+                             "a queue is blocked, so jobs or dead letters wait: penstock cluster status "
+                             "names the queue and the cause"},
     [CHECK_BUCKET_TAKEN] = {"bucket_taken", HEALTH_LEVEL_DEGRADED, "broker shares", "brokers share",
                             "the bucket with a clone, an old copy or a restored broker: stop the one that "
                             "you do not need, then run `penstock bucket forget` for its head"},
@@ -113,6 +119,9 @@ static const struct {
     [CHECK_REMOVAL_FAILED] =
         {"removal_failed", HEALTH_LEVEL_AT_RISK, "broker fails", "brokers fail",
          "to remove deleted files, which keep their space: penstock cluster status names one and the error"},
+    [CHECK_QUEUE_AT_LIMIT] = {"queue_at_limit", HEALTH_LEVEL_AT_RISK, NULL, NULL,
+                              "a queue runs as many jobs as it may, so further workers get none: penstock "
+                              "cluster status names the queue, and the command that raises its limit"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
     [CHECK_INODES_LOW] = {"inodes_low", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",

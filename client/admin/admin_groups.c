@@ -434,6 +434,11 @@ static pst_err_t error_of_deletion(const void *message, int16_t version)
     return response->results_count == 1 ? response->results[0].error_code : PST_ERR_BAD_RESPONSE;
 }
 
+static struct str refusal_of_group_deletion(const struct delete_groups_response *response)
+{
+    return response->results_count == 1 ? str_items(response->results[0].refusal) : str_null();
+}
+
 pst_err_t pst_delete_groups(struct pst_client *client, struct pst_group_removal *groups, size_t count,
                             int64_t timeout_ms, struct pst_error *error)
 {
@@ -464,7 +469,8 @@ pst_err_t pst_delete_groups(struct pst_client *client, struct pst_group_removal 
         code = coordinator_call_send(client, &call, deadline_us, &reply, NULL, error);
         if (code != PST_ERR_NONE)
             return code;
-        outcome_set(&groups[i].outcome, error_of_deletion(reply.message, reply.version), str_null());
+        outcome_set(&groups[i].outcome, error_of_deletion(reply.message, reply.version),
+                    refusal_of_group_deletion(reply.message));
         reply_free(&reply);
     }
     return PST_ERR_NONE;

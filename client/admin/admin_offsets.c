@@ -219,7 +219,7 @@ static void take_deletion(const void *message, int16_t version, struct leader_it
 
             if (at == SIZE_MAX)
                 continue;
-            outcome_set(items[at].outcome, from->error_code, str_null());
+            outcome_set(items[at].outcome, from->error_code, str_items(from->refusal));
             deletions[at].low_watermark = from->error_code == 0 ? from->low_watermark : -1;
         }
     }

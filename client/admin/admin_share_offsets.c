@@ -2,6 +2,7 @@
 #include "client/core/coordinator_call.h"
 #include "client/core/result.h"
 #include "protocol/api.h"
+#include "protocol/error_codes.h"
 
 #include "msg/alter_share_group_offsets.h"
 #include "msg/delete_share_group_offsets.h"
@@ -10,19 +11,35 @@
 #include <stdlib.h>
 
 /* On success the caller must free the reply. An error for the whole group becomes the call's error. */
+/* Returns the reason that a broker gives for protecting the progress of a queue, or the code's usual text. */
+static struct str reason_of_share_error(const struct coordinator_call *call, const void *response,
+                                        pst_err_t code)
+{
+    struct str reason = str_null();
+
+    if (code == KAFKA_POLICY_VIOLATION && call->call.api_key == API_ALTER_SHARE_GROUP_OFFSETS)
+        reason = ((const struct alter_share_group_offsets_response *)response)->error_message;
+    else if (code == KAFKA_POLICY_VIOLATION && call->call.api_key == API_DELETE_SHARE_GROUP_OFFSETS)
+        reason = ((const struct delete_share_group_offsets_response *)response)->error_message;
+    return reason.length > 0 ? reason : str_of(pst_err_text(code));
+}
+
 static pst_err_t call_share_group(struct pst_client *client, struct coordinator_call *call,
                                   int64_t timeout_ms, struct reply *ret, struct pst_error *error)
 {
     pst_err_t code =
         coordinator_call_send(client, call, call_deadline_us(client, timeout_ms), ret, NULL, error);
+    struct str reason;
 
     if (code != PST_ERR_NONE)
         return code;
     code = call->error_of(ret->message, ret->version);
     if (code == PST_ERR_NONE)
         return code;
+    reason = reason_of_share_error(call, ret->message, code);
+    error_set(error, code, "share group %.100s: %.*s", call->key, STR_FORMAT(reason));
     reply_free(ret);
-    return error_set(error, code, "share group %.100s: %s", call->key, pst_err_text(code));
+    return code;
 }
 
 /* ---- reading ---- */

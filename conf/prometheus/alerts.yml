@@ -89,6 +89,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports deleted files that cannot be removed"
           action: Run `penstock cluster status`, which names a file and the error.
+      - alert: PenstockQueueHeldUp
+        expr: penstock_health_problems{check=~"queue_incomplete|queue_blocked|queue_at_limit"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reports a queue that is incomplete, blocked or at its limit"
+          action: Run `penstock cluster status`, which names the queue and the remedy.
       - alert: PenstockRegistryBroken
         expr: penstock_health_problems{check="registry_broken"} > 0 or rate(penstock_registry_failures_total[3m]) > 0
         for: 5m

@@ -417,6 +417,7 @@ tests:
       - {series: 'penstock_log_dir_losses{instance="a", dir="/good"}', values: 0x10}
       - {series: 'penstock_health_problems{instance="a", check="acls_unenforced"}', values: 1x10}
       - {series: 'penstock_health_problems{instance="a", check="removal_failed"}', values: 1x10}
+      - {series: 'penstock_health_problems{instance="a", check="queue_blocked"}', values: 1x10}
       - {series: 'penstock_health_problems{instance="a", check="default_missing"}', values: 1x10}
       - series: 'penstock_log_dir_set_aside_bytes{instance="a", dir="/d"}'
         values: 1+0x10
@@ -479,6 +480,13 @@ tests:
             exp_annotations:
               summary: a keeps old data, because a retention setting has gone missing
               action: Run `penstock cluster status`. Set the option that it names, or confirm the built-in default.
+      - alertname: PenstockQueueHeldUp
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, check: queue_blocked}
+            exp_annotations:
+              summary: a reports a queue that is incomplete, blocked or at its limit
+              action: Run `penstock cluster status`, which names the queue and the remedy.
       - alertname: PenstockFilesNotRemoved
         eval_time: 10m
         exp_alerts:

@@ -63,6 +63,7 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
             Retrying int64 6+ tag 1015 default -1 ignorable
             GivenUp int64 6+ tag 1016 default -1 ignorable # their dead letters are not written yet
             OldestAgeMs int64 6+ tag 1017 default -1 ignorable
+            IsPaused bool 6+ tag 1018 ignorable
         }
     }
 }

@@ -238,6 +238,18 @@ class LifeOperator(Operator):
             for partition in self.judge.owed if group not in QUEUES else []:
                 if partition[0] in GROUPS.get(group, ()):
                     self.judge.allow_going_back(partition)
+        self.tidy_queues()
+
+    def tidy_queues(self) -> None:
+        """The operator tries general commands on the queues, follows the refusals, and purges a queue of tests. No other job may be lost or repeated."""
+        for queue in QUEUES:
+            for line in ("topics delete %s.dead", "records delete %s -p 0 -o all", "groups reset-offsets %s --all-topics --to-earliest --execute"):
+                self.type("penstock " + line % queue)
+            for line in ("pause %s", "discard %s --all", "resume %s"):
+                self.insist("penstock queues " + line % queue)
+        for line in ("create tests", "send tests unwanted", "purge tests"):
+            self.insist("penstock queues " + line)
+        self.insist("penstock topics delete tests")
 
     def recover(self) -> None:
         """The node is down. The operator examines its directory, and repairs what the command finds."""

@@ -5,8 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tests.cluster.nodes import Cluster, eventually
 from tests.harness.messages import ask
-from tests.harness.penstock import run
+from tests.harness.penstock import run, wait_for
 from tests.harness.queue_client import QueueClient
+from tests.harness.queue_status import await_counts
 
 HOUR = 3600000
 SETTINGS = ["penstock.http.listener=http://127.0.0.1:0", "group.share.assignment.interval.ms=0",
@@ -41,10 +42,34 @@ def jobs_outlast_the_leader_of_the_delay_topic() -> None:
     assert first.cli("queues", "create", "mail", "-r", "2") == "created mail\n"
 
 
+def any_node_operates_it_and_refuses_damage() -> None:
+    first, second = (node for node in nodes if node.is_alive())
+    first.cli("queues", "set", "mail", "-p", "2", "--lock", "1h")
+    worker = QueueClient(second, "mail", "mail")
+    eventually(lambda: second.get("/queues/mail")["rules"]["lock_ms"] == HOUR, 120)
+    worker.put(*({"body": str(i), "key": str(i)} for i in range(8)), {"body": "delayed", "delay_ms": HOUR})
+    jobs = wait_for(lambda: worker.try_receive(1, 1000)[1].get("jobs"), "a job", 120)
+    worker.settle("reject", jobs + worker.take(1))
+    wait_for(lambda: len(first.get("/queues/mail/dead-letters")["dead_letters"]) == 2, "the dead letters", 120)
+    for node in (first, second):
+        assert "penstock queues" in node.ask("DELETE", "/topics/mail.dead")[1]["detail"]
+    assert first.ask("POST", "/queues/mail/pause", {})[0] == second.ask("POST", "/queues/mail/purge", {})[0] == 204
+    kept, discarded = first.get("/queues/mail/dead-letters")["dead_letters"]
+    assert first.ask("POST", "/queues/mail/discard", {"positions": [discarded["position"]]})[1]["discarded"] == 1
+    second.cli("queues", "redrive", "mail")
+    await_counts(first, "mail", [1, 0, 0, 0])
+    eventually(lambda: all(node.get("/queues/mail")["paused"] for node in (first, second)), 120)
+    assert not worker.receive()
+    second.cli("queues", "resume", "mail")
+    assert worker.finish(1) == [kept["body"]]
+    assert first.ask("DELETE", "/topics/mail")[0] == 204
+    assert not first.get("/topics?find=mail")["topics"] and first.ask("GET", "/queues/mail")[0] == 404
+
+
 cluster = Cluster()
 cluster.features[0] = "share.version=1"
 with cluster:
     nodes = [cluster.add(node_id, SETTINGS) for node_id in (1, 2, 3)]
     for added in nodes:
         added.start()
-    run(all_nodes_create_it_at_once, jobs_outlast_the_leader_of_the_delay_topic)
+    run(all_nodes_create_it_at_once, jobs_outlast_the_leader_of_the_delay_topic, any_node_operates_it_and_refuses_damage)

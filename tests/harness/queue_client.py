@@ -2,7 +2,9 @@
 from typing import Any
 
 from tests.harness.http_workers import Answer, HttpWorker, answer_of
+from tests.harness.messages import ask
 from tests.harness.penstock import Broker, wait_for
+from tests.harness.share_client import topic_id
 
 
 class QueueClient(HttpWorker):
@@ -33,3 +35,10 @@ class QueueClient(HttpWorker):
 def create_queue(broker: Broker, name: str, login: str | None = None, **rules: Any) -> QueueClient:
     assert (answer := broker.ask("PUT", "/queues/" + name, rules))[0] == 201, answer
     return QueueClient(broker, name, name, login)
+
+
+def tear_off(broker: Broker, topic: str) -> None:
+    """Deletes one topic of a queue, as an interrupted `penstock queues delete` does."""
+    client = broker.client()
+    request = {"topics": [{"name": None, "topicId": topic_id(client, topic)}], "timeoutMs": 30000}
+    assert ask(client, "DeleteTopics", 6, request)["responses"][0]["errorCode"] == 0

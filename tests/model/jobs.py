@@ -36,13 +36,14 @@ class History:
         self.worker = create_queue(broker, "q%d" % seed, max_attempts=ATTEMPTS, backoff_ms=[HOUR // 2], partitions=self.random.choice((1, 3)))
         self.jobs: list[Job] = []
         self.stale: list[dict[str, Any]] = []
+        self.is_paused = False
 
     def having(self, *states: str) -> list[Job]:
         return [job for job in self.jobs if job.state in states]
 
     def ask(self, method: str, path: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
         status, found = wait_for(lambda: (answer := self.broker.ask(method, self.path + path, body))[0] != 503 and answer, self.path + path, 60)
-        require(status == 200, "a request fails", self.path + path, found)
+        require(status in (200, 204), "a request fails", self.path + path, found)
         return found
 
     def forget_scheduled(self, id: str | None) -> bool:
@@ -72,11 +73,12 @@ class History:
         for delivery in deliveries:
             job = self.jobs[int(delivery["body"])]
             job.attempts += 1
+            require(not self.is_paused, "a paused queue delivers a job", self.path, job)
             require((job.state, job.id, job.key, job.attempts) == ("ready", delivery["id"], delivery["key"], delivery["attempt"]),
                     "a worker gets a job that it must not get", self.path, job, delivery)
             job.state, job.delivery = "running", delivery
         self.worker.settle("extend", deliveries, lock_ms=WEEK_MS)
-        return not deliveries and not self.having("ready")
+        return not deliveries and (self.is_paused or not self.having("ready"))
 
     def receive(self) -> None:
         wait_for(self.receive_once, "the ready jobs of " + self.path, 60)
@@ -101,13 +103,45 @@ class History:
             if self.random.random() < 0.7:
                 self.finish(job)
 
-    def redrive(self) -> None:
+    def dead_letters(self) -> dict[str, Job]:
+        """Returns the jobs by their positions, which it reads in pages."""
         wanted = sorted((job.body, job.id, job.key, job.reason, job.attempts) for job in self.having("dead"))
         wait_for(lambda: wanted == sorted(tuple(one[name] for name in ("body", "id", "key", "worker_reason", "attempts"))
                                           for one in self.ask("GET", "/dead-letters?limit=100")["dead_letters"]), "the dead letters %s" % wanted, 60)
-        require(self.ask("POST", "/redrive", {})["sent"] == len(wanted), "a redrive reports the wrong count", self.path)
-        for job in self.having("dead"):
+        found: dict[str, Job] = {}
+        while page := self.ask("GET", "/dead-letters?limit=2" + ("&after=" + list(found)[-1] if found else ""))["dead_letters"]:
+            require(not any(one["position"] in found for one in page), "a page repeats a dead letter", self.path, page)
+            found |= {one["position"]: self.jobs[int(one["body"])] for one in page}
+        require(len(found) == len(wanted), "the pages lack a dead letter", self.path, found)
+        return found
+
+    def redrive(self) -> None:
+        letters = self.dead_letters()
+        require(self.ask("POST", "/redrive", {})["sent"] == len(letters), "a redrive reports the wrong count", self.path)
+        for job in letters.values():
             job.state, job.attempts = "ready", 0
+
+    def choose_dead_letters(self) -> None:
+        letters = sorted(self.dead_letters().items(), key=lambda item: item[1].body)
+        chosen = {position: job for position, job in letters if self.random.random() < 0.5}
+        path, field, state = self.random.choice([("/redrive", "sent", "ready"), ("/discard", "discarded", "gone")])
+        if chosen:
+            require(self.ask("POST", path, {"positions": list(chosen)})[field] == len(chosen), "the wrong dead letters are taken", self.path, chosen)
+        for job in chosen.values():
+            job.state, job.attempts = state, 0
+
+    def purge(self) -> None:
+        self.ask("POST", "/purge", {})
+        for job in self.having("scheduled", "ready", "retrying"):
+            job.state = "gone"
+
+    def pause_or_resume(self) -> None:
+        self.is_paused = not self.is_paused and self.random.random() < 0.5
+        self.ask("POST", "/pause" if self.is_paused else "/resume", {})
+
+    def delete_a_part(self) -> None:
+        path = self.random.choice(["/groups/%s", "/topics/%s.dead", "/topics/%s.later"]) % self.worker.group
+        require(self.broker.ask("DELETE", path)[0] >= 400, "a part of a queue can be deleted", path)
 
     def add_partition(self) -> None:
         self.ask("PUT", "", {"partitions": self.ask("GET", "")["rules"]["partitions"] + 1})
@@ -136,8 +170,9 @@ class History:
 
     def run(self) -> int:
         """Returns the number of acknowledgements."""
-        weights = {self.send: 8, self.receive: 8, self.work: 10, self.cancel: 2, self.redrive: 2, self.restart: 4, self.add_partition: 1}
-        for step in [*self.random.choices(list(weights), list(weights.values()), k=40), self.redrive, self.receive]:
+        weights = {self.send: 8, self.receive: 8, self.work: 10, self.cancel: 2, self.redrive: 2, self.restart: 4, self.add_partition: 1,
+                   self.choose_dead_letters: 3, self.purge: 1, self.pause_or_resume: 2, self.delete_a_part: 1}
+        for step in [*self.random.choices(list(weights), list(weights.values()), k=50), self.redrive, self.receive]:
             step()
             self.require_status()
         return len(self.stale)

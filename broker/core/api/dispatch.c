@@ -319,7 +319,7 @@ void dispatch_call(struct call *call)
         call->on_response = change_log_response;
     if (in_cluster(call->env->peers) && (call->row->flags & API_FORWARDED) != 0 &&
         !extra_creation_is_needed(call) && !derived_growth_is_refused(call) &&
-        !deletion_names_schemas_topic(call)) {
+        !deletion_names_owned_topic(call)) {
         if (call->row->key == API_ELECT_LEADERS)
             forced_election_forward(call);
         else

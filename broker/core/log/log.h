@@ -89,6 +89,7 @@ struct log_config {
      * retention stops at the offset of log_keep_from */
     bool schedules;
     bool refuses_schedules;         /* the topic has a queue's due jobs, so those headers are a mistake */
+    bool holds_jobs;                /* the same; retention stops at the offset of log_keep_from */
     bool scheduled_keys;            /* the target needs keys */
     int64_t scheduled_bytes_max;    /* the largest batch that the target accepts */
     int64_t scheduled_delay_max_ms; /* penstock.deliver.max.delay.ms; -1: unlimited */
@@ -417,9 +418,10 @@ unsigned log_last_epochs(struct log *log, struct epoch_entry *ret, unsigned coun
  * an offset above the high watermark. Segments entirely below the new start are unlinked in the
  * background. */
 MUST_CHECK enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_start);
-/* With config.schedules: lets retention delete the segments that end at or below this offset. It is 0 when
- * the log is opened, so a follower deletes only what its leader has deleted. Any thread. */
+/* With config.schedules or holds_jobs: lets retention delete the segments that end at or below this offset.
+ * It is 0 when the log is opened, so a follower deletes only what its leader has deleted. Any thread. */
 void log_keep_from(struct log *log, int64_t offset);
+int64_t log_kept_from(const struct log *log); /* never blocks */
 /* Returns the bytes that the last pass of retention has left only because of log_keep_from, and the offset at
  * which they end. The two may be from different passes. Never blocks. */
 int64_t log_kept_bytes(const struct log *log, int64_t *ret_end_offset);

@@ -153,7 +153,8 @@ static unsigned count_expired(const struct log *log, const struct log_config *co
         bool active = count + 1 == log->segment_count;
         bool goes = end <= unexpired_from || (by_size && excess - size >= 0);
 
-        goes &= !config->schedules || end <= log->kept_from || end <= log->start_offset;
+        goes &=
+            !(config->schedules || config->holds_jobs) || end <= log->kept_from || end <= log->start_offset;
         goes |= !active && end <= log->start_offset;
         if (!goes || (active && size == 0) || end > high_watermark)
             break;
@@ -166,6 +167,11 @@ static unsigned count_expired(const struct log *log, const struct log_config *co
 void log_keep_from(struct log *log, int64_t offset)
 {
     atomic_store(&log->kept_from, offset);
+}
+
+int64_t log_kept_from(const struct log *log)
+{
+    return atomic_load(&log->kept_from);
 }
 
 /* The first `count` segments are about to be deleted. The caller holds append_lock. */
@@ -351,6 +357,7 @@ static int64_t locally_expired_end(struct log *log)
         unexpired_from = first_unexpired(log, &search);
     config.delete_expired = true;
     config.cleanup_paused = false; /* the store keeps these records, and the disk is not sized for them */
+    config.holds_jobs = false;
     config.retention_bytes = config.local_retention_bytes;
     pthread_mutex_lock(&log->append_lock);
     count = count_expired(log, &config, unexpired_from, log_offsets(log).high_watermark);

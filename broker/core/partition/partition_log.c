@@ -327,6 +327,19 @@ void partition_keep_from(struct partition *partition, int64_t offset)
     partition_unpin_log(partition, pin);
 }
 
+int64_t partition_kept_from(struct partition *partition)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    int64_t offset;
+
+    if (log == NULL)
+        return 0;
+    offset = log_kept_from(log);
+    partition_unpin_log(partition, pin);
+    return offset;
+}
+
 int64_t partition_kept_bytes(struct partition *partition, int64_t *ret_end_offset)
 {
     unsigned pin;

@@ -86,6 +86,7 @@ bool partition_index_step(struct partition *partition, struct str fields);
  * because its later records replace the deleted ones. */
 enum pst_status partition_raise_start(struct partition *partition, int64_t offset, int64_t *ret_start);
 void partition_keep_from(struct partition *partition, int64_t offset); /* see log_keep_from */
+int64_t partition_kept_from(struct partition *partition);              /* 0 if the log is unusable */
 /* As log_kept_bytes. Both results are 0 if the log is unusable. */
 int64_t partition_kept_bytes(struct partition *partition, int64_t *ret_end_offset);
 /* Returns how many bytes retention would delete now under `config`. Blocks briefly. */

@@ -47,6 +47,7 @@ void api_handle_join_group(struct call *call);
 void api_handle_leave_group(struct call *call);
 void api_handle_list_config_resources(struct call *call);
 void api_handle_list_groups(struct call *call);
+void api_handle_purge_jobs(struct call *call);    /* DeleteRecords with PurgesQueue, for one partition */
 void api_handle_list_backlogs(struct call *call); /* ListOffsets with WantsBacklog */
 void api_handle_list_offsets(struct call *call);
 void api_handle_list_partition_reassignments(struct call *call);

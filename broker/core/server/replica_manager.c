@@ -43,7 +43,9 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
         config->scheduled_topic_id = own->id;
     config->scheduled_delay_max_ms = extra_config_number(image, EXTRA_TOPIC_DELIVER_MAX_DELAY_MS, topic);
     config->scheduled_bytes_max = INT32_MAX;
-    config->refuses_schedules = topic_is_of_queue(image, topic, QUEUE_JOBS);
+    config->holds_jobs = config->refuses_schedules = topic_is_of_queue(image, topic, QUEUE_JOBS);
+    if (config->holds_jobs || topic_is_of_queue(image, topic, QUEUE_DEAD))
+        config->compact = false; /* even if that is the broker's default */
     if (extra_config_is_unusable(image, EXTRA_TOPIC_DELIVER_TO,
                                  topic)) { /* the records wait for a valid one */
         config->schedules = true;

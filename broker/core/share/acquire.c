@@ -35,6 +35,7 @@ struct acquiring {
     struct buf *copies;
     struct work_step *step; /* the user's, in this turn */
     bool uses_notes;
+    bool takes_records; /* false: it only gives up those that have expired */
     int64_t now_ms;
     int64_t wall_ms;
     int64_t offset; /* where the scan is */
@@ -447,7 +448,7 @@ static enum pst_status acquire_records(struct acquiring *acquiring)
     enum pst_status status = PST_OK;
 
     /* A response has at most one slice for each partition. */
-    while (status == PST_OK && wanted != NO_OFFSET && wanted < share->seen_end &&
+    while (acquiring->takes_records && status == PST_OK && wanted != NO_OFFSET && wanted < share->seen_end &&
            acquiring->acquired->slice.length_bytes == 0) {
         int64_t before = wanted;
 
@@ -595,6 +596,21 @@ static void note_seen_end(struct share_partition *share, const struct log_offset
     share->seen_end = share->group->config.read_committed ? offsets->last_stable : offsets->high_watermark;
 }
 
+/* One suspect runs at a time in all the group's partitions on this broker, so that the one that crashes its
+ * worker again takes no other with it. */
+static void admit_next_suspect(struct share_partition *share)
+{
+    size_t cursor = 0;
+    void *other;
+
+    if (share->flight.suspects == 0)
+        return;
+    while (hashmap_next(share->group->partitions, &cursor, NULL, &other))
+        if (((const struct share_partition *)other)->flight.admitted > 0)
+            return;
+    in_flight_admit_suspect(&share->flight);
+}
+
 /* Catches up with the log's offsets and the group's rules. */
 static void prepare_acquisition(struct share_partition *share, const struct log_offsets *offsets)
 {
@@ -645,7 +661,9 @@ static struct work_step *enter_user_step(struct share_partition *share,
     struct shares *shares = shares_of(share);
     struct work_account *account;
 
-    if (!share_partition_set_user(share, limits->user, limits->quota))
+    if (str_is_null(limits->user)
+            ? share->account == NULL && !share_partition_set_user(share, STR_LITERAL(""), NULL)
+            : !share_partition_set_user(share, limits->user, limits->quota))
         return NULL;
     account = share->account;
     if (account->turn != shares->turn)
@@ -690,13 +708,16 @@ enum kafka_error share_acquire(struct share_partition *share, const struct acqui
                                   .source = share_partition_source(share),
                                   .scan = &shares->reader,
                                   .copies = &shares->copies,
+                                  .takes_records = limits->records_max > 0 && !share->group->is_paused,
                                   .now_ms = shares_time_ms(shares),
-                                  .wall_ms = clock_wall_ms(shares->settings.clock),
-                                  .hard_max = count_acquirable(share, limits)};
+                                  .wall_ms = clock_wall_ms(shares->settings.clock)};
     int64_t start = share->flight.start;
     bool is_response_full;
     enum kafka_error error;
 
+    if (acquiring.takes_records)
+        admit_next_suspect(share);
+    acquiring.hard_max = count_acquirable(share, limits);
     acquiring.scan->is_warmed = share->is_warmed; /* so that it makes progress */
     share->may_have_records = share->is_warmed = false;
     if (acquiring.source == NULL) {
@@ -715,6 +736,18 @@ enum kafka_error share_acquire(struct share_partition *share, const struct acqui
     share->has_more_work = share->may_have_records;
     share_partition_touch(share);
     return ret->record_count > 0 ? KAFKA_NONE : error;
+}
+
+void share_give_up_overdue(struct share_partition *share)
+{
+    const struct acquisition_limits no_records = {.user = str_null()};
+    struct acquired nothing = {0};
+
+    if (share_acquire(share, &no_records, &nothing) != KAFKA_NONE)
+        share->overdue_end = 0; /* the keeper's next round tries again */
+    if (share->has_more_work && share->notes_retry_ms == 0)
+        share->notes_retry_ms = shares_time_ms(shares_of(share)) + 1;
+    share->may_have_records = true;
 }
 
 void share_pass_over(struct share_partition *share)

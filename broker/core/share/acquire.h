@@ -10,7 +10,7 @@
 
 struct acquisition_limits {
     uint64_t owner;
-    struct str user;            /* whose turn and quota pay for the work */
+    struct str user;            /* whose turn and quota pay for the work; null: the last user */
     struct quota_client *quota; /* NULL: there is none */
     int64_t records_max;
     int64_t overshoot_max; /* so many more records are acquired if that finishes a batch */
@@ -33,6 +33,9 @@ struct acquired {
  * memory, a worker reads it and wakes the share partition. Returns KAFKA_NONE, or an error and no records. */
 MUST_CHECK enum kafka_error share_acquire(struct share_partition *share,
                                           const struct acquisition_limits *limits, struct acquired *ret);
+/* Takes one step toward giving up the jobs below share->overdue_end. It needs no member, and has the share
+ * partition woken for the next step. */
+void share_give_up_overdue(struct share_partition *share);
 /* Call it instead of share_acquire if the records are left to a later request. Otherwise the watch on the log
  * would report them again and again. */
 void share_pass_over(struct share_partition *share);

@@ -46,17 +46,53 @@ static void close_backlog_item(struct backlog_call *call)
         call->done(call);
 }
 
+static void end_backlog_item(struct share_wait *wait)
+{
+    struct share_backlog *backlog = CONTAINER_OF(wait, struct share_backlog, wait);
+    struct share_partition *share = backlog->share;
+
+    /* For a share partition that has not loaded, this error means that there is no state. */
+    if (share->phase != SHARE_READY &&
+        (backlog->has_state || share->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION))
+        backlog->error = share->error;
+    share_partition_unref(share);
+    close_backlog_item(backlog->call);
+}
+
+/* Members keep the records that they hold. Returns true if it waits for a write. */
+static bool purge_waiting_records(struct share_backlog *backlog, struct share_partition *share)
+{
+    struct log_offsets offsets;
+
+    if (partition_leader_offsets(backlog->source, &offsets) != PST_OK) {
+        backlog->error = KAFKA_OFFSET_NOT_AVAILABLE;
+        return false;
+    }
+    backlog->purged = in_flight_skip(
+        &share->flight, share->flight.start,
+        (share->group->config.read_committed ? offsets.last_stable : offsets.high_watermark) - 1);
+    share_partition_wake(share);
+    backlog->wait.wake = end_backlog_item;
+    list_init(&backlog->wait.link);
+    return persister_await(share, &backlog->wait);
+}
+
 static void count_loaded_share(struct share_wait *wait)
 {
     struct share_backlog *backlog = CONTAINER_OF(wait, struct share_backlog, wait);
     struct share_partition *share = backlog->share;
 
-    if (share->phase == SHARE_READY)
+    backlog->has_state = share->phase == SHARE_READY;
+    if (backlog->has_state) {
+        backlog->stored_start = max_i64(share->stored_start, 0);
         count_in_flight(backlog, &share->flight);
-    else if (share->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) /* which means that there is no state */
-        backlog->error = share->error;
-    share_partition_unref(share);
-    close_backlog_item(backlog->call);
+    }
+    if (backlog->has_state && backlog->overdue_end > 0) {
+        share->overdue_end = backlog->overdue_end;
+        share_partition_touch(share);
+    }
+    if (!backlog->has_state || !backlog->purges || !purge_waiting_records(backlog, share))
+        end_backlog_item(wait);
 }
 
 static void begin_backlog_item(struct backlog_call *call, struct share_backlog *backlog)

@@ -1,5 +1,5 @@
-/* Counts the records that share groups have not finished, in partitions that this broker leads. There is no
- * authorization. */
+/* Counts the records that share groups have not finished, in partitions that this broker leads, and can end
+ * the wait of those records. There is no authorization. */
 #ifndef PENSTOCK_BROKER_CORE_SHARE_BACKLOG_H
 #define PENSTOCK_BROKER_CORE_SHARE_BACKLOG_H
 
@@ -10,10 +10,15 @@ struct share_backlog {
     /* in; borrowed */
     struct str group;
     struct partition *source;
+    int64_t overdue_end; /* if above 0, the waiting records below it are given up afterwards */
+    bool purges;         /* the waiting records are finished without a delivery, and that is stored */
 
     /* out; the figures are valid after share_backlog_add_log, unless there is an error */
     enum kafka_error error;
-    int64_t ready; /* includes those behind their key */
+    bool has_state;       /* this and the next two are valid after the first step */
+    int64_t stored_start; /* all records below it are stored as finished */
+    int64_t purged;       /* offsets */
+    int64_t ready;        /* includes those behind their key */
     int64_t acquired;
     int64_t delayed;
     int64_t archiving;

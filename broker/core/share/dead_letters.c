@@ -234,7 +234,7 @@ static void build_dead_letters(struct worker_job *job)
 
 /* ---- producing ---- */
 
-static const char *advice_on_dead_letter_error(enum kafka_error error)
+const char *advice_on_dead_letter_error(enum kafka_error error)
 {
     switch (error) {
     case KAFKA_UNKNOWN_TOPIC_ID:
@@ -287,13 +287,15 @@ static bool shrink_dead_letters(const struct dead_letter_batch *batch)
 {
     struct share_partition *share = batch->share;
     enum dead_letter_form form = form_of_dead_letter(batch, batch->last_added);
+    /* A queue deletes the original soon, so it waits for room instead of giving up the copy. */
+    enum dead_letter_form last_form = share->group->is_queue ? FORM_COMPRESSED : FORM_WITHOUT_COPY;
 
     if (batch->error != KAFKA_MESSAGE_TOO_LARGE && batch->error != KAFKA_RECORD_LIST_TOO_LARGE)
         return false;
     share->sends_single_dead_letters = true;
     if (record_batch_builder_count(batch->builder) > 1)
         return true;
-    if (!batch->copies_records || form == FORM_WITHOUT_COPY) {
+    if (!batch->copies_records || form >= last_form) {
         share->oversized_form = FORM_PLAIN; /* the copy may fit once the limit is raised */
         return false;
     }

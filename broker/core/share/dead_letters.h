@@ -10,5 +10,7 @@
 /* Begins to write the next batch of dead letters, unless there are none, one is in progress, or a failure was
  * too recent. Call it while no write of the state is in progress. */
 void dead_letters_send(struct share_partition *share);
+/* Returns a static text that says what to do about share->dead_letter_error. Any thread. */
+const char *advice_on_dead_letter_error(enum kafka_error error);
 
 #endif

@@ -80,20 +80,32 @@ static enum pst_status find_start_of_batch(struct batch_reader *reader, int64_t 
     return status == PST_EOF ? PST_OK : status;
 }
 
-enum pst_status losses_find_expired(struct share_partition *share, struct batch_reader *reader)
+static int64_t first_waiting_offset(struct share_partition *share)
 {
     const struct span *available = in_flight_next(&share->flight, 0, SPAN_AVAILABLE);
-    int64_t first = available == NULL ? share->flight.end : available->first;
+
+    return available == NULL ? share->flight.end : available->first;
+}
+
+bool losses_has_overdue(struct share_partition *share)
+{
+    return share->overdue_end > share->flight.start && share->overdue_end > first_waiting_offset(share) &&
+           share->group->delivery.has_dead_letters;
+}
+
+enum pst_status losses_find_expired(struct share_partition *share, struct batch_reader *reader)
+{
+    int64_t first = first_waiting_offset(share);
     int64_t young = first;
     enum pst_status status = partition_skip_expired(reader->partition, share->seen_end, &young);
 
     reader->offset = first;
-    share->expired_end = 0;
+    share->expired_end = losses_has_overdue(share) ? share->overdue_end : 0;
     if (status != PST_OK || young == first)
         return status;
     status = find_start_of_batch(reader, &young);
     if (status == PST_OK && young > first)
-        share->expired_end = young;
+        share->expired_end = max_i64(share->expired_end, young);
     return status;
 }
 
@@ -108,11 +120,14 @@ bool losses_give_up_expired(struct share_partition *share, int64_t wall_ms)
     struct in_flight *flight = &share->flight;
     int64_t end = min_i64(share->expired_end, share->notes.end);
     int64_t by_record = record_notes_expire(&share->notes, flight, wall_ms);
+    int64_t by_queue =
+        in_flight_give_up(flight, flight->start, min_i64(end, share->overdue_end) - 1, CAUSE_EXPIRED);
     int64_t by_topic = in_flight_give_up(flight, flight->start, end - 1, CAUSE_EXPIRED);
 
     count_share_loss(share, LOSS_TOPIC_TTL, by_topic);
     count_share_loss(share, LOSS_RECORD_TTL, by_record);
-    return by_topic + by_record > 0;
+    count_share_loss(share, LOSS_OVERDUE, by_queue);
+    return by_topic + by_record + by_queue > 0;
 }
 
 int64_t losses_report_due_ms(const struct share_partition *share)
@@ -132,6 +147,8 @@ void losses_report(struct share_partition *share)
             "unfinished records are older than the topic's penstock.ttl.ms; add workers, or raise it",
         [LOSS_RECORD_TTL] =
             "unfinished records are older than their header " TTL_HEADER "; add workers, or raise it",
+        [LOSS_OVERDUE] = "jobs have waited longer than the queue's retention, and become dead letters; add "
+                         "workers, or raise it",
         [LOSS_REJECTED] = "workers have rejected records, which are dropped; to keep such records, set "
                           "errors.deadletterqueue.topic.name",
         [LOSS_EXHAUSTED] = "records have reached the delivery count limit, and are dropped; to keep such "

@@ -12,12 +12,14 @@
 
 /* Gives up the records below the log start offset. */
 void losses_give_up_removed(struct share_partition *share, int64_t log_start);
+/* Returns whether a job below share->overdue_end waits for a worker or for a retry. */
+bool losses_has_overdue(struct share_partition *share);
 /* Sets share->expired_end, with a closed reader that shows expired batches. Fails as that reader does. */
 MUST_CHECK enum pst_status losses_find_expired(struct share_partition *share, struct batch_reader *reader);
 /* Without a dead letter topic, passes over the offsets below share->expired_end without reading them. */
 void losses_skip_expired(struct share_partition *share);
-/* Gives up the records below notes.end that are past the topic's TTL or their own. Returns false if there are
- * none. */
+/* Gives up the records below notes.end that are overdue, or past the topic's TTL or their own. Returns false
+ * if there are none. */
 bool losses_give_up_expired(struct share_partition *share, int64_t wall_ms);
 
 /* Counts records that are gone without a dead letter. */

@@ -30,6 +30,7 @@ static void configure_delivery(struct served_group *group, const struct metadata
         .lock_duration_ms = group->config.lock_duration_ms,
         .delivery_count_limit = group->config.delivery_count_limit,
         .max_record_locks = group->config.max_record_locks,
+        .isolates_suspects = group->is_queue && group->config.delivery_count_limit > 2,
         .has_dead_letters = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id).length > 0 ||
                             extra_config_is_unusable(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id)};
     while (rules->backoff_count < BACKOFF_STEPS_MAX && str_next_item(&steps, &step) &&
@@ -48,6 +49,8 @@ void served_group_configure(struct served_group *group)
 
     group->config = share_config_get(group->id, image, group->shares->settings.options);
     group->configured_ms = shares_time_ms(group->shares);
+    group->is_queue = queue_is_in_service(image, group->id);
+    group->is_paused = extra_config_number(image, EXTRA_GROUP_QUEUE_PAUSED, group->id) != 0;
     configure_delivery(group, image);
     if (is_ordered == rules->is_ordered && has_expiry == rules->has_expiry &&
         was_read_committed == group->config.read_committed &&
@@ -64,11 +67,6 @@ void served_group_refresh(struct served_group *group)
 {
     if (shares_time_ms(group->shares) - group->configured_ms >= SETTINGS_AGE_MS_MAX)
         served_group_configure(group);
-}
-
-bool served_group_is_queue(const struct served_group *group)
-{
-    return queue_is_ready(shares_image(group->shares), group->id);
 }
 
 void served_group_charge(struct served_group *group, struct work_account *user, int64_t bytes)

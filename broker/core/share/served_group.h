@@ -30,6 +30,8 @@ struct served_group {
     struct share_config config;
     struct delivery_rules delivery;
     struct record_rules records;
+    bool is_queue;          /* see queue_is_in_service */
+    bool is_paused;         /* its members get no records */
     uint32_t rules_version; /* rises when `records` or the isolation level changes */
     int64_t configured_ms;  /* when the settings were read */
     bool lacks_coordinator; /* a share coordinator has failed, and no share partition has loaded since */
@@ -56,8 +58,6 @@ void served_group_configure(struct served_group *group);
 /* Reads them again if they are old, because the broker's options can change without a new image. */
 void served_group_refresh(struct served_group *group);
 
-/* Returns true if the group belongs to a queue. It looks up several settings. */
-bool served_group_is_queue(const struct served_group *group);
 void served_group_count_dropped(struct served_group *group, int64_t count);
 
 /* ---- memory; `user` may be NULL ---- */

@@ -16,12 +16,12 @@ enum share_reset {
 
 struct share_config {
     int32_t lock_duration_ms;     /* penstock.share.lock.ms or share.record.lock.duration.ms */
-    int32_t delivery_count_limit; /* share.delivery.count.limit: 2 to 25 */
-    int32_t max_record_locks;     /* share.partition.max.record.locks: 100 to 10000 */
-    enum share_reset reset;       /* share.auto.offset.reset */
-    int64_t reset_duration_ms;    /* how far back SHARE_RESET_BY_DURATION starts */
-    bool read_committed;          /* share.isolation.level */
-    bool renew_enabled;           /* share.renew.acknowledge.enable */
+    int32_t delivery_count_limit; /* penstock.share.max.attempts or share.delivery.count.limit: 1 to 25 */
+    int32_t max_record_locks; /* penstock.share.max.locks or share.partition.max.record.locks: 100 to 20000 */
+    enum share_reset reset;   /* share.auto.offset.reset */
+    int64_t reset_duration_ms; /* how far back SHARE_RESET_BY_DURATION starts */
+    bool read_committed;       /* share.isolation.level */
+    bool renew_enabled;        /* share.renew.acknowledge.enable */
 };
 
 /* Returns the effective values, clamped to the broker's limits. It looks up each setting by name, so keep

@@ -7,6 +7,7 @@
 
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/security/audit.h"
+#include "broker/core/share/queue_troubles.h"
 #include "broker/core/share/record_notes.h"
 #include "broker/core/share/state_call.h"
 #include "common/os/logger.h"
@@ -39,6 +40,7 @@ enum share_loss_cause {
     LOSS_RETENTION,
     LOSS_TOPIC_TTL,
     LOSS_RECORD_TTL,
+    LOSS_OVERDUE,
     LOSS_REJECTED,
     LOSS_EXHAUSTED,
     LOSS_NO_LETTER,
@@ -112,6 +114,7 @@ struct share_partition {
     /* retention and TTLs */
     int64_t
         expired_end; /* in an acquisition: the offsets below are past the topic's TTL; 0: none that matter */
+    int64_t overdue_end; /* the jobs below are older than the retention of their queue (queue_keeper.h) */
     int64_t unreported_losses[LOSS_CAUSES];
     int64_t next_loss_report_ms;
 
@@ -119,6 +122,7 @@ struct share_partition {
     bool is_blocked;
     int64_t blocked_since_ms;
     bool has_reported_block;
+    struct queue_trouble trouble;
 
     char topic[]; /* its name; any thread, while it has a reference, and so are `key` and `leader_epoch` */
 };

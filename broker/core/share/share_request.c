@@ -13,6 +13,8 @@
  * a lasting error would spin. */
 #define SHORT_WAIT_MS      50
 
+#define LONG_LOCK_MS       60000 /* of a queue; beside such a job, a write before its delivery costs little */
+
 #define RECEIPT_SESSION_MS 15000 /* from the last fetch by receipt to the end of its session */
 #define RECEIPT_READY_MS   500   /* even without a wait, such a fetch lets its partitions load and read */
 
@@ -207,13 +209,16 @@ static bool has_enough_bytes(const struct share_request *request)
 
 /* Returns true if records may leave only after a write that began after their acquisition. In a cluster, the
  * coordinator refuses that write if there is a new leader, at which a member may have accepted them. After a
- * failure, it shows that their acknowledgements can be stored. Before a stop, it stores their locks. */
+ * failure, it shows that their acknowledgements can be stored. It also stores their locks, if those are long
+ * or the broker is stopping. */
 static bool must_write_before_delivery(const struct share_partition *share)
 {
     struct shares *shares = shares_of(share);
 
     return in_cluster(shares->settings.peers) || (shares->has_failed_call && !share->has_written) ||
-           (share->flight.has_new_locks && atomic_load(&shares->stores_all_locks));
+           (share->flight.has_new_locks &&
+            ((share->group->is_queue && share->group->config.lock_duration_ms > LONG_LOCK_MS) ||
+             atomic_load(&shares->stores_all_locks)));
 }
 
 /* With ordering by key, the records also wait until their predecessors' acknowledgements are committed. */
@@ -259,7 +264,7 @@ static void acquire_for_part(struct share_part *part, struct acquisition_limits 
 static bool is_withheld_for_stop(const struct share_part *part)
 {
     return atomic_load(&part->request->shares->stores_all_locks) && !part->request->by_receipt &&
-           served_group_is_queue(part->share->group);
+           part->share->group->is_queue;
 }
 
 /* Returns true if it has acquired records. */

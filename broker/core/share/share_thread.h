@@ -9,6 +9,7 @@
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/batch_reader.h"
+#include "broker/core/share/queue_troubles.h"
 #include "broker/core/share/spans/counts.h"
 #include "common/hashmap.h"
 #include "common/os/completion.h"
@@ -33,6 +34,13 @@ struct shares_settings { /* the fields of struct api_env with the same names; an
 struct share_timer {
     struct heap_node node;
     void (*expired)(struct share_timer *timer);
+};
+
+/* What queue_keeper.h keeps between its rounds. */
+struct queue_keeper {
+    int64_t next_round_ms; /* monotonic; main thread */
+    _Atomic bool is_busy;
+    struct hashmap *starts; /* of the last round, by struct partition_key; the running round owns it */
 };
 
 struct shares {
@@ -79,6 +87,9 @@ struct shares {
     struct hashmap *accounts; /* struct work_account, by user */
     uint64_t turn;            /* counts up from 1; each user has one step in a turn */
     struct share_counts counts;
+
+    struct queue_keeper keeper;     /* not of the share thread */
+    struct queue_troubles troubles; /* any thread */
 };
 
 /* Delivers mail on the share thread, which it starts if necessary. Returns false, and does not deliver the

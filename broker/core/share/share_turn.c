@@ -1,5 +1,6 @@
 #include "broker/core/share/share_turn.h"
 
+#include "broker/core/share/acquire.h"
 #include "broker/core/share/dead_letters.h"
 #include "broker/core/share/losses.h"
 #include "broker/core/share/persister.h"
@@ -137,6 +138,35 @@ static void note_blocked_window(struct share_partition *share, int64_t now_ms)
     }
 }
 
+/* A worker that finishes a job makes a little room, which does not end the trouble. */
+static bool is_at_lock_limit(const struct share_partition *share)
+{
+    const struct in_flight *flight = &share->flight;
+    int64_t limit = flight->rules->max_record_locks;
+    int64_t margin = share->trouble.kind == TROUBLE_AT_LIMIT ? limit / 10 : 0;
+
+    return flight->by_state[RECORD_ACQUIRED] >= limit - margin &&
+           (flight->ready > 0 || flight->end < share->seen_end);
+}
+
+static void note_queue_trouble(struct share_partition *share, int64_t now_ms)
+{
+    struct queue_troubles *troubles = &shares_of(share)->troubles;
+    enum trouble_kind kind = TROUBLE_NONE;
+    const char *advice = NULL;
+
+    if (share->group->is_queue && share->dead_letter_error != KAFKA_NONE) {
+        kind = TROUBLE_DEAD_LETTERS;
+        advice = advice_on_dead_letter_error(share->dead_letter_error);
+    } else if (share->group->is_queue && share->is_blocked) {
+        kind = TROUBLE_BLOCKED;
+        advice = advice_on_blocked_window(&share->flight);
+    } else if (share->group->is_queue && is_at_lock_limit(share)) {
+        kind = TROUBLE_AT_LIMIT;
+    }
+    queue_trouble_set(troubles, &share->trouble, kind, advice, now_ms);
+}
+
 static void share_partition_timer_expired(struct share_timer *timer)
 {
     struct share_partition *share = CONTAINER_OF(timer, struct share_partition, timer);
@@ -173,10 +203,11 @@ static void set_share_partition_timer(struct share_partition *share)
 }
 
 /* Not every coordinator stores a back-off, so it keeps the share partition in memory. */
-static bool is_share_partition_idle(const struct share_partition *share)
+static bool is_share_partition_idle(struct share_partition *share)
 {
     return hashmap_count(share->group->sessions) == 0 && !share->is_writing &&
-           share->flight.by_state[RECORD_ARCHIVING] == 0 && share->flight.next_due_ms == INT64_MAX;
+           share->flight.by_state[RECORD_ARCHIVING] == 0 && share->flight.next_due_ms == INT64_MAX &&
+           !losses_has_overdue(share);
 }
 
 static void serve_share_partition(struct share_partition *share)
@@ -185,6 +216,8 @@ static void serve_share_partition(struct share_partition *share)
 
     share->has_more_work = false;
     persister_wake(share);
+    if (losses_has_overdue(share))
+        share_give_up_overdue(share);
     serve_record_waits(share);
     if (share->flight.is_broken)
         share_partition_discard(share, KAFKA_COORDINATOR_NOT_AVAILABLE);
@@ -198,6 +231,7 @@ static void serve_share_partition(struct share_partition *share)
     now_ms = shares_time_ms(shares_of(share));
     share_partition_charge(share);
     note_blocked_window(share, now_ms);
+    note_queue_trouble(share, now_ms);
     losses_collect_dropped(share);
     if (losses_report_due_ms(share) <= now_ms)
         losses_report(share);
@@ -211,6 +245,7 @@ static void serve_share_partition(struct share_partition *share)
 
 static void end_share_partition(struct share_partition *share)
 {
+    queue_trouble_set(&shares_of(share)->troubles, &share->trouble, TROUBLE_NONE, NULL, 0);
     losses_collect_dropped(share);
     losses_report(share);
     share_timer_stop(shares_of(share), &share->timer);
@@ -280,6 +315,7 @@ void share_partition_configure(struct share_partition *share)
     partition_unref(source);
     share->priority = (int32_t)extra_config_number(image, EXTRA_TOPIC_SHARE_PRIORITY, str_of(share->topic));
     share->dead_letter_retry_ms = 0;
+    share->overdue_end = 0; /* the retention may have been raised */
     share->may_have_records = true;
     share_partition_touch(share);
 }
@@ -298,6 +334,7 @@ static struct share_partition *share_partition_new(struct served_group *group, c
     share->key = *key;
     share->leader_epoch = partition_leader_epoch(source);
     share->references = 1;
+    share->trouble.queue = group->id;
     share->flight.rules = &group->delivery;
     share->flight.counts = &group->shares->counts;
     share->waiter.wake = share_source_changed;

@@ -106,6 +106,7 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     list_init(&shares->retrying);
     list_init(&shares->outgoing);
     list_init(&shares->changed);
+    queue_troubles_init(&shares->troubles);
     shares->reader = BATCH_READER(.reads_headers = true, .shows_expired = true);
     shares->batch_cache = batch_cache_new(shares);
     buf_init(&shares->copies, INT32_MAX);
@@ -146,7 +147,7 @@ static void store_locks_of(struct share_partition *share)
     bool may_have_new_locks =
         !in_cluster(shares_of(share)->settings.peers) && share->flight.by_state[RECORD_ACQUIRED] > 0;
 
-    if (share->phase != SHARE_READY || !(may_have_new_locks || served_group_is_queue(share->group)))
+    if (share->phase != SHARE_READY || !(may_have_new_locks || share->group->is_queue))
         return;
     share->needs_write |= share->flight.has_new_locks;
     share->stop_wait.wake = locks_were_stored;
@@ -162,10 +163,9 @@ static bool do_consumers_hold_jobs(const struct shares *shares)
 
     while (hashmap_next(shares->groups, &group_cursor, NULL, &value)) {
         const struct served_group *group = value;
-        bool is_queue = served_group_is_queue(group);
         size_t cursor = 0;
 
-        while (is_queue && hashmap_next(group->partitions, &cursor, NULL, &value)) {
+        while (group->is_queue && hashmap_next(group->partitions, &cursor, NULL, &value)) {
             if (in_flight_has_session_locks(&((struct share_partition *)value)->flight))
                 return true;
         }
@@ -267,6 +267,7 @@ void shares_free(struct shares *shares)
     if (shares == NULL)
         return;
     metadata_release(shares->image);
+    hashmap_free(shares->keeper.starts);
     hashmap_free(shares->groups);
     batch_cache_free(shares->batch_cache);
     buf_free(&shares->copies);

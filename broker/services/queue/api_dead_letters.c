@@ -157,7 +157,7 @@ static void respond_with_redrive_failure(const struct http_redrive *redrive)
     const struct redrive_result *result = &redrive->result;
     char sent[64] = "", text[sizeof result->problem + 200];
 
-    if (result->sent > 0 && !redrive->options.is_dry_run)
+    if (result->sent > 0 && !redrive->options.is_dry_run && !redrive->options.discards)
         snprintf(sent, sizeof sent, " (the request had sent %" PRId64 " back)", result->sent);
     snprintf(text, sizeof text, "%s%s%s", result->problem, remedies[result->remedy].advice, sent);
     if (result->error == KAFKA_NONE)
@@ -217,6 +217,8 @@ static void list_dead_letters(struct http_call *call, struct str topic, bool is_
                     .progress_group = str_items(http_query_find(&call->query, "progress_group")),
                     .doubt = REDRIVE_DOUBT_SEND,
                     .is_dry_run = true}};
+    struct str after_text = str_items(http_query_find(&call->query, "after"));
+    struct letter_position after;
     struct buf *to = &call->response_body;
 
     if (!OPTION_NOW(call->options, http_records)) {
@@ -225,6 +227,12 @@ static void list_dead_letters(struct http_call *call, struct str topic, bool is_
             "dead letters cannot be listed, because penstock.http.records=false hides their contents");
         return;
     }
+    if (!str_is_null(after_text) && !letter_position_parse(after_text, &after)) {
+        http_problem(call, 400, NULL, "after",
+                     "\"after\" must be the position of a dead letter, such as 0:17");
+        return;
+    }
+    redrive.options.after = str_is_null(after_text) ? NULL : &after;
     if (!api_number(call, "limit", API_LIMIT, 1, API_LIMIT_MAX, &redrive.rows_left))
         return;
     json_open(to, NULL, '{');
@@ -293,10 +301,33 @@ static void read_topic_redrive_field(struct json_reader *reader, struct str name
         read_redrive_field(reader, name, options);
 }
 
+static void read_chosen_positions(struct json_reader *reader,
+                                  struct letter_position chosen[REDRIVE_CHOSEN_MAX],
+                                  struct redrive_options *options)
+{
+    struct str text;
+
+    options->chosen = chosen;
+    options->chosen_count = 0;
+    json_enter(reader, '[');
+    while (json_more(reader, ']') && json_text(reader, &text)) {
+        if (options->chosen_count == REDRIVE_CHOSEN_MAX)
+            json_fail(reader, "\"positions\" takes at most 1000 dead letters");
+        else if (!letter_position_parse(text, &chosen[options->chosen_count]))
+            json_fail(reader, "a position has a partition and an offset, such as \"0:17\"");
+        else
+            options->chosen_count++;
+    }
+    if (options->chosen_count == 0 && reader->problem == NULL) /* it would otherwise stand for all */
+        json_fail(reader, "\"positions\" must not be empty");
+    letter_positions_sort(chosen, options->chosen_count);
+}
+
 /* `queue` is null if the body names the topic. */
 static void redrive_dead_letters(struct http_call *call, struct str queue)
 {
     struct http_redrive redrive = {.call = call, .options.topic = queue};
+    struct letter_position chosen[REDRIVE_CHOSEN_MAX];
     struct json_reader reader = api_body(call);
     struct buf *to = &call->response_body;
     struct str name;
@@ -305,6 +336,8 @@ static void redrive_dead_letters(struct http_call *call, struct str queue)
     while (json_more(&reader, '}') && json_name(&reader, &name)) {
         if (str_is_null(queue))
             read_topic_redrive_field(&reader, name, &redrive.options);
+        else if (str_equal_text(name, "positions"))
+            read_chosen_positions(&reader, chosen, &redrive.options);
         else
             read_redrive_field(&reader, name, &redrive.options);
     }
@@ -331,4 +364,39 @@ void handle_redrive_queue(struct http_call *call)
 
     if (api_enter_queue_topic(call, QUEUE_DEAD, ACL_READ))
         redrive_dead_letters(call, queue);
+}
+
+void handle_discard_dead_letters(struct http_call *call)
+{
+    struct http_redrive redrive = {.call = call, .options = {.topic = call->values[0], .discards = true}};
+    struct letter_position chosen[REDRIVE_CHOSEN_MAX];
+    struct json_reader reader = api_body(call);
+    struct buf *to = &call->response_body;
+    bool takes_all = false;
+    struct str name;
+
+    if (!api_enter_queue_topic(call, QUEUE_DEAD, ACL_READ))
+        return;
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        if (str_equal_text(name, "positions"))
+            read_chosen_positions(&reader, chosen, &redrive.options);
+        else if (str_equal_text(name, "all"))
+            json_bool(&reader, &takes_all);
+        else
+            api_body_unknown(&reader);
+    }
+    if (!api_body_end(call, &reader))
+        return;
+    if (takes_all == (redrive.options.chosen_count > 0)) {
+        http_problem(call, 422, NULL, "positions", "give either \"positions\", or \"all\": true");
+        return;
+    }
+    if (!run_http_redrive(&redrive))
+        return;
+    json_open(to, NULL, '{');
+    json_put_number(to, "discarded", redrive.result.sent);
+    json_put_bool(to, "more", redrive.result.has_more);
+    json_close(to, '}');
+    api_respond(call);
 }

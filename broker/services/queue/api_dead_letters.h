@@ -1,4 +1,4 @@
-/* Lists dead letters and sends them back, with protocol/ops/redrive. Thread: a searcher. */
+/* Lists dead letters, and sends them back or discards them, with protocol/ops/redrive. Thread: a searcher. */
 #ifndef PENSTOCK_BROKER_SERVICES_QUEUE_API_DEAD_LETTERS_H
 #define PENSTOCK_BROKER_SERVICES_QUEUE_API_DEAD_LETTERS_H
 
@@ -8,5 +8,6 @@ void handle_get_dead_letters(struct http_call *call);
 void handle_post_redrive(struct http_call *call);
 void handle_get_queue_dead_letters(struct http_call *call);
 void handle_redrive_queue(struct http_call *call);
+void handle_discard_dead_letters(struct http_call *call);
 
 #endif

@@ -77,19 +77,10 @@ static void put_queue_object(struct str name, const struct queue_description *fo
     json_put_text(to, "name", name);
     json_put_bool(to, "complete", found->is_complete);
     json_put_bool(to, "blocked", found->is_blocked);
+    json_put_bool(to, "paused", found->is_paused);
     queue_rules_put(&found->rules, to);
     queue_status_put(status, to);
     json_close(to, '}');
-}
-
-static bool is_queue_blocked(const struct metadata_image *image, const struct authorizer *authorizer,
-                             struct str name)
-{
-    char room[QUEUE_TOPIC_BYTES];
-    struct str delay_topic = queue_topic_name(name, QUEUE_DELAYED, room);
-
-    return topic_link_state(image, authorizer, EXTRA_TOPIC_DELIVER_TO, delay_topic) != LINK_ALLOWED ||
-           dead_letter_link_state(image, authorizer, name, name) != LINK_ALLOWED;
 }
 
 /* A user who may see only the status gets no rules. */
@@ -105,8 +96,11 @@ static bool describe_for_user(struct queue_admin_call *admin, const struct metad
         sees_rules = api_may(admin->call, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, topic) &&
                      api_may(admin->call, ACL_DESCRIBE, ACL_TOPIC, topic);
     }
-    *ret = (struct queue_description){.is_complete = queue_is_ready(image, name)};
-    ret->is_blocked = ret->is_complete && is_queue_blocked(image, admin->call->admin->api->authorizer, name);
+    *ret = (struct queue_description){.is_complete = queue_is_ready(image, name),
+                                      .is_paused =
+                                          extra_config_number(image, EXTRA_GROUP_QUEUE_PAUSED, name) != 0};
+    ret->is_blocked =
+        ret->is_complete && queue_links_are_stopped(image, admin->call->admin->api->authorizer, name);
     arena_clear(admin->client.arena);
     return (!sees_rules && topic_is_of_queue(image, name, QUEUE_JOBS)) ||
            queue_describe(&admin->client, name, ret);
@@ -146,15 +140,11 @@ void handle_get_queue(struct http_call *call)
 static struct str *select_queue_page(struct http_call *call, const struct metadata_image *image,
                                      struct api_list *list)
 {
-    struct extra_entry entry;
-    struct str *names;
+    struct str name, *names;
 
-    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
-        struct str topic = entry.which == EXTRA_TOPIC_QUEUE ? extra_entry_owner(image, &entry) : str_null();
-        struct str name = str_is_null(topic) ? topic : queue_listed_by_topic(image, topic);
-
-        if (!str_is_null(name) && api_list_wants(list, name) &&
-            api_may(call, ACL_DESCRIBE, ACL_TOPIC, name) && !api_list_add(call, list, 0, name, NULL))
+    for (unsigned cursor = 0; queue_next(image, &cursor, &name);) {
+        if (api_list_wants(list, name) && api_may(call, ACL_DESCRIBE, ACL_TOPIC, name) &&
+            !api_list_add(call, list, 0, name, NULL))
             return NULL;
     }
     api_list_select_page(list);
@@ -279,6 +269,67 @@ void handle_delete_queue(struct http_call *call)
 {
     if (api_require(call, ACL_DELETE, ACL_GROUP, call->values[0]))
         run_queue_admin(call, delete_queue_of_call);
+}
+
+/* ---- operating ---- */
+
+static void respond_to_operation(struct queue_admin_call *admin, bool is_done)
+{
+    if (is_done)
+        http_respond(admin->call, 204, NULL);
+    else
+        respond_with_queue_failure(admin);
+}
+
+static void pause_queue_of_call(struct queue_admin_call *admin)
+{
+    respond_to_operation(admin, queue_set_paused(&admin->client, admin->call->values[0], true));
+}
+
+static void resume_queue_of_call(struct queue_admin_call *admin)
+{
+    respond_to_operation(admin, queue_set_paused(&admin->client, admin->call->values[0], false));
+}
+
+static void purge_queue_of_call(struct queue_admin_call *admin)
+{
+    respond_to_operation(admin, queue_purge(&admin->client, admin->call->values[0]));
+}
+
+/* The body is empty or {}, so that a field of a later release cannot be ignored. */
+static void operate_queue(struct http_call *call, enum acl_operation operation, enum acl_resource resource,
+                          void (*run)(struct queue_admin_call *admin))
+{
+    const struct metadata_image *image =
+        api_require(call, operation, resource, call->values[0]) ? api_image(call) : NULL;
+    struct json_reader reader = api_body(call);
+    struct str name;
+
+    if (image == NULL || !queue_require_ready(call, image))
+        return;
+    if (reader.at != reader.end) {
+        json_enter(&reader, '{');
+        while (json_more(&reader, '}') && json_name(&reader, &name))
+            api_body_unknown(&reader);
+        if (!api_body_end(call, &reader))
+            return;
+    }
+    run_queue_admin(call, run);
+}
+
+void handle_pause_queue(struct http_call *call)
+{
+    operate_queue(call, ACL_ALTER_CONFIGS, ACL_GROUP, pause_queue_of_call);
+}
+
+void handle_resume_queue(struct http_call *call)
+{
+    operate_queue(call, ACL_ALTER_CONFIGS, ACL_GROUP, resume_queue_of_call);
+}
+
+void handle_purge_queue(struct http_call *call)
+{
+    operate_queue(call, ACL_DELETE, ACL_TOPIC, purge_queue_of_call);
 }
 
 /* ---- for the routes below a queue ---- */

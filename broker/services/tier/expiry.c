@@ -76,10 +76,11 @@ static int64_t first_retained_offset(struct tier_round *round)
 {
     int64_t excess_bytes = bytes_over_retention(round);
     int64_t start = round->offsets.start;
+    int64_t kept_from = round->config.holds_jobs ? partition_kept_from(round->partition) : INT64_MAX;
     struct remote_walk walk = {.offset = start};
     const struct tier_object *object;
 
-    while ((object = walk_remote_part(round, &walk)) != NULL) {
+    while ((object = walk_remote_part(round, &walk)) != NULL && walk.offset <= kept_from) {
         if (excess_bytes < walk.bytes && !is_past_retention(round, object))
             break;
         excess_bytes = max_i64(excess_bytes, 0) - max_i64(walk.bytes, 1);

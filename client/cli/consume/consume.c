@@ -279,6 +279,7 @@ static int prepare_consume(struct consume *consume)
     if (!printer_open(&consume->printer, &consume->cli))
         return CLI_FAILED;
     output_tracker_open(&consume->tracker, &consume->cli);
+    consume->printer.escapes = consume->exec == NULL && isatty(STDOUT_FILENO) == 1;
     code = deserializers_open(&consume->deserializers, &consume->cli);
     if (consume->deserializers.cli != NULL)
         consume->printer.deserializers = &consume->deserializers;

@@ -21,12 +21,19 @@ static const char usage[] =
     "       penstock queues send QUEUE [BODY]...\n"
     "       penstock queues receive QUEUE\n"
     "       penstock queues cancel QUEUE ID...\n"
+    "       penstock queues pause QUEUE\n"
+    "       penstock queues resume QUEUE\n"
+    "       penstock queues purge QUEUE\n"
     "       penstock queues dead-letters QUEUE\n"
-    "       penstock queues redrive QUEUE\n"
+    "       penstock queues redrive QUEUE [POSITION]...\n"
+    "       penstock queues discard QUEUE (POSITION... | --all)\n"
     "\n"
     "A queue gives each job to one worker, and retries it if it fails.  A job that keeps failing becomes a\n"
     "dead letter, which redrive sends back.  create is safe to repeat.  Without a BODY, send takes each\n"
-    "line of standard input as a job.  cancel removes jobs that are still delayed.\n";
+    "line of standard input as a job.  cancel removes jobs that are still delayed.\n"
+    "\n"
+    "A paused queue takes jobs, but gives its workers none.  purge permanently removes all jobs that are\n"
+    "not running.  dead-letters shows the POSITION of each dead letter, such as 0:17.\n";
 
 static const char examples[] = "  penstock queues create mail --max-attempts 3 --backoff 5s,1m\n"
                                "  penstock queues send mail 'welcome ann'\n"
@@ -35,7 +42,13 @@ static const char examples[] = "  penstock queues create mail --max-attempts 3 -
                                "  penstock queues cancel mail remind-ann\n"
                                "  penstock queues receive mail -c 1\n"
                                "  penstock queues receive mail -e -j 4 --exec 'cat >> sent.txt'\n"
+                               "  penstock queues discard mail --all\n"
                                "  penstock queues describe mail\n";
+
+static const char *const rule_labels[QUEUE_RULE_COUNT] = {"max-attempts", "backoff",   "lock",
+                                                          "ordered",      "retention", "dead-retention",
+                                                          "partitions",   "replicas",  "finished-retention",
+                                                          "max-running"};
 
 #define RULE_FLAG(rule) CLI_TEXT(struct queues_command, rules[rule]), "create,set"
 
@@ -51,7 +64,11 @@ static const struct cli_flag flags[] = {
     {0, "unordered", NULL, CLI_SWITCH(struct queues_command, is_unordered), "create,set",
      "turn that off (default)"},
     {0, "retention", "DURATION", RULE_FLAG(QUEUE_RETENTION_MS),
-     "how long a job may wait for a worker; -1 is no limit (default: 14d)"},
+     "how long a job may wait until it becomes a dead letter; -1 is no limit (default: 14d)"},
+    {0, "finished-retention", "DURATION", RULE_FLAG(QUEUE_FINISHED_RETENTION_MS),
+     "the age at which a finished job is deleted; -1 is the retention (default: 1d)"},
+    {0, "max-running", "N", RULE_FLAG(QUEUE_MAX_RUNNING),
+     "how many jobs of a partition may run at once (default: the broker's, 2000)"},
     {0, "dead-retention", "DURATION", RULE_FLAG(QUEUE_DEAD_RETENTION_MS),
      "how long a dead letter is kept (default: 30d)"},
     {'p', "partitions", "N", RULE_FLAG(QUEUE_PARTITIONS),
@@ -82,6 +99,9 @@ static const struct cli_flag flags[] = {
      "exit when all jobs that are due are finished"},
     {'c', "count", "N", CLI_NUMBER(struct queues_command, count, 1, INT64_MAX),
      "receive,dead-letters,redrive", "stop after N jobs"},
+    {0, "after", "POSITION", CLI_TEXT(struct queues_command, after), "dead-letters",
+     "begin after this dead letter"},
+    {0, "all", NULL, CLI_SWITCH(struct queues_command, takes_all), "discard", "discard all dead letters"},
     {0, "rate", "N", CLI_NUMBER(struct queues_command, rate, 1, REDRIVE_RATE_MAX), "redrive",
      "send at most N jobs per second"},
     {0, "skip-missing", NULL, CLI_SWITCH(struct queues_command, skips_missing), "redrive",
@@ -155,6 +175,21 @@ int queues_open(struct queues_command *command)
 
 /* ---- changing ---- */
 
+/* Other queues count in seconds, so a user may mean a thousand times as much. */
+static void warn_of_missing_units(const struct cli *cli, enum queue_rule rule, const char *given)
+{
+    struct str list = str_of(given), item;
+    char text[UNITS_TEXT_BYTES];
+    int64_t ms;
+
+    while (text_ends_with(queue_rule_names[rule], "_ms") && str_next_item(&list, &item))
+        if (str_parse_i64(item, &ms) && ms > 0)
+            cli_error(cli,
+                      "warning: --%s %" PRId64
+                      " has no unit, so it counts milliseconds and means %s; for seconds, write %" PRId64 "s",
+                      rule_labels[rule], ms, units_format_duration(ms, text), ms);
+}
+
 static int read_rule_flags(struct queues_command *command, struct queue_rules *ret)
 {
     if (command->is_ordered && command->is_unordered)
@@ -167,6 +202,7 @@ static int read_rule_flags(struct queues_command *command, struct queue_rules *r
 
         if (fault != NULL)
             return cli_usage(&command->cli, "%s: %s", command->rules[rule], fault);
+        warn_of_missing_units(&command->cli, rule, command->rules[rule]);
     }
     return CLI_OK;
 }
@@ -219,6 +255,38 @@ static int queues_delete(void *arg)
     return CLI_OK;
 }
 
+static int set_queue_paused(struct queues_command *command, bool is_paused)
+{
+    if (queues_open(command) != CLI_OK)
+        return CLI_FAILED;
+    if (!queue_set_paused(&command->client, str_of(command->cli.argv[1]), is_paused))
+        return report_queue_failure(command);
+    cli_print_done(&command->cli, is_paused ? "paused" : "resumed", "queue", command->cli.argv[1]);
+    return CLI_OK;
+}
+
+static int queues_pause(void *arg)
+{
+    return set_queue_paused(arg, true);
+}
+
+static int queues_resume(void *arg)
+{
+    return set_queue_paused(arg, false);
+}
+
+static int queues_purge(void *arg)
+{
+    struct queues_command *command = arg;
+
+    if (queues_open(command) != CLI_OK)
+        return CLI_FAILED;
+    if (!queue_purge(&command->client, str_of(command->cli.argv[1])))
+        return report_queue_failure(command);
+    cli_print_done(&command->cli, "purged", "queue", command->cli.argv[1]);
+    return CLI_OK;
+}
+
 /* ---- showing ---- */
 
 static void print_status_heading(void)
@@ -240,9 +308,10 @@ static void print_status_row(struct str name, const struct queue_status *status)
             printf(" %9" PRId64, counts[i]);
     }
     if (age_ms > 0)
-        printf("  %s\n", units_format_duration(age_ms < 1000 ? age_ms : age_ms - age_ms % 1000, text));
+        printf("  %s", units_format_duration(age_ms < 1000 ? age_ms : age_ms - age_ms % 1000, text));
     else
-        puts(age_ms == QUEUE_UNKNOWN ? "  ?" : "  -");
+        fputs(age_ms == QUEUE_UNKNOWN ? "  ?" : "  -", stdout);
+    puts(status->is_paused ? "  (paused)" : "");
 }
 
 /* `found` may be NULL. */
@@ -257,23 +326,24 @@ static void print_queue_json(struct str name, const struct queue_description *fo
         json_put_bool(json, "blocked", found->is_blocked);
         queue_rules_put(&found->rules, json);
     }
+    json_put_bool(json, "paused", found != NULL ? found->is_paused : status->is_paused);
     queue_status_put(status, json);
     json_line_end(stdout);
 }
 
 static void print_queue_rule(const struct queue_rules *rules, enum queue_rule rule)
 {
-    static const char *const labels[QUEUE_RULE_COUNT] = {"max-attempts", "backoff",   "lock",
-                                                         "ordered",      "retention", "dead-retention",
-                                                         "partitions",   "replicas"};
+    const char *unlimited = rule == QUEUE_FINISHED_RETENTION_MS ? "the retention" : "no limit";
     struct str list = queue_rule_text(rules, rule), item;
     char text[UNITS_TEXT_BYTES];
     int64_t ms;
 
-    printf("%-16s", labels[rule]);
+    printf("%-20s", rule_labels[rule]);
+    if (rule == QUEUE_FINISHED_RETENTION_MS && str_is_null(list))
+        fputs(unlimited, stdout);
     while (str_next_item(&list, &item)) {
         if (text_ends_with(queue_rule_names[rule], "_ms") && str_parse_i64(item, &ms))
-            item = str_of(ms < 0 ? "no limit" : units_format_duration(ms, text));
+            item = str_of(ms < 0 ? unlimited : units_format_duration(ms, text));
         cli_printf(stdout, "%.*s%s", STR_FORMAT(item), str_is_null(list) ? "" : ",");
     }
     putchar('\n');
@@ -316,7 +386,7 @@ static int queues_list(void *arg)
 
     if (!connect_queue_client(command))
         return CLI_FAILED;
-    if (!queue_list(&command->client, &names, &count))
+    if (!queue_list_visible(&command->client, &names, &count))
         return report_queue_failure(command);
     if (count == 0) {
         cli_hint(&command->cli, "there are no queues; penstock queues create makes one");
@@ -349,7 +419,11 @@ static const struct cli_verb verbs[] = {{"create", "QUEUE", queues_create},
                                         {"receive", "QUEUE", queues_receive},
                                         {"cancel", "QUEUE ID...", queues_cancel},
                                         {"dead-letters", "QUEUE", queues_dead_letters},
-                                        {"redrive", "QUEUE", queues_redrive},
+                                        {"redrive", "QUEUE [POSITION]...", queues_redrive},
+                                        {"discard", "QUEUE [POSITION]...", queues_discard},
+                                        {"pause", "QUEUE", queues_pause},
+                                        {"resume", "QUEUE", queues_resume},
+                                        {"purge", "QUEUE", queues_purge},
                                         {NULL, NULL, NULL}};
 
 int cli_queues(int argc, char **argv)

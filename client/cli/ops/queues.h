@@ -9,9 +9,9 @@ struct queues_command {
     struct cli cli;
     const char *rules[QUEUE_RULE_COUNT]; /* as typed; NULL: not given */
     bool is_ordered, is_unordered;
-    const char *id, *idempotency_key, *key, *ack, *exec, *doubt;
+    const char *id, *idempotency_key, *key, *ack, *exec, *doubt, *after;
     int64_t delay_ms, count, rate, jobs, timeout_ms;
-    bool exits_at_end, skips_missing;
+    bool exits_at_end, skips_missing, takes_all;
 
     struct cli_sender sender;
     struct queue_client client;
@@ -25,6 +25,7 @@ int queues_receive(void *arg);
 int queues_cancel(void *arg);
 int queues_dead_letters(void *arg);
 int queues_redrive(void *arg);
+int queues_discard(void *arg);
 
 /* These do the work of `penstock scheduled cancel` and `penstock redrive` with a connected `cli`. */
 int scheduled_cancel_id(const struct cli *cli, const char *topic, const char *id);

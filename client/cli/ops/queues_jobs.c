@@ -252,16 +252,43 @@ int queues_cancel(void *arg)
     return code;
 }
 
-static int redrive_named_queue(struct queues_command *command, bool is_dry_run)
+static int read_letter_position(const struct cli *cli, const char *text, struct letter_position *ret)
 {
+    if (!letter_position_parse(str_of(text), ret))
+        return cli_usage(cli, "%s is not a position such as 0:17; penstock queues dead-letters shows them",
+                         text);
+    return CLI_OK;
+}
+
+static int read_chosen_letters(const struct cli *cli, struct letter_position chosen[REDRIVE_CHOSEN_MAX],
+                               size_t *ret_count)
+{
+    if (cli->argc - 2 > REDRIVE_CHOSEN_MAX)
+        return cli_usage(cli, "give at most %d positions at a time", REDRIVE_CHOSEN_MAX);
+    for (int i = 2; i < cli->argc; i++)
+        if (read_letter_position(cli, cli->argv[i], &chosen[(*ret_count)++]) != CLI_OK)
+            return CLI_USAGE;
+    letter_positions_sort(chosen, *ret_count);
+    return CLI_OK;
+}
+
+static int redrive_named_queue(struct queues_command *command, bool is_dry_run, bool discards)
+{
+    struct letter_position chosen[REDRIVE_CHOSEN_MAX], after;
     struct redrive_options options = {.topic = str_of(command->cli.argv[1]),
                                       .count_max = command->count,
                                       .rate = command->rate,
                                       .doubt = is_dry_run ? REDRIVE_DOUBT_SEND : REDRIVE_DOUBT_STOP,
                                       .skips_missing = command->skips_missing,
+                                      .chosen = chosen,
+                                      .after = command->after != NULL ? &after : NULL,
+                                      .discards = discards,
                                       .is_dry_run = is_dry_run};
     char topic[QUEUE_TOPIC_BYTES];
 
+    if (read_chosen_letters(&command->cli, chosen, &options.chosen_count) != CLI_OK ||
+        (command->after != NULL && read_letter_position(&command->cli, command->after, &after) != CLI_OK))
+        return CLI_USAGE;
     if (command->doubt != NULL && !redrive_doubt_parse(str_of(command->doubt), &options.doubt))
         return cli_usage(&command->cli, "--in-doubt takes stop, send or skip");
     if (queues_open(command) != CLI_OK)
@@ -272,10 +299,19 @@ static int redrive_named_queue(struct queues_command *command, bool is_dry_run)
 
 int queues_dead_letters(void *arg)
 {
-    return redrive_named_queue(arg, true);
+    return redrive_named_queue(arg, true, false);
 }
 
 int queues_redrive(void *arg)
 {
-    return redrive_named_queue(arg, false);
+    return redrive_named_queue(arg, false, false);
+}
+
+int queues_discard(void *arg)
+{
+    struct queues_command *command = arg;
+
+    if (command->takes_all == (command->cli.argc > 2))
+        return cli_usage(&command->cli, "give either the positions of dead letters, or --all");
+    return redrive_named_queue(command, false, true);
 }

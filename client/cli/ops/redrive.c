@@ -87,15 +87,15 @@ static void print_dead_job(const struct cli *cli, const struct redrive_item *ite
 {
     struct str body =
         item->record == NULL ? STR_LITERAL("(the job is no longer stored)") : item->record->value;
-    char time[WHEN_TEXT_BYTES];
+    char time[WHEN_TEXT_BYTES], position[LETTER_POSITION_BYTES];
 
     if (cli->json) {
         dead_job_put(item, SIZE_MAX, json_line_begin());
         json_line_end(stdout);
         return;
     }
-    printf("%s  attempt %d  ", when_format(item->time_ms, "-", time),
-           (int)max_i64(item->origin.delivery_count, 0));
+    printf("%s  attempt %d  position %s  ", when_format(item->time_ms, "-", time),
+           (int)max_i64(item->origin.delivery_count, 0), letter_position_format(item, position).at);
     print_failure_reason(&item->origin);
     fputs("\n  ", stdout);
     cli_print_escaped(stdout, str_of_bytes(body.at, min_size(body.length, SHOWN_BODY_BYTES)), "");
@@ -150,6 +150,20 @@ static void print_redriven(const struct redrive_command *command, const struct r
     json_line_end(stdout);
 }
 
+static void print_discarded(const struct redrive_command *command, const struct redrive_result *result)
+{
+    struct buf *json;
+
+    if (!command->cli.json) {
+        printf("discarded %" PRId64 "%s\n", result->sent, result->has_more ? "; more are left" : "");
+        return;
+    }
+    json = json_line_begin();
+    json_put_number(json, "discarded", result->sent);
+    json_put_bool(json, "more", result->has_more);
+    json_line_end(stdout);
+}
+
 static void report_redrive_failure(const struct redrive_command *command, const struct redrive_result *result)
 {
     static const char *const remedies[] = {
@@ -167,7 +181,7 @@ static void report_redrive_failure(const struct redrive_command *command, const 
     if (command->sender.error.code != 0 &&
         (result->error == KAFKA_NETWORK_EXCEPTION || result->error == KAFKA_UNKNOWN_SERVER_ERROR))
         cli_report_error(cli, "the cause", &command->sender.error);
-    if (result->sent > 0 && !command->options.is_dry_run)
+    if (result->sent > 0 && !command->options.is_dry_run && !command->options.discards)
         cli_error(cli, "it had sent %" PRId64 " back; the next run continues from there", result->sent);
 }
 
@@ -194,7 +208,7 @@ static int run_connected_redrive(struct redrive_command *command)
         return CLI_FAILED;
     }
     if (!command->lists_jobs && (!cli->quiet || options->is_dry_run))
-        print_redriven(command, &result);
+        (options->discards ? print_discarded : print_redriven)(command, &result);
     return atomic_load(&is_redrive_interrupted) ? CLI_FAILED : CLI_OK;
 }
 

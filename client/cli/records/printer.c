@@ -4,6 +4,7 @@
 #include "client/cli/core/escape.h"
 #include "client/cli/records/deserializers.h"
 #include "common/base64.h"
+#include "common/json/json_escape.h"
 #include "protocol/decode/decoded_line.h"
 
 #include <stdlib.h>
@@ -54,6 +55,30 @@ static inline void print_bytes(struct buf *out, struct str bytes)
     out->length += bytes.length;
 }
 
+/* Line ends and tabs stay, because they do no harm. */
+static void print_escaped_bytes(struct buf *out, struct str bytes)
+{
+    const unsigned char *at = (const unsigned char *)bytes.at;
+
+    for (size_t i = 0, length; i < bytes.length; i += length) {
+        length = utf8_length(at + i, bytes.length - i);
+        if (at[i] == '\n' || at[i] == '\t' || utf8_is_printable(at + i, length)) {
+            print_bytes(out, str_of_bytes(at + i, length));
+        } else {
+            buf_printf(out, "\\x%02x", at[i]);
+            length = 1;
+        }
+    }
+}
+
+static inline void print_record_bytes(const struct printer *printer, struct buf *out, struct str bytes)
+{
+    if (printer->escapes)
+        print_escaped_bytes(out, bytes);
+    else
+        print_bytes(out, bytes);
+}
+
 static void print_decimal(struct buf *out, int64_t number)
 {
     uint64_t rest = number < 0 ? -(uint64_t)number : (uint64_t)number;
@@ -89,7 +114,7 @@ static inline void write_part(const struct printer *printer, struct str bytes, e
     if (str_is_null(bytes) && printer->show_null)
         buf_append_text(out, "NULL");
     else if (style == FORMAT_PLAIN)
-        print_bytes(out, bytes);
+        print_record_bytes(printer, out, bytes);
     else
         print_encoded(out, bytes, style);
 }
@@ -112,7 +137,7 @@ static void write_headers(const struct printer *printer, const struct pst_messag
     for (size_t i = 0; pst_message_header(message, i, &header); i++) {
         if (i > 0)
             buf_put_u8(out, ',');
-        print_bytes(out, str_of_bytes(header.key, header.key_bytes));
+        print_record_bytes(printer, out, str_of_bytes(header.key, header.key_bytes));
         buf_put_u8(out, '=');
         write_part(printer, str_of_bytes(header.value, header.value_bytes), style, out);
     }

@@ -16,6 +16,7 @@ struct printer {
     bool show_null;                      /* print NULL for a null key or value */
     bool json;                           /* one object per line, with kcat's field names */
     struct deserializers *deserializers; /* open; NULL: print the bytes */
+    bool escapes; /* a terminal gets the output, so it must not get the control characters of a record */
     /* prints each record in place of the formats above; may be NULL */
     void (*write)(const struct printer *printer, const struct pst_message *message, struct buf *out);
 

@@ -307,7 +307,7 @@ static bool read_declared_queue(struct file_reader *reader, const yaml_node_t *m
 
     if (!check_field_names(reader, map,
                            "name, max_attempts, backoff_ms, lock_ms, ordered, retention_ms, "
-                           "dead_retention_ms, partitions, replicas") ||
+                           "dead_retention_ms, partitions, replicas, finished_retention_ms, max_running") ||
         !read_text_field(reader, map, str_of("name"), &item.topic))
         return false;
     if (queue_name_fault(item.topic) != NULL)

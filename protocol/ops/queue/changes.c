@@ -19,12 +19,13 @@
 #define DEFAULT_BACKOFF_MS        "1000,10000,60000,600000"
 #define DEFAULT_RETENTION_MS      "1209600000" /* 14 days */
 #define DEFAULT_DEAD_RETENTION_MS "2592000000" /* 30 days */
-#define DELAYED_RETENTION_MS      "86400000"   /* retention never removes a job that is still delayed */
+#define DEFAULT_FINISHED_MS       "86400000"
+#define DELAYED_RETENTION_MS      "86400000" /* retention never removes a job that is still delayed */
 #define DEAD_LETTER_HEADER_BYTES  16384
 #define USUAL_DEAD_LETTER_BYTES   "1064972" /* those and Kafka's default message.max.bytes */
 #define SETTINGS_MAX              48
-#define FIRST_PAUSE_US            10000
-#define LONGEST_PAUSE_US          500000
+
+#define CHANGE_NOT_SHOWN          "the broker does not show the change yet, or another one has replaced it; try again"
 
 #define SUCCEEDED(client, part, results)                                                                     \
     (queue_has_results(client, results##_count, 1) &&                                                        \
@@ -38,6 +39,7 @@ struct queue_attempt {
     int32_t first_new_partition; /* of all attempts */
     bool has_begun;              /* an attempt has begun to create or to delete the queue */
     bool takes_over;             /* the queue is blocked, and will move its jobs for this user instead */
+    bool has_later_rules;        /* the broker knows the finished retention and queue_wide_rules */
 };
 
 /* ---- settings ---- */
@@ -102,13 +104,51 @@ static bool send_part_change(struct queue_client *client, struct part_change *ch
 
 /* ---- the group ---- */
 
+/* A broker describes a setting that is not set only if it knows it, and if the request names it. */
+static bool ask_for_later_rules(struct queue_attempt *attempt)
+{
+    struct str key = str_of(queue_rule_group_keys[QUEUE_FINISHED_RETENTION_MS]);
+    struct describe_configs_request_resource resource = {.resource_type = QUEUE_RESOURCE_GROUP,
+                                                         .resource_name = attempt->name,
+                                                         .configuration_keys = &key,
+                                                         .configuration_keys_count = 1};
+    struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct describe_configs_response response;
+
+    if (!queue_send(attempt->client, TO_CONTROLLER, API_DESCRIBE_CONFIGS, 3, &request, &response) ||
+        !queue_has_results(attempt->client, response.results_count, 1))
+        return false;
+    attempt->has_later_rules = response.results->configs_count > 0;
+    return true;
+}
+
+/* A topic that exists already keeps its finished jobs for as long as before. */
 static bool mark_queue_incomplete(struct queue_attempt *attempt)
 {
+    const char *finished_key = queue_rule_group_keys[QUEUE_FINISHED_RETENTION_MS];
     struct part_change change = {&attempt->parts.at[QUEUE_GROUP]};
 
     attempt->has_begun = true;
+    if (attempt->parts.at[QUEUE_JOBS].settings == NULL && attempt->has_later_rules)
+        offer_part_setting(&change, finished_key, str_null(), DEFAULT_FINISHED_MS);
     require_part_setting(&change, QUEUE_GROUP_SETTING, STR_LITERAL("incomplete"));
     return send_part_change(attempt->client, &change);
+}
+
+static void set_wide_rule(const struct queue_attempt *attempt, struct part_change *change,
+                          const struct queue_wide_rule *wide)
+{
+    struct str given = queue_rule_text(attempt->rules, wide->rule);
+    int64_t number = queue_rule_number(attempt->rules, wide->rule);
+    bool is_known = attempt->has_later_rules;
+    bool fits_kafka = !is_known || (number >= wide->kafka_min && number <= wide->kafka_max);
+
+    if (str_is_null(given))
+        return;
+    if (fits_kafka)
+        add_part_setting(change, str_of(queue_rule_group_keys[wide->rule]), given);
+    if (is_known)
+        require_part_setting(change, wide->key, fits_kafka ? str_null() : given);
 }
 
 static bool set_group_rules(struct queue_attempt *attempt, bool is_check)
@@ -119,8 +159,10 @@ static bool set_group_rules(struct queue_attempt *attempt, bool is_check)
 
     require_part_setting(&change, "share.auto.offset.reset", STR_LITERAL("earliest"));
     offer_part_setting(&change, "share.isolation.level", str_null(), "read_committed");
-    offer_part_setting(&change, queue_rule_group_keys[QUEUE_MAX_ATTEMPTS],
-                       queue_rule_text(rules, QUEUE_MAX_ATTEMPTS), NULL);
+    for (const struct queue_wide_rule *wide = queue_wide_rules; wide->key != NULL; wide++)
+        set_wide_rule(attempt, &change, wide);
+    offer_part_setting(&change, queue_rule_group_keys[QUEUE_FINISHED_RETENTION_MS],
+                       queue_rule_text(rules, QUEUE_FINISHED_RETENTION_MS), NULL);
     offer_part_setting(&change, queue_rule_group_keys[QUEUE_LOCK_MS], queue_rule_text(rules, QUEUE_LOCK_MS),
                        NULL);
     offer_part_setting(&change, queue_rule_group_keys[QUEUE_BACKOFF_MS],
@@ -134,11 +176,12 @@ bool queue_sets_group_setting(struct str key, struct str value)
 {
     if (str_equal_text(key, "share.isolation.level"))
         return str_equal_text(value, "read_committed");
-    return str_starts_with(key, "errors.deadletterqueue.") ||
+    return str_starts_with(key, "errors.deadletterqueue.") || str_starts_with(key, "penstock.queue.") ||
+           str_starts_with(key, "penstock.share.max.") ||
            str_list_has(
-               STR_LITERAL(QUEUE_GROUP_SETTING
-                           ",share.auto.offset.reset,share.delivery.count.limit,"
-                           "penstock.share.lock.ms,penstock.share.retry.backoff.ms,penstock.share.order"),
+               STR_LITERAL(
+                   "share.auto.offset.reset,share.delivery.count.limit,share.partition.max.record.locks,"
+                   "penstock.share.lock.ms,penstock.share.retry.backoff.ms,penstock.share.order"),
                key);
 }
 
@@ -404,21 +447,13 @@ static bool check_queue_size(struct queue_attempt *attempt)
 static bool attempt_queue_check(struct queue_attempt *attempt)
 {
     if (!queue_parts_read(attempt->client, attempt->name, &attempt->parts) ||
-        !check_topics_are_free(attempt) || !check_queue_size(attempt) || !set_group_rules(attempt, true))
+        !check_topics_are_free(attempt) || !check_queue_size(attempt) || !ask_for_later_rules(attempt) ||
+        !set_group_rules(attempt, true))
         return false;
     for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
         if (!put_queue_topic(attempt, which, true))
             return false;
     return queue_is_complete(&attempt->parts) || check_group_is_free(attempt);
-}
-
-/* Pauses, the longer the more time has passed. Returns false if the time is up. */
-static bool pause_queue_change(struct queue_client *client, int64_t *waited_us)
-{
-    int64_t pause_us = min_i64(FIRST_PAUSE_US + *waited_us / 2, LONGEST_PAUSE_US);
-
-    *waited_us += pause_us;
-    return *waited_us / 1000 <= client->timeout_ms && client->sender->wait(client->sender, pause_us);
 }
 
 static bool shows_jobs_topic(const struct queue_attempt *attempt)
@@ -451,10 +486,8 @@ static bool await_queue_parts(struct queue_attempt *attempt,
     for (int64_t waited_us = 0; queue_parts_read(attempt->client, attempt->name, &attempt->parts);) {
         if (is_shown(attempt))
             return true;
-        if (!pause_queue_change(attempt->client, &waited_us))
-            return queue_fail(
-                attempt->client, KAFKA_REQUEST_TIMED_OUT,
-                "the broker does not show the change yet, or another one has replaced it; try again");
+        if (!queue_wait_for_retry(attempt->client, &waited_us))
+            return queue_fail(attempt->client, KAFKA_REQUEST_TIMED_OUT, CHANGE_NOT_SHOWN);
     }
     return false;
 }
@@ -488,7 +521,7 @@ static bool repeat_queue_attempt(struct queue_attempt *attempt, bool (*run)(stru
 
         if (!kafka_error_is_retriable(error) || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
             error == KAFKA_KAFKA_STORAGE_ERROR || error == KAFKA_NETWORK_EXCEPTION ||
-            error == KAFKA_REQUEST_TIMED_OUT || !pause_queue_change(attempt->client, &waited_us))
+            error == KAFKA_REQUEST_TIMED_OUT || !queue_wait_for_retry(attempt->client, &waited_us))
             return false;
     }
     return true;
@@ -507,6 +540,25 @@ bool queue_put(struct queue_client *client, struct str name, const struct queue_
 
     *ret_is_new = attempt.has_begun;
     return is_done;
+}
+
+/* ---- pausing ---- */
+
+bool queue_set_paused(struct queue_client *client, struct str name, bool is_paused)
+{
+    struct queue_part group = {name, QUEUE_RESOURCE_GROUP};
+    struct part_change change = {&group};
+
+    add_part_setting(&change, STR_LITERAL(QUEUE_PAUSED_SETTING), str_of(is_paused ? "true" : NULL));
+    if (!queue_part_read_settings(client, &group) || !send_part_change(client, &change))
+        return false;
+    for (int64_t waited_us = 0; queue_part_read_settings(client, &group);) {
+        if (queue_group_is_paused(&group) == is_paused)
+            return true;
+        if (!queue_wait_for_retry(client, &waited_us))
+            return queue_fail(client, KAFKA_REQUEST_TIMED_OUT, CHANGE_NOT_SHOWN);
+    }
+    return false;
 }
 
 /* ---- deleting ---- */
@@ -589,8 +641,11 @@ static bool attempt_queue_deletion(struct queue_attempt *attempt)
     for (size_t i = 0; i < QUEUE_TOPIC_COUNT; i++)
         if (queue_owns_topic(parts, order[i]) && !delete_queue_topic(client, &parts->at[order[i]]))
             return false;
-    return (parts->is_consumer_group || delete_queue_group(attempt)) &&
-           clear_group_settings(attempt, false) && await_queue_parts(attempt, shows_no_queue);
+    if ((parts->is_consumer_group || delete_queue_group(attempt)) && clear_group_settings(attempt, false))
+        return await_queue_parts(attempt, shows_no_queue);
+    if (client->error == KAFKA_POLICY_VIOLATION) /* a broker has not heard yet that the topics are gone */
+        client->error = KAFKA_LEADER_NOT_AVAILABLE;
+    return false;
 }
 
 bool queue_delete(struct queue_client *client, struct str name)

@@ -3,6 +3,7 @@
 #include "common/json/emit.h"
 #include "common/json/json_escape.h"
 #include "common/json/json_writer.h"
+#include "protocol/ops/redrive/redrive.h"
 #include "protocol/ops/scheduled/headers.h"
 
 #define HEADER_COST_BYTES 32 /* an empty header still takes room in JSON */
@@ -100,6 +101,7 @@ void dead_job_put(const struct redrive_item *item, size_t bytes_max, struct buf 
 {
     struct record job =
         item->record != NULL ? *item->record : (struct record){.raw_headers = STR_LITERAL("")};
+    char position[LETTER_POSITION_BYTES];
     bool is_cut = false;
 
     job.raw_headers = dead_job_headers(&job, bytes_max, &is_cut);
@@ -112,4 +114,5 @@ void dead_job_put(const struct redrive_item *item, size_t bytes_max, struct buf 
     json_put_known(to, "time_ms", item->time_ms);
     json_put_bool(to, "missing", item->state == REDRIVE_MISSING);
     json_put_bool(to, "truncated", is_cut);
+    json_put_text(to, "position", letter_position_format(item, position));
 }

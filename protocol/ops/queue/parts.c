@@ -1,5 +1,6 @@
 #include "protocol/ops/queue/parts.h"
 
+#include "common/minmax.h"
 #include "protocol/acl.h"
 #include "protocol/api.h"
 
@@ -9,6 +10,10 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <strings.h>
+
+#define FIRST_PAUSE_US   10000
+#define LONGEST_PAUSE_US 500000
 
 enum { SOURCE_TOPIC = 1, SOURCE_GROUP = 8 }; /* Kafka's ConfigSource */
 
@@ -18,6 +23,10 @@ const struct queue_setting queue_topic_settings[] = {{"cleanup.policy", "delete"
                                                      {"retention.bytes", "-1"},
                                                      {"segment.ms", "86400000"},
                                                      {NULL, NULL}};
+
+const struct queue_wide_rule queue_wide_rules[] = {{QUEUE_MAX_ATTEMPTS, "penstock.share.max.attempts", 2, 10},
+                                                   {QUEUE_MAX_RUNNING, "penstock.share.max.locks", 100, 4000},
+                                                   {0}};
 
 /* ---- requests ---- */
 
@@ -76,9 +85,17 @@ bool queue_has_results(struct queue_client *client, int32_t count, int32_t wante
            queue_fail(client, KAFKA_UNKNOWN_SERVER_ERROR, "the broker's response lacks a result");
 }
 
+bool queue_wait_for_retry(struct queue_client *client, int64_t *waited_us)
+{
+    int64_t pause_us = min_i64(FIRST_PAUSE_US + *waited_us / 2, LONGEST_PAUSE_US);
+
+    *waited_us += pause_us;
+    return *waited_us / 1000 <= client->timeout_ms && client->sender->wait(client->sender, pause_us);
+}
+
 /* ---- reading ---- */
 
-static bool read_part_settings(struct queue_client *client, struct queue_part *part)
+bool queue_part_read_settings(struct queue_client *client, struct queue_part *part)
 {
     struct describe_configs_request_resource resource = {
         .resource_type = part->resource_type, .resource_name = part->name, .configuration_keys_count = -1};
@@ -111,7 +128,7 @@ static bool read_topic_part(struct queue_client *client, struct queue_part *part
         if (i == 0 || response.topics->partitions[i].replica_nodes_count < part->replicas)
             part->replicas = response.topics->partitions[i].replica_nodes_count;
     return queue_succeeded(client, part, response.topics->error_code, str_null()) &&
-           read_part_settings(client, part);
+           queue_part_read_settings(client, part);
 }
 
 /* The group comes last: its state is written before the topics, which another attempt may be creating. */
@@ -129,7 +146,7 @@ bool queue_parts_read(struct queue_client *client, struct str name, struct queue
         if (!read_topic_part(client, &ret->at[which]))
             return false;
     }
-    return read_part_settings(client, &ret->at[QUEUE_GROUP]);
+    return queue_part_read_settings(client, &ret->at[QUEUE_GROUP]);
 }
 
 static bool find_queue_coordinator(struct queue_client *client, struct queue_parts *parts)
@@ -211,6 +228,13 @@ bool queue_state_is(const struct queue_parts *parts, const char *state)
     return str_equal_text(queue_part_value(&parts->at[QUEUE_GROUP], QUEUE_GROUP_SETTING), state);
 }
 
+bool queue_group_is_paused(const struct queue_part *group)
+{
+    struct str value = queue_part_value(group, QUEUE_PAUSED_SETTING);
+
+    return value.length == strlen("true") && strncasecmp(value.at, "true", value.length) == 0;
+}
+
 /* A broker stores a topic with Kafka's settings at once, but may stop before it has stored
  * QUEUE_TOPIC_SETTING. */
 bool queue_owns_topic(const struct queue_parts *parts, enum queue_topic which)
@@ -257,7 +281,12 @@ void queue_parts_rules(const struct queue_parts *parts, struct queue_rules *rule
     const struct queue_part *group = &parts->at[QUEUE_GROUP], *jobs = &parts->at[QUEUE_JOBS];
 
     *rules = (struct queue_rules){0};
-    show_rule(rules, QUEUE_MAX_ATTEMPTS, group, queue_rule_group_keys[QUEUE_MAX_ATTEMPTS]);
+    for (const struct queue_wide_rule *wide = queue_wide_rules; wide->key != NULL; wide++) {
+        show_rule(rules, wide->rule, group, wide->key);
+        if (queue_rule_number(rules, wide->rule) <= 0)
+            show_rule(rules, wide->rule, group, queue_rule_group_keys[wide->rule]);
+    }
+    show_rule(rules, QUEUE_FINISHED_RETENTION_MS, group, queue_rule_group_keys[QUEUE_FINISHED_RETENTION_MS]);
     show_rule(rules, QUEUE_BACKOFF_MS, group, queue_rule_group_keys[QUEUE_BACKOFF_MS]);
     show_rule(rules, QUEUE_LOCK_MS, group, queue_rule_group_keys[QUEUE_LOCK_MS]);
     if (queue_rule_number(rules, QUEUE_LOCK_MS) <= 0)

@@ -20,6 +20,16 @@ struct queue_setting {
 /* Each topic of a queue is created with these. The list ends with a NULL key. */
 extern const struct queue_setting queue_topic_settings[];
 
+/* A rule for which Kafka's setting takes only some values, unless the brokers' options allow more. The others
+ * go into a setting of Penstock's, which then replaces Kafka's. The list ends with a NULL key. */
+struct queue_wide_rule {
+    enum queue_rule rule;
+    const char *key;
+    int64_t kafka_min, kafka_max;
+};
+
+extern const struct queue_wide_rule queue_wide_rules[];
+
 struct queue_part {
     struct str name;
     int8_t resource_type;
@@ -53,6 +63,10 @@ bool queue_succeeded(struct queue_client *client, const struct queue_part *part,
 /* Returns whether a response has as many results as its request asked for. */
 bool queue_has_results(struct queue_client *client, int32_t count, int32_t wanted);
 
+/* Pauses, the longer the more time has passed. Returns false if the time is up. */
+bool queue_wait_for_retry(struct queue_client *client, int64_t *waited_us);
+
+bool queue_part_read_settings(struct queue_client *client, struct queue_part *part);
 bool queue_parts_read(struct queue_client *client, struct str name, struct queue_parts *ret);
 bool queue_group_read(struct queue_client *client, struct queue_parts *parts);
 
@@ -61,6 +75,7 @@ bool queue_group_read(struct queue_client *client, struct queue_parts *parts);
 struct str queue_part_value(const struct queue_part *part, const char *key);
 struct str queue_part_own_value(const struct queue_part *part, const char *key);
 bool queue_state_is(const struct queue_parts *parts, const char *state);
+bool queue_group_is_paused(const struct queue_part *group);
 bool queue_owns_topic(const struct queue_parts *parts, enum queue_topic which);
 void queue_parts_rules(const struct queue_parts *parts, struct queue_rules *rules);
 bool queue_has_parts(const struct queue_parts *parts);

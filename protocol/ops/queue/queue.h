@@ -12,6 +12,7 @@
 struct queue_description {
     struct queue_rules rules; /* those in effect; an incomplete queue may lack some */
     bool is_complete;
+    bool is_paused;
     bool is_blocked; /* queue_describe leaves it alone; see queue_find_blocked */
 };
 
@@ -26,6 +27,13 @@ MUST_CHECK bool queue_describe(struct queue_client *client, struct str name, str
 MUST_CHECK bool queue_find_blocked(struct queue_client *client, struct str name, bool *ret_is_blocked);
 /* Returns the sorted names of the queues whose settings the user may describe. */
 MUST_CHECK bool queue_list(struct queue_client *client, struct str **ret_names, size_t *ret_count);
+/* Also returns those of which the user may describe only the topics. They are recognized by their names. */
+MUST_CHECK bool queue_list_visible(struct queue_client *client, struct str **ret_names, size_t *ret_count);
+/* A paused queue gives its workers no jobs. The user needs AlterConfigs and DescribeConfigs on the group. */
+MUST_CHECK bool queue_set_paused(struct queue_client *client, struct str name, bool is_paused);
+/* Removes the jobs that are ready, delayed or waiting for a retry, one partition after another. Running jobs
+ * and dead letters stay. The user needs Delete on the two topics. */
+MUST_CHECK bool queue_purge(struct queue_client *client, struct str name);
 /* Deletes the queue with all its jobs and dead letters, or what is left of it. */
 MUST_CHECK bool queue_delete(struct queue_client *client, struct str name);
 MUST_CHECK bool queue_check_deletion(struct queue_client *client, struct str name);

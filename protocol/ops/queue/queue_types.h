@@ -4,8 +4,9 @@
 
 #include "protocol/ops/sender.h"
 
-#define QUEUE_TOPIC_SETTING "penstock.queue"       /* of its three topics: the queue's name */
-#define QUEUE_GROUP_SETTING "penstock.queue.state" /* of its group: incomplete or ready */
+#define QUEUE_TOPIC_SETTING  "penstock.queue"        /* of its three topics: the queue's name */
+#define QUEUE_GROUP_SETTING  "penstock.queue.state"  /* of its group: incomplete or ready */
+#define QUEUE_PAUSED_SETTING "penstock.queue.paused" /* of its group */
 
 struct queue_client {
     struct request_sender *sender; /* with `wait` */

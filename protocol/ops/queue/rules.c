@@ -10,29 +10,37 @@
 #define WEEK_MS      604800000
 #define BACKOFFS_MAX 25
 
-const char *const queue_rule_names[QUEUE_RULE_COUNT] = {"max_attempts", "backoff_ms",   "lock_ms",
-                                                        "ordered",      "retention_ms", "dead_retention_ms",
-                                                        "partitions",   "replicas"};
+const char *const queue_rule_names[QUEUE_RULE_COUNT] = {
+    "max_attempts",          "backoff_ms",        "lock_ms",    "ordered",
+    "retention_ms",          "dead_retention_ms", "partitions", "replicas",
+    "finished_retention_ms", "max_running"};
 
 const char *const queue_rule_group_keys[QUEUE_RULE_COUNT] = {
     [QUEUE_MAX_ATTEMPTS] = "share.delivery.count.limit",
     [QUEUE_BACKOFF_MS] = "penstock.share.retry.backoff.ms",
     [QUEUE_LOCK_MS] = "penstock.share.lock.ms",
+    [QUEUE_FINISHED_RETENTION_MS] = "penstock.queue.finished.retention.ms",
+    [QUEUE_MAX_RUNNING] = "share.partition.max.record.locks",
 };
 
 static const struct {
     int64_t min, max;
     const char *advice;
 } rule_ranges[QUEUE_RULE_COUNT] = {
-    [QUEUE_MAX_ATTEMPTS] = {2, 25, "max_attempts must be a number from 2 to 25"},
+    [QUEUE_MAX_ATTEMPTS] = {1, 25, "max_attempts must be a number from 1 to 25"},
     [QUEUE_BACKOFF_MS] = {0, WEEK_MS, "backoff_ms must be a list of at most 25 times of up to 7 days"},
     [QUEUE_LOCK_MS] = {1000, WEEK_MS, "lock_ms must be a time from 1000 milliseconds to 7 days"},
     [QUEUE_ORDERED] = {0, 0, "ordered must be true or false"},
-    [QUEUE_RETENTION_MS] = {60000, INT64_MAX, "retention_ms must be at least 60000, or -1 for no limit"},
-    [QUEUE_DEAD_RETENTION_MS] = {60000, INT64_MAX,
+    [QUEUE_RETENTION_MS] = {QUEUE_RETENTION_MS_MIN, INT64_MAX,
+                            "retention_ms must be at least 60000, or -1 for no limit"},
+    [QUEUE_DEAD_RETENTION_MS] = {QUEUE_RETENTION_MS_MIN, INT64_MAX,
                                  "dead_retention_ms must be at least 60000, or -1 for no limit"},
     [QUEUE_PARTITIONS] = {1, 10000, "partitions must be a number from 1 to 10000"},
     [QUEUE_REPLICAS] = {1, INT16_MAX, "replicas must be a number from 1 to 32767"},
+    [QUEUE_FINISHED_RETENTION_MS] =
+        {0, INT64_MAX / 2,
+         "finished_retention_ms must be a time, or -1 to keep finished jobs for the retention"},
+    [QUEUE_MAX_RUNNING] = {100, 20000, "max_running must be a number from 100 to 20000"},
 };
 
 enum queue_rule queue_rule_find(struct str name)
@@ -47,7 +55,8 @@ enum queue_rule queue_rule_find(struct str name)
 static bool is_in_rule_range(enum queue_rule rule, int64_t number)
 {
     if (number == -1)
-        return rule == QUEUE_RETENTION_MS || rule == QUEUE_DEAD_RETENTION_MS;
+        return rule == QUEUE_RETENTION_MS || rule == QUEUE_DEAD_RETENTION_MS ||
+               rule == QUEUE_FINISHED_RETENTION_MS;
     return number >= rule_ranges[rule].min && number <= rule_ranges[rule].max;
 }
 

@@ -5,7 +5,8 @@
 
 #include "common/buf.h"
 
-#define QUEUE_RULE_BYTES 320
+#define QUEUE_RULE_BYTES       320
+#define QUEUE_RETENTION_MS_MIN 60000
 
 enum queue_rule {
     QUEUE_MAX_ATTEMPTS,
@@ -16,6 +17,8 @@ enum queue_rule {
     QUEUE_DEAD_RETENTION_MS,
     QUEUE_PARTITIONS,
     QUEUE_REPLICAS,
+    QUEUE_FINISHED_RETENTION_MS,
+    QUEUE_MAX_RUNNING,
     QUEUE_RULE_COUNT
 };
 

@@ -259,7 +259,7 @@ static int64_t count_unsent_in_partition(const struct status_survey *survey, siz
         return QUEUE_UNKNOWN;
     first = max_i64(progress_position(&progress, progress_key_of(survey->topics[ASK_BACKLOG][queue].name)),
                     starts->partitions[index].listed->offset);
-    return max_i64(ends->partitions[index].listed->offset - first, 0);
+    return max_i64(ends->partitions[index].listed->offset - first - progress_count_runs(&progress, first), 0);
 }
 
 static int64_t count_unsent_dead_letters(struct status_survey *survey, size_t queue)
@@ -282,6 +282,15 @@ static int64_t count_unsent_dead_letters(struct status_survey *survey, size_t qu
     return count;
 }
 
+static bool is_listed_as_paused(const struct surveyed_topic *jobs)
+{
+    for (int32_t i = 0; i < jobs->count; i++) {
+        if (jobs->partitions[i].listed != NULL && jobs->partitions[i].listed->is_paused)
+            return true;
+    }
+    return false;
+}
+
 static struct queue_status sum_queue_status(struct status_survey *survey, size_t queue)
 {
     const struct surveyed_topic *jobs = &survey->topics[ASK_BACKLOG][queue];
@@ -292,7 +301,8 @@ static struct queue_status sum_queue_status(struct status_survey *survey, size_t
         .delayed = add_known(COMBINE(jobs, retrying, add_known),
                              COMBINE(&survey->topics[ASK_DELAYED][queue], waiting, add_known)),
         .dead = add_known(COMBINE(jobs, given_up, add_known), count_unsent_dead_letters(survey, queue)),
-        .oldest_age_ms = COMBINE(jobs, oldest_age_ms, max_known)};
+        .oldest_age_ms = COMBINE(jobs, oldest_age_ms, max_known),
+        .is_paused = is_listed_as_paused(jobs)};
 }
 
 /* Returns false if a request was denied. */

@@ -14,9 +14,10 @@ struct queue_status {
     int64_t ready;   /* waiting for a worker, or for an earlier job with their key */
     int64_t running; /* locked by a worker */
     int64_t delayed; /* in the delay topic, or waiting for a retry */
-    int64_t dead;    /* given up, and neither sent back nor removed by retention */
+    int64_t dead;    /* given up, and not sent back, discarded or removed by retention */
     /* Of the oldest job that is ready, running or waiting for a retry, by its timestamp; 0 without one. */
     int64_t oldest_age_ms;
+    bool is_paused; /* as its leaders report it; queue_status_put leaves it out */
 };
 
 /* Fills ret[i] for names[i]; the names must differ. A figure is QUEUE_UNKNOWN if any part of it is: because a

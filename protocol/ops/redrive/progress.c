@@ -7,11 +7,12 @@
 #include <stdio.h>
 
 /* The metadata is this prefix and decimal numbers with commas between them: the format, the offset, the
- * topic's key, the fields of the pending batch, and a key and an offset for each group that is ahead. */
+ * topic's key, the fields of the pending batch, and a key and an offset for each group or run that is ahead.
+ */
 #define PREFIX "penstock-redrive"
 #define FORMAT 1
 
-_Static_assert(sizeof PREFIX + (11 + 2 * PROGRESS_GROUPS_MAX) * sizeof "9223372036854775807" <
+_Static_assert(sizeof PREFIX + (11 + 2 * PROGRESS_AHEAD_MAX) * sizeof "9223372036854775807" <
                    PROGRESS_TEXT_BYTES,
                "the longest metadata must fit");
 
@@ -27,8 +28,46 @@ int64_t progress_key_of_topic(const struct uuid *id)
     return progress_key_of(str_of_bytes(id, sizeof *id));
 }
 
+static int64_t first_of_run(int64_t key)
+{
+    return key / 2 - 1;
+}
+
+/* Returns whether the entry is a run that overlaps or adjoins the offsets [first, end). */
+static bool is_run_touching(const struct group_position *entry, int64_t first, int64_t end)
+{
+    return progress_key_is_run(entry->group) && first_of_run(entry->group) <= end && entry->offset >= first;
+}
+
+/* The stored runs touch neither each other nor progress->offset. */
+static const struct group_position *find_run_at(const struct redrive_progress *progress, int64_t offset)
+{
+    for (unsigned i = 0; i < progress->ahead_count; i++) {
+        if (is_run_touching(&progress->ahead[i], offset, offset))
+            return &progress->ahead[i];
+    }
+    return NULL;
+}
+
+int64_t progress_count_runs(const struct redrive_progress *progress, int64_t first)
+{
+    int64_t count = 0;
+
+    for (unsigned i = 0; i < progress->ahead_count; i++) {
+        if (progress_key_is_run(progress->ahead[i].group))
+            count += max_i64(
+                progress->ahead[i].offset - max_i64(first_of_run(progress->ahead[i].group), first), 0);
+    }
+    return count;
+}
+
 int64_t progress_position(const struct redrive_progress *progress, int64_t group)
 {
+    if (progress_key_is_run(group)) {
+        const struct group_position *run = find_run_at(progress, first_of_run(group));
+
+        return run != NULL ? run->offset : max_i64(first_of_run(group), progress->offset);
+    }
     for (unsigned i = 0; i < progress->ahead_count; i++) {
         if (progress->ahead[i].group == group)
             return progress->ahead[i].offset;
@@ -47,24 +86,57 @@ int64_t progress_furthest(const struct redrive_progress *progress)
 
 bool progress_has_room(const struct redrive_progress *progress, int64_t group)
 {
-    return group == ALL_SHARE_GROUPS || progress->ahead_count < PROGRESS_GROUPS_MAX ||
+    unsigned group_count = 0;
+
+    if (progress_key_is_run(group))
+        return progress->ahead_count < PROGRESS_AHEAD_MAX || first_of_run(group) <= progress->offset ||
+               find_run_at(progress, first_of_run(group)) != NULL;
+    for (unsigned i = 0; i < progress->ahead_count; i++)
+        group_count += !progress_key_is_run(progress->ahead[i].group);
+    return group == ALL_SHARE_GROUPS ||
+           (group_count < PROGRESS_GROUPS_MAX && progress->ahead_count < PROGRESS_AHEAD_MAX) ||
            progress_position(progress, group) > progress->offset;
+}
+
+/* Returns the offsets [first, end) together with the runs that touch them, which it removes. */
+static struct group_position take_touching_runs(struct redrive_progress *progress, int64_t first, int64_t end)
+{
+    struct group_position joined = {progress_key_of_run(first), end};
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < progress->ahead_count; i++) {
+        const struct group_position entry = progress->ahead[i];
+
+        if (is_run_touching(&entry, first, end))
+            joined = (struct group_position){min_i64(joined.group, entry.group),
+                                             max_i64(joined.offset, entry.offset)};
+        else
+            progress->ahead[count++] = entry;
+    }
+    progress->ahead_count = count;
+    return joined;
 }
 
 void progress_advance(struct redrive_progress *progress, int64_t group, int64_t offset)
 {
+    struct group_position moved = {group, offset};
     unsigned count = 0;
 
     if (offset <= progress_position(progress, group) || !progress_has_room(progress, group))
         return;
-    if (group == ALL_SHARE_GROUPS)
-        progress->offset = offset;
+    if (group == ALL_SHARE_GROUPS ||
+        (progress_key_is_run(group) && first_of_run(group) <= progress->offset)) {
+        progress->offset = take_touching_runs(progress, 0, offset).offset;
+        moved.group = ALL_SHARE_GROUPS;
+    } else if (progress_key_is_run(group)) {
+        moved = take_touching_runs(progress, first_of_run(group), offset);
+    }
     for (unsigned i = 0; i < progress->ahead_count; i++) {
-        if (progress->ahead[i].group != group && progress->ahead[i].offset > progress->offset)
+        if (progress->ahead[i].group != moved.group && progress->ahead[i].offset > progress->offset)
             progress->ahead[count++] = progress->ahead[i];
     }
-    if (group != ALL_SHARE_GROUPS)
-        progress->ahead[count++] = (struct group_position){group, offset};
+    if (moved.group != ALL_SHARE_GROUPS)
+        progress->ahead[count++] = moved;
     progress->ahead_count = count;
 }
 

@@ -6,7 +6,10 @@
 #include "common/uuid.h"
 
 #define PROGRESS_GROUPS_MAX 64
-#define PROGRESS_TEXT_BYTES 3072 /* less than the default of offset.metadata.max.bytes */
+#define PROGRESS_AHEAD_MAX  128 /* groups and runs together */
+/* The groups alone always fit into the default of offset.metadata.max.bytes, and so do the runs of a log with
+ * fewer than 10^11 offsets. */
+#define PROGRESS_TEXT_BYTES 5632
 #define ALL_SHARE_GROUPS    0
 
 /* A batch that may or may not have arrived. It has the dead letters from its group's position up to `end`. */
@@ -27,7 +30,7 @@ struct redrive_progress {
     struct group_position {
         int64_t group;
         int64_t offset;
-    } ahead[PROGRESS_GROUPS_MAX]; /* the groups that were sent back on their own, beyond `offset` */
+    } ahead[PROGRESS_AHEAD_MAX]; /* the groups and runs that were dealt with on their own, beyond `offset` */
     unsigned ahead_count;
     struct pending_batch pending;
 };
@@ -36,6 +39,21 @@ struct redrive_progress {
  * change. */
 int64_t progress_key_of(struct str name);
 int64_t progress_key_of_topic(const struct uuid *id);
+
+/* A run of chosen dead letters counts as a group whose position starts at the run's first offset. Its key is
+ * even, and that of a name is odd, so earlier releases keep the runs but ignore them. */
+static inline int64_t progress_key_of_run(int64_t first)
+{
+    return 2 * (first + 1);
+}
+
+static inline bool progress_key_is_run(int64_t key)
+{
+    return key != ALL_SHARE_GROUPS && key % 2 == 0;
+}
+
+/* Returns how many offsets from `first` on lie in runs. */
+int64_t progress_count_runs(const struct redrive_progress *progress, int64_t first);
 
 /* Returns the offset below which the dead letters of a group, or of ALL_SHARE_GROUPS, are dealt with. */
 int64_t progress_position(const struct redrive_progress *progress, int64_t group);

@@ -7,6 +7,8 @@
 #include "protocol/ops/redrive/selection.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #define BATCH_BYTES        (256u << 10)
 #define BATCH_RECORDS      100 /* a share group may give a whole batch to one member */
@@ -294,6 +296,8 @@ static bool handle_redrive_item(struct redrive *run, const struct redrive_item *
     }
     if (is_dry_run)
         run->result->sent += item->state == REDRIVE_READY;
+    else if (run->options->discards)
+        run->result->sent += item->state != REDRIVE_DUPLICATE;
     else if (item->state == REDRIVE_READY)
         return send_redriven_batch(run, item);
     else if (item->state == REDRIVE_MISSING && !run->options->skips_missing)
@@ -325,16 +329,12 @@ static bool resume_redrive_partition(struct redrive *run, int64_t end)
                         PROGRESS_GROUPS_MAX);
 }
 
-static bool redrive_partition(struct redrive *run, int64_t end)
+/* Deals with the dead letters of run->group below `end`, for which the selection has begun. */
+static bool redrive_selection(struct redrive *run, int64_t end)
 {
     struct redrive_item item;
     enum pst_status status;
 
-    if (!resume_redrive_partition(run, end))
-        return false;
-    selection_begin(&run->selection, run->partition, run->group, end);
-    if (!selection_recall(&run->selection))
-        return false;
     while ((status = selection_peek(&run->selection, &item)) == PST_OK) {
         if (!handle_redrive_item(run, &item))
             return false;
@@ -344,6 +344,71 @@ static bool redrive_partition(struct redrive *run, int64_t end)
     progress_advance(&run->progress, run->group, end);
     /* also if it is unchanged: an earlier release's commit would expire */
     return store_redrive_progress(run);
+}
+
+static bool redrive_chosen_run(struct redrive *run, int64_t first, int64_t end)
+{
+    run->group = progress_key_of_run(first);
+    if (!progress_has_room(&run->progress, run->group))
+        return redrive_fail(&run->client, KAFKA_NONE,
+                            "the progress cannot note more than %d separate runs of dead letters in a "
+                            "partition: first redrive or discard the older ones that lie between them",
+                            PROGRESS_AHEAD_MAX);
+    selection_begin(&run->selection, run->partition, run->group, end);
+    return redrive_selection(run, end);
+}
+
+static bool redrive_chosen(struct redrive *run, int64_t end)
+{
+    const struct letter_position *at = run->options->chosen, *last = at + run->options->chosen_count - 1;
+    int64_t start = -1;
+
+    for (; at <= last; at++) {
+        int64_t first = at->offset;
+
+        if (at->partition != run->partition)
+            continue;
+        run->group = ALL_SHARE_GROUPS;
+        if (start < 0 &&
+            (!resume_redrive_partition(run, end) ||
+             !redrive_find_bound(&run->client, &run->source, run->partition, BOUND_START, &start)))
+            return false;
+        progress_advance(&run->progress, ALL_SHARE_GROUPS,
+                         start); /* frees the runs that retention has passed */
+        while (at < last && at[1].partition == at->partition && at[1].offset <= at->offset + 1)
+            at++;
+        if (!redrive_chosen_run(run, first, at->offset + 1))
+            return false;
+    }
+    return true;
+}
+
+static bool redrive_partition(struct redrive *run, int64_t end)
+{
+    const struct letter_position *after = run->options->is_dry_run ? run->options->after : NULL;
+
+    if (run->options->chosen_count > 0)
+        return redrive_chosen(run, end);
+    if (after != NULL && run->partition < after->partition)
+        return true;
+    if (!resume_redrive_partition(run, end))
+        return false;
+    if (after != NULL && run->partition == after->partition)
+        progress_advance(&run->progress, run->group, min_i64(after->offset + 1, end));
+    selection_begin(&run->selection, run->partition, run->group, end);
+    return selection_recall(&run->selection) && redrive_selection(run, end);
+}
+
+static bool check_chosen_positions(struct redrive *run, const int64_t *ends)
+{
+    for (size_t i = 0; i < run->options->chosen_count; i++) {
+        const struct letter_position *at = &run->options->chosen[i];
+
+        if (at->partition >= run->source.partition_count || at->offset >= ends[at->partition])
+            return redrive_fail(&run->client, KAFKA_NONE, "%.*s has no dead letter at %d:%" PRId64,
+                                STR_FORMAT(run->source.name), at->partition, at->offset);
+    }
+    return true;
 }
 
 /* Takes all ends first, so that a record that fails again during the run is not sent again. */
@@ -358,6 +423,8 @@ static bool redrive_partitions(struct redrive *run)
         if (!redrive_find_bound(&run->client, &run->source, i, BOUND_LAST_STABLE, &ends[i]))
             return false;
     }
+    if (!check_chosen_positions(run, ends))
+        return false;
     if (!target_open(&run->target, &run->client,
                      run->options->topic)) /* it has every partition that they name */
         return false;
@@ -430,6 +497,40 @@ bool redrive_doubt_parse(struct str text, enum redrive_doubt *ret)
         }
     }
     return false;
+}
+
+bool letter_position_parse(struct str text, struct letter_position *ret)
+{
+    const char *colon = text.length == 0 ? NULL : memchr(text.at, ':', text.length);
+    size_t length = colon == NULL ? 0 : (size_t)(colon - text.at);
+    int64_t partition;
+
+    if (colon == NULL || !str_parse_i64(str_of_bytes(text.at, length), &partition) ||
+        !str_parse_i64(str_of_bytes(colon + 1, text.length - length - 1), &ret->offset))
+        return false;
+    ret->partition = (int32_t)clamp_i64(partition, -1, INT32_MAX);
+    return partition >= 0 && partition <= INT32_MAX && ret->offset >= 0 && ret->offset < INT64_MAX / 4;
+}
+
+struct str letter_position_format(const struct redrive_item *item, char to[LETTER_POSITION_BYTES])
+{
+    snprintf(to, LETTER_POSITION_BYTES, "%u:%" PRIu64, (unsigned)item->partition, (uint64_t)item->offset);
+    return str_of(to);
+}
+
+static int compare_letter_positions(const void *a, const void *b)
+{
+    const struct letter_position *left = a, *right = b;
+
+    if (left->partition != right->partition)
+        return left->partition < right->partition ? -1 : 1;
+    return (left->offset > right->offset) - (left->offset < right->offset);
+}
+
+void letter_positions_sort(struct letter_position *positions, size_t count)
+{
+    if (count > 1)
+        qsort(positions, count, sizeof *positions, compare_letter_positions);
 }
 
 const char *redrive_state_name(enum redrive_state state)

@@ -11,6 +11,10 @@ bool redrive_run(const struct redrive_host *host, const struct redrive_options *
 
 /* Parses "stop", "send" or "skip". */
 bool redrive_doubt_parse(struct str text, enum redrive_doubt *ret);
+/* Parses PARTITION:OFFSET. */
+bool letter_position_parse(struct str text, struct letter_position *ret);
+struct str letter_position_format(const struct redrive_item *item, char to[LETTER_POSITION_BYTES]);
+void letter_positions_sort(struct letter_position *positions, size_t count);
 const char *redrive_state_name(enum redrive_state state);
 /* Writes the fields of an item into an open JSON object. */
 void redrive_item_put(const struct redrive_item *item, struct buf *to);

@@ -15,7 +15,16 @@
 /* What to do with an interrupted batch if its topic no longer shows whether it has arrived. */
 enum redrive_doubt { REDRIVE_DOUBT_STOP, REDRIVE_DOUBT_SEND, REDRIVE_DOUBT_SKIP };
 
-/* The strings are borrowed. */
+#define REDRIVE_CHOSEN_MAX    1000
+#define LETTER_POSITION_BYTES 32
+
+/* Where a dead letter is in its topic. Users write it as PARTITION:OFFSET. */
+struct letter_position {
+    int32_t partition;
+    int64_t offset;
+};
+
+/* The strings and the positions are borrowed. */
 struct redrive_options {
     struct str dead_letter_topic;
     struct str topic;
@@ -29,6 +38,10 @@ struct redrive_options {
     int compress_level;
     bool has_codec; /* false: a batch gets the codec that its first record had */
     bool skips_missing;
+    const struct letter_position *chosen; /* sorted by letter_positions_sort; without `share_group` */
+    size_t chosen_count;                  /* 0: all dead letters */
+    const struct letter_position *after;  /* a dry run begins after this one; may be NULL */
+    bool discards;   /* the dead letters are dealt with and count as sent, but nothing is sent */
     bool is_dry_run; /* changes nothing, and goes on after a missing original */
 };
 

@@ -75,7 +75,8 @@ static bool read_redrive_item(const struct selection *selection, struct redrive_
 
 static bool is_dealt_with(const struct selection *selection, const struct redrive_item *item)
 {
-    return item->offset < progress_position(selection->progress, progress_key_of(item->origin.group));
+    return item->offset < progress_position(selection->progress, progress_key_of(item->origin.group)) ||
+           item->offset < progress_position(selection->progress, progress_key_of_run(item->offset));
 }
 
 void selection_begin(struct selection *selection, int32_t partition, int64_t group, int64_t end)
@@ -155,8 +156,9 @@ enum pst_status selection_peek(struct selection *selection, struct redrive_item 
         if (is_of_target && is_dealt_with(selection, ret)) {
             if (!remember_original(selection, ret))
                 return PST_CLOSED;
-        } else if (is_of_target && (selection->group == ALL_SHARE_GROUPS ||
-                                    selection->group == progress_key_of(ret->origin.group))) {
+        } else if (is_of_target &&
+                   (selection->group == ALL_SHARE_GROUPS || progress_key_is_run(selection->group) ||
+                    selection->group == progress_key_of(ret->origin.group))) {
             return decide_item_state(selection, ret);
         } else {
             count_skipped_record(selection, false);

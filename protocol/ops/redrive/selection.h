@@ -22,7 +22,7 @@ struct selection {
     struct hashmap *seen[2]; /* by original; when the first is full, it replaces the second */
 };
 
-/* Begins at the position of the group, or of ALL_SHARE_GROUPS. */
+/* Begins at the position of the group, of a run, or of ALL_SHARE_GROUPS. */
 void selection_begin(struct selection *selection, int32_t partition, int64_t group, int64_t end);
 /* Reads the nearby dead letters that earlier runs have dealt with. Only after this are duplicates found. */
 bool selection_recall(struct selection *selection);

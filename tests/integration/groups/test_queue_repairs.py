@@ -6,7 +6,7 @@ from pathlib import Path
 from tests.harness.admin import TOPIC, create, replace
 from tests.harness.messages import ask
 from tests.harness.penstock import TMP, run, wait_for
-from tests.harness.queue_client import QueueClient, create_queue
+from tests.harness.queue_client import QueueClient, create_queue, tear_off
 from tests.harness.queue_status import await_counts, in_metrics
 from tests.harness.share_client import SETTINGS
 from tests.harness.teams import TeamBroker, grant
@@ -40,6 +40,12 @@ def file_with(text: str) -> Path:
     return path
 
 
+def delete_only_the_jobs(name: str) -> None:
+    """The rest of the queue stays, because this user may not delete it."""
+    grant(broker.client(), "bob", "DELETE Topic " + name)
+    broker.command_of("bob", "topics", "delete", name)
+
+
 def a_producer_that_comes_first_loses_no_job() -> None:
     for body in ("before the queue", "after its deletion"):
         broker.cli("produce", "-t", "early", stdin=body)
@@ -70,10 +76,10 @@ def a_tool_that_replaces_all_settings_keeps_the_queue() -> None:
 def a_queue_that_lacks_a_topic_stays_visible() -> None:
     create_queue(broker, "torn", broker.login).put({"body": "now"}, {"body": "later", "delay_ms": 3600000})
     await_counts(broker, "torn", [1, 0, 1, 0])
-    cli("topics delete torn.dead")
+    tear_off(broker, "torn.dead")
     assert in_metrics(broker, "torn")[:4] == [1, 0, 1, None]
     cli("queues create torn")
-    cli("topics delete torn")
+    delete_only_the_jobs("torn")
     assert cli("queues list").count("torn") == 1
     assert [(one["name"], one["complete"]) for one in broker.get("/queues?find=torn")["queues"]] == [("torn", False)]
     cli("queues create torn")
@@ -83,7 +89,7 @@ def a_queue_that_lacks_a_topic_stays_visible() -> None:
 def deleting_topics_by_a_file_spares_queues() -> None:
     cli("queues create spared.whole")
     cli("queues create spared.torn")
-    cli("topics delete spared.torn")
+    delete_only_the_jobs("spared.torn")
     cli("topics create spared.plain")
     grant(broker.client(), "alice", "DELETE Topic spared.whole", "DELETE Topic spared.whole.", "DELETE Topic spared.plain")
     for command in (cli, alice):  # alice cannot see which topics belong to a queue

@@ -12,7 +12,7 @@ from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
 from tests.harness.openapi import Description
 from tests.harness.penstock import BUILD, run, wait_for
-from tests.harness.queue_client import QueueClient, create_queue
+from tests.harness.queue_client import QueueClient, create_queue, tear_off
 from tests.harness.redriving import HoldingProxy
 from tests.harness.relaying import HOUR, RelayBroker, read, scheduled, send, values
 from tests.harness.share_client import SETTINGS, stored, topic_id
@@ -103,7 +103,7 @@ def other_topics_and_groups_are_left_alone() -> None:
         assert (broker.ask("PUT", "/queues/" + name, {})[0], broker.ask("DELETE", "/queues/" + name)[0]) == (409, 404), name
     assert broker.cli("export") == before
     queues("create mixed")
-    assert client.delete_topic("mixed.dead") == 0
+    tear_off(broker, "mixed.dead")
     create(client, "mixed.dead")
     assert "incomplete" in refusal("queues send mixed x") and "in use" in refusal("queues create mixed")
     queues("delete mixed")
@@ -183,7 +183,10 @@ def weeks_without_a_worker_lose_no_rule_and_no_job_silently() -> None:
     worker, client = create_queue(broker, "late"), broker.client()
     worker.put({"body": "old"}, {"body": "delayed", "delay_ms": 20 * 24 * HOUR})
     queues("create idle")
-    broker.cli("groups", "delete", "idle")
+    for state in ("incomplete", "ready"):  # an earlier release let users delete the group
+        assert alter(client, GROUP, "idle", {"penstock.queue.state": state})[0] == 0
+        broker.ask("DELETE", "/groups/idle")
+    assert not broker.get("/groups?find=idle")["groups"]
     assert alter(client, GROUP, "unused", {"penstock.share.order": "key"})[0] == 0
     days = itertools.count(15)
     broker.shift_clock(15 * 24 * HOUR)
@@ -191,7 +194,7 @@ def weeks_without_a_worker_lose_no_rule_and_no_job_silently() -> None:
     broker.shift_clock(23 * 24 * HOUR)
     assert worker.finish(1) == ["delayed"]
     letter, = wait_for(lambda: broker.get("/queues/late/dead-letters")["dead_letters"], "the dead letter", 60)
-    assert letter["missing"] and broker.has_logged("coordinator.share.lost")
+    assert letter["body"] == "old" and broker.has_logged("coordinator.share.lost")
     wait_for(lambda: broker.shift_clock(next(days) * 48 * HOUR) or own_settings(broker.client(), GROUP, "unused") == {}, "settings to expire", 60)
     assert broker.get("/queues/idle")["complete"]
 

@@ -423,7 +423,8 @@ void api_handle_alter_configs(struct call *call)
         call_fail(call, "out of memory");
         return;
     }
-    alteration->extras = (struct extra_changes){.call = call, .stored = respond_to_alteration};
+    alteration->extras = (struct extra_changes){
+        .call = call, .stored = respond_to_alteration, .is_check = alteration->validate_only};
     alteration->checks =
         (struct stepped){.visit = admit_altered_resource,
                          .end = in_cluster(call->env->peers) ? forward_alteration : alter_here,

@@ -1,13 +1,16 @@
 /* DeleteTopics: turns the request into metadata operations and reports their results. Thread: control. */
 #include "broker/core/api/admin/delete_topics.h"
 
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
+#include "broker/core/metadata/queue_guard.h"
 #include "broker/core/options/options.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/forward.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
+#include "broker/core/request/queue_removal.h"
 #include "broker/core/request/sliced.h"
 #include "common/repeated.h"
 #include "protocol/api.h"
@@ -60,22 +63,75 @@ static enum kafka_error authorize_deletion(const struct call *call, enum acl_ope
     return error;
 }
 
-static bool deletes_schemas_topic(const struct call *call, const struct metadata_image *image,
-                                  const struct metadata_deleted_topic *item)
+static unsigned count_named_topics(const struct call *call)
+{
+    const struct delete_topics_request *request = call->request;
+
+    return (unsigned)(call->version >= IDS_FROM ? request->topics_count : request->topic_names_count);
+}
+
+static struct metadata_deleted_topic named_topic_at(const struct call *call, unsigned index)
+{
+    const struct delete_topics_request *request = call->request;
+
+    if (call->version < IDS_FROM)
+        return (struct metadata_deleted_topic){.name = request->topic_names[index]};
+    return (struct metadata_deleted_topic){.name = request->topics[index].name,
+                                           .id = request->topics[index].topic_id};
+}
+
+/* Returns the name of the queue that has its jobs in this topic, or a null string. */
+static struct str queue_of_deleted(const struct metadata_image *image,
+                                   const struct metadata_deleted_topic *item)
 {
     const struct metadata_topic *topic = find_deleted(image, item);
 
-    return topic != NULL && is_owned_schemas_topic(image, call->env->options, metadata_topic_name(topic));
+    return topic != NULL && topic_is_of_queue(image, metadata_topic_name(topic), QUEUE_JOBS)
+               ? metadata_topic_name(topic)
+               : str_null();
+}
+
+static bool is_deleted_with_its_queue(const struct call *call, const struct metadata_image *image,
+                                      struct str topic)
+{
+    for (unsigned i = 0; i < count_named_topics(call); i++) {
+        const struct metadata_deleted_topic item = named_topic_at(call, i);
+        const struct metadata_topic *other = find_deleted(image, &item);
+
+        if (other != NULL && str_equal(metadata_topic_name(other), queue_name_of_topic(topic)))
+            return call_may(call, ACL_DELETE, ACL_TOPIC, metadata_topic_name(other));
+    }
+    return false;
+}
+
+/* Returns NULL, or why the registry or a queue needs the topic. */
+static const char *refusal_of_deletion(const struct call *call, const struct metadata_image *image,
+                                       const struct metadata_deleted_topic *item)
+{
+    const struct metadata_topic *topic = find_deleted(image, item);
+    const char *refusal;
+
+    if (topic == NULL)
+        return NULL;
+    if (is_owned_schemas_topic(image, call->env->options, metadata_topic_name(topic)))
+        return SCHEMAS_TOPIC_REFUSAL "It cannot be deleted.";
+    refusal =
+        queue_guard_topic_deletion(image, metadata_topic_name(topic),
+                                   str_is_null(item->name) && count_named_topics(call) == 1, call->arena);
+    return refusal == NULL || is_deleted_with_its_queue(call, image, metadata_topic_name(topic)) ? NULL
+                                                                                                 : refusal;
 }
 
 static void admit_deletion(const struct call *call, enum acl_operation operation,
                            const struct metadata_image *image, struct metadata_deleted_topic *item)
 {
+    const char *refusal = refusal_of_deletion(call, image, item);
+
     item->error = authorize_deletion(call, operation, image, item);
     item->error_text = "Topic authorization failed.";
-    if (item->error == KAFKA_NONE && deletes_schemas_topic(call, image, item)) {
+    if (item->error == KAFKA_NONE && refusal != NULL) {
         item->error = KAFKA_POLICY_VIOLATION;
-        item->error_text = SCHEMAS_TOPIC_REFUSAL "It cannot be deleted.";
+        item->error_text = refusal;
     }
 }
 
@@ -124,6 +180,7 @@ struct topic_deletion {
     struct delete_topics_response response;
     struct forwarding forwarding; /* in a cluster */
     uint32_t forwarded_count;
+    struct queue_removal queues; /* those that have lost the topic of their jobs */
 };
 
 /* From this version on clients know THROTTLING_QUOTA_EXCEEDED. */
@@ -170,31 +227,44 @@ static bool add_deleted(struct call *call, struct sliced *sliced, uint32_t from,
     return true;
 }
 
+/* ---- the rest of a queue goes with the topic of its jobs ---- */
+
+static void respond_after_queue_removal(struct queue_removal *removal)
+{
+    call_respond(removal->call, &CONTAINER_OF(removal, struct topic_deletion, queues)->response);
+}
+
+/* Returns false if the deletion has taken no queue's topic. Otherwise the response follows later. */
+static bool remove_deleted_queues(struct call *call, struct topic_deletion *deletion)
+{
+    const struct delete_topics_response *response = &deletion->response;
+    struct queue_removal *removal = &deletion->queues;
+
+    for (int32_t i = 0; i < response->responses_count; i++) {
+        const struct metadata_deleted_topic item = {.name = response->responses[i].name,
+                                                    .id = response->responses[i].topic_id};
+        struct str queue = queue_of_deleted(deletion->image, &item);
+
+        if (response->responses[i].error_code == KAFKA_NONE && !str_is_null(queue))
+            removal->names[removal->count++] = queue;
+    }
+    removal->call = call;
+    removal->done = respond_after_queue_removal;
+    return removal->count > 0 && call->env->remove_queues(call->env->queue_remover, removal);
+}
+
 static void end_deletion(struct call *call, struct sliced *sliced)
 {
-    call_respond(call, &CONTAINER_OF(sliced, struct topic_deletion, sliced)->response);
+    struct topic_deletion *deletion = CONTAINER_OF(sliced, struct topic_deletion, sliced);
+
+    if (!remove_deleted_queues(call, deletion))
+        call_respond(call, &deletion->response);
 }
 
-static unsigned count_named_topics(const struct call *call)
-{
-    const struct delete_topics_request *request = call->request;
+/* ---- in a cluster: the broker refuses the topics that are needed, and the controller gets the other topics
+ * ---- */
 
-    return (unsigned)(call->version >= IDS_FROM ? request->topics_count : request->topic_names_count);
-}
-
-static struct metadata_deleted_topic named_topic_at(const struct call *call, unsigned index)
-{
-    const struct delete_topics_request *request = call->request;
-
-    if (call->version < IDS_FROM)
-        return (struct metadata_deleted_topic){.name = request->topic_names[index]};
-    return (struct metadata_deleted_topic){.name = request->topics[index].name,
-                                           .id = request->topics[index].topic_id};
-}
-
-/* ---- in a cluster: the broker refuses _schemas, and the controller gets the other topics ---- */
-
-bool deletion_names_schemas_topic(struct call *call)
+bool deletion_names_owned_topic(struct call *call)
 {
     const struct metadata_image *image;
 
@@ -204,10 +274,26 @@ bool deletion_names_schemas_topic(struct call *call)
     for (unsigned i = 0; i < count_named_topics(call); i++) {
         const struct metadata_deleted_topic item = named_topic_at(call, i);
 
-        if (image == NULL || deletes_schemas_topic(call, image, &item))
+        if (image == NULL || refusal_of_deletion(call, image, &item) != NULL ||
+            !str_is_null(queue_of_deleted(image, &item)))
             return true;
     }
     return false;
+}
+
+static struct str keep_forwarded_text(struct arena *arena, struct str text)
+{
+    return str_is_null(text) ? text : str_of(arena_str_dup(arena, text));
+}
+
+/* The controller's response is valid only during the callback. */
+static void keep_forwarded_deletion(struct arena *arena,
+                                    const struct delete_topics_response_deletable_topic_result *from,
+                                    struct delete_topics_response_deletable_topic_result *to)
+{
+    *to = *from;
+    to->name = keep_forwarded_text(arena, from->name);
+    to->error_message = keep_forwarded_text(arena, from->error_message);
 }
 
 static void other_deletions_forwarded(struct forwarding *forwarding, enum kafka_error error, const void *body)
@@ -219,9 +305,11 @@ static void other_deletions_forwarded(struct forwarding *forwarding, enum kafka_
     if (error == KAFKA_NONE) {
         response->throttle_time_ms = theirs->throttle_time_ms;
         for (int32_t i = 0; i < theirs->responses_count && (uint32_t)i < deletion->forwarded_count; i++)
-            response->responses[response->responses_count++] = theirs->responses[i];
+            keep_forwarded_deletion(forwarding->call->arena, &theirs->responses[i],
+                                    &response->responses[response->responses_count++]);
     }
-    forward_respond(forwarding, error, response);
+    if (error != KAFKA_NONE || !remove_deleted_queues(forwarding->call, deletion))
+        forward_respond(forwarding, error, response);
 }
 
 /* Returns false if memory runs out. */
@@ -237,7 +325,7 @@ static bool forward_other_deletions(struct call *call, struct topic_deletion *de
     rest->timeout_ms = request->timeout_ms;
     rest->topics_count = rest->topic_names_count = 0;
     for (unsigned i = 0; i < count; i++) {
-        if (deletes_schemas_topic(call, deletion->image, &deletion->topics[i])) {
+        if (refusal_of_deletion(call, deletion->image, &deletion->topics[i]) != NULL) {
             admit_deletion(call, operation, deletion->image, &deletion->topics[i]);
             add_deleted(call, &deletion->sliced, i, i + 1);
         } else if (call->version >= IDS_FROM) {
@@ -273,7 +361,9 @@ void api_handle_delete_topics(struct call *call)
     deletion->image = call_image(call);
     deletion->topics = arena_array(call->arena, count, sizeof *deletion->topics);
     deletion->response.responses = arena_array(call->arena, count, sizeof *deletion->response.responses);
-    if (deletion->image == NULL || deletion->topics == NULL || deletion->response.responses == NULL)
+    deletion->queues.names = arena_array(call->arena, count, sizeof *deletion->queues.names);
+    if (deletion->image == NULL || deletion->topics == NULL || deletion->queues.names == NULL ||
+        deletion->response.responses == NULL)
         goto fail;
     for (unsigned i = 0; i < count; i++)
         deletion->topics[i] = named_topic_at(call, i);

@@ -5,6 +5,7 @@
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "broker/core/metadata/configs/topic_links.h"
+#include "broker/core/metadata/queue_guard.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
@@ -466,6 +467,14 @@ static bool spares_schemas_topic(const struct extra_changes *changes,
     return fault == NULL || refuse_extras(resource, KAFKA_POLICY_VIOLATION, fault);
 }
 
+static bool spares_queue(const struct extra_changes *changes, struct metadata_altered_resource *resource)
+{
+    const char *refusal =
+        queue_guard_settings(changes->image, resource, changes->is_check, changes->call->arena);
+
+    return refusal == NULL || refuse_extras(resource, KAFKA_POLICY_VIOLATION, refusal);
+}
+
 static bool concerns_extras(const struct extra_changes *changes,
                             const struct metadata_altered_resource *resource, bool is_new)
 {
@@ -602,7 +611,7 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
         return NULL;
     }
     change->resource = resource;
-    if ((!is_new && !admit_extra_alteration(changes, change)) ||
+    if ((!is_new && (!admit_extra_alteration(changes, change) || !spares_queue(changes, resource))) ||
         !split_extra_changes(changes, change, is_new) ||
         !(resource->type == METADATA_RESOURCE_TOPIC ? check_extra_topic(changes, change)
                                                     : check_extra_group(changes, change)) ||

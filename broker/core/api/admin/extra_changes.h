@@ -21,10 +21,11 @@ struct extra_change {
     struct str users[EXTRA_CONFIG_COUNT]; /* the EXTRA_NOTE_USER of each changed value; null: none */
 };
 
-struct extra_changes { /* begins zeroed, except for `call` */
+struct extra_changes { /* begins zeroed, except for `call` and `is_check` */
     struct call *call;
     void (*stored)(struct extra_changes *changes); /* see extra_changes_store */
     struct extra_change *first;
+    bool is_check; /* the request only validates its changes */
 
     /* private */
     const struct metadata_image *image;

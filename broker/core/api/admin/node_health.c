@@ -6,11 +6,14 @@
 #include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/acls.h"
+#include "broker/core/metadata/configs/queue_configs.h"
+#include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/health.h"
 #include "broker/core/service/service.h"
+#include "broker/core/share/share_thread.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -143,6 +146,44 @@ static void find_missing_defaults(const struct api_env *api, struct node_health 
     buf_free(&text);
 }
 
+static void find_broken_queues(const struct api_env *api, struct node_health *health)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    struct str name;
+
+    for (unsigned cursor = 0; queue_next(image, &cursor, &name);) {
+        if (!queue_keeps_dead_letters(image, name))
+            node_problem_add(health, CHECK_QUEUE_INCOMPLETE,
+                             "the queue %.*s is incomplete: complete it with `penstock queues create %.*s`, "
+                             "or remove it with `penstock queues delete %.*s`",
+                             STR_FORMAT(name), STR_FORMAT(name), STR_FORMAT(name));
+        else if (queue_links_are_stopped(image, api->authorizer, name))
+            node_problem_add(health, CHECK_QUEUE_BLOCKED,
+                             "the creator of the queue %.*s has lost a permission: grant it again, or take "
+                             "the queue over with `penstock queues create %.*s`",
+                             STR_FORMAT(name), STR_FORMAT(name));
+    }
+    metadata_release(image);
+}
+
+static void find_troubled_queues(struct shares *shares, struct node_health *health)
+{
+    int64_t now_ms = shares_time_ms(shares);
+    struct found_trouble found;
+
+    if (queue_trouble_find(&shares->troubles, TROUBLE_DEAD_LETTERS, now_ms, &found))
+        node_problem_add(health, CHECK_QUEUE_BLOCKED, "the queue %s cannot write its dead letters: %s",
+                         found.queue, found.advice);
+    if (queue_trouble_find(&shares->troubles, TROUBLE_BLOCKED, now_ms, &found))
+        node_problem_add(health, CHECK_QUEUE_BLOCKED, "the queue %s holds up new jobs: %s", found.queue,
+                         found.advice);
+    if (queue_trouble_find(&shares->troubles, TROUBLE_AT_LIMIT, now_ms, &found))
+        node_problem_add(health, CHECK_QUEUE_AT_LIMIT,
+                         "the queue %s is at its limit of running jobs: raise it with `penstock queues set "
+                         "%s --max-running N`",
+                         found.queue, found.queue);
+}
+
 void node_health_read(const struct api_env *api, struct node_health *health)
 {
     find_missing_defaults(api, health);
@@ -151,6 +192,9 @@ void node_health_read(const struct api_env *api, struct node_health *health)
     find_losses(api->logs, health);
     find_failed_cleanup(api->logs, health);
     find_unenforced_acls(api, health);
+    find_broken_queues(api, health);
+    if (api->shares != NULL)
+        find_troubled_queues(api->shares, health);
     FOR_EACH_SERVICE (row, service_rows(api)) {
         if (row->service->node_health != NULL)
             row->service->node_health(api, health);

@@ -6,7 +6,11 @@
 #include "broker/core/security/audit.h"
 #include "protocol/error_codes.h"
 
+#include "broker/core/metadata/configs/queue_configs.h"
+#include "broker/core/metadata/queue_guard.h"
 #include "broker/core/peers/in_cluster.h"
+#include "broker/core/request/lookup.h"
+#include "common/minmax.h"
 #include "msg/delete_records.h"
 
 #include <inttypes.h>
@@ -31,9 +35,28 @@ struct record_deletion {
     int64_t deadline_us;
 };
 
-static enum kafka_error delete_from(struct call *call, struct str topic,
-                                    const struct delete_records_request_partition *want, int64_t *ret_start)
+/* Returns false, and words the refusal, if a queue may still need some of the records. */
+static bool spares_jobs(struct call *call, struct partition *partition, int64_t offset,
+                        struct str *ret_refusal)
 {
+    const struct metadata_image *image;
+    struct log_offsets offsets;
+
+    if (!partition_offsets(partition, &offsets) || (offset == -1 ? offsets.high_watermark : offset) <=
+                                                       max_i64(offsets.start, partition_kept_from(partition)))
+        return true;
+    image = metadata_acquire(call->env->metadata);
+    *ret_refusal = str_of(queue_guard_record_deletion(image, partition_topic(partition), call->arena));
+    metadata_release(image);
+    return str_is_null(*ret_refusal);
+}
+
+static enum kafka_error delete_from(struct call *call, struct str topic,
+                                    const struct delete_records_request_partition *want,
+                                    struct delete_records_response_partition_result *result,
+                                    int64_t *ret_start)
+{
+    bool purges = ((const struct delete_records_request *)call->request)->purges_queue;
     struct partition *partition;
     struct log_config config;
     enum kafka_error error;
@@ -48,10 +71,12 @@ static enum kafka_error delete_from(struct call *call, struct str topic,
         error = KAFKA_KAFKA_STORAGE_ERROR;
     else if (!partition_is_led(partition))
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    else if (config.compact && !config.delete_expired)
+    else if ((config.compact && !config.delete_expired) ||
+             (!purges && !spares_jobs(call, partition, want->offset, &result->refusal)))
         error = KAFKA_POLICY_VIOLATION;
     else
-        error = error_of_status(partition_raise_start(partition, want->offset, ret_start));
+        error = error_of_status(partition_raise_start(partition, purges ? -1 : want->offset, ret_start));
+    result->is_purged = purges && error == KAFKA_NONE;
     if (error == KAFKA_NONE) {
         audit_change(call->principal, "records.deleted", "topic=\"%.*s\" partition=%d before_offset=%" PRId64,
                      STR_FORMAT(topic), want->partition_index, *ret_start);
@@ -128,7 +153,7 @@ static void delete_from_next_partition(struct record_deletion *deletion,
     int64_t start = -1;
 
     part->partition_index = topic->partitions[k].partition_index;
-    part->error_code = delete_from(deletion->call, topic->name, &topic->partitions[k], &start);
+    part->error_code = delete_from(deletion->call, topic->name, &topic->partitions[k], part, &start);
     part->low_watermark = part->error_code == KAFKA_NONE ? start : -1;
     if (part->error_code == KAFKA_NONE)
         deletion->awaited[deletion->awaited_count++] = (struct raised_start){topic->name, start, part};
@@ -193,7 +218,7 @@ static bool prepare_deletion(struct record_deletion *deletion, const struct dele
     return deletion->awaited != NULL;
 }
 
-void api_handle_delete_records(struct call *call)
+static void begin_record_deletion(struct call *call)
 {
     const struct delete_records_request *request = call->request;
     struct record_deletion *deletion = arena_alloc_zero(call->arena, sizeof *deletion);
@@ -206,4 +231,28 @@ void api_handle_delete_records(struct call *call)
     }
     call->state = deletion;
     delete_records_in_steps(call);
+}
+
+/* The delayed jobs of a queue are purged by deleting their records, and the others in the share group. */
+static void begin_queue_purge(struct call *call)
+{
+    const struct delete_records_request *request = call->request;
+    const struct metadata_image *image = call_image(call);
+
+    if (image == NULL)
+        call_fail(call, "out of memory");
+    else if (request->topics_count != 1 || request->topics->partitions_count != 1)
+        call_refuse(call, KAFKA_INVALID_REQUEST);
+    else if (topic_is_of_queue(image, request->topics->name, QUEUE_DELAYED))
+        begin_record_deletion(call);
+    else
+        api_handle_purge_jobs(call);
+}
+
+void api_handle_delete_records(struct call *call)
+{
+    if (((const struct delete_records_request *)call->request)->purges_queue)
+        begin_queue_purge(call);
+    else
+        begin_record_deletion(call);
 }

@@ -1,6 +1,7 @@
 /* DescribeGroups, ListGroups, DeleteGroups. Each request may involve several shards. */
 #include "broker/core/api/group/share_change_run.h"
 #include "broker/core/group/group_requests.h"
+#include "broker/core/metadata/queue_guard.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/coordinator_call.h"
 #include "broker/core/request/handlers.h"
@@ -144,6 +145,9 @@ static void share_group_deleted(struct share_change_run *run, enum kafka_error e
 {
     struct groups_deletion *deletion = CONTAINER_OF(run, struct groups_deletion, run);
 
+    if (error == KAFKA_POLICY_VIOLATION)
+        deletion->response.results[deletion->index].refusal =
+            str_of(queue_guard_progress_refusal(run->change.group_id, run->arena));
     deletion->response.results[deletion->index++].error_code = error;
     delete_share_groups(deletion);
 }

@@ -1,6 +1,7 @@
 /* ShareGroupHeartbeat, ShareGroupDescribe: the members of share groups (KIP-932). */
 #include "broker/core/api/group/group_feature.h"
 #include "broker/core/api/group/share_change_run.h"
+#include "broker/core/api/group/share_check_run.h"
 #include "broker/core/group/share/share.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/coordinator_call.h"
@@ -45,6 +46,8 @@ static void share_heartbeat_end(struct call_series *series)
 
     if (heartbeat->needs_state)
         share_change_initialize(series->call->env, heartbeat->request->group_id);
+    else if (heartbeat->needs_check)
+        share_check_start(series->call->env, heartbeat->request->group_id);
     call_respond_prepared(series->call);
 }
 

@@ -2,6 +2,7 @@
  * members. */
 #include "broker/core/api/group/group_feature.h"
 #include "broker/core/api/group/share_change_run.h"
+#include "broker/core/metadata/queue_guard.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/security/audit.h"
@@ -25,6 +26,13 @@ struct offsets_change {
 static struct str share_error_text(enum kafka_error error)
 {
     return error == KAFKA_NONE ? str_null() : str_of(kafka_error_text(error));
+}
+
+static struct str share_change_error_text(const struct share_change_run *run, enum kafka_error error)
+{
+    return error == KAFKA_POLICY_VIOLATION
+               ? str_of(queue_guard_progress_refusal(run->change.group_id, run->arena))
+               : share_error_text(error);
 }
 
 /* Returns the error for the whole request. */
@@ -75,7 +83,7 @@ static void share_offsets_altered(struct share_change_run *run, enum kafka_error
 
     CALL_RESPONSE(alter_share_group_offsets_response, response);
     response.error_code = error;
-    response.error_message = share_error_text(error);
+    response.error_message = share_change_error_text(run, error);
     response.responses = change->topics;
     response.responses_count = error == KAFKA_NONE ? request->topics_count : 0;
     for (int32_t i = 0; i < response.responses_count; i++) {
@@ -200,7 +208,7 @@ static void share_offsets_deleted(struct share_change_run *run, enum kafka_error
 
     CALL_RESPONSE(delete_share_group_offsets_response, response);
     response.error_code = error;
-    response.error_message = share_error_text(error);
+    response.error_message = share_change_error_text(run, error);
     response.responses = change->topics;
     response.responses_count = error == KAFKA_NONE ? request->topics_count : 0;
     for (int32_t i = 0; i < response.responses_count; i++) {

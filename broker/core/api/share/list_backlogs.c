@@ -2,6 +2,7 @@
  * needs Describe on both. */
 #include "broker/core/request/call.h"
 #include "broker/core/request/handlers.h"
+#include "broker/core/request/lookup.h"
 #include "broker/core/share/backlog.h"
 
 #include "msg/list_offsets.h"
@@ -18,11 +19,15 @@ struct backlog_listing {
 static void finish_listed_backlog(struct call *call, struct share_backlog *backlog,
                                   struct list_offsets_response_partition_response *ret)
 {
+    const struct metadata_image *image = call_image(call);
+
     if (call->is_disconnected || user_workers_are_stopping(call->env->user_workers))
         backlog->error = KAFKA_REQUEST_TIMED_OUT;
     share_backlog_add_log(backlog, clock_wall_ms(call->env->clock));
     partition_unref(backlog->source);
     ret->error_code = backlog->error;
+    ret->is_paused =
+        image != NULL && extra_config_number(image, EXTRA_GROUP_QUEUE_PAUSED, backlog->group) != 0;
     if (backlog->error != KAFKA_NONE)
         return;
     ret->ready = backlog->ready;

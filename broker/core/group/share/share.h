@@ -6,6 +6,7 @@
  *   share_heartbeat.c  ShareGroupHeartbeat: joining, changes, leaving
  *   share_assign.c     the group epoch and the target assignment
  *   share_change.c     initializes, resets and deletes the state of partitions
+ *   state_check.c      finds the partitions whose state is lost
  *   share_records.c    the records
  *   share_group.c      the data structures
  *
@@ -26,6 +27,7 @@ extern const struct group_protocol share_protocol;
 struct share_heartbeat {
     const struct share_group_heartbeat_request *request;
     bool needs_state; /* out: the caller should run a SHARE_CHANGE_INITIALIZE (share_change.h) */
+    bool needs_check; /* out: the caller should check the state (state_check.h) */
 };
 
 /* Body: struct share_heartbeat. Responds with a share_group_heartbeat_response, also for errors that the

@@ -3,6 +3,7 @@
 #include "broker/core/group/core/offset_requests.h"
 #include "broker/core/group/share/share.h"
 #include "broker/core/metadata/image/image.h"
+#include "broker/core/metadata/queue_guard.h"
 #include "broker/core/security/audit.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -129,6 +130,29 @@ static bool deletes_state(const struct share_change *change)
     return change->kind == SHARE_CHANGE_DELETE_TOPICS || change->kind == SHARE_CHANGE_DELETE_GROUP;
 }
 
+/* A queue's creator may only let the group begin new partitions at their first record. */
+static bool would_damage_queue(const struct shard *shard, const struct share_group *share,
+                               const struct share_change *change)
+{
+    const struct metadata_topic *jobs =
+        shard->image == NULL ? NULL : queue_guard_progress(shard->image, change->group_id);
+
+    if (jobs == NULL || change->kind == SHARE_CHANGE_INITIALIZE)
+        return false;
+    if (deletes_state(change))
+        return change->kind == SHARE_CHANGE_DELETE_GROUP ||
+               partition_set_find(&change->topics, &jobs->id, 0) != NULL;
+    for (uint32_t i = 0; i < change->item_count; i++) {
+        const struct share_state_item *item = &change->items[i];
+        bool has_state =
+            share != NULL && partition_set_find(&share->initialized, &jobs->id, item->partition) != NULL;
+
+        if (uuid_equal(&item->topic_id, &jobs->id) && (has_state || item->start_offset != 0))
+            return true;
+    }
+    return false;
+}
+
 static enum kafka_error check_share_change(const struct shard *shard, const struct share_group *share,
                                            const struct share_change *change)
 {
@@ -136,6 +160,8 @@ static enum kafka_error check_share_change(const struct shard *shard, const stru
         return KAFKA_GROUP_ID_NOT_FOUND;
     if (share != NULL && change->kind != SHARE_CHANGE_INITIALIZE && share->member_count > 0)
         return KAFKA_NON_EMPTY_GROUP;
+    if (would_damage_queue(shard, share, change))
+        return KAFKA_POLICY_VIOLATION;
     if (share != NULL && (change->kind == SHARE_CHANGE_INITIALIZE ? !share_needs_initialization(shard, share)
                                                                   : share->change != NULL))
         return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
@@ -179,6 +205,7 @@ static void record_intention(struct shard *shard, struct share_group *share, str
         change->items[i].error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
     share->change = change;
+    share->state_check = NULL;
     share->change_bars_joins = change->kind != SHARE_CHANGE_INITIALIZE;
     change->has_begun = true;
 }

@@ -47,6 +47,12 @@ bool share_needs_initialization(const struct shard *shard, const struct share_gr
     return share->lacks_state && share->change == NULL && shard_time_ms(shard) >= share->retry_ms;
 }
 
+bool share_state_check_is_due(const struct shard *shard, const struct share_group *share)
+{
+    return share->change == NULL && share->initialized.count > 0 &&
+           shard_time_ms(shard) >= share->next_check_ms;
+}
+
 /* ---- members ---- */
 
 struct share_member *share_member_find(const struct share_group *share, struct str id)

@@ -11,6 +11,7 @@
 #define SHARE_EPOCH_LEFT (-1)
 
 struct share_change;
+struct share_state_check;
 
 struct share_member {
     struct share_group *share;
@@ -48,6 +49,9 @@ struct share_group {
     const struct share_change *change; /* the one that is under way, or NULL */
     bool change_bars_joins;            /* `change` is a reset or a deletion */
     int64_t retry_ms;                  /* monotonic: no initialization begins before this time */
+    /* The check of the state that is under way (state_check.h), or NULL. A change ends it. */
+    const struct share_state_check *state_check;
+    int64_t next_check_ms; /* monotonic: no check begins before this time */
 };
 
 #define SHARE_MEMBER(at) CONTAINER_OF(at, struct share_member, link)
@@ -57,6 +61,7 @@ struct share_group *share_group_new(struct shard *shard, struct group *group);
 void share_group_free(struct shard *shard, struct share_group *share);
 /* Returns true if a SHARE_CHANGE_INITIALIZE would begin now. */
 bool share_needs_initialization(const struct shard *shard, const struct share_group *share);
+bool share_state_check_is_due(const struct shard *shard, const struct share_group *share);
 
 /* Returns NULL if there is no such member. */
 struct share_member *share_member_find(const struct share_group *share, struct str id);

@@ -233,6 +233,7 @@ void share_group_heartbeat(struct shard *shard, struct shard_request *request)
     } else {
         serve_share_member(&heartbeat);
         call->needs_state = heartbeat.share != NULL && share_needs_initialization(shard, heartbeat.share);
+        call->needs_check = heartbeat.share != NULL && share_state_check_is_due(shard, heartbeat.share);
     }
     arena_clear(shard->scratch);
 }

@@ -42,6 +42,9 @@ static const struct {
     [LOSS_END_MISSING] = {"end_missing", "the log had lost its end, as after a power cut"},
     [LOSS_FOLDER_MISSING] = {"folder_missing", "no log directory had the partition's folder"},
     [LOSS_START_MISSING] = {"start_missing", "another program removed the oldest segments"},
+    [LOSS_SHARE_STATE] =
+        {"share_state_missing",
+         "a queue or a share group had lost its progress and began again, so it may repeat finished records"},
     [LOSS_OTHER] = {"other", "a later release has found this loss"},
     [LOSS_TRUNCATED] = {"truncated", "the replica gave up committed records that its leader lacks"},
     [LOSS_UNLISTED] = {"unlisted", "there were more losses than the list holds"},

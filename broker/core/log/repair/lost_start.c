@@ -13,7 +13,7 @@ static bool may_lose_start(struct log *log)
     struct log_config config = log_config_of(log);
 
     return config.delete_expired && !config.compact && !config.cleanup_paused && !config.schedules &&
-           !config.uploads && log->remote.start < 0;
+           !config.holds_jobs && !config.uploads && log->remote.start < 0;
 }
 
 int64_t log_lost_start_end(struct log *log)

@@ -192,3 +192,13 @@ void link_end_describe(const struct link_end *end, const struct metadata_image *
         ret->user = ret->room.full_name;
     ret->problem = topic_link_problem(link_end_state(end, image, authorizer));
 }
+
+bool queue_links_are_stopped(const struct metadata_image *image, const struct authorizer *authorizer,
+                             struct str name)
+{
+    char room[QUEUE_TOPIC_BYTES];
+    struct str delay_topic = queue_topic_name(name, QUEUE_DELAYED, room);
+
+    return topic_link_state(image, authorizer, EXTRA_TOPIC_DELIVER_TO, delay_topic) != LINK_ALLOWED ||
+           dead_letter_link_state(image, authorizer, name, name) != LINK_ALLOWED;
+}

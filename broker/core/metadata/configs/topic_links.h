@@ -48,6 +48,10 @@ bool topic_link_is_unbound(const struct metadata_image *image, enum extra_config
  * the arena, or null if out of memory. */
 struct str topic_link_binding(const struct metadata_image *image, struct str topic, struct arena *arena);
 
+/* Returns whether the user for whom a queue moves its delayed jobs or dead letters may no longer do so. */
+bool queue_links_are_stopped(const struct metadata_image *image, const struct authorizer *authorizer,
+                             struct str name);
+
 /* ---- the links of a topic ---- */
 
 struct link_end {

@@ -28,16 +28,27 @@ static bool is_span_skipped(const struct span *span)
     return span->state == RECORD_ARCHIVED && span->delivery_count == 0;
 }
 
-static bool is_span_ready(const struct span *span)
+static bool is_span_due(const struct span *span)
 {
     return span->state == RECORD_AVAILABLE && span->due_ms == 0 && !span->is_behind_key;
+}
+
+static bool is_span_waiting_suspect(const struct span *span)
+{
+    return is_span_due(span) && span->cause == CAUSE_TIMED_OUT && !span->is_admitted;
+}
+
+static bool is_span_ready(const struct span *span)
+{
+    return is_span_due(span) && !is_span_waiting_suspect(span);
 }
 
 static bool are_spans_alike(const struct span *a, const struct span *b)
 {
     return a->state == b->state && a->delivery_count == b->delivery_count && a->owner == b->owner &&
            a->due_ms == b->due_ms && a->cause == b->cause && a->is_dirty == b->is_dirty &&
-           a->is_behind_key == b->is_behind_key && a->reason == NULL && b->reason == NULL;
+           a->is_behind_key == b->is_behind_key && a->is_admitted == b->is_admitted && a->reason == NULL &&
+           b->reason == NULL;
 }
 
 static bool is_receipt_owner(uint64_t owner)
@@ -72,8 +83,11 @@ static void add_span_to_sums(struct in_flight *flight, const struct span *span, 
 
     flight->by_state[span->state] += size;
     flight->entries += is_span_finished(span) ? sign : size;
+    flight->admitted += span->is_admitted ? size : 0;
     if (is_span_ready(span))
         flight->ready += size;
+    else if (is_span_waiting_suspect(span))
+        flight->suspects += size;
     else if (span->state == RECORD_AVAILABLE && span->due_ms != 0)
         flight->delayed += size;
 }
@@ -94,6 +108,8 @@ static void end_span_change(struct in_flight *flight, struct span *span)
     span->marks = marks_by_state[span->state] | SPAN_UNSETTLED;
     if (is_span_ready(span))
         span->marks |= SPAN_READY;
+    if (is_span_waiting_suspect(span))
+        span->marks |= SPAN_SUSPECT;
     if (span->is_dirty)
         span->marks |= SPAN_DIRTY;
     span_tree_update(span);
@@ -274,13 +290,16 @@ static struct span span_of_stored(const struct state_batch *batch, int64_t limit
         span.reason = (char *)(uintptr_t)batch->reason.at;
         span.reason_length = (uint16_t)min_size(batch->reason.length, REASON_BYTES_MAX);
     }
-    if (span.state == RECORD_AVAILABLE)
+    if (span.state == RECORD_AVAILABLE) {
         span.due_ms = batch->due_ms;
+        span.cause = batch->cause == CAUSE_TIMED_OUT ? CAUSE_TIMED_OUT : CAUSE_UNKNOWN;
+    }
     if (span.due_ms != 0 && is_receipt_owner((uint64_t)batch->lock_owner) &&
         span.delivery_count < INT16_MAX) {
         span.state = RECORD_ACQUIRED;
         span.owner = (uint64_t)batch->lock_owner;
         span.delivery_count++;
+        span.is_admitted = span.cause == CAUSE_TIMED_OUT;
     }
     return span;
 }
@@ -311,6 +330,7 @@ static void move_span(struct in_flight *flight, struct span *span, enum record_s
     span->cause = CAUSE_UNKNOWN;
     clear_span_reason(flight, span);
     span->owner = 0;
+    span->is_admitted = false;
     span->due_ms = 0;
     span->is_dirty = flight->is_dirty = true;
     if (state != RECORD_AVAILABLE)
@@ -348,6 +368,29 @@ static void release_span(struct in_flight *flight, struct span *span, int64_t du
     }
     move_span(flight, span, RECORD_AVAILABLE);
     set_span_due(flight, span, due_ms);
+}
+
+/* Call it after the release of a span whose worker has gone silent. */
+static void note_silent_worker(struct in_flight *flight, struct span *span)
+{
+    if (span->state != RECORD_AVAILABLE || !flight->rules->isolates_suspects ||
+        span->delivery_count + 1 < flight->rules->delivery_count_limit)
+        return;
+    begin_span_change(flight, span);
+    span->cause = CAUSE_TIMED_OUT;
+    end_span_change(flight, span);
+}
+
+void in_flight_admit_suspect(struct in_flight *flight)
+{
+    struct span *span = in_flight_next(flight, flight->start, SPAN_SUSPECT);
+
+    if (span == NULL)
+        return;
+    span = cut_span(flight, span->first, span->first);
+    begin_span_change(flight, span);
+    span->is_admitted = true;
+    end_span_change(flight, span);
 }
 
 void in_flight_extend(struct in_flight *flight, int64_t last)
@@ -459,6 +502,7 @@ void in_flight_release_all(struct in_flight *flight, uint64_t owner)
             continue;
         flight->counts->released += (uint64_t)span_size(span);
         release_span(flight, span, 0);
+        note_silent_worker(flight, span);
     }
 }
 
@@ -472,6 +516,7 @@ void in_flight_tick(struct in_flight *flight, int64_t now_ms)
             continue;
         flight->counts->timed_out += (uint64_t)span_size(span);
         release_span(flight, span, backoff_end_ms(flight->rules, span, now_ms));
+        note_silent_worker(flight, span);
         if (span->state == RECORD_ARCHIVING)
             span->cause = CAUSE_TIMED_OUT;
     }
@@ -599,9 +644,13 @@ static void acknowledge_held_span(struct in_flight *flight, struct span *span, i
     int64_t retry_ms = options->delay_ms > 0 ? now_ms + options->delay_ms + 1 : 0;
 
     if (type == ACK_UNDO) {
+        bool is_suspect = span->is_admitted;
+
         move_span(flight, span, RECORD_AVAILABLE);
         span->delivery_count--;
         set_span_due(flight, span, retry_ms);
+        if (is_suspect)
+            note_silent_worker(flight, span);
     } else if (type == ACK_RENEW) {
         span->is_dirty = flight->is_dirty = true;
         set_span_due(flight, span,

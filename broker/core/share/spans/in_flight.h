@@ -34,6 +34,7 @@ struct delivery_rules {
     int32_t delivery_count_limit;
     int32_t max_record_locks;
     bool has_dead_letters;
+    bool isolates_suspects; /* see in_flight_admit_suspect */
     unsigned backoff_count;
     int32_t
         backoff_ms[BACKOFF_STEPS_MAX]; /* after the first delivery, the second, ...; the last one repeats */
@@ -55,6 +56,8 @@ struct in_flight {
     int64_t by_state[RECORD_ARCHIVED + 1]; /* offsets */
     int64_t ready;                         /* available offsets that may be acquired now */
     int64_t delayed;                       /* available offsets in their back-off */
+    int64_t suspects;                      /* available offsets that wait only to be admitted */
+    int64_t admitted;                      /* available or acquired offsets */
     int64_t entries;
     int64_t entries_max;             /* how many the memory allows; 0: any number */
     int64_t reason_bytes;            /* of all spans */
@@ -85,7 +88,7 @@ static inline bool in_flight_lacks_memory(const struct in_flight *flight)
 /* Returns the number of available offsets that wait only for an earlier record with their key. */
 static inline int64_t in_flight_behind_keys(const struct in_flight *flight)
 {
-    return flight->by_state[RECORD_AVAILABLE] - flight->ready - flight->delayed;
+    return flight->by_state[RECORD_AVAILABLE] - flight->ready - flight->delayed - flight->suspects;
 }
 
 static inline struct str span_reason(const struct span *span)
@@ -109,6 +112,10 @@ void in_flight_set_behind_key(struct in_flight *flight, int64_t first, int64_t l
  * delivery count. */
 int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last, uint64_t owner,
                           int64_t now_ms);
+/* A record is a suspect if its worker has gone silent in the delivery before its last one. Any of the records
+ * that the worker held may have crashed it, so a suspect is not ready until it is admitted. This admits the
+ * first one, if there is any. */
+void in_flight_admit_suspect(struct in_flight *flight);
 /* Archives the offsets of the range that are available or new, and returns their number. `first` must not be
  * above the end offset. An empty range does nothing. */
 int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last);

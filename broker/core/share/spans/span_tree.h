@@ -15,6 +15,7 @@ enum span_mark {
     SPAN_ARCHIVING = 8,
     SPAN_DIRTY = 16,
     SPAN_UNSETTLED = 32, /* it may equal a neighbour */
+    SPAN_SUSPECT = 64,   /* it would be ready, but waits to be admitted (in_flight.h) */
 };
 
 /* Consecutive offsets in the same state. */
@@ -31,6 +32,7 @@ struct span {
     uint8_t cause;      /* enum archive_cause */
     bool is_dirty;      /* changed since in_flight_take_changes */
     bool is_behind_key; /* an earlier record with the same key is unfinished */
+    bool is_admitted;   /* a suspect that may be acquired, or is */
     uint8_t marks;      /* enum span_mark */
 
     /* set by the tree */

@@ -29,7 +29,7 @@ enum archive_cause {
     CAUSE_EXHAUSTED,
     CAUSE_EXPIRED,
     CAUSE_REMOVED,
-    CAUSE_TIMED_OUT, /* exhausted, by the end of its last lock */
+    CAUSE_TIMED_OUT, /* exhausted, by the end of its last lock; for an available record: it is a suspect */
     ARCHIVE_CAUSES
 };
 

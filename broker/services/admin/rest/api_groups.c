@@ -1,5 +1,7 @@
 #include "broker/services/admin/rest/api_groups.h"
 
+#include "broker/core/metadata/configs/queue_configs.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/request/env.h"
 #include "broker/services/admin/rest/group_offsets.h"
 #include "broker/services/admin/rest/group_view.h"
@@ -147,6 +149,14 @@ static bool fill_list(struct http_call *call, const struct list_groups_response 
     return measures_all || measure_rows(call, rows, list->page_count);
 }
 
+static void put_queue_of_group(struct http_call *call, struct str group)
+{
+    const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
+
+    json_put_text(&call->response_body, "queue", queue_is_in_service(image, group) ? group : str_null());
+    metadata_release(image);
+}
+
 static bool put_listed(struct http_call *call, const listed_group *group, const struct group_lag *lags,
                        int64_t deadline_us)
 {
@@ -158,6 +168,7 @@ static bool put_listed(struct http_call *call, const listed_group *group, const 
     json_put_text(&call->response_body, "group", group->group_id);
     json_put_text(&call->response_body, "protocol", group->group_type);
     json_put_text(&call->response_body, "state", group->group_state);
+    put_queue_of_group(call, group->group_id);
     json_put_number(&call->response_body, "members", view.member_count);
     put_lag(call, &view, lags, deadline_us);
     json_close(&call->response_body, '}');
@@ -262,6 +273,7 @@ void handle_get_group(struct http_call *call)
     json_put_text(to, "group", view.name);
     json_put_text(to, "protocol", view.protocol);
     json_put_text(to, "state", view.state);
+    put_queue_of_group(call, view.name);
     put_lag(call, &view, &lags, ages_deadline_us(call));
     json_put_bool(to, "can_reset", api_may(call, ACL_READ, ACL_GROUP, view.name));
     json_put_bool(to, "can_delete", api_may(call, ACL_DELETE, ACL_GROUP, view.name));
@@ -327,7 +339,8 @@ void handle_delete_group(struct http_call *call)
     if (response.results_count != 1)
         http_problem(call, 500, NULL, NULL, "the broker's response has no result for the group");
     else if (response.results[0].error_code != KAFKA_NONE)
-        http_kafka_problem(call, response.results[0].error_code, str_null(), NULL);
+        http_kafka_problem(call, response.results[0].error_code, str_items(response.results[0].refusal),
+                           NULL);
     else
         http_respond(call, 204, API_JSON);
 }

@@ -69,6 +69,8 @@ static const char *finding_link(enum health_check check, bool standalone)
     if (check == CHECK_REMOTE_MISSING || check == CHECK_BUCKET_TAKEN || check == CHECK_STORE_FAILING ||
         check == CHECK_UPLOAD_BEHIND || check == CHECK_BACKUP_BEHIND || check == CHECK_STRAY_OBJECTS)
         return "#/disk";
+    if (check == CHECK_QUEUE_INCOMPLETE || check == CHECK_QUEUE_BLOCKED || check == CHECK_QUEUE_AT_LIMIT)
+        return "#/queues";
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
         check == CHECK_REQUESTS_FAILING || check == CHECK_NO_INODES || check == CHECK_INODES_LOW ||
         check == CHECK_ACLS_SUSPENDED || check == CHECK_METADATA_UNPROTECTED ||

@@ -485,7 +485,7 @@ static bool delete_at_leader(struct http_call *call, int32_t leader,
         const struct delete_records_response_partition_result *result = &response.topics[0].partitions[i];
 
         if (result->error_code != KAFKA_NONE) {
-            http_kafka_problem(call, result->error_code, str_null(),
+            http_kafka_problem(call, result->error_code, str_items(result->refusal),
                                arena_printf(call->arena, "%d", (int)result->partition_index));
             return false;
         }

@@ -1,5 +1,6 @@
 #include "broker/services/admin/rest/api_topics.h"
 
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/env.h"
 #include "broker/core/security/authorizer.h"
@@ -47,6 +48,7 @@ static void put_topic(struct http_call *call, const struct remote_topic *remote)
     const struct metadata_topic *topic = remote->topic;
     struct topic_facts facts = remote_topic_facts(api, remote);
     struct buf *to = &call->response_body;
+    const struct metadata_image *image = metadata_acquire(api->metadata);
     char id[UUID_TEXT_LENGTH + 1];
     struct log_config config;
 
@@ -54,6 +56,8 @@ static void put_topic(struct http_call *call, const struct remote_topic *remote)
     json_put_text(to, "name", metadata_topic_name(topic));
     json_put_text(to, "id", str_of(id));
     json_put_bool(to, "internal", topic->internal);
+    json_put_text(to, "queue", queue_of_topic(image, metadata_topic_name(topic)));
+    metadata_release(image);
     json_put_number(to, "partitions", topic->partition_count);
     json_put_number(to, "replication_factor",
                     topic->partition_count > 0 ? topic->partitions[0]->replica_count : 0);

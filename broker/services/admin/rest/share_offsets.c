@@ -85,7 +85,7 @@ bool share_offsets_set(struct http_call *call, struct str group, const struct pa
         for (int32_t k = 0; k < response.responses[i].partitions_count && error == KAFKA_NONE; k++)
             error = response.responses[i].partitions[k].error_code;
     if (error != KAFKA_NONE)
-        http_kafka_problem(call, error, str_null(), NULL);
+        http_kafka_problem(call, error, response.error_message, NULL);
     return error == KAFKA_NONE;
 }
 
@@ -100,6 +100,6 @@ bool share_offsets_delete(struct http_call *call, struct str group, struct str t
         return false;
     error = response.responses_count == 1 ? response.responses[0].error_code : response.error_code;
     if (error != KAFKA_NONE)
-        http_kafka_problem(call, error, str_null(), "topic");
+        http_kafka_problem(call, error, response.error_message, "topic");
     return error == KAFKA_NONE;
 }

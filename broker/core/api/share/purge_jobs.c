@@ -1,0 +1,85 @@
+/* DeleteRecords with PurgesQueue: finishes the jobs that wait in one partition of a queue. The user needs
+ * Delete on the topic. */
+#include "broker/core/metadata/configs/queue_configs.h"
+#include "broker/core/request/call.h"
+#include "broker/core/request/handlers.h"
+#include "broker/core/request/lookup.h"
+#include "broker/core/share/backlog.h"
+
+#include "msg/delete_records.h"
+
+#include <inttypes.h>
+
+/* Owner: the call. */
+struct job_purge {
+    struct call *call;
+    struct backlog_call backlogs;
+    struct share_backlog backlog;
+};
+
+static void respond_to_purge(struct call *call, enum kafka_error error, int64_t count)
+{
+    const struct delete_records_request_topic *wanted =
+        ((const struct delete_records_request *)call->request)->topics;
+    struct delete_records_response_partition_result result = {.partition_index =
+                                                                  wanted->partitions->partition_index,
+                                                              .low_watermark = -1,
+                                                              .error_code = error,
+                                                              .is_purged = error == KAFKA_NONE};
+    struct delete_records_response_topic_result topic = {
+        .name = wanted->name, .partitions = &result, .partitions_count = 1};
+    struct delete_records_response response = {.topics = &topic, .topics_count = 1};
+
+    if (error == KAFKA_NONE)
+        audit_change(call->principal, "queue.purged", "queue=\"%.*s\" partition=%d jobs=%" PRId64,
+                     STR_FORMAT(wanted->name), result.partition_index, count);
+    if (error == KAFKA_POLICY_VIOLATION)
+        result.refusal =
+            STR_LITERAL("The queue has no state for this partition until a worker has asked for jobs.");
+    call_respond(call, &response);
+}
+
+static void end_job_purge(struct backlog_call *backlogs)
+{
+    struct job_purge *purge = CONTAINER_OF(backlogs, struct job_purge, backlogs);
+    const struct share_backlog *backlog = &purge->backlog;
+    enum kafka_error error = backlog->error;
+    struct log_offsets offsets;
+
+    if (error == KAFKA_NONE && !backlog->has_state &&
+        !(partition_offsets(backlog->source, &offsets) && offsets.start == offsets.end))
+        error = KAFKA_POLICY_VIOLATION;
+    partition_unref(backlog->source);
+    respond_to_purge(purge->call, error, backlog->purged);
+}
+
+void api_handle_purge_jobs(struct call *call)
+{
+    const struct delete_records_request_topic *wanted =
+        ((const struct delete_records_request *)call->request)->topics;
+    const struct metadata_image *image = call_image(call);
+    struct job_purge *purge = arena_alloc(call->arena, sizeof *purge);
+    struct partition *source = NULL;
+    enum kafka_error error;
+
+    if (image == NULL || purge == NULL) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    error = call_partition(call, ACL_DELETE, wanted->name, wanted->partitions->partition_index, &source);
+    if (error != KAFKA_NONE) {
+        respond_to_purge(call, error, 0);
+        return;
+    }
+    error = topic_is_of_queue(image, wanted->name, QUEUE_JOBS) ? partition_check_leader(source, -1)
+                                                               : KAFKA_INVALID_TOPIC_EXCEPTION;
+    if (error != KAFKA_NONE) {
+        partition_unref(source);
+        respond_to_purge(call, error, 0);
+        return;
+    }
+    *purge = (struct job_purge){.call = call,
+                                .backlogs = {.items = &purge->backlog, .count = 1, .done = end_job_purge},
+                                .backlog = {.group = wanted->name, .source = source, .purges = true}};
+    share_backlog_submit(call->env->shares, &purge->backlogs);
+}

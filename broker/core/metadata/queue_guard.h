@@ -1,0 +1,31 @@
+/* Decides which general changes would damage a queue, and words their refusals. Each handler asks here after
+ * it has checked the permission, and responds with POLICY_VIOLATION. The HTTP API and the commands send those
+ * same requests.
+ *
+ * A refusal is a text in the arena or a static one, and NULL means that the change may be made. A queue whose
+ * penstock.queue.state is not "ready" has no protection, so that it can be created and repaired. Thread: any.
+ */
+#ifndef PENSTOCK_BROKER_CORE_METADATA_QUEUE_GUARD_H
+#define PENSTOCK_BROKER_CORE_METADATA_QUEUE_GUARD_H
+
+#include "broker/core/metadata/metadata.h"
+
+/* `is_check` means that the request only validates the change. */
+const char *queue_guard_settings(const struct metadata_image *image,
+                                 const struct metadata_altered_resource *resource, bool is_check,
+                                 struct arena *arena);
+
+/* `is_by_id` means that the request names only this topic, and does so by its id. */
+const char *queue_guard_topic_deletion(const struct metadata_image *image, struct str topic, bool is_by_id,
+                                       struct arena *arena);
+
+/* For a request that deletes records from the first unfinished or undelivered one on. */
+const char *queue_guard_record_deletion(const struct metadata_image *image, struct str topic,
+                                        struct arena *arena);
+
+/* Returns the topic in which the group's progress must be neither deleted nor reset, or NULL. */
+const struct metadata_topic *queue_guard_progress(const struct metadata_image *image, struct str group);
+/* Returns the refusal of such a change. */
+const char *queue_guard_progress_refusal(struct str group, struct arena *arena);
+
+#endif

@@ -1,0 +1,195 @@
+#include "broker/core/share/queue_keeper.h"
+
+#include "broker/core/metadata/configs/queue_configs.h"
+#include "broker/core/options/options.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/core/share/backlog.h"
+#include "common/minmax.h"
+
+#include <stdlib.h>
+
+#define FIRST_ROUND_MS 30000 /* after the start, at the latest */
+
+/* It passes from a worker to the share thread, and back. */
+struct keeper_round {
+    struct shares *shares;
+    struct workers *workers;
+    struct worker_job job;
+    const struct metadata_image *image; /* has the names of the items */
+    struct backlog_call call;           /* each item has a reference to its partition */
+};
+
+static void end_keeper_round(struct keeper_round *round)
+{
+    struct queue_keeper *keeper = &round->shares->keeper;
+
+    for (size_t i = 0; i < round->call.count; i++)
+        partition_unref(round->call.items[i].source);
+    free(round->call.items);
+    metadata_release(round->image);
+    free(round);
+    atomic_store(&keeper->is_busy, false);
+}
+
+static bool is_keeper_stopping(const struct keeper_round *round)
+{
+    return atomic_load(&round->shares->is_stopping);
+}
+
+/* Returns the offset below which all records are older than `age_ms`. Returns 0 for a negative age, while the
+ * cleanup is paused, and if the log cannot tell. */
+static int64_t find_end_of_older(const struct keeper_round *round, struct partition *source,
+                                 const struct log_config *config, int64_t age_ms)
+{
+    int64_t now_ms = clock_wall_ms(round->shares->settings.clock);
+    struct log_offsets offsets;
+    struct listed_offset found;
+    enum pst_status status;
+
+    if (age_ms < 0 || age_ms >= now_ms || config->cleanup_paused || !config->delete_expired ||
+        partition_leader_offsets(source, &offsets) != PST_OK)
+        return 0;
+    status = partition_find_time(source, now_ms - age_ms, offsets.last_stable, &found);
+    return status == PST_OK ? found.offset : status == PST_NOT_FOUND ? offsets.last_stable : 0;
+}
+
+static bool read_kept_log_config(const struct keeper_round *round, struct partition *source,
+                                 struct log_config *ret)
+{
+    return !is_keeper_stopping(round) && partition_is_led(source) && !partition_is_stalled(source) &&
+           partition_log_config(source, ret);
+}
+
+/* ---- step 3 ---- */
+
+static void release_finished_jobs(const struct keeper_round *round, const struct share_backlog *item,
+                                  int64_t finished_end)
+{
+    int64_t age_ms = extra_config_number(round->image, EXTRA_GROUP_QUEUE_FINISHED_MS, item->group);
+    struct log_offsets offsets;
+    struct log_config config;
+    int64_t start;
+
+    if (!read_kept_log_config(round, item->source, &config) || !partition_offsets(item->source, &offsets))
+        return;
+    partition_keep_from(item->source, finished_end);
+    if (finished_end <= offsets.start)
+        return;
+    start = min_i64(finished_end, find_end_of_older(round, item->source, &config, age_ms));
+    if (start > offsets.start) /* after a failure, the next round tries again */
+        (void)partition_raise_start(item->source, start, &start);
+}
+
+static void release_finished_in_round(struct worker_job *job)
+{
+    struct keeper_round *round = CONTAINER_OF(job, struct keeper_round, job);
+    struct queue_keeper *keeper = &round->shares->keeper;
+    struct hashmap *starts = hashmap_new();
+
+    for (size_t i = 0; i < round->call.count && starts != NULL; i++) {
+        const struct share_backlog *item = &round->call.items[i];
+        const struct partition_key key = {item->source->topic_id, item->source->index};
+        const void *before =
+            keeper->starts == NULL ? NULL : hashmap_get(keeper->starts, partition_key_bytes(&key));
+
+        if (item->error != KAFKA_NONE)
+            continue;
+        release_finished_jobs(round, item, min_i64(item->stored_start, (int64_t)(uintptr_t)before));
+        if (item->stored_start > 0 &&
+            hashmap_put(starts, partition_key_bytes(&key), (void *)(uintptr_t)item->stored_start) != PST_OK)
+            break;
+    }
+    hashmap_free(keeper->starts);
+    keeper->starts = starts;
+    end_keeper_round(round);
+}
+
+static void continue_keeper_round(struct backlog_call *call)
+{
+    struct keeper_round *round = CONTAINER_OF(call, struct keeper_round, call);
+
+    round->job = (struct worker_job){.run = release_finished_in_round};
+    if (is_keeper_stopping(round))
+        end_keeper_round(round);
+    else
+        workers_submit(round->workers, &round->job);
+}
+
+/* ---- step 1 ---- */
+
+static const struct metadata_topic *next_topic_of_jobs(const struct metadata_image *image, unsigned *cursor)
+{
+    for (struct str name; queue_next(image, cursor, &name);)
+        if (topic_is_of_queue(image, name, QUEUE_JOBS))
+            return metadata_topic_find(image, name);
+    return NULL;
+}
+
+/* The group of an incomplete queue may be reset, so all its jobs stay. */
+static void list_kept_partitions(struct keeper_round *round, const struct metadata_topic *topic)
+{
+    struct str name = metadata_topic_name(topic);
+    bool is_in_service = queue_is_in_service(round->image, name);
+    bool may_give_up = queue_keeps_dead_letters(round->image, name);
+
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        struct partition *source;
+        struct log_config config;
+
+        if (partition_table_find_by_id(round->shares->settings.partition_table, &topic->id, i, &source) !=
+            PST_OK)
+            continue;
+        if (!is_in_service)
+            partition_keep_from(source, 0);
+        if (!is_in_service || !read_kept_log_config(round, source, &config)) {
+            partition_unref(source);
+            continue;
+        }
+        round->call.items[round->call.count++] = (struct share_backlog){
+            .group = name,
+            .source = source,
+            .overdue_end = may_give_up ? find_end_of_older(round, source, &config, config.retention_ms) : 0};
+    }
+}
+
+static void begin_keeper_round(struct worker_job *job)
+{
+    struct keeper_round *round = CONTAINER_OF(job, struct keeper_round, job);
+    const struct metadata_topic *topic;
+    size_t count = 0;
+
+    round->image = metadata_acquire(round->shares->settings.metadata);
+    for (unsigned cursor = 0; (topic = next_topic_of_jobs(round->image, &cursor)) != NULL;)
+        count += (size_t)topic->partition_count;
+    round->call.items = count == 0 ? NULL : calloc(count, sizeof *round->call.items);
+    for (unsigned cursor = 0;
+         round->call.items != NULL && (topic = next_topic_of_jobs(round->image, &cursor)) != NULL;)
+        list_kept_partitions(round, topic);
+    if (round->call.count == 0)
+        end_keeper_round(round);
+    else
+        share_backlog_submit(round->shares, &round->call);
+}
+
+void queue_keeper_tick(struct shares *shares, struct workers *workers)
+{
+    struct keeper_round *round;
+    int64_t now_ms, interval_ms;
+
+    if (shares == NULL)
+        return;
+    now_ms = shares_time_ms(shares);
+    interval_ms = shares->settings.options->log_retention_check_interval_ms;
+    if (shares->keeper.next_round_ms == 0)
+        shares->keeper.next_round_ms = now_ms + min_i64(interval_ms, FIRST_ROUND_MS);
+    if (now_ms < shares->keeper.next_round_ms || atomic_load(&shares->keeper.is_busy) ||
+        (round = malloc(sizeof *round)) == NULL)
+        return;
+    *round = (struct keeper_round){.shares = shares,
+                                   .workers = workers,
+                                   .job.run = begin_keeper_round,
+                                   .call.done = continue_keeper_round};
+    shares->keeper.next_round_ms = now_ms + interval_ms;
+    atomic_store(&shares->keeper.is_busy, true);
+    workers_submit(workers, &round->job);
+}

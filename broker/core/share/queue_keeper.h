@@ -1,0 +1,23 @@
+/* Applies the retention of the queues whose partitions this broker leads, with or without workers.
+ *
+ * The log of a queue's jobs deletes nothing from the offset of partition_keep_from on, which is 0 until the
+ * keeper raises it. Each log.retention.check.interval.ms, a round does this for every partition:
+ *
+ * 1. A worker finds the jobs that are older than the topic's retention.ms.
+ * 2. The share thread turns those that still wait into dead letters, and reports the stored start offset.
+ * 3. A worker lets retention go on to the start offset of the round before, and deletes the finished jobs
+ *    below it that are older than penstock.queue.finished.retention.ms.
+ *
+ * The share state and the dead letters are not synced, and may be on other brokers. So the keeper stays one
+ * round behind, in which they reach their disks. */
+#ifndef PENSTOCK_BROKER_CORE_SHARE_QUEUE_KEEPER_H
+#define PENSTOCK_BROKER_CORE_SHARE_QUEUE_KEEPER_H
+
+struct shares;
+struct workers;
+
+/* Begins a round if one is due. `workers` may wait for the disk, and must finish before shares_drain. Accepts
+ * NULL for `shares`. Main thread. */
+void queue_keeper_tick(struct shares *shares, struct workers *workers);
+
+#endif

@@ -1,0 +1,90 @@
+/* Purges a queue, with a DeleteRecords request for each partition. */
+#include "protocol/acl.h"
+#include "protocol/api.h"
+#include "protocol/ops/queue/parts.h"
+#include "protocol/ops/queue/queue.h"
+
+#include "msg/delete_records.h"
+#include "msg/metadata.h"
+
+struct purged_topic {
+    struct queue_part part;
+    char room[QUEUE_TOPIC_BYTES];
+    const struct metadata_response_topic *found;
+};
+
+static bool read_purged_topic(struct queue_client *client, struct purged_topic *topic)
+{
+    struct metadata_request_topic wanted = {.name = topic->part.name};
+    struct metadata_request request = {
+        .topics = &wanted, .topics_count = 1, .include_topic_authorized_operations = true};
+    struct metadata_response response;
+
+    if (!queue_send(client, TO_ANY_BROKER, API_METADATA, 12, &request, &response) ||
+        !queue_has_results(client, response.topics_count, 1))
+        return false;
+    topic->found = response.topics;
+    if (topic->found->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+        return queue_is_missing(client, queue_name_of_topic(topic->part.name));
+    return queue_succeeded(client, &topic->part, topic->found->error_code, str_null()) &&
+           (((uint32_t)topic->found->topic_authorized_operations & ACL_BIT(ACL_DELETE)) != 0 ||
+            queue_succeeded(client, &topic->part, KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null()));
+}
+
+static int32_t leader_of_purged(const struct purged_topic *topic, int32_t index)
+{
+    for (int32_t i = 0; i < topic->found->partitions_count; i++)
+        if (topic->found->partitions[i].partition_index == index)
+            return topic->found->partitions[i].leader_id;
+    return -1;
+}
+
+static bool attempt_partition_purge(struct queue_client *client, const struct purged_topic *topic,
+                                    int32_t index)
+{
+    struct delete_records_request_partition partition = {.partition_index = index};
+    struct delete_records_request_topic wanted = {
+        .name = topic->part.name, .partitions = &partition, .partitions_count = 1};
+    struct delete_records_request request = {
+        .topics = &wanted, .topics_count = 1, .timeout_ms = client->timeout_ms / 2, .purges_queue = true};
+    struct delete_records_response response;
+    const struct delete_records_response_partition_result *result;
+    int32_t leader = leader_of_purged(topic, index);
+
+    if (leader < 0)
+        return queue_succeeded(client, &topic->part, KAFKA_LEADER_NOT_AVAILABLE, str_null());
+    if (!queue_send(client, leader, API_DELETE_RECORDS, 2, &request, &response) ||
+        !queue_has_results(client, response.topics_count, 1) ||
+        !queue_has_results(client, response.topics->partitions_count, 1))
+        return false;
+    result = response.topics->partitions;
+    return queue_succeeded(client, &topic->part, result->error_code, result->refusal) &&
+           (result->is_purged || queue_fail(client, KAFKA_UNSUPPORTED_VERSION,
+                                            "broker %d cannot purge a queue; upgrade it first", leader));
+}
+
+static bool purge_queue_topic(struct queue_client *client, struct purged_topic *topic)
+{
+    int64_t waited_us = 0;
+
+    for (int32_t index = 0; index < topic->found->partitions_count;) {
+        if (attempt_partition_purge(client, topic, index))
+            index++;
+        else if (!kafka_error_is_retriable(client->error) || !queue_wait_for_retry(client, &waited_us) ||
+                 !read_purged_topic(client, topic))
+            return false;
+    }
+    return true;
+}
+
+/* The delayed jobs go first, because they would otherwise enter the purged partitions meanwhile. */
+bool queue_purge(struct queue_client *client, struct str name)
+{
+    struct purged_topic delayed = {0}, jobs = {0};
+
+    delayed.part =
+        (struct queue_part){queue_topic_name(name, QUEUE_DELAYED, delayed.room), QUEUE_RESOURCE_TOPIC};
+    jobs.part = (struct queue_part){queue_topic_name(name, QUEUE_JOBS, jobs.room), QUEUE_RESOURCE_TOPIC};
+    return read_purged_topic(client, &jobs) && read_purged_topic(client, &delayed) &&
+           purge_queue_topic(client, &delayed) && purge_queue_topic(client, &jobs);
+}

@@ -1,0 +1,144 @@
+"""Purging and pausing a queue, choosing dead letters, and the commands of the previous release."""
+import json
+import os
+import subprocess
+
+from tests.harness.http_workers import answer_of, await_waiting
+from tests.harness.penstock import left_out, run, wait_for
+from tests.harness.queue_client import QueueClient, create_queue
+from tests.harness.queue_status import await_counts
+from tests.harness.relaying import HOUR
+from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.share_client import SETTINGS
+from tests.harness.teams import TeamBroker
+
+
+def queues(line: str) -> str:
+    return broker.cli("queues", *line.split())
+
+
+def refusal(line: str, user: str = "admin") -> str:
+    try:
+        return "accepted: " + broker.command_of(user, "queues", *line.split())
+    except subprocess.CalledProcessError as error:
+        return error.stderr
+
+
+def letters(name: str, query: str = "limit=1000") -> dict[str, str]:
+    """Returns the position of each body."""
+    return {one["body"]: one["position"] for one in broker.get("/queues/%s/dead-letters?%s" % (name, query))["dead_letters"]}
+
+
+def queue_with_dead_letters(name: str, count: int, **rules: object) -> QueueClient:
+    worker = create_queue(broker, name, broker.login, **rules)
+    for first in range(0, count, 100):
+        worker.put(*({"body": str(i), "key": str(i)} for i in range(first, min(first + 100, count))))
+        worker.settle("reject", worker.take(min(100, count - first)))
+    wait_for(lambda: len(letters(name)) == count, "the dead letters", 60)
+    await_counts(broker, name, [0, 0, 0, count])
+    return worker
+
+
+def a_purge_spares_only_running_jobs_and_dead_letters() -> None:
+    worker = create_queue(broker, "mail", broker.login, partitions=2, ordered=True, lock_ms=HOUR, backoff_ms=[HOUR])
+    worker.put(*({"body": key, "key": key} for key in "abc"))
+    running, retrying, dead = worker.take(3)
+    worker.settle("release", [retrying])
+    worker.settle("reject", [dead])
+    worker.put({"body": "behind", "key": running["key"]}, {"body": "delayed", "delay_ms": HOUR})
+    assert not worker.receive()
+    worker.put(*({"body": "ready", "key": str(i)} for i in range(10)))
+    assert queues("purge mail") == "purged mail\n"
+    worker.put({"body": "next", "key": running["key"]})
+    assert not worker.receive(), "the running job still holds its key"
+    wait_for(lambda: not any(one["dead_letters_waiting"] for one in broker.get("/groups/mail/delivery")["partitions"]), "the dead letter", 60)
+    worker.settle("extend", [running])  # so its partition's state is stored
+    await_counts(broker, "mail", [1, 1, 0, 1])
+    broker.restart()
+    await_counts(broker, "mail", [1, 1, 0, 1])
+    worker.settle("accept", [running])
+    assert worker.finish(1) == ["next"] and list(letters("mail")) == [dead["body"]]
+
+
+def a_paused_queue_takes_jobs_and_acknowledgements() -> None:
+    worker = create_queue(broker, "held", broker.login, lock_ms=HOUR)
+    worker.put({"body": "running"})
+    running = worker.take(1)
+    assert queues("pause held") == "paused held\n"
+    worker.put({"body": "waiting"})
+    worker.settle("accept", running)
+    assert not worker.receive()
+    broker.kill()
+    broker.start()
+    await_counts(broker, "held", [1, 0, 0, 0])
+    assert "(paused)" in queues("list") and json.loads(queues("describe held -J"))["paused"] and broker.get("/queues/held")["paused"]
+    waiting = worker.join().begin_waiting()
+    await_waiting(broker, 1)
+    assert broker.ask("POST", "/queues/held/resume", {})[0] == 204
+    assert [job["body"] for job in answer_of(waiting)[1]["jobs"]] == ["waiting"]
+
+
+def dead_letters_are_paged_and_chosen() -> None:
+    worker, at = queue_with_dead_letters("dlq", 12, partitions=2), {}
+    while page := letters("dlq", "limit=5" + ("&after=" + list(at.values())[-1] if at else "")):
+        assert not page.keys() & at.keys()
+        at |= page
+    assert at == letters("dlq") and len(queues("dead-letters dlq -J --after " + list(at.values())[8]).splitlines()) == 3
+    assert queues("discard dlq %s %s %s" % (at["7"], at["3"], at["7"])) == "discarded 2\n"
+    assert "sent 1 " in queues("redrive dlq %s %s" % (at["3"], at["9"])), "a discarded job stays so"
+    assert broker.ask("POST", "/queues/dlq/redrive", {"positions": [at["9"], at["0"], at["11"]]})[1]["sent"] == 2
+    assert sorted(worker.finish(3)) == ["0", "11", "9"]
+    for wrong in ({}, {"positions": []}, {"positions": ["7"]}, {"positions": ["0:-1"]}, {"positions": ["0:1"], "all": True}):
+        assert broker.ask("POST", "/queues/dlq/discard", wrong)[0] in (400, 422), wrong
+    assert broker.ask("POST", "/queues/dlq/redrive", {"positions": []})[0] == 400
+    assert "no dead letter at 0:99" in refusal("discard dlq %s 0:99" % at["1"]) and "--all" in refusal("discard dlq")
+    broker.kill()
+    broker.start()
+    await_counts(broker, "dlq", [0, 0, 0, 7])
+    assert "sent 7 " in queues("redrive dlq") and sorted(worker.finish(7)) == sorted(at.keys() - {"7", "3", "9", "0", "11"})
+
+
+def scattered_choices_have_a_limit_that_loses_nothing() -> None:
+    queue_with_dead_letters("many", 262)
+    assert "older ones" in refusal("discard many " + " ".join("0:%d" % offset for offset in range(1, 262, 2)))
+    await_counts(broker, "many", [0, 0, 0, 262 - 128])
+    assert queues("discard many 0:0 0:2 0:257") == "discarded 3\n"
+    assert broker.ask("POST", "/queues/many/discard", {"all": True})[1] == {"discarded": 131, "more": False}
+    await_counts(broker, "many", [0, 0, 0, 0])
+
+
+def workers_and_senders_see_their_queue_but_cannot_empty_it() -> None:
+    queue_with_dead_letters("team", 1).put({"body": "job"})
+    for user, right in (("alice", "read"), ("bob", "write")):
+        broker.cli("acls", "allow", user, right, "queue", "team")
+        assert [json.loads(line)["name"] for line in broker.command_of(user, "queues", "list", "-J").splitlines()] == ["team"]
+        for line in ("purge team", "pause team", "discard team --all"):
+            assert not refusal(line, user).startswith("accepted"), (user, line)
+    await_counts(broker, "team", [1, 0, 0, 1])
+    broker.cli("acls", "allow", "alice", "all", "queue", "team")
+    for line in ("purge team", "pause team", "discard team --all"):
+        assert refusal(line, "alice").startswith("accepted")
+    await_counts(broker, "team", [0, 0, 0, 0])
+
+
+def the_previous_releases_commands_still_work() -> None:
+    if not has_commit(PREVIOUS_RELEASE):
+        left_out("the previous release is not in this clone")
+        return
+
+    def earlier(line: str) -> str:
+        return subprocess.run([os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstock"), "queues", *line.split(), "-b",
+                               "127.0.0.1:%d" % broker.port], capture_output=True, text=True, check=True, timeout=120).stdout
+
+    for line in ("create old --max-attempts 3", "set old -p 2 --retention 1m", "send old a b -k key", "receive old -c 2 --ack reject"):
+        earlier(line)
+    wait_for(lambda: len(letters("old")) == 2, "the dead letters", 60)
+    queues("redrive old " + letters("old")["b"])
+    assert "sent" in earlier("redrive old") and not letters("old")
+    assert earlier("delete old") == "deleted old\n" and not broker.get("/topics?find=old")["topics"]
+
+
+broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]).start()
+run(a_purge_spares_only_running_jobs_and_dead_letters, a_paused_queue_takes_jobs_and_acknowledgements, dead_letters_are_paged_and_chosen,
+    scattered_choices_have_a_limit_that_loses_nothing, workers_and_senders_see_their_queue_but_cannot_empty_it, the_previous_releases_commands_still_work)
+broker.stop()

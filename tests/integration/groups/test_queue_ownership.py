@@ -1,0 +1,230 @@
+"""A queue owns its jobs: what it refuses, its retention, and what the status says about it."""
+import os
+import pty
+import shutil
+import subprocess
+from pathlib import Path
+
+from tests.harness.admin import APPEND, GROUP, TOPIC, alter, create, own_settings, replace
+from tests.harness.penstock import BUILD, TMP, run, wait_for
+from tests.harness.queue_client import QueueClient, create_queue, tear_off
+from tests.harness.queue_status import await_counts
+from tests.harness.relaying import HOUR, RelayBroker
+from tests.harness.share_client import SETTINGS
+
+POLICY_VIOLATION = 44
+DAY = 24 * HOUR
+clock = [0]
+
+
+def command(line: str) -> subprocess.CompletedProcess:
+    return subprocess.run([os.path.join(BUILD, "penstock"), *line.split(), "-b", "127.0.0.1:%d" % broker.port],
+                          capture_output=True, text=True, timeout=120)
+
+
+def status() -> str:
+    return command("cluster status").stdout
+
+
+def pass_time(ms: int) -> None:
+    clock[0] += ms
+    broker.shift_clock(clock[0])
+
+
+def stored_jobs(name: str) -> int:
+    return broker.get("/topics/" + name)["records_at_most"]
+
+
+def dead_bodies(name: str) -> list[str]:
+    return sorted(one["body"] for one in broker.get("/queues/%s/dead-letters?limit=1000" % name)["dead_letters"])
+
+
+def await_keeper() -> None:
+    """Returns when retention has had its chance in every queue, which a finished job of another one shows."""
+    witness.put({"body": "done"})
+    witness.finish(1)
+    wait_for(lambda: stored_jobs("witness") == 0, "two rounds of the keeper", 60)
+
+
+def general_commands_name_the_command_to_use() -> None:
+    broker.cli("queues", "create", "mail")
+    broker.cli("queues", "send", "mail", "done", "waiting")
+    broker.cli("queues", "send", "mail", "delayed", "--delay", "1000d")
+    broker.cli("queues", "receive", "mail", "-c", "1")
+    wait_for(lambda: broker.get("/groups/mail")["state"] == "Empty", "the worker to leave", 60)
+    for line, advice in {"groups delete mail": "purge", "groups delete-offsets mail -t mail": "purge",
+                         "groups reset-offsets mail -t mail --to-earliest --execute": "purge",
+                         "groups reset-offsets mail -t mail --to-latest --execute": "purge",
+                         "topics delete mail.dead": "discard", "topics delete mail.later": "purge",
+                         "records delete mail -p 0 -o all": "purge", "records delete mail.later -p 0 -o all": "purge",
+                         "configs set -t mail cleanup.policy=compact": "set", "configs set -t mail retention.ms=1000": "purge",
+                         "configs set -t mail.dead retention.ms=1": "discard", "configs set -t mail penstock.queue=other": "delete",
+                         "configs set -t mail.later penstock.deliver.to=witness": "pause", "configs set -t mail penstock.deliver.to=witness": "send",
+                         "configs set -t mail.dead errors.deadletterqueue.group.enable=false": "set",
+                         "configs set -G mail errors.deadletterqueue.copy.record.enable=false": "set",
+                         "configs set -G mail share.auto.offset.reset=latest": "purge", "configs set -G mail penstock.queue.state=none": "delete"}.items():
+        done = command(line)
+        assert done.returncode == 1 and "penstock queues %s mail" % advice in done.stderr, (line, done)
+    for path in ("/groups/mail", "/topics/mail.dead"):
+        assert "penstock queues" in broker.ask("DELETE", path)[1]["detail"]
+    client = broker.client()
+    assert alter(client, TOPIC, "mail", {"cleanup.policy": "compact"}, operation=APPEND)[0] == POLICY_VIOLATION
+    assert alter(client, GROUP, "mail", {"errors.deadletterqueue.topic.name": None})[0] == POLICY_VIOLATION
+    assert replace(client, GROUP, "mail", {}) == POLICY_VIOLATION
+    assert alter(client, TOPIC, "mail", {"flush.messages": 1, "retention.ms": -1})[0] == 0
+    await_counts(broker, "mail", [1, 0, 1, 0])
+    assert broker.get("/topics/mail.dead")["queue"] == broker.get("/groups/mail")["queue"] == "mail"
+
+
+def deleting_its_topic_removes_the_queue() -> None:
+    for topics in ("gone", "gone.dead gone gone.later"):
+        create_queue(broker, "gone").put({"body": "job"})
+        broker.cli("topics", "delete", *topics.split())
+        assert not broker.get("/topics?find=gone")["topics"] and not broker.get("/groups?find=gone")["groups"]
+        assert own_settings(broker.client(), GROUP, "gone") == {}
+
+
+def retention_passes_no_unfinished_job() -> None:
+    worker = create_queue(broker, "slow", retention_ms=HOUR, lock_ms=7 * DAY, backoff_ms=[7 * DAY], max_running=100)
+    worker.put(*({"body": body} for body in ("finished", "running", "retrying")))
+    finished, running, retrying = worker.take(3)
+    worker.settle("accept", [finished])
+    worker.settle("release", [retrying])
+    waiting = ["waiting %03d" % i for i in range(250)]  # more than may be in flight
+    broker.cli("queues", "send", "slow", *waiting)
+    pass_time(2 * HOUR)
+    wait_for(lambda: dead_bodies("slow") == ["retrying", *waiting], "dead letters with their bodies", 60)
+    await_keeper()
+    assert stored_jobs("slow") >= 252, "the running job holds the log"
+    worker.settle("reject", [running])
+    wait_for(lambda: "running" in dead_bodies("slow") and stored_jobs("slow") == 0, "the last dead letter, and retention", 60)
+
+
+def a_size_limit_and_a_restart_delete_no_waiting_job() -> None:
+    worker = create_queue(broker, "small")
+    worker.put({"body": "waiting"})
+    assert alter(broker.client(), TOPIC, "small", {"retention.bytes": 1})[0] == 0
+    broker.kill()
+    broker.start()
+    await_keeper()
+    assert worker.finish(1) == ["waiting"]
+
+
+def finished_jobs_go_sooner_unless_the_queue_is_older() -> None:
+    for name in ("new", "older"):
+        worker = create_queue(broker, name)
+        worker.put({"body": "finished"})
+        worker.finish(1)
+        worker.put({"body": "waiting"})
+    assert alter(broker.client(), GROUP, "older", {"penstock.queue.finished.retention.ms": None})[0] == 0
+    broker.cli("queues", "create", "older")
+    await_keeper()
+    assert stored_jobs("new") == 2
+    pass_time(2 * DAY)
+    wait_for(lambda: stored_jobs("new") == 1, "the finished job to go", 60)
+    await_keeper()
+    assert (stored_jobs("new"), stored_jobs("older"), dead_bodies("new")) == (1, 2, [])
+
+
+def the_status_names_a_queue_that_holds_up_jobs() -> None:
+    assert "queue" not in status()
+    busy, large = create_queue(broker, "busy", max_running=100, lock_ms=7 * DAY), create_queue(broker, "large")
+    for _ in range(2):
+        busy.put(*[{"body": "job"}] * 60)
+    busy.take(100)
+    assert not busy.receive()
+    assert alter(broker.client(), TOPIC, "large.dead", {"max.message.bytes": 1000})[0] == 0
+    large.put({"body": (body := "x" * 2000)})
+    large.settle("reject", large.take(1))
+    create_queue(broker, "torn")
+    tear_off(broker, "torn.dead")
+    wanted = ("penstock queues set busy --max-running", "the queue large cannot write its dead letters", "penstock queues create torn")
+    wait_for(lambda: len([one for one in broker.get("/overview")["health"] if "queue" in str(one)]) == 3, "three problems", 60)
+    assert all(text in status() for text in wanted), status()
+    for line in ("set busy --max-running 5000", "create large", "create torn"):
+        broker.cli("queues", *line.split())
+    busy.take(20)
+    wait_for(lambda: dead_bodies("large") == [body] and "queue" not in status(), "the repairs", 60)
+
+
+def a_crashing_job_has_its_last_attempt_alone() -> None:
+    worker = create_queue(broker, "crash", max_attempts=3, backoff_ms=[0], lock_ms=7 * DAY, partitions=2)
+    worker.put(*({"body": str(i), "key": str(i)} for i in range(6)))
+    worker.settle("release", worker.take(6))
+    worker.settle("extend", worker.take(6), lock_ms=1000)
+    await_counts(broker, "crash", [6, 0, 0, 0])
+    for left in range(6, 0, -1):
+        last = worker.take(1)
+        if left == 5:
+            broker.kill()
+            broker.start()
+        worker.put({"body": "new"})
+        assert worker.finish(1) == ["new"] and not worker.receive(), "only new jobs run beside a last attempt"
+        worker.settle("accept", last)
+    await_counts(broker, "crash", [0, 0, 0, 0])
+
+
+def a_long_lock_is_stored_before_its_job_leaves() -> None:
+    worker = create_queue(broker, "long", lock_ms=HOUR)
+    worker.put({"body": "job"})
+    jobs = worker.take(1)
+    broker.kill()
+    broker.start()
+    await_counts(broker, "long", [0, 1, 0, 0])
+    worker.settle("accept", jobs)
+
+
+def attempts_reach_beyond_kafkas_limits() -> None:
+    worker = create_queue(broker, "once", max_attempts=1)
+    worker.put({"body": "job"})
+    worker.settle("release", worker.take(1))
+    await_counts(broker, "once", [0, 0, 0, 1])
+    for attempts in (17, 3):
+        assert broker.ask("PUT", "/queues/once", {"max_attempts": attempts})[1]["rules"]["max_attempts"] == attempts
+
+
+def a_duration_without_a_unit_is_spelled_out() -> None:
+    done = command("queues create units --retention 345600 --backoff 30,1m --lock 1m --dead-retention -1")
+    assert done.returncode == 0 and done.stderr.count("warning") == 2 and "5m45" in done.stderr and "345600s" in done.stderr, done
+    assert broker.get("/queues/units")["rules"]["retention_ms"] == 345600
+
+
+def a_terminal_gets_no_escape_sequence_of_a_job() -> None:
+    broker.cli("queues", "send", "units", *["é\x1b[2J\tend"] * 2)
+    assert broker.cli("queues", "receive", "units", "-c", "1") == "é\x1b[2J\tend\n"
+    ours, theirs = pty.openpty()
+    subprocess.run([os.path.join(BUILD, "penstock"), "queues", "receive", "units", "-c", "1", "-b", "127.0.0.1:%d" % broker.port],
+                   stdout=theirs, check=True, timeout=120)
+    assert os.read(ours, 100).startswith("é\\x1b[2J\tend".encode())
+
+
+def groups_that_have_lost_their_state_go_on_and_say_so() -> None:
+    def copy_states(source: str, to: str) -> None:
+        for folder in Path(source).glob("__share_group_state-*"):
+            shutil.rmtree(Path(to, folder.name), ignore_errors=True)
+            shutil.copytree(folder, Path(to, folder.name))
+
+    broker.stop()
+    copy_states(broker.dir, TMP + "/states")
+    worker = create_queue(broker.start(), "lost")
+    worker.put({"body": "welcome"})
+    create(broker.client(), "events")
+    broker.cli("produce", "-t", "events", stdin="event")
+    broker.cli("configs", "set", "-G", "plain", "share.auto.offset.reset=earliest")
+    broker.cli("groups", "reset-offsets", "plain", "--share", "-t", "events", "--to-earliest", "--execute")
+    broker.kill()
+    copy_states(TMP + "/states", broker.dir)
+    broker.start()
+    assert wait_for(lambda: worker.try_receive(wait_ms=1000)[1].get("jobs"), "the job", 60)[0]["body"] == "welcome"
+    assert broker.cli("consume", "events", "--share", "plain", "-c", "1") == "event\n"
+    assert command("cluster losses -J").stdout.count("share_state_missing") == 2 and "lost its progress" in status()
+
+
+broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
+                              "log.retention.check.interval.ms=200"]).start()
+witness: QueueClient = create_queue(broker, "witness", finished_retention_ms=0)
+run(general_commands_name_the_command_to_use, deleting_its_topic_removes_the_queue, retention_passes_no_unfinished_job,
+    a_size_limit_and_a_restart_delete_no_waiting_job, finished_jobs_go_sooner_unless_the_queue_is_older, the_status_names_a_queue_that_holds_up_jobs,
+    a_crashing_job_has_its_last_attempt_alone, a_long_lock_is_stored_before_its_job_leaves, attempts_reach_beyond_kafkas_limits,
+    a_duration_without_a_unit_is_spelled_out, a_terminal_gets_no_escape_sequence_of_a_job, groups_that_have_lost_their_state_go_on_and_say_so)
+broker.stop()
