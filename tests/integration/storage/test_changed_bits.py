@@ -122,6 +122,7 @@ LEFT_OUT = {
     "needs-authorizer": "counts by its name",
     "penstock-rehearsal": "counts by its name",
     "TOPIC-N/.topic.deleted": "counts by its name",
+    "TOPIC-N/.topic.unsaved": "exists only in a deleted folder; tier/test_deleted_topics.py changes it",
     "penstock-bucket-restored": "has the format of penstock-bucket",
     METADATA + "incarnation": "exists only in a cluster",
     METADATA + "absences": "exists only in a cluster",
