@@ -192,9 +192,10 @@ enum pst_status partition_mark_unsaved(struct partition *partition, struct log_m
         if (fd >= 0)
             files->close(fd);
     }
-    if (status == PST_OK)
-        log_manager_mark_deleted(logs, log);
-    return status;
+    if (status != PST_OK)
+        return status;
+    log_manager_mark_deleted(logs, log);
+    return syncs ? file_sync_dir(files, log_path(log)) : PST_OK;
 }
 
 void partition_hold_history(struct partition *partition, bool is_held)

@@ -27,7 +27,7 @@
 
 #define IN_USE_WAIT_US   30000000 /* a reader that hangs must not stop the backup of the other topics */
 
-/* A mark has the log's cleaned offset, in the topic's first folder then a snapshot of the topic's metadata,
+/* A mark has the log's cleaned offset, in the topic's last folder then a snapshot of the topic's metadata,
  * and a CRC-32C. A power cut may leave the other marks empty. */
 #define MARK_FRAME_BYTES (sizeof(int64_t) + sizeof(uint32_t))
 
@@ -41,37 +41,49 @@ static void report_unsaved(const char *path, const char *reason, const char *eff
 
 /* ---- marking ---- */
 
+/* Drops the reference to the partition. With an image, the mark gets the topic's metadata, and is synced. */
+static void mark_deleted_partition(const struct backup_settings *settings, struct partition *partition,
+                                   const struct metadata_image *image)
+{
+    enum pst_status status = PST_OK;
+    struct buf mark;
+
+    buf_init(&mark, BACKUP_OBJECT_BYTES_MAX);
+    buf_put_be64(&mark, (uint64_t)partition_cleaned_offset(partition));
+    if (image != NULL)
+        status = metadata_export_topic(image, metadata_topic_find_by_id(image, &partition->topic_id), &mark);
+    buf_put_be32(&mark, crc32c(0, buf_view(&mark).at, mark.length));
+    if (status == PST_OK)
+        status = partition_mark_unsaved(partition, settings->logs, settings->files, buf_view(&mark),
+                                        image != NULL);
+    if (status != PST_OK)
+        report_unsaved(tier_key_of("%s-%d", partition->topic, partition->index).text, pst_status_text(status),
+                       "the folder is deleted");
+    buf_free(&mark);
+    partition_unref(partition);
+}
+
+/* A topic may have thousands of partitions, so only the last mark is synced. A journal then commits the
+ * earlier ones too. A folder that loses its mark all the same becomes a stray. */
 static void mark_deleted_topic(const struct backup_settings *settings, const struct metadata_image *image,
                                const struct metadata_topic *topic)
 {
-    bool is_first = true;
+    struct partition *partition, *last = NULL;
+    struct log_summary summary;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
-        struct partition *partition;
-        struct log_summary summary;
-        enum pst_status status;
-        struct buf mark;
-
         if (partition_table_find_by_id(settings->partition_table, &topic->id, i, &partition) != PST_OK)
             continue;
         if (!partition_summarize_log(partition, &summary) || summary.offsets.end == 0) {
             partition_unref(partition);
             continue;
         }
-        buf_init(&mark, BACKUP_OBJECT_BYTES_MAX);
-        buf_put_be64(&mark, (uint64_t)partition_cleaned_offset(partition));
-        status = is_first ? metadata_export_topic(image, topic, &mark) : PST_OK;
-        buf_put_be32(&mark, crc32c(0, buf_view(&mark).at, mark.length));
-        if (status == PST_OK) /* a topic may have thousands of partitions, so only the first mark is synced */
-            status =
-                partition_mark_unsaved(partition, settings->logs, settings->files, buf_view(&mark), is_first);
-        if (status != PST_OK)
-            report_unsaved(tier_key_of("%s-%d", topic->name, i).text, pst_status_text(status),
-                           "the folder is deleted");
-        is_first &= status != PST_OK;
-        buf_free(&mark);
-        partition_unref(partition);
+        if (last != NULL)
+            mark_deleted_partition(settings, last, NULL);
+        last = partition;
     }
+    if (last != NULL)
+        mark_deleted_partition(settings, last, image);
 }
 
 void deleted_topics_mark(struct backup_writer *writer, const struct metadata_image *image,

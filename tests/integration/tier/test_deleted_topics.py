@@ -5,7 +5,7 @@ from pathlib import Path
 
 from tests.harness.admin import TOPIC, create, own_settings
 from tests.harness.penstock import run, wait_for
-from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker
+from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.tiering import EARLIEST_LOCAL
 
 SELDOM = [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=3600000"]
@@ -64,6 +64,23 @@ def test_a_topic_that_no_round_has_seen_survives_an_outage_and_a_kill():
     assert broker.values("brief") == wanted and own_settings(broker.client(), TOPIC, "brief")["max.message.bytes"] == "12345"
 
 
+def test_a_damaged_mark_costs_no_record():
+    broker = BackedUpBroker("mark", SELDOM).start()
+    create(broker.client(), "t")
+    broker.stop()
+    broker.start()
+    take_store_away(broker)
+    wanted = broker.fill("t", 3)
+    assert broker.client().delete_topic("t") == 0
+    broker.kill()
+    mark = Path(*deleted_folders(broker), ".topic.unsaved")
+    mark.write_bytes(flipped(200)(mark.read_bytes()))
+    bring_store_back(broker)
+    wait_until_saved(broker.start())
+    broker.undelete("t")
+    assert broker.values("t") == wanted
+
+
 def test_a_folder_goes_once_the_backup_is_off_and_stays_if_it_cannot_be_read():
     broker = BackedUpBroker("unsaved", SELDOM).start()
     wait_for(lambda: len(broker.manifests()) >= 2, "the first round")
@@ -96,4 +113,5 @@ def test_a_folder_that_cannot_be_marked_goes_with_a_warning():
 
 
 run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_has_seen_survives_an_outage_and_a_kill,
-    test_a_folder_goes_once_the_backup_is_off_and_stays_if_it_cannot_be_read, test_a_folder_that_cannot_be_marked_goes_with_a_warning)
+    test_a_damaged_mark_costs_no_record, test_a_folder_goes_once_the_backup_is_off_and_stays_if_it_cannot_be_read,
+    test_a_folder_that_cannot_be_marked_goes_with_a_warning)

@@ -282,7 +282,28 @@ def a_repair_survives_at_each_step() -> None:
             return
 
 
+def a_deleted_topic_survives_a_power_cut_and_leaves_a_full_disk():
+    broker = BackedUpBroker("deleting", [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=600000"])
+    broker.dir = os.path.join(DATA.disk.path, "deleting")
+    broker.start()
+    wait_for(lambda: len(broker.manifests()) >= 2, "the first round")
+    os.rename(broker.bucket, broker.bucket + ".away")
+    create(broker.client(), "t", {"flush.messages": "1"})
+    broker.fill("t", 3)
+    assert broker.client().delete_topic("t") == 0
+    DATA.cut_power()
+    broker.kill()
+    DATA.restore_power(random.Random(SEED))
+    broker.start().wait_for_event(" backup.failed ")
+    assert len(list(Path(broker.dir).glob("t-0.*-delete/.topic.unsaved"))) == 1
+    DATA.fill()
+    wait_for(lambda: not list(Path(broker.dir).glob("*-delete")), "the folder goes")
+    assert broker.has_logged("backup.deleted.unsaved")
+    DATA.free()
+    broker.kill()
+
+
 run(no_synced_or_uploaded_record_is_lost, a_backup_and_its_restore_survive_too, a_restore_survives_in_its_middle_and_at_its_end,
-    a_repair_survives_at_each_step)
+    a_repair_survives_at_each_step, a_deleted_topic_survives_a_power_cut_and_leaves_a_full_disk)
 for each in DATA, STORE:
     each.close(keep=False)

@@ -86,6 +86,40 @@ static void a_disturbed_cut_is_repeated(void **state)
     }
 }
 
+static struct log *withdrawn_log;
+
+/* This is what a round sees of a deletion that follows its look at the metadata. */
+static void withdraw_second_log(void)
+{
+    partition_set_deleted(node_partition("u", 0));
+    withdrawn_log = partition_exchange_log(node_partition("u", 0), NULL);
+}
+
+static void a_round_that_loses_a_deleted_log_is_repeated(void **state)
+{
+    (void)state;
+    back_up_two_topics(true);
+    append_to_both();
+    tiering.after_cut = withdraw_second_log;
+    assert_int_equal(backup_run_round(tiering.writer, false), PST_AGAIN);
+    assert_null(partition_exchange_log(node_partition("u", 0), withdrawn_log));
+    node_delete_topic("u");
+    tiering_tick(1);
+    assert_true(published()->is_one_moment && copy_of("t")->end_offset == 4);
+}
+
+static void a_held_log_keeps_its_start(void **state)
+{
+    int64_t start;
+
+    (void)state;
+    back_up_two_topics(true);
+    partition_hold_history(node_partition("t", 0), true);
+    assert_int_equal(partition_raise_start(node_partition("t", 0), 1, &start), PST_AGAIN);
+    partition_hold_history(node_partition("t", 0), false);
+    assert_int_equal(partition_raise_start(node_partition("t", 0), 1, &start), PST_OK);
+}
+
 static struct partition *late_partition;
 
 static void open_late_partition(void)
@@ -319,6 +353,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TIERING_CASE(what_follows_a_cut_waits_for_the_next_round),
         TIERING_CASE(a_disturbed_cut_is_repeated),
+        TIERING_CASE(a_round_that_loses_a_deleted_log_is_repeated),
+        TIERING_CASE(a_held_log_keeps_its_start),
         TIERING_CASE(a_log_that_opens_during_a_cut_belongs_to_it),
         TIERING_CASE(a_cut_has_the_commit_on_which_compaction_has_relied),
         TIERING_CASE(a_damaged_base_ends_its_series),
