@@ -13,10 +13,8 @@ bool security_wants_kerberos(const struct pst_config *config)
     if (config->on_login != NULL || kerberos_setting(config, OPTION_USERNAME) != NULL ||
         kerberos_setting(config, OPTION_PASSWORD) != NULL)
         return false;
-    if (kerberos_setting(config, OPTION_JAAS) != NULL)
-        return strstr(config->text[OPTION_JAAS], "Krb5LoginModule") != NULL;
-    return config->given[OPTION_MECHANISM] || config->given[OPTION_KERBEROS_SERVICE] ||
-           config->given[OPTION_KERBEROS_KEYTAB] || config->given[OPTION_KERBEROS_PRINCIPAL];
+    return kerberos_setting(config, OPTION_JAAS) == NULL ||
+           strstr(config->text[OPTION_JAAS], "Krb5LoginModule") != NULL;
 }
 
 static enum pst_status read_kerberos_settings(const struct pst_config *config,

@@ -69,7 +69,7 @@ static krb5_error_code fetch_with_ticket_cache(struct ticket_fetch *fetch)
     krb5_ccache cache;
     krb5_error_code code;
 
-    fetch->remedy = "run kinit, or configure a keytab";
+    fetch->remedy = "run kinit, configure a keytab, or set another sasl.mechanism";
     if (fetch->settings->ticket_cache != NULL)
         code = libkrb5.cc_resolve(fetch->context, fetch->settings->ticket_cache, &cache);
     else if (fetch->client != NULL)
@@ -80,6 +80,9 @@ static krb5_error_code fetch_with_ticket_cache(struct ticket_fetch *fetch)
         return code;
     if (fetch->client != NULL)
         code = check_cache_owner(fetch, cache);
+    else if (!fetch->settings
+                  ->use_keytab) /* the client keytab may replace an expired ticket, but not its user */
+        code = libkrb5.cc_get_principal(fetch->context, cache, &fetch->client);
     if (code == 0)
         code = request_service_ticket(fetch, cache);
     libkrb5.cc_close(fetch->context, cache);
@@ -105,20 +108,13 @@ static krb5_error_code use_first_principal(struct ticket_fetch *fetch, krb5_keyt
     return code;
 }
 
-static krb5_error_code fetch_with_keytab(struct ticket_fetch *fetch)
+/* Closes the keytab. */
+static krb5_error_code fetch_with_open_keytab(struct ticket_fetch *fetch, krb5_keytab keytab)
 {
-    const char *path = fetch->settings->keytab;
     krb5_creds granting_ticket = {0};
-    krb5_keytab keytab;
     krb5_ccache cache;
-    krb5_error_code code = path == NULL ? libkrb5.kt_default(fetch->context, &keytab)
-                                        : libkrb5.kt_resolve(fetch->context, path, &keytab);
+    krb5_error_code code = fetch->client == NULL ? use_first_principal(fetch, keytab) : 0;
 
-    fetch->remedy = "check with kinit -k -t that the keytab has the principal's current key";
-    if (code != 0)
-        return code;
-    if (fetch->client == NULL)
-        code = use_first_principal(fetch, keytab);
     if (code == 0)
         code = libkrb5.get_init_creds_keytab(fetch->context, &granting_ticket, fetch->client, keytab, 0, NULL,
                                              NULL);
@@ -131,6 +127,50 @@ static krb5_error_code fetch_with_keytab(struct ticket_fetch *fetch)
     }
     libkrb5.free_cred_contents(fetch->context, &granting_ticket);
     return code;
+}
+
+static krb5_error_code fetch_with_keytab(struct ticket_fetch *fetch)
+{
+    const char *path = fetch->settings->keytab;
+    krb5_keytab keytab;
+    krb5_error_code code = path == NULL ? libkrb5.kt_default(fetch->context, &keytab)
+                                        : libkrb5.kt_resolve(fetch->context, path, &keytab);
+
+    fetch->remedy = "check with kinit -k -t that the keytab has the principal's current key";
+    return code == 0 ? fetch_with_open_keytab(fetch, keytab) : code;
+}
+
+/* Returns NULL if the user has no client keytab. A context of its own keeps the search from replacing the
+ * text of the ticket cache's error. */
+static krb5_keytab open_client_keytab(const struct ticket_fetch *fetch)
+{
+    krb5_context context;
+    krb5_keytab keytab;
+    bool exists = false;
+
+    if (libkrb5.init_context(&context) != 0)
+        return NULL;
+    if (libkrb5.kt_client_default(context, &keytab) == 0) {
+        exists = libkrb5.kt_have_content(context, keytab) == 0;
+        libkrb5.kt_close(context, keytab);
+    }
+    libkrb5.free_context(context);
+    return exists && libkrb5.kt_client_default(fetch->context, &keytab) == 0 ? keytab : NULL;
+}
+
+/* As in MIT's GSSAPI, the client keytab is the second choice when the default cache has no valid ticket. */
+static krb5_error_code fetch_with_cache_or_client_keytab(struct ticket_fetch *fetch)
+{
+    krb5_error_code code = fetch_with_ticket_cache(fetch);
+    bool lacks_ticket =
+        code == KRB5_FCC_NOFILE || code == KRB5_CC_NOTFOUND || code == KRB5KRB_AP_ERR_TKT_EXPIRED;
+    krb5_keytab keytab =
+        lacks_ticket && fetch->settings->ticket_cache == NULL ? open_client_keytab(fetch) : NULL;
+
+    if (keytab == NULL)
+        return code;
+    fetch->remedy = "run kinit, or check the client keytab (KRB5_CLIENT_KTNAME)";
+    return fetch_with_open_keytab(fetch, keytab);
 }
 
 /* ---- the result ---- */
@@ -147,7 +187,7 @@ static krb5_error_code fetch_with_any_source(struct ticket_fetch *fetch)
     if (code != 0)
         return code;
     if (!settings->use_keytab)
-        code = fetch_with_ticket_cache(fetch);
+        code = fetch_with_cache_or_client_keytab(fetch);
     else if (!settings->use_ticket_cache || fetch_with_ticket_cache(fetch) != 0)
         code = fetch_with_keytab(fetch);
     libkrb5.free_principal(fetch->context, fetch->client);

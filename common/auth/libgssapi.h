@@ -18,7 +18,7 @@
     X(kt_start_seq_get) X(kt_next_entry) X(kt_end_seq_get) X(free_keytab_entry_contents) X(cc_default) \
     X(cc_resolve) X(cc_cache_match) X(cc_new_unique) X(cc_initialize) X(cc_store_cred) X(cc_get_principal) \
     X(cc_close) X(cc_destroy) X(get_init_creds_keytab) X(get_credentials) X(free_creds) \
-    X(free_cred_contents) \
+    X(free_cred_contents) X(kt_client_default) X(kt_have_content) \
     X(init_context) X(free_context) X(get_error_message) X(free_error_message) \
     X(get_default_realm) X(free_default_realm)
 /* clang-format on */

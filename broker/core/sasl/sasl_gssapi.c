@@ -12,7 +12,7 @@
 #define TEXT_BYTES_MAX    4096u
 #define ERRNO_MAX         4095u
 #define NO_SECURITY_LAYER 1
-#define LAYER_OFFER       "\1\1\0\0" /* NO_SECURITY_LAYER, and Kafka's buffer size */
+#define LAYER_OFFER       "\1\0\0\0" /* NO_SECURITY_LAYER, for which RFC 4752 demands the buffer size 0 */
 #define REPLAY_CACHE_TYPE "file2:"
 #define RULES_KEY         "sasl.kerberos.principal.to.local.rules"
 

@@ -116,6 +116,19 @@ def librdkafkas_settings_choose_the_user():
     assert "private" in penstock("topics", "list", "-b", broker.address.upper(), "-F", relative)
 
 
+def the_mechanism_is_the_default():
+    assert "private" in topics(environment=alice)
+    assert "sasl.mechanism" in topics(fails=True)
+
+
+def the_client_keytab_replaces_a_missing_ticket():
+    of_alice, of_bob = ({"KRB5_CLIENT_KTNAME": kdc.keytab(user)} for user in ("alice", "bob"))
+    assert "private" in topics(GSSAPI, environment=of_alice) and "private" not in topics(GSSAPI, environment=of_bob)
+    assert "private" in topics(GSSAPI, environment={**alice, **of_bob}), "the ticket cache comes first"
+    assert "no suitable keys for alice" in topics("sasl.kerberos.principal=alice", environment=of_bob, fails=True)
+    assert "run kinit" in topics(GSSAPI, environment={"KRB5_CLIENT_KTNAME": os.path.join(TMP, "missing.keytab")}, fails=True)
+
+
 def javas_settings_choose_the_user():
     cached = f'sasl.jaas.config={MODULE} required useTicketCache=true ticketCache="{alice["KRB5CCNAME"]}" serviceName=kafka'
     assert "private" in topics("sasl.jaas.config=" + kdc.jaas("alice"))
@@ -253,4 +266,4 @@ with Kdc() as kdc:
         run(librdkafkas_settings_choose_the_user, javas_settings_choose_the_user, kafkas_tools_read_the_jaas_file,
             the_canonical_name_is_the_second_choice, errors_name_the_cause_and_the_remedy, the_broker_must_prove_its_identity,
             a_ticket_outlasts_a_silent_kdc, a_silent_kdc_is_named_and_costs_one_thread, tickets_are_replaced_with_a_rotated_keytab,
-            a_refused_ticket_is_replaced, sessions_are_renewed)
+            a_refused_ticket_is_replaced, sessions_are_renewed, the_mechanism_is_the_default, the_client_keytab_replaces_a_missing_ticket)

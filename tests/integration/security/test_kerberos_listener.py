@@ -53,7 +53,7 @@ def log_in(client, initiator, choice=NO_LAYER):
         response = send(client, initiator.step(response["authBytes"]))
     if response["errorCode"] != 0:
         return response
-    assert initiator.unwrap(response["authBytes"]) == b"\1\1\0\0"
+    assert initiator.unwrap(response["authBytes"]) == NO_LAYER, "without a security layer, RFC 4752 demands the size 0"
     return send(client, initiator.wrap(choice))
 
 

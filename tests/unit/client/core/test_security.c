@@ -114,7 +114,7 @@ static void settings_that_miss_or_contradict_something_are_refused(void **state)
         {{"bootstrap.servers", "a:1,SSL://b:2"}, "SSL://b:2 contradicts security.protocol=PLAINTEXT"},
         {{"security.protocol", "ssl", "bootstrap.servers", "PLAINTEXT://b:2"},
          "contradicts security.protocol=SSL"},
-        {{"security.protocol", "SASL_PLAINTEXT"}, "sasl.mechanism"},
+        {{"security.protocol", "SASL_PLAINTEXT", "sasl.password", "hush"}, "needs sasl.mechanism"},
         {{"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "GSSAPI", "sasl.password", "hush"},
          "takes no password"},
         {{"security.protocol", "SASL_PLAINTEXT", "sasl.kerberos.service.name", "kafka", "sasl.username", "u"},
