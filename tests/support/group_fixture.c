@@ -255,6 +255,7 @@ static struct fixture_call *fixture_call_run(struct group_fixture *fixture, stru
                                              const void *body)
 {
     call->request.run = run;
+    call->request.principal = fixture->user;
     call->request.body = body;
     shard_run(fixture->shard, &call->request);
     end_turn(fixture);

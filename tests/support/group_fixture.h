@@ -22,11 +22,12 @@ struct group_fixture {
     int64_t log_end;              /* offset of the next record */
     enum kafka_error write_error; /* unless KAFKA_NONE, writes fail with this error */
     unsigned writes;
-    uint32_t txn_guard;  /* the guard that a transactional write must pass, or 0 */
-    bool lacks_replicas; /* below min.insync.replicas */
-    bool replicas_lag;   /* later writes wait for group_fixture_commit */
-    struct list tasks;   /* started tasks; they finish in the next group_fixture_wait */
-    bool tasks_wait;     /* while true, tasks do not finish */
+    uint32_t txn_guard;     /* the guard that a transactional write must pass, or 0 */
+    bool lacks_replicas;    /* below min.insync.replicas */
+    bool replicas_lag;      /* later writes wait for group_fixture_commit */
+    struct list tasks;      /* started tasks; they finish in the next group_fixture_wait */
+    struct principal *user; /* of later requests; may be NULL */
+    bool tasks_wait;        /* while true, tasks do not finish */
 };
 
 void group_fixture_init(struct group_fixture *fixture);

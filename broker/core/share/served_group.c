@@ -1,6 +1,7 @@
 #include "broker/core/share/served_group.h"
 
 #include "broker/core/metadata/configs/queue_configs.h"
+#include "broker/core/quota/state_reserve.h"
 #include "broker/core/quota/work_accounts.h"
 #include "common/minmax.h"
 #include "common/os/memory_budget.h"
@@ -81,17 +82,6 @@ void served_group_charge(struct served_group *group, struct work_account *user, 
 static int64_t fair_part_of_room(int64_t room, int64_t held)
 {
     return (room + held) / 8 * 7 - held;
-}
-
-/* Every partition keeps a few records in flight, so many partitions can take the state past its limit. */
-static bool is_state_far_past_limit(void)
-{
-    return memory_state_used() > 2 * memory_state_limit();
-}
-
-static int64_t small_user_bytes(void)
-{
-    return memory_state_limit() / 16;
 }
 
 int64_t served_group_room(const struct served_group *group, const struct work_account *user)

@@ -32,9 +32,9 @@ static bool has_memory_for_tasks(const struct streams_group *streams, const stru
         old_bytes += (int64_t)streams_target_bytes(&STREAMS_MEMBER(link)->target);
     }
     if (old_bytes == 0)
-        return count == 0 || streams_memory_allows(streams, STREAMS_NEW_WORK, new_bytes);
+        return count == 0 || streams_memory_allows(&streams->charge, NULL, STREAMS_NEW_WORK, new_bytes);
     return count <= streams->target_task_count ||
-           streams_memory_allows(streams, STREAMS_MORE_TASKS, new_bytes - old_bytes);
+           streams_memory_allows(&streams->charge, NULL, STREAMS_MORE_TASKS, new_bytes - old_bytes);
 }
 
 /* Returns the members' new targets in the order of the group's list, or NULL if the arena is exhausted. */

@@ -90,7 +90,7 @@ static enum kafka_error check_new_streams_group(struct checked_heartbeat *heartb
         return heartbeat_error(
             heartbeat, KAFKA_GROUP_ID_NOT_FOUND,
             "this group is not a streams group: stop its classic members, and wait until it is empty");
-    if (!streams_memory_allows(NULL, STREAMS_NEW_GROUP,
+    if (!streams_memory_allows(NULL, heartbeat->request->principal, STREAMS_NEW_GROUP,
                                (int64_t)arena_used_bytes(heartbeat->topology->memory)))
         return heartbeat_error(heartbeat, KAFKA_GROUP_MAX_SIZE_REACHED, STREAMS_MEMORY_TEXT);
     return KAFKA_NONE;
@@ -212,7 +212,8 @@ static enum kafka_error check_member_details(struct checked_heartbeat *heartbeat
             heartbeat, KAFKA_INVALID_REQUEST,
             "the member's ids, endpoint and client tags need more than 16 KiB: shorten them");
     if ((heartbeat->member == NULL || bytes > member_details_bytes(before)) &&
-        !streams_memory_allows(heartbeat->streams, STREAMS_NEW_WORK, (int64_t)bytes))
+        !streams_memory_allows(heartbeat->streams == NULL ? NULL : &heartbeat->streams->charge,
+                               heartbeat->request->principal, STREAMS_NEW_WORK, (int64_t)bytes))
         return heartbeat_error(heartbeat, KAFKA_GROUP_MAX_SIZE_REACHED, STREAMS_MEMORY_TEXT);
     return KAFKA_NONE;
 }

@@ -2,9 +2,7 @@
 
 #include "broker/core/metadata/image/image.h"
 #include "common/minmax.h"
-#include "common/os/memory_budget.h"
 
-#include <stdatomic.h>
 #include <stdlib.h>
 
 struct task_holder {
@@ -45,27 +43,10 @@ static void free_member_tasks(struct member_tasks *tasks)
 
 /* ---- memory ---- */
 
-#define EIGHTHS_PER_GROUP 3 /* of the limit for state; so one group never keeps another from starting */
-
-static _Atomic int64_t all_streams_bytes;
-
 static void count_streams_bytes(struct streams_group *streams, size_t *counted_bytes, size_t bytes)
 {
-    int64_t change = (int64_t)bytes - (int64_t)*counted_bytes;
-
+    streams_charge_add(&streams->charge, (int64_t)bytes - (int64_t)*counted_bytes);
     *counted_bytes = bytes;
-    streams->total_bytes += change;
-    atomic_fetch_add(&all_streams_bytes, change);
-    memory_state_add(change);
-}
-
-bool streams_memory_allows(const struct streams_group *streams, enum streams_growth growth, int64_t bytes)
-{
-    static const int eighths[] = {[STREAMS_NEW_GROUP] = 4, [STREAMS_NEW_WORK] = 6, [STREAMS_MORE_TASKS] = 7};
-    int64_t eighth = memory_state_limit() / 8;
-
-    return atomic_load(&all_streams_bytes) + bytes < eighths[growth] * eighth &&
-           (streams == NULL ? 0 : streams->total_bytes) + bytes < EIGHTHS_PER_GROUP * eighth;
 }
 
 static size_t member_tasks_bytes(const struct member_tasks *tasks)
@@ -339,6 +320,7 @@ void streams_group_free(struct shard *shard, struct streams_group *streams)
     LIST_FOR_EACH (link, &streams->members)
         streams_member_remove(shard, STREAMS_MEMBER(link));
     streams_group_set_topology(streams, NULL);
+    streams_charge_end(&streams->charge);
     hashmap_free(streams->by_id);
     free(streams);
 }

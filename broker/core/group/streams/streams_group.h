@@ -9,6 +9,7 @@
 
 #include "broker/core/group/core/membership.h"
 #include "broker/core/group/streams/member_details.h"
+#include "broker/core/group/streams/streams_memory.h"
 #include "broker/core/group/streams/task_set.h"
 #include "broker/core/group/streams/topology.h"
 
@@ -68,12 +69,12 @@ struct streams_group {
     struct shard_timer initial_delay;
     struct str shutdown_by; /* the member that has asked all to stop; null: none */
     int32_t endpoint_epoch;
+    struct streams_charge charge; /* of the group and its members */
 
     /* private */
     struct hashmap *by_id;
     struct task_holder **holders; /* a list for each task number; NULL until it is needed */
     size_t counted_bytes;
-    int64_t total_bytes; /* with those of the members */
 };
 
 #define STREAMS_MEMBER(at) CONTAINER_OF(at, struct streams_member, link)
@@ -109,16 +110,6 @@ bool streams_member_may_take(struct shard *shard, const struct streams_member *m
 bool member_tasks_same(const struct member_tasks *a, const struct member_tasks *b);
 size_t member_tasks_count(const struct member_tasks *tasks);
 
-/* In the order in which they are refused as memory fills up. */
-enum streams_growth {
-    STREAMS_NEW_GROUP,
-    STREAMS_NEW_WORK, /* a member, or the first tasks of a group */
-    STREAMS_MORE_TASKS,
-};
-
-/* Returns true if the group, which is NULL if it is new, may grow by `bytes`. The streams groups of all
- * shards count as state in the memory budget, and leave a part of it to share groups. */
-bool streams_memory_allows(const struct streams_group *streams, enum streams_growth growth, int64_t bytes);
 /* Returns the memory for the tasks of a member that has reached this target. */
 size_t streams_target_bytes(const struct member_tasks *target);
 

@@ -200,6 +200,7 @@ static void serve_streams_member(struct checked_heartbeat *heartbeat)
         shard_refuse(shard, heartbeat->request, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
+    streams_charge_adopt(&heartbeat->streams->charge, heartbeat->request->principal);
     if (heartbeat->details_changed) {
         streams_member_set_details(shard, heartbeat->member, &heartbeat->details);
         streams_write_member(shard, heartbeat->member);

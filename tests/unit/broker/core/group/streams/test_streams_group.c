@@ -3,12 +3,14 @@
 #include "broker/core/group/core/offset_requests.h"
 #include "broker/core/group/group_snapshot.h"
 #include "common/os/memory_budget.h"
+#include "protocol/access/principal.h"
 #include "tests/support/stream_threads.h"
 
 #include "msg/offset_commit.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -419,6 +421,45 @@ static void one_group_leaves_memory_for_another(void **state)
     memory_budget_set(MEMORY_BUDGET_BYTES_MAX);
 }
 
+/* Returns how many groups the user could start. */
+static unsigned start_groups_as(const char *name)
+{
+    struct streams_group_heartbeat_request request;
+    enum kafka_error error = KAFKA_NONE;
+    static unsigned serial;
+    unsigned count = 0;
+    char id[32];
+
+    fixture.user = principal_new(str_of("User"), str_of(name), str_of(""));
+    while (error == KAFKA_NONE) {
+        snprintf(id, sizeof id, "group-%u", serial++);
+        count++;
+        *a = (struct stream_thread){.fixture = &fixture, .id = "a"};
+        request = *stream_request(a);
+        request.group_id = str_of(id);
+        error = stream_send(a, &request);
+    }
+    assert_int_equal(error, KAFKA_GROUP_MAX_SIZE_REACHED);
+    principal_unref(fixture.user);
+    fixture.user = NULL;
+    return count - 1;
+}
+
+static void one_user_leaves_memory_for_another(void **state)
+{
+    unsigned first;
+
+    (void)state;
+    memory_budget_set(4 << 20);
+    first = start_groups_as("alice");
+    assert_in_range(start_groups_as("bob"), 1, first / 4);
+    assert_int_equal(start_groups_as("alice"), 0);
+    for (char name[] = "A"; start_groups_as(name) > 0;)
+        assert_true(++name[0] < 'z');
+    assert_true(memory_state_used() < memory_state_limit() * 17 / 8);
+    memory_budget_set(MEMORY_BUDGET_BYTES_MAX);
+}
+
 /* ---- offsets ---- */
 
 #define IN_TXN 3 /* a version of TxnOffsetCommit */
@@ -544,6 +585,7 @@ int main(void)
         TEST(a_member_with_an_older_topology_is_told_so),
         TEST(a_full_group_takes_only_its_own_members_back),
         TEST(one_group_leaves_memory_for_another),
+        TEST(one_user_leaves_memory_for_another),
         TEST(tasks_that_exceed_the_memory_are_not_assigned),
         TEST(tags_are_a_bounded_set),
         TEST(without_memory_nothing_starts_but_a_running_group_recovers),
