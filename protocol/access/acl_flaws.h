@@ -1,5 +1,6 @@
-/* Finds the mistakes with which an ACL matches nothing, so that a deny would leave access open. Kafka's
- * protocol accepts such ACLs; the commands, the file and the JSON API refuse to create them. Thread: any. */
+/* Finds the mistakes with which an ACL matches nothing, so that a deny would leave access open. The commands,
+ * the file and the JSON API refuse to create such ACLs. CreateAcls only warns, because Kafka accepts them and
+ * `--force` sends the same request. Thread: any. */
 #ifndef PENSTOCK_PROTOCOL_ACCESS_ACL_FLAWS_H
 #define PENSTOCK_PROTOCOL_ACCESS_ACL_FLAWS_H
 

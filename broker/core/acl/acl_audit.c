@@ -3,6 +3,7 @@
 #include "broker/core/security/audit.h"
 #include "common/os/logged_causes.h"
 #include "common/os/logger.h"
+#include "protocol/access/acl_flaws.h"
 #include "protocol/api.h"
 
 #include <stdio.h>
@@ -84,7 +85,12 @@ void acl_audit_denial(const struct acl_action *action, const struct acl_verdict 
 
 void acl_audit_entry(const struct principal *principal, bool created, const struct acl *acl)
 {
+    const char *flaw = created && acl->permission == ACL_DENY ? acl_flaw(acl) : NULL;
+    struct audit_text reason;
     struct shown_entry entry;
 
     audit_change(principal, created ? "acl.created" : "acl.deleted", "entry=\"%s\"", show_entry(acl, &entry));
+    if (flaw != NULL)
+        LOG_WARN("acl.flawed", "entry=\"%s\" reason=\"%s\" effect=\"this deny probably closes nothing\"",
+                 show_entry(acl, &entry), audit_escape(str_of(flaw), &reason));
 }

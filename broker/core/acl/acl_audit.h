@@ -21,7 +21,7 @@ bool acl_audit_is_due(const struct acl_action *action, uint64_t generation, int6
                       unsigned *ret_repeated);
 /* `verdict` is NULL if the rules could not be built. */
 void acl_audit_denial(const struct acl_action *action, const struct acl_verdict *verdict, unsigned repeated);
-/* Logs that an ACL was created or deleted. */
+/* Logs that an ACL was created or deleted, and warns of a new deny with a mistake of acl_flaws.h. */
 void acl_audit_entry(const struct principal *principal, bool created, const struct acl *acl);
 
 #endif

@@ -1,14 +1,17 @@
 /* penstock acls check: fetches the ACLs from the broker, and evaluates them with the broker's own
  * authorizer code. */
 #include "client/cli/access/acls.h"
+#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 
 #include "common/os/peer_address.h"
 #include "protocol/access/acl_rules.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/error_codes.h"
 
 #include <string.h>
+#include <strings.h>
 
 static struct acl rule_of(const struct pst_acl *acl)
 {
@@ -26,15 +29,70 @@ static struct acl rule_of(const struct pst_acl *acl)
 struct judgement {
     struct acl_verdict verdict;
     const struct pst_acl *entry; /* the deciding ACL, or NULL */
+    bool needs_name;             /* only an ACL that names the schema registry's topic could allow it */
 };
 
-static struct judgement judge(const struct acl_rules *rules, const struct principal *principal, int operation,
-                              int resource, const char *name, const struct pst_acls *entries)
+/* ---- the built-in registry's topic, which an ACL for * does not always cover ---- */
+
+/* Returns true only if the broker says that the setting lacks this value; a user may not be allowed to ask.
+ */
+static bool lacks_setting(const struct cli *cli, struct pst_resource resource, const char *name,
+                          const char *wanted)
+{
+    const struct pst_config_value *value;
+    const struct pst_configs *configs;
+    bool lacks;
+
+    if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_TIMEOUT_MS, &configs, NULL) != 0)
+        return false;
+    value = topic_settings_find(configs->resources, name);
+    if (configs->resources->code != 0)
+        lacks = configs->resources->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    else
+        lacks = value == NULL || value->value == NULL || strcasecmp(value->value, wanted) != 0 ||
+                (resource.type == PST_RESOURCE_TOPIC && value->source != PST_SOURCE_TOPIC);
+    pst_result_free(configs);
+    return lacks;
+}
+
+/* Asks what is_owned_schemas_topic does in the broker. In doubt the registry owns the topic, as by default.
+ */
+static bool has_built_in_registry(const struct cli *cli)
+{
+    const struct pst_cluster *cluster;
+    char id[16];
+
+    if (lacks_setting(cli, (struct pst_resource){.type = PST_RESOURCE_TOPIC, .name = SCHEMAS_TOPIC},
+                      "flush.messages", "1"))
+        return false;
+    if (pst_describe_cluster(cli->client, CLI_TIMEOUT_MS, &cluster, NULL) != 0)
+        return true;
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        snprintf(id, sizeof id, "%d", cluster->brokers[i].id);
+        if (!lacks_setting(cli, (struct pst_resource){.type = PST_RESOURCE_BROKER, .name = id},
+                           "penstock.registry.enable", "true")) {
+            pst_result_free(cluster);
+            return true;
+        }
+    }
+    pst_result_free(cluster);
+    return false;
+}
+
+/* ---- the check ---- */
+
+static struct judgement judge(const struct cli *cli, const struct acl_rules *rules,
+                              const struct principal *principal, int operation, int resource,
+                              const char *name, const struct pst_acls *entries)
 {
     struct judgement judgement = {.entry = NULL};
 
     acl_rules_explain(rules, principal, (enum acl_operation)operation, (enum acl_resource)resource,
                       str_of(name), &judgement.verdict);
+    if (judgement.verdict.allowed && resource == ACL_TOPIC && strcmp(name, SCHEMAS_TOPIC) == 0 &&
+        (acl_rules_allowed_on_shared(rules, principal, ACL_TOPIC, str_of(name)) & ACL_BIT(operation)) == 0 &&
+        has_built_in_registry(cli))
+        return (struct judgement){.verdict.reason = ACL_NO_ENTRY, .needs_name = true};
     for (size_t i = 0; i < entries->count && judgement.verdict.reason == ACL_BY_ENTRY; i++) {
         struct acl rule = rule_of(&entries->acls[i]);
 
@@ -70,6 +128,9 @@ static void print_judgement(const struct acls *acls, const char *name, const str
         fputs(" by the entry: ", stdout);
         acl_args_print(judgement->entry, stdout);
         putchar('\n');
+    } else if (judgement->needs_name) {
+        puts(": * does not cover the schema registry's topic for a user who has a deny on a topic; "
+             "allow " SCHEMAS_TOPIC " by name");
     } else {
         puts(": no entry allows it");
     }
@@ -103,7 +164,7 @@ static int judge_all(const struct acls *acls, const struct acl_args *words, cons
 
     for (int i = 0; i < words->name_count && principal != NULL && rules != NULL; i++) {
         struct judgement judgement =
-            judge(rules, principal, operation, words->resource, words->names[i], entries);
+            judge(&acls->cli, rules, principal, operation, words->resource, words->names[i], entries);
 
         print_judgement(acls, words->names[i], &judgement);
         if (!judgement.verdict.allowed)
