@@ -2,6 +2,7 @@
  * records, the values of extra settings, and places in a list of scheduled records. The input is a value as
  * one part, and then batches. The target corrects the CRCs. */
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/record_selector.h"
 #include "broker/services/relay/outgoing.h"
 #include "broker/services/relay/progress.h"
 #include "common/bug.h"
@@ -23,12 +24,15 @@ static void relay_fuzzed_record(const struct fuzzed_relay *fuzzed, const struct 
 {
     const struct relay_origin origin = {STR_LITERAL("topic"), INT32_MAX};
     struct record_schedule schedule;
+    struct record_selector selector;
 
     schedule_read(found->record.raw_headers, &schedule);
     BUG_ON(schedule_due_ms(&schedule, found->record.timestamp_ms, SCHEDULE_NUMBER_MAX) < 0);
     BUG_ON(schedule.action != SCHEDULE_DELIVER && str_is_null(schedule.id) == (schedule.offset < 0));
     BUG_ON(schedule_is_moved(&schedule, &(struct uuid){{0}}) && schedule.topic_id.length < UUID_TEXT_LENGTH);
-    extra_filter_matches(fuzzed->filter, found->record.raw_headers);
+    if (record_selector_open(fuzzed->filter, &selector, NULL) == PST_OK)
+        BUG_ON(record_selector_test(&selector, &found->record, NULL) != PST_OK && fuzzed->filter.length == 0);
+    record_selector_close(&selector);
     record_batch_builder_reset(fuzzed->builder, &(struct record_batch_settings){.size_max = INT32_MAX});
     if (relay_add_record(fuzzed->builder, &origin, &found->record, true) == PST_OK &&
         !str_is_null(found->records.encoded))

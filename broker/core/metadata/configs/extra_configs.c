@@ -1,7 +1,5 @@
 #include "broker/core/metadata/configs/extra_configs.h"
 
-#include "protocol/record_batch.h"
-
 #define RESERVED_PREFIX "penstock.config."
 #define TOPIC_PREFIX    RESERVED_PREFIX "topic."
 #define GROUP_PREFIX    RESERVED_PREFIX "group."
@@ -23,26 +21,6 @@ enum extra_config extra_config_find(enum metadata_resource resource, struct str 
 }
 
 /* ---- values ---- */
-
-bool extra_filter_matches(struct str filter, struct str raw_headers)
-{
-    struct record_header header;
-    struct str name;
-    struct str values;
-    struct str value;
-
-    if (!config_parse_filter(filter, &name, &values))
-        return filter.length == 0;
-    while (record_header_next(&raw_headers, &header)) {
-        if (!str_equal(header.key, name))
-            continue;
-        for (struct str rest = values; str_next_part(&rest, '|', &value);) {
-            if (str_equal(header.value, value))
-                return true;
-        }
-    }
-    return false;
-}
 
 bool extra_config_is_valid(enum extra_config which, struct str value)
 {

@@ -47,10 +47,6 @@ bool extra_config_is_unusable(const struct metadata_image *image, enum extra_con
 /* Like extra_config_text, for a number or a boolean (0 or 1). */
 int64_t extra_config_number(const struct metadata_image *image, enum extra_config which, struct str owner);
 
-/* For record_selector.h. Returns true if the filter is empty, or if a header has its name and one of its
- * values. `raw_headers` is that of a struct record. */
-bool extra_filter_matches(struct str filter, struct str raw_headers);
-
 /* ---- validating and storing ---- */
 
 /* Returns EXTRA_CONFIG_COUNT if the name is not that of an extra setting of this resource type. */
