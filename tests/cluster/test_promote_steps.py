@@ -214,8 +214,11 @@ def a_node_joins_external_controllers_of_kafka_4_4() -> None:
     join_external_controllers("4.4.0", 1)
 
 
-def responds_without_a_certificate(site: Site, port: int) -> bool:
+def responds(site: Site, port: int, certificate: str = "") -> bool:
     context = ssl.create_default_context(cafile=site.path("ca.pem"))
+    context.load_verify_locations(site.path("internal-ca.pem"))
+    if certificate:
+        context.load_cert_chain(site.path(certificate))
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     try:
         with context.wrap_socket(socket.create_connection(("127.0.0.1", port), SECONDS), server_hostname="127.0.0.1") as connection:
@@ -235,7 +238,9 @@ def a_new_secured_cluster_admits_only_its_own() -> None:
         site.wait_for_nodes(4)
         site.ask("topics", "create", "orders", "-r", "4")
         site.ask("produce", "-t", "orders", text="hello")
-        assert [responds_without_a_certificate(site, site.ports[0] + offset) for offset in range(3)] == [True, False, False]
+        offline("certs", site.folder, "--client", "bob")
+        for certificate, is_node in ("", False), ("bob.pem", False), ("node2-internal.pem", True):
+            assert [responds(site, site.ports[0] + offset, certificate) for offset in range(3)] == [True, is_node, is_node], certificate
 
         site.ask("users", "add", "ann", text="a long password\n")
         ann = [PROGRAM, "cluster", "remove-voter", "3", "--execute", *site.login, "-X",

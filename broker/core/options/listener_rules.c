@@ -225,15 +225,61 @@ static void warn_of_http_authentication(const struct broker_options *options,
             "clients. Set it to the listener whose credentials the HTTP port should accept\n");
 }
 
+/* As in Kafka, a SASL_SSL listener ignores the unprefixed ssl.client.auth, so only SSL listeners count. */
+static bool asks_for_certificates(const struct broker_options *options,
+                                  const struct listener_address *listener)
+{
+    return listener->protocol == LISTENER_SSL &&
+           strcmp(listener_option(options, listener->name, NULL, "ssl.client.auth"), "none") != 0;
+}
+
+static bool have_same_trust_store(const struct broker_options *options, const char *one, const char *other)
+{
+    static const char *const keys[] = {"ssl.truststore.location", "ssl.truststore.certificates"};
+
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (strcmp(listener_option(options, one, NULL, keys[i]),
+                   listener_option(options, other, NULL, keys[i])) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* A controller checks ACLs, but none of the rules that Penstock's brokers add. */
+static void warn_of_clients_at_controller(const struct broker_options *options,
+                                          const struct listener_addresses *listeners,
+                                          const struct listener_addresses *controller, struct buf *messages)
+{
+    int of_nodes = listeners->count > 1 ? listeners_find_inter_broker(options, listeners) : -1;
+
+    for (unsigned i = 0; i < listeners->count; i++) {
+        for (const struct listener_address *own = controller->at; own < controller->at + controller->count;
+             own++) {
+            if ((int)i == of_nodes || !asks_for_certificates(options, &listeners->at[i]) ||
+                !asks_for_certificates(options, own) ||
+                !have_same_trust_store(options, listeners->at[i].name, own->name))
+                continue;
+            buf_printf(
+                messages,
+                "warning: listener %s accepts the certificates of the clients of listener %s, who can "
+                "thereby bypass the brokers' checks. See \"Give the nodes their own CA\" in controller.md\n",
+                own->name, listeners->at[i].name);
+            return;
+        }
+    }
+}
+
 void listener_rules_warn(const struct broker_options *options, const struct listener_addresses *listeners,
                          struct buf *messages)
 {
     struct controller_listeners controller;
 
-    if (!options_run_controller(options))
+    if (!options_run_controller(options)) {
         warn_of_controllers(options, listeners, messages);
-    else if (options_controller_listeners(options, &controller, messages) == PST_OK)
+    } else if (options_controller_listeners(options, &controller, messages) == PST_OK) {
         warn_of_open_listener(options, &controller.bound, messages);
+        warn_of_clients_at_controller(options, listeners, &controller.bound, messages);
+    }
     warn_of_open_listener(options, listeners, messages);
     warn_of_unknown_listeners(options, listeners, messages);
     warn_of_http_authentication(options, listeners, messages);

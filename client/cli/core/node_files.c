@@ -12,6 +12,50 @@ const char *node_files_name(const struct listed_node *node, char name[NODE_FILES
     return name;
 }
 
+const char *node_files_internal_name(const struct listed_node *node, char name[NODE_FILES_NAME_BYTES])
+{
+    snprintf(name, NODE_FILES_NAME_BYTES, "node%d-internal", node->id);
+    return name;
+}
+
+static enum pst_status stop_at_key(void *wanted, const char *key, const char *value, unsigned line)
+{
+    (void)value, (void)line;
+    return strcmp(key, *(const char **)wanted) == 0 ? PST_EXISTS : PST_OK;
+}
+
+static bool has_node_setting(const struct broker_file *file, const char *key)
+{
+    return properties_each(buf_view(&file->text), stop_at_key, &key) == PST_EXISTS;
+}
+
+bool node_files_share_ca(const struct broker_file *file)
+{
+    return has_node_setting(file, "listener.name.controller.ssl.client.auth") &&
+           !has_node_setting(file, "listener.name.controller.ssl.truststore.location");
+}
+
+/* Sets a value for both listeners of the nodes. */
+static void put_internal_setting(const char *name, const char *value, struct buf *to)
+{
+    static const char *const listeners[] = {"controller", "nodes"};
+    char key[64];
+
+    for (size_t i = 0; i < sizeof listeners / sizeof listeners[0]; i++) {
+        snprintf(key, sizeof key, "listener.name.%s.%s", listeners[i], name);
+        client_files_put_property(to, key, value);
+    }
+}
+
+static void put_internal_store(const struct node_files *files, const char *setting, const char *name,
+                               struct buf *to)
+{
+    char path[PATH_MAX];
+
+    out_dir_path(files->dir, name, ".pem", path);
+    put_internal_setting(setting, path, to);
+}
+
 static enum pst_status keep_super_users(void *arg, const char *key, const char *value, unsigned line)
 {
     (void)line;
@@ -40,6 +84,9 @@ static void put_cluster_security(const struct node_files *files, const char *pro
                         "listener.name.controller.ssl.principal.mapping.rules=" CN_RULE "\n"
                         "listener.name.nodes.ssl.client.auth=required\n"
                         "listener.name.nodes.ssl.principal.mapping.rules=" CN_RULE "\n");
+    put_internal_store(files, "ssl.truststore.location", NODE_FILES_CA, to);
+    if (has_node_setting(files->base, "ssl.crl.location")) /* the internal CA has no CRL in that file */
+        put_internal_setting("ssl.crl.location", "", to);
     buf_init(&users, SETTINGS_BYTES_MAX);
     if (properties_each(buf_view(&files->base->text), keep_super_users, &users) != PST_OK ||
         users.status != PST_OK)
@@ -54,7 +101,7 @@ static void put_cluster_security(const struct node_files *files, const char *pro
 bool node_files_write(const struct node_files *files, unsigned index)
 {
     const char *protocol = files->base->has_sasl ? "SASL_SSL" : "SSL";
-    char name[NODE_FILES_NAME_BYTES], key_path[PATH_MAX];
+    char name[NODE_FILES_NAME_BYTES], internal[NODE_FILES_NAME_BYTES], key_path[PATH_MAX];
     struct buf fresh, keys, merged;
     bool is_written;
 
@@ -64,6 +111,11 @@ bool node_files_write(const struct node_files *files, unsigned index)
     out_dir_path(files->dir, node_files_name(&files->nodes->at[index], name), ".pem", key_path);
     node_list_put_own_settings(files->nodes, index, protocol, &fresh);
     client_files_put_property(&fresh, "ssl.keystore.location", key_path);
+    /* A node that joins a cluster with one CA must do as the others. */
+    if (files->cluster_id != NULL ||
+        has_node_setting(files->base, "listener.name.controller.ssl.keystore.location"))
+        put_internal_store(files, "ssl.keystore.location",
+                           node_files_internal_name(&files->nodes->at[index], internal), &fresh);
     if (files->cluster_id != NULL) {
         node_list_put_shared_settings(files->nodes, files->cluster_id, &fresh);
         put_cluster_security(files, protocol, &fresh);
