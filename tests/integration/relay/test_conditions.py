@@ -30,7 +30,8 @@ def both_select_the_same_records() -> None:
 def a_bad_or_expensive_condition_is_refused_with_its_remedy() -> None:
     client = broker.client(120)
     create(client, "refused")
-    for condition, words in (("region = 'eu'", "expected header.NAME or key"), ("value contains 'x'", "only a search"), ("header.a = eu", "text in quotes"),
+    for condition, words in (("region = 'eu'", "expected header.NAME or key"), ("value contains 'x'", "only a search"),
+                             ("header.a = eu", "text in quotes"),
                              ("key matches 'a+'", "too expensive"), (" or ".join(["key = 1"] * 33), "too many parts"), (":", "at the end"),
                              ("key = 'user:7'", "Put a colon in front"), ("key = 'user:7' andd", "Put a colon in front"),
                              ("header.a:b exists", "Put a colon in front"), ("key = 'a:b' || key = 1", "Put a colon in front")):

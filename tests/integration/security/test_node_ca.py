@@ -76,4 +76,5 @@ def the_crl_of_a_promoted_broker_applies_only_to_clients() -> None:
 
 
 if __name__ == "__main__":
-    run(the_nodes_ports_take_no_certificate_of_a_client, a_cluster_with_one_ca_can_grow_and_is_warned, the_crl_of_a_promoted_broker_applies_only_to_clients)
+    run(the_nodes_ports_take_no_certificate_of_a_client, a_cluster_with_one_ca_can_grow_and_is_warned,
+        the_crl_of_a_promoted_broker_applies_only_to_clients)
