@@ -118,6 +118,20 @@ static bool allows_any(const struct authorizer *base, const struct principal *pr
     return allowed != 0;
 }
 
+/* Only a super user is known to pass without a look at each resource. A shared one has rules of its own. */
+static bool allows_all(const struct authorizer *base, const struct principal *principal,
+                       enum acl_operation operation, enum acl_resource resource)
+{
+    struct acl_version *version = pin_rules(authorizer_of(base));
+    struct acl_verdict verdict = {.reason = ACL_NO_ENTRY};
+
+    if (version->rules != NULL)
+        acl_rules_explain(version->rules, principal, operation, resource, STR_LITERAL("*"), &verdict);
+    unpin_rules(version);
+    return verdict.allowed && verdict.reason == ACL_SUPER_USER &&
+           allows(base, principal, operation, resource, STR_LITERAL(SCHEMAS_TOPIC));
+}
+
 static void explain_decision(const struct authorizer *base, const struct acl_rules *rules,
                              const struct acl_action *action, struct acl_verdict *ret)
 {
@@ -302,7 +316,7 @@ enum pst_status acl_authorizer_new(const struct broker_options *options, struct 
     authorizer = calloc(1, sizeof *authorizer);
     if (authorizer == NULL)
         return PST_NOMEM;
-    authorizer->base = (struct authorizer){allows, operations_on, allows_any, audit};
+    authorizer->base = (struct authorizer){allows, operations_on, allows_any, allows_all, audit};
     authorizer->options = options;
     authorizer->is_suspended_by_file = options->acls_suspended;
     authorizer->cache = acl_cache_new();

@@ -20,6 +20,9 @@ struct authorizer {
     /* Whether the operation is allowed on at least one resource of this type. If NULL, it never is. */
     bool (*allows_any)(const struct authorizer *authorizer, const struct principal *principal,
                        enum acl_operation operation, enum acl_resource resource);
+    /* Whether the operation is certain to be allowed on all resources of this type. If NULL, it never is. */
+    bool (*allows_all)(const struct authorizer *authorizer, const struct principal *principal,
+                       enum acl_operation operation, enum acl_resource resource);
     /* NULL if denials are not logged. */
     void (*audit)(const struct authorizer *authorizer, int16_t api_key, const struct principal *principal,
                   enum acl_operation operation, enum acl_resource resource, struct str name);
@@ -41,6 +44,15 @@ static inline bool authorize_any(const struct authorizer *authorizer, const stru
 {
     return authorizer == NULL || (authorizer->allows_any != NULL &&
                                   authorizer->allows_any(authorizer, principal, operation, resource));
+}
+
+/* Whether the operation is allowed on all resources of this type. False means only that the caller has to ask
+ * about each. */
+static inline bool authorize_all(const struct authorizer *authorizer, const struct principal *principal,
+                                 enum acl_operation operation, enum acl_resource resource)
+{
+    return authorizer == NULL || (authorizer->allows_all != NULL &&
+                                  authorizer->allows_all(authorizer, principal, operation, resource));
 }
 
 /* Logs that a request was denied because it lacks this permission. A null `name` means that no resource

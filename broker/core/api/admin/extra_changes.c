@@ -190,7 +190,8 @@ static bool may_read_all_topics(struct extra_changes *changes)
         changes->knows_read_rights = true;
         changes->may_read_all =
             authorize(call->env->authorizer, call->principal, ACL_READ, ACL_TOPIC, STR_LITERAL("*"));
-        if (changes->may_read_all && call->env->authorizer != NULL)
+        if (changes->may_read_all &&
+            !authorize_all(call->env->authorizer, call->principal, ACL_READ, ACL_TOPIC))
             metadata_topic_each(changes->image, note_read_right, changes);
     }
     return changes->may_read_all;
