@@ -16,14 +16,14 @@ struct log;
 #define CHECKPOINTED_PRODUCERS_MAX 4096u /* bounds the time for which encoding holds up appends */
 
 struct producer_checkpoint {
-    int64_t offset; /* the snapshot covers everything below; 0: there is none */
+    int64_t offset; /* the snapshot covers everything below */
     struct buf snapshot;
 };
 
 /* The older checkpoint is not above the high watermark. */
 struct producer_checkpoints {
-    struct producer_checkpoint older;
-    struct producer_checkpoint newer;
+    struct producer_checkpoint *older; /* each may be NULL */
+    struct producer_checkpoint *newer;
     int64_t bytes; /* appended since the newer checkpoint */
 };
 

@@ -5,7 +5,7 @@ from tests.harness.admin import create
 from tests.harness.penstock import Broker, is_sanitized, run, wait_for
 
 PARTITIONS = 1500
-BYTES_EACH_MAX = 4000
+BYTES_EACH_MAX = 4400  # about 3,800 are usual, and a longer path of the data directory adds three times its length
 
 
 def heap_bytes(broker: Broker) -> int:

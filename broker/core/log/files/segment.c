@@ -618,7 +618,9 @@ static enum pst_status read_index(const struct segment *segment, const char *suf
         free(bytes);
         return PST_CORRUPT;
     }
-    *ret = bytes;
+    if (length == 0) /* most indexes of a broker with many partitions are empty */
+        free(bytes);
+    *ret = length == 0 ? NULL : bytes;
     *ret_count = (uint32_t)(length / entry_bytes);
     return PST_OK;
 }

@@ -489,22 +489,30 @@ static void report_load_failure(struct log_manager *manager, const struct log_re
     }
 }
 
-/* After a crash, the checkpoints may list the topics that were deleted in the last seconds. */
-static void note_unknown_logs(struct log_manager *manager)
+/* The checkpoints of the start are only asked about logs that have yet to be opened, so this frees the other
+ * entries. Those that stay after a crash may be of topics that were deleted in the last seconds. */
+static void keep_unopened_entries(struct log_manager *manager, unsigned dir,
+                                  struct offset_checkpoint **checkpoint)
 {
-    for (struct manager_dir *dir = manager->dirs; dir < manager->dirs + manager->dir_count; dir++) {
-        const struct offset_checkpoint *all[] = {dir->recovery_points, dir->high_watermarks,
-                                                 dir->start_offsets};
+    struct offset_checkpoint *kept = offset_checkpoint_new();
+    enum pst_status status = kept == NULL ? PST_NOMEM : PST_OK;
 
-        for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
-            for (unsigned k = 0; all[i] != NULL && !dir->clean && k < offset_checkpoint_count(all[i]); k++) {
-                struct offset_checkpoint_entry entry = offset_checkpoint_entry(all[i], k);
+    for (unsigned i = 0; *checkpoint != NULL && i < offset_checkpoint_count(*checkpoint); i++) {
+        struct offset_checkpoint_entry entry = offset_checkpoint_entry(*checkpoint, i);
+        const struct log *log = log_manager_find(manager, entry.topic, entry.partition);
 
-                if (log_manager_find(manager, entry.topic, entry.partition) == NULL)
-                    dir->lists_unknown_logs = true;
-            }
-        }
+        if (log == NULL && !manager->dirs[dir].clean)
+            manager->dirs[dir].lists_unknown_logs = true;
+        if (status == PST_OK && (log == NULL || log_dir_of(log) != manager->dirs[dir].dir))
+            status = offset_checkpoint_add(kept, entry.topic, entry.partition, entry.offset);
     }
+    if (status != PST_OK || *checkpoint == NULL) {
+        offset_checkpoint_free(kept);
+        return;
+    }
+    offset_checkpoint_sort(kept);
+    offset_checkpoint_free(*checkpoint);
+    *checkpoint = kept;
 }
 
 enum pst_status log_manager_load(struct log_manager *manager, const struct log_resolver *resolver)
@@ -538,7 +546,11 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     }
     if (status == PST_OK) /* now that the strays have their names */
         log_manager_sweep_set_aside(manager, true);
-    note_unknown_logs(manager);
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        keep_unopened_entries(manager, i, &manager->dirs[i].recovery_points);
+        keep_unopened_entries(manager, i, &manager->dirs[i].high_watermarks);
+        keep_unopened_entries(manager, i, &manager->dirs[i].start_offsets);
+    }
     free(load.jobs);
     return status;
 }

@@ -181,21 +181,20 @@ void log_manager_entry_free(struct manager_log *entry)
     if (entry == NULL)
         return;
     free(entry->compaction_failure);
-    free(entry->topic);
     free(entry);
 }
 
 enum pst_status log_manager_remember(struct log_manager *manager, struct str topic, int32_t partition,
                                      unsigned dir, struct log *log, enum log_loss loss)
 {
-    struct manager_log *entry = calloc(1, sizeof *entry);
+    struct manager_log *entry = calloc(1, sizeof *entry + topic.length + 1);
     char name[LOG_NAME_BYTES_MAX];
     enum pst_status status;
 
     if (entry == NULL)
         return PST_NOMEM;
     *entry = (struct manager_log){.log = log,
-                                  .topic = str_dup(topic),
+                                  .topic = (char *)(entry + 1),
                                   .topic_length = topic.length,
                                   .partition = partition,
                                   .dir = dir,
@@ -203,10 +202,7 @@ enum pst_status log_manager_remember(struct log_manager *manager, struct str top
                                   .copied_to = -1,
                                   .last_tick = manager->tick_count,
                                   .counted_end = log_offsets(log).end};
-    if (entry->topic == NULL) {
-        free(entry);
-        return PST_NOMEM;
-    }
+    memcpy(entry->topic, topic.at, topic.length);
     log_manager_assume_checkpointed(entry);
     if (!log_is_at_rest(log))
         log_mark_busy(log);
