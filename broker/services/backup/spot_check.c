@@ -5,6 +5,7 @@
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/partition/partition_tier.h"
+#include "broker/services/backup/entry_reader.h"
 #include "broker/services/tier/remote/catalog.h"
 #include "broker/services/tier/tier.h"
 #include "common/minmax.h"
@@ -20,7 +21,7 @@
 /* A listing does not show that Intelligent-Tiering has archived an object. */
 static bool is_unreadable(enum pst_status status, const struct store_error *error)
 {
-    return status == PST_CORRUPT || status == PST_NOT_FOUND || status == PST_OUT_OF_RANGE ||
+    return bucket_is_damage(status) ||
            (status == PST_IO && strstr(error->text, "InvalidObjectState") != NULL);
 }
 
@@ -65,34 +66,24 @@ bool backup_replace_segment(struct backup_writer *writer, struct partition *part
     return false;
 }
 
-static enum pst_status compare_stored_crc(struct store *store, const char *key, int64_t position,
-                                          int64_t size_bytes, uint32_t crc, struct store_error *error)
+static enum pst_status compare_stored_crc(struct store *store, struct bucket_range range,
+                                          struct store_error *error)
 {
-    struct store_download range = {
-        .position = position, .length = size_bytes, .fd = -1, .is_unmetered = true};
-    enum pst_status status = store_get(store, key, &range, error);
-
-    return status != PST_OK || range.crc == crc ? status
-                                                : store_fail(error, PST_CORRUPT, "", "%s is damaged", key);
+    return bucket_read_range(store, &range, (struct store_download){.fd = -1, .is_unmetered = true}, error);
 }
 
 static enum pst_status read_whole_segment(struct store *store, struct tier_key key,
                                           const struct tier_object *object, struct store_error *error)
 {
-    struct tier_tail tail = {0};
-    enum pst_status status;
-    struct buf bytes;
+    struct tier_tail tail;
+    enum pst_status status = bucket_read_tail(store, key.text, object, &tail, error);
 
-    buf_init(&bytes, TIER_TAIL_BYTES_MAX);
-    status = store_get_bytes(store, key.text, object->log_bytes, object->size_bytes - object->log_bytes,
-                             &bytes, error);
-    if (status == PST_OK && (status = tier_tail_decode(object, buf_view(&bytes), &tail)) != PST_OK)
-        store_fail(error, status, "", "%s is damaged", key.text);
     for (unsigned i = 0; status == PST_OK && i < tail.chunk_count; i++)
-        status = compare_stored_crc(store, key.text, tail.chunks[i].position, tail.chunks[i].size_bytes,
-                                    tail.chunks[i].crc, error);
+        status = compare_stored_crc(store,
+                                    (struct bucket_range){key, tail.chunks[i].position,
+                                                          tail.chunks[i].size_bytes, tail.chunks[i].crc},
+                                    error);
     tier_tail_free(&tail);
-    buf_free(&bytes);
     return status;
 }
 
@@ -132,8 +123,11 @@ static bool check_stored_part(struct backup_writer *writer, const struct copy_pa
     if (run_ids_has(&writer->lost_packs, part->pack))
         return true;
     writer->spot_check.credit_bytes -= max_i64(part->object.size_bytes, REQUEST_BYTES);
-    status = compare_stored_crc(index->store, bucket_pack_key(index->cluster_id, part->pack).text,
-                                part->pack_position, part->object.size_bytes, part->object.crc, &error);
+    status = compare_stored_crc(index->store,
+                                (struct bucket_range){bucket_pack_key(index->cluster_id, part->pack),
+                                                      part->pack_position, part->object.size_bytes,
+                                                      part->object.crc},
+                                &error);
     if (!is_unreadable(status, &error))
         return status == PST_OK;
     report_replaced(error.text);

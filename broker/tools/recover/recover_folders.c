@@ -248,6 +248,17 @@ static enum pst_status copy_metadata_entry(struct recover *recover, const struct
     return status == PST_OK ? tree_rename(copy, tree_path(to->path, name, path)) : status;
 }
 
+/* The note names the directory in which it was written, and the broker would take another one for a clone. */
+static enum pst_status note_metadata_move(const struct data_dir *target)
+{
+    struct bucket_note note;
+
+    if (bucket_note_load(target->path, &note) != PST_OK)
+        return PST_OK;
+    note.dir_birth_ns = 0;
+    return bucket_note_save(&posix_files, target->path, &note);
+}
+
 /* The broker prefers the originals, so they go only when all copies are durable. */
 bool recover_move_metadata(struct recover *recover)
 {
@@ -277,6 +288,8 @@ bool recover_move_metadata(struct recover *recover)
                  data_dir_has(target, metadata_entries[i])) /* it belongs to the metadata that is replaced */
             status = set_entry_aside(recover, target, metadata_entries[i]);
     }
+    if (status == PST_OK)
+        status = note_metadata_move(target);
     for (size_t i = 0; i < METADATA_ENTRY_COUNT && status == PST_OK; i++)
         if (sources[i] != NULL)
             status = set_entry_aside(recover, sources[i], metadata_entries[i]);

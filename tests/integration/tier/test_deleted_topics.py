@@ -51,7 +51,7 @@ def test_a_topic_that_no_round_has_seen_survives_an_outage_and_a_kill():
     take_store_away(broker)
     create(broker.client(), "brief", {"max.message.bytes": "12345"})
     wanted = broker.fill("brief", 5)
-    assert broker.client().delete_topic("brief") == 0
+    assert broker.groups().commit("billing", {("brief", 0): 3}) == broker.client().delete_topic("brief") == 0
     create(broker.client(), "brief")
     assert broker.client().delete_topic("brief") == 0
     broker.wait_for_event(" backup.failed ")
@@ -62,6 +62,7 @@ def test_a_topic_that_no_round_has_seen_survives_an_outage_and_a_kill():
     wait_until_saved(broker)
     broker.undelete("brief")
     assert broker.values("brief") == wanted and own_settings(broker.client(), TOPIC, "brief")["max.message.bytes"] == "12345"
+    assert broker.positions("billing") == {("brief", 0): 3}
 
 
 def test_a_damaged_mark_costs_no_record():
