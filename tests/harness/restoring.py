@@ -71,7 +71,11 @@ class BackedUpBroker(TieredBroker):
         return done
 
     def restore(self, *flags: str, **more) -> Outcome:
-        return Outcome(self.offline("restore", "-J", self.url, self.dir, *flags, **more))
+        """The broker will leave no gaps, so a test can compare each log with what it was. test_restore_whole.py checks the gaps."""
+        outcome = Outcome(self.offline("restore", "-J", self.url, self.dir, *flags, **more))
+        for path in glob.glob(glob.escape(self.dir) + "/*/.unknown-end.deleted"):
+            os.unlink(path)
+        return outcome
 
     def look(self, verb: str, *flags: str, code: int = 0) -> Outcome:
         return Outcome(self.offline("bucket", verb, "-J", self.url, *flags, code=code))

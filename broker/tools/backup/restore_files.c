@@ -4,6 +4,7 @@
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/restore_marks.h"
 #include "broker/core/log/files/trash.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/incarnation.h"
@@ -418,6 +419,15 @@ static enum pst_status open_restored_log(struct restore_writer *writer,
     return status != PST_OK ? status : closed;
 }
 
+/* Whether the old brokers may have given out later offsets, which clients may still have. The new broker then
+ * leaves a gap at its start (invariant 19), so the directory itself stays a plain copy for penstock recover.
+ */
+static bool may_have_gone_on(const struct restore_files *files, const struct partition_history *history)
+{
+    return !files->is_rehearsal && !metadata_name_is_internal(str_of(history->topic->name)) &&
+           (!history->is_final || history->problems.length > 0 || files->bucket->flags->at != NULL);
+}
+
 static bool write_restored_log(struct restore_writer *writer, const struct partition_history *history)
 {
     enum pst_status status;
@@ -426,6 +436,10 @@ static bool write_restored_log(struct restore_writer *writer, const struct parti
 
     snprintf(path, sizeof path, "%s/%s-%d", writer->files->path, history->topic->name, history->index);
     status = open_restored_log(writer, history, path, &text);
+    if (status == PST_OK && may_have_gone_on(writer->files, history)) {
+        status = log_mark_end_unknown(&posix_files, path);
+        writer->files->has_gaps = true;
+    }
     return check_restore_step(writer, path, status, text);
 }
 

@@ -18,6 +18,7 @@ struct restore_files {
     struct meta_properties properties;
     /* out */
     int32_t leader_epoch;
+    bool has_gaps;           /* some logs will continue after a gap */
     int64_t committed_count; /* transactions that were open, counted once in each partition */
     int64_t aborted_count;
     int64_t repeated_count; /* delayed records that are scheduled again */

@@ -9,7 +9,6 @@ from tests.harness.admin import TOPIC, alter, create
 from tests.harness.copying import NEVER_CLEANED, SELDOM, CopyingBroker
 from tests.harness.client import Closed
 from tests.harness.penstock import run, wait_for
-from tests.harness.restoring import Outcome
 from tests.harness.stores import FAULTS, HELD, SILENCE, S3Mock
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS
 
@@ -26,7 +25,8 @@ class MockedBroker(CopyingBroker):
         return sorted(key.rsplit("/", 1)[1] for key in list(self.store.objects) if "/manifests/" in key)
 
     def restore(self):
-        return Outcome(self.offline("restore", "-J", self.store.url, self.dir))
+        self.url = self.store.url
+        return super().restore()
 
     def write_without_backup(self, count):
         """Returns the batches, and leaves the broker stopped."""

@@ -13,6 +13,7 @@ from tests.harness.schemas import Schemas, avro_record
 from tests.harness.share_client import ACCEPT, Queue
 from tests.harness.teams import AUTHORIZER
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, value_at
+from tests.harness.transactions import read_committed
 
 SECURED = ["super.users=User:ANONYMOUS", AUTHORIZER]
 
@@ -131,4 +132,28 @@ def test_the_old_broker_cannot_spoil_the_new_backup():
     new.stop()
 
 
-run(test_nothing_is_missing_after_a_clean_stop, test_the_disk_is_lost_twice_under_load, test_the_old_broker_cannot_spoil_the_new_backup)
+def test_no_lost_offset_is_given_out_again():
+    def next_offset_after_restore(*flags):
+        broker.lose_disk()
+        broker.offline("restore", broker.url, broker.dir, *flags)
+        error, offset = broker.start().client().produce("orders", batch([b"new"]))
+        assert error == 0
+        return offset
+
+    broker = BackedUpBroker("gaps", [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=100"]).start()
+    broker.create_tiered("orders")
+    values = broker.fill("orders", 2)
+    broker.stop()
+    assert next_offset_after_restore("--rehearse") == next_offset_after_restore() == 2, "a clean stop has left nothing out"
+    broker.stop()
+    broker.start().wait_for_round()
+    broker.fill("orders", 1, tag=b"lost")
+    assert next_offset_after_restore() == 2000000
+    assert "orders-0" in broker.offline("cluster", "status", "-b", "127.0.0.1:%d" % broker.port, code=1).stdout
+    found = read_committed(broker.client(), "orders")
+    assert found[:3] == [*values, b"new"] and found[-1] == b"new"
+    broker.kill()
+
+
+run(test_no_lost_offset_is_given_out_again, test_nothing_is_missing_after_a_clean_stop, test_the_disk_is_lost_twice_under_load,
+    test_the_old_broker_cannot_spoil_the_new_backup)
