@@ -434,6 +434,8 @@ void http_server_stop(struct http_server *server)
         evhttp_free(server->http);
     while (!list_is_empty(&server->delayed))
         http_exchange_free(CONTAINER_OF(server->delayed.next, struct http_exchange, delayed_link));
+    while (server->spare_arena_count > 0)
+        arena_free(server->spare_arenas[--server->spare_arena_count]);
     http_connections_free(server->connections);
     http_users_free(server->users);
     http_delays_free(server->delays);

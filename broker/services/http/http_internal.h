@@ -21,6 +21,7 @@
 #define HTTP_HEADERS_MAX    8u
 #define HTTP_HELD_BYTES_MAX (256u << 20) /* see held_bytes_max */
 #define QUEUE_THREADS_MAX   8u
+#define SPARE_ARENAS_MAX    32u
 #define HOST_BYTES          256u
 
 struct http_pool {
@@ -114,6 +115,9 @@ struct http_server {
     struct evhttp_bound_socket *bound[LISTEN_SOCKETS_MAX];
     unsigned bound_count;
     struct event *accept_again; /* a timer that resumes accepting in the loop's next turn */
+    /* Those of requests that have ended. Allocating a large block makes malloc merge its small free ones. */
+    struct arena *spare_arenas[SPARE_ARENAS_MAX];
+    unsigned spare_arena_count;
     bool running;
     pthread_t thread;
 };

@@ -98,6 +98,23 @@ static void free_request_body(struct http_call *call)
     call->body = str_null();
 }
 
+static struct arena *take_request_arena(struct http_server *server)
+{
+    if (server->spare_arena_count == 0)
+        return arena_new(ARENA_BYTES_MAX);
+    return server->spare_arenas[--server->spare_arena_count];
+}
+
+static void return_request_arena(struct http_server *server, struct arena *arena)
+{
+    arena_clear(arena);
+    arena_set_budget(arena, ARENA_BYTES_MAX);
+    if (server->spare_arena_count < SPARE_ARENAS_MAX)
+        server->spare_arenas[server->spare_arena_count++] = arena;
+    else
+        arena_free(arena);
+}
+
 void http_exchange_free(struct http_exchange *exchange)
 {
     ASSERT_OWNER(exchange->server);
@@ -110,7 +127,7 @@ void http_exchange_free(struct http_exchange *exchange)
     http_certificate_free(exchange->certificate);
     principal_unref(exchange->call.principal);
     buf_free(&exchange->call.response_body);
-    arena_free(exchange->call.arena);
+    return_request_arena(exchange->server, exchange->call.arena);
     free(exchange);
 }
 
@@ -428,16 +445,18 @@ static const struct http_route *find_route(struct http_exchange *exchange, struc
         exchange->is_for_registry ? settings->registry_routes : settings->routes;
     unsigned count = exchange->is_for_registry ? settings->registry_route_count : settings->route_count;
     size_t root_length = exchange->is_for_registry ? strlen(HTTP_REGISTRY_PATH) : 0;
+    struct http_call *call = &exchange->call;
 
     *ret_methods = 0;
-    for (unsigned i = 0; i < count; i++) {
-        const struct http_route *route = &routes[i];
-
-        if (!http_path_matches(path, route->path + root_length, exchange->call.arena, exchange->call.values))
-            continue;
-        *ret_methods |= route->method;
-        if (route->method == method)
+    for (const struct http_route *route = routes; route < routes + count; route++) {
+        if (route->method == method &&
+            http_path_matches(path, route->path + root_length, call->arena, call->values))
             return route;
+    }
+    for (const struct http_route *route = routes; route < routes + count; route++) {
+        if (route->method != method &&
+            http_path_matches(path, route->path + root_length, call->arena, call->values))
+            *ret_methods |= route->method;
     }
     return NULL;
 }
@@ -454,9 +473,20 @@ static void refuse_method(struct http_call *call, unsigned methods)
     http_problem(call, 405, NULL, NULL, "this path allows only %s", allowed);
 }
 
+/* Like evhttp_find_header. Most names that a request is searched for are absent, and their first letter shows
+ * that. */
+static const char *find_header(const struct evkeyvalq *headers, const char *name)
+{
+    for (const struct evkeyval *header = headers->tqh_first; header != NULL; header = header->next.tqe_next) {
+        if ((header->key[0] | 0x20) == (name[0] | 0x20) && evutil_ascii_strcasecmp(header->key, name) == 0)
+            return header->value;
+    }
+    return NULL;
+}
+
 static bool has_header(const struct evkeyvalq *headers, const char *name, const char *value)
 {
-    const char *found = evhttp_find_header(headers, name);
+    const char *found = find_header(headers, name);
 
     return found != NULL && strcasecmp(found, value) == 0;
 }
@@ -471,7 +501,7 @@ static bool is_proxied(struct evhttp_request *request)
     const struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
 
     for (size_t i = 0; i < sizeof proxy_headers / sizeof proxy_headers[0]; i++) {
-        if (evhttp_find_header(headers, proxy_headers[i]) != NULL)
+        if (find_header(headers, proxy_headers[i]) != NULL)
             return true;
     }
     return request->major == 1 && request->minor == 0 && has_header(headers, "Connection", "close");
@@ -485,10 +515,10 @@ static struct http_head read_head(const struct http_exchange *exchange, bool has
                               .encrypted = exchange->server->certificates != NULL ||
                                            has_header(headers, "X-Forwarded-Proto", "https"),
                               .has_body = has_body,
-                              .host = evhttp_find_header(headers, "Host"),
-                              .origin = evhttp_find_header(headers, "Origin"),
-                              .fetch_site = evhttp_find_header(headers, "Sec-Fetch-Site"),
-                              .content_type = evhttp_find_header(headers, "Content-Type")};
+                              .host = find_header(headers, "Host"),
+                              .origin = find_header(headers, "Origin"),
+                              .fetch_site = find_header(headers, "Sec-Fetch-Site"),
+                              .content_type = find_header(headers, "Content-Type")};
 }
 
 static bool copy_body(struct http_exchange *exchange)
@@ -539,7 +569,7 @@ static void note_registry_client(struct http_exchange *exchange, struct evkeyval
     exchange->call.takes_new_fields =
         asks || !OPTION_NOW(exchange->server->settings.options, registry_old_clients);
     exchange->call.may_be_old_java =
-        !asks && str_starts_with(str_of(evhttp_find_header(headers, "User-Agent")), "Java/");
+        !asks && str_starts_with(str_of(find_header(headers, "User-Agent")), "Java/");
 }
 
 static void serve(struct http_exchange *exchange)
@@ -547,7 +577,7 @@ static void serve(struct http_exchange *exchange)
     struct http_call *call = &exchange->call;
     struct evhttp_request *request = exchange->request;
     struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
-    const char *encoding = evhttp_find_header(headers, "Accept-Encoding");
+    const char *encoding = find_header(headers, "Accept-Encoding");
     struct http_head head =
         read_head(exchange, evbuffer_get_length(evhttp_request_get_input_buffer(request)) > 0);
     struct str target = str_of(evhttp_request_get_uri(request));
@@ -563,17 +593,15 @@ static void serve(struct http_exchange *exchange)
     if (exchange->is_for_registry)
         note_registry_client(exchange, headers);
     exchange->takes_gzip = encoding != NULL && strstr(encoding, "gzip") != NULL;
-    exchange->authorization =
-        arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "Authorization")));
+    exchange->authorization = arena_str_dup(call->arena, str_of(find_header(headers, "Authorization")));
     exchange->host = arena_str_dup(call->arena, str_of(head.host));
-    exchange->cookies = arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "Cookie")));
+    exchange->cookies = arena_str_dup(call->arena, str_of(find_header(headers, "Cookie")));
     exchange->proxied = is_proxied(request);
     /* a proxy may not say that it ends TLS, but the browser does */
     exchange->encrypted = head.encrypted || (head.origin != NULL && strncmp(head.origin, "https://", 8) == 0);
-    exchange->from_script = evhttp_find_header(headers, "X-Requested-With") != NULL;
+    exchange->from_script = find_header(headers, "X-Requested-With") != NULL;
     exchange->head_only = evhttp_request_get_command(request) == EVHTTP_REQ_HEAD;
-    call->if_none_match =
-        str_of(arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "If-None-Match"))));
+    call->if_none_match = str_of(arena_str_dup(call->arena, str_of(find_header(headers, "If-None-Match"))));
     buf_init(&detail, REASON_BYTES_MAX);
     refused = http_guard(&head, exchange->server->settings.options->http_hosts, &detail);
     if (refused != 0) {
@@ -612,7 +640,7 @@ void http_on_request(struct evhttp_request *request, void *arg)
     struct evhttp_connection *connection = evhttp_request_get_connection(request);
     const struct ssl_st *session = bufferevent_openssl_get_ssl(socket_of(request));
     struct http_exchange *exchange = calloc(1, sizeof *exchange);
-    struct arena *arena = arena_new(ARENA_BYTES_MAX);
+    struct arena *arena = take_request_arena(server);
     struct http_peer peer;
 
     http_connections_keep_body(server->connections, socket_of(request),
