@@ -67,6 +67,16 @@ def a_refused_job_does_not_use_up_its_key() -> None:
     assert sorted(drain(queue)) == list("abcd")
 
 
+def a_send_to_a_stalled_disk_times_out_and_can_be_repeated() -> None:
+    queue = create_queue(broker, "stalled", partitions=1)
+    queue.put(job("a"))
+    broker.fail("pwritev", "/stalled-0/*.log", "HOLD")
+    assert queue.try_put(job("b"), job("c"))[0] == 503
+    broker.work()
+    wait_for(lambda: queue.try_put(job("b"), job("c"))[0] == 200, "the disk", 60)
+    assert sorted(drain(queue)) == list("abc")
+
+
 def a_repeat_spares_the_job_that_was_delayed_since() -> None:
     queue = create_queue(broker, "again")
     sends = {"http": lambda: queue.put(job("http", id="http")),
@@ -92,7 +102,8 @@ def the_command_sends_only_the_missing_jobs() -> None:
 def repeats_through_kills_store_each_job_once() -> None:
     """Each list is first sent to a broker that dies at some point of the send, and then until it is confirmed."""
     dice, queue, wanted = random.Random(60), create_queue(broker, "killed", partitions=3), []
-    assert alter(broker.client(), TOPIC, "killed", {"flush.messages": "1"})[0] == 0
+    for topic in ("killed", "killed.later"):
+        assert alter(broker.client(), TOPIC, topic, {"flush.messages": "1"})[0] == 0
     for turn, end in enumerate((broker.kill, broker.lose_power, broker.stop, broker.kill)):
         kinds = [{}, {"key": str(turn)}, {"delay_ms": 1}]
         lists = [[job("%d-%d-%d" % (turn, number, index), **dice.choice(kinds)) for index in range(dice.randint(1, 20))] for number in range(8)]
@@ -140,6 +151,6 @@ def a_flood_of_keys_is_refused_on_both_ports() -> None:
 broker = Broker("data", [*SMALL, "penstock.log.append.mode=write"], http=True, faults=True).start()
 run(every_kind_of_job_is_stored_once, the_jobs_of_a_key_keep_their_order, a_refused_job_does_not_use_up_its_key,
     a_repeat_spares_the_job_that_was_delayed_since, the_command_sends_only_the_missing_jobs, repeats_through_kills_store_each_job_once,
-    a_key_is_free_after_five_minutes)
+    a_send_to_a_stalled_disk_times_out_and_can_be_repeated, a_key_is_free_after_five_minutes)
 broker.stop()
 run(a_flood_of_keys_is_refused_on_both_ports)
