@@ -49,8 +49,13 @@ def a_deleted_topic_comes_back_into_the_cluster() -> None:
     wanted = write_and_restore("upgraded")
     viewer.cli("topics", "delete", "tiered", stdin="")
     eventually(lambda: viewer.look("show", "tiered", code=1), START_SECONDS, "a round without the topic")
-    viewer.undelete("tiered")
-    assert records_of(viewer, "tiered") == wanted["tiered"]
+    routes.forget()
+    routes.create_topic("tiered", 1, 3, {})
+    viewer.cli("produce", "-t", "tiered", stdin="newer\n")
+    merged = viewer.undelete("tiered", "--merge").of("undeleted")
+    assert (merged[-1]["records"], merged[-1]["keepsOffsets"]) == (1, False)
+    assert [record for record in records_of(viewer, "tiered") if "newer" not in str(record)] == wanted["tiered"]
+    assert viewer.cli("consume", "tiered", "-p", "0", "-o", "-1", "-e", "-q") == "newer\n"
     wait_for_replicas(routes, "tiered", 3)
 
 

@@ -49,6 +49,9 @@ static bool check_live_call(const struct cli *cli, const char *name, pst_err_t c
 {
     if (code != 0)
         cli_report_error(cli, name, error);
+    else if (outcome->code == PST_KAFKA_INVALID_CONFIG && strstr(outcome->text, MARK_SETTING) != NULL)
+        cli_error(cli, "%s: %s; upgrade the brokers, or run the penstock of their release", name,
+                  outcome->text);
     else if (outcome->code != 0)
         cli_report_code(cli, outcome->code, outcome->text, "%s", name);
     return code == 0 && outcome->code == 0;
