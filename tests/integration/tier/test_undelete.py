@@ -305,11 +305,24 @@ def test_a_queue_comes_back_with_its_jobs():
     assert broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
 
 
+def test_an_empty_queue_of_that_name_gives_way():
+    broker.cli("queues", "create", "post")
+    broker.cli("queues", "send", "post", "finished", "--delay", "1ms")
+    broker.cli("queues", "receive", "post", "-c", "1")
+    broker.cli("queues", "send", "post", "ready")
+    delete("post")
+    broker.cli("queues", "create", "post")
+    broker.undelete("post")
+    broker.cli("queues", "send", "post", "new", "--delay", "1ms")
+    assert broker.cli("queues", "receive", "post", "-c", "2") == "ready\nnew\n"
+
+
 try:
     run(test_records_settings_and_groups_come_back, test_a_second_run_continues_the_first, test_a_producers_retry_is_a_duplicate,
         test_a_running_group_goes_on_where_it_was, test_new_records_follow_the_old_ones, test_an_interrupted_merge_forgets_neither_topic,
         test_a_new_topic_of_that_name_is_left_alone, test_an_erased_topic_is_gone_from_every_round, test_a_compacted_topic_keeps_its_batches,
         test_a_new_waiting_topic_delivers_nothing_again, test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up,
-        test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic, test_a_queue_comes_back_with_its_jobs)
+        test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic, test_a_queue_comes_back_with_its_jobs,
+        test_an_empty_queue_of_that_name_gives_way)
 finally:
     broker.stop()
