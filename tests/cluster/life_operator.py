@@ -243,7 +243,7 @@ class LifeOperator(Operator):
     def tidy_queues(self) -> None:
         """The operator tries general commands on the queues, follows the refusals, and purges a queue of tests. No other job may be lost or repeated."""
         for queue in QUEUES:
-            for line in ("topics delete %s.dead", "records delete %s -p 0 -o all", "groups reset-offsets %s --all-topics --to-earliest --execute"):
+            for line in ("topics delete %s.dead", "topics delete %s.later", "groups reset-offsets %s --all-topics --to-earliest --execute"):
                 self.type("penstock " + line % queue)
             for line in ("pause %s", "discard %s --all", "resume %s"):
                 self.insist("penstock queues " + line % queue)
