@@ -601,13 +601,17 @@ static void note_seen_end(struct share_partition *share, const struct log_offset
 static void admit_next_suspect(struct share_partition *share)
 {
     size_t cursor = 0;
-    void *other;
+    void *value;
 
     if (share->flight.suspects == 0)
         return;
-    while (hashmap_next(share->group->partitions, &cursor, NULL, &other))
-        if (((const struct share_partition *)other)->flight.admitted > 0)
+    while (hashmap_next(share->group->partitions, &cursor, NULL, &value)) {
+        const struct share_partition *other = value;
+
+        /* A share partition that is loading may turn out to have a running suspect. */
+        if (other->flight.admitted > 0 || (other->phase != SHARE_READY && !share->group->lacks_coordinator))
             return;
+    }
     in_flight_admit_suspect(&share->flight);
 }
 

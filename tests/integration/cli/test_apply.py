@@ -4,6 +4,7 @@ import os, re, subprocess
 from pathlib import Path
 
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
+from tests.harness.queue_client import tear_off
 from tests.harness.tiering import TieredBroker
 
 AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
@@ -52,7 +53,7 @@ groups:
 """
     small = ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]
     broker = Broker("queues", small).start()
-    for right, wrong, error in (("name: plain", "name: plain, max_attempts: 25", "queue plain"), ("earliest", "first", "group auditors"),
+    for right, wrong, error in (("name: plain", "name: plain, replicas: 2", "queue plain"), ("earliest", "first", "group auditors"),
                                 ("10m", "soon", "line 2: lock_ms"), ("name: plain", "name: mail", "twice")):
         apply(broker, text.replace(right, wrong), "--execute", status=1, error=error)
     assert "create queue mail" in apply(broker, text) and broker.cli("export") == "topics: []\nquotas: []\n"
@@ -65,7 +66,7 @@ groups:
     copy = Broker("queues-copy", [*small, file_option(exported)]).start()
     assert copy.cli("export") == exported and apply(copy, text) == MATCHES
     copy.cli("queues", "set", "mail", "--retention", "9d")
-    copy.cli("topics", "delete", "mail.dead")
+    tear_off(copy, "mail.dead")
     assert "9d" in copy.restart().cli("queues", "describe", "mail") and copy.has_logged("apply.conflict")
     assert apply(broker, "queues: [{name: mail}]", "--delete", "queues", "--execute") == "deleted queue plain with all its jobs\n"
     copy.stop()

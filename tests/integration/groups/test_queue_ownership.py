@@ -103,7 +103,7 @@ def retention_passes_no_unfinished_job() -> None:
 def a_size_limit_and_a_restart_delete_no_waiting_job() -> None:
     worker = create_queue(broker, "small")
     worker.put({"body": "waiting"})
-    assert alter(broker.client(), TOPIC, "small", {"retention.bytes": 1})[0] == 0
+    assert alter(broker.client(), TOPIC, "small", {"retention.bytes": 0})[0] == 0
     broker.kill()
     broker.start()
     await_keeper()
@@ -179,6 +179,7 @@ def attempts_reach_beyond_kafkas_limits() -> None:
     worker.put({"body": "job"})
     worker.settle("release", worker.take(1))
     await_counts(broker, "once", [0, 0, 0, 1])
+    assert alter(broker.client(), GROUP, "once", {"share.delivery.count.limit": 3})[0] == POLICY_VIOLATION, "it would have no effect"
     for attempts in (17, 3):
         assert broker.ask("PUT", "/queues/once", {"max_attempts": attempts})[1]["rules"]["max_attempts"] == attempts
 
