@@ -52,6 +52,63 @@ test('an unknown figure is not shown as 0', () =>
     for (const text of ['Readyunknown', 'Oldest jobunknown']) await tile(page, text);
   }));
 
+test('send a job, pause and purge', () =>
+  browser.inPage('queues/mail', async (page) => {
+    await button(page, 'Send a job…').click();
+    await page.getByLabel('Body').fill('from the console');
+    await page.getByLabel('Delay').fill('1h');
+    await look(page, 'queue-send');
+    await submit(page, 'Send');
+    await tile(page, 'Delayed4');
+    await button(page, 'Pause queue').click();
+    await page.getByText('This queue is paused').waitFor();
+    assert.ok(describe('mail').paused);
+    await button(page, 'Purge…').click();
+    await page.getByLabel('to confirm').fill('mail');
+    await submit(page, 'Purge');
+    await button(page, 'Resume updates').click();
+    for (const text of ['Ready0', 'Running2', 'Delayed0']) await tile(page, text);
+    await button(page, 'Resume queue').click();
+    await button(page, 'Pause queue').waitFor();
+    assert.deepEqual(cutOff, []);
+  }));
+
+test('page through dead letters, and redrive or discard chosen ones', async () => {
+  daemon.command(['queues', 'create', 'failing']);
+  daemon.command(['queues', 'send', 'failing', ...Array.from({ length: 103 }, (_, i) => `job ${i}`)]);
+  daemon.command(['queues', 'receive', 'failing', '-c', '103', '--ack', 'reject']);
+  daemon.command(['consume', 'failing.dead', '-o', 'beginning', '-c', '103']);
+  await browser.inPage('queues/failing', async (page) => {
+    await button(page, 'Resume updates').click();
+    await button(page, 'Next page').click();
+    await page.getByLabel('Choose 0:101').check();
+    await look(page, 'queue-choose');
+    assert.deepEqual(await findBarriers(page), []);
+    await button(page, 'Redrive chosen…').click();
+    await submit(page, 'Send back');
+    await tile(page, 'Ready1');
+    await page.getByLabel('Choose 0:102').check();
+    await button(page, 'Discard chosen…').click();
+    await submit(page, 'Discard');
+    await tile(page, 'Dead101');
+    await button(page, 'Discard all…').click();
+    await page.getByLabel('to confirm').fill('failing');
+    await submit(page, 'Discard');
+    await tile(page, 'Dead0');
+    assert.deepEqual(cutOff, []);
+  });
+  assert.equal(daemon.command(['queues', 'receive', 'failing', '-e']).trim(), 'job 101');
+});
+
+test("a queue's topics and group are marked", () =>
+  browser.inPage('topics', async (page) => {
+    await row(page, 'mail.dead queue').waitFor();
+    await page.getByRole('link', { name: 'Groups' }).click();
+    await page.getByRole('link', { name: 'mail', exact: true }).click();
+    await page.getByText('Part of the queue').waitFor();
+    assert.equal(await button(page, 'Delete group…').count(), 0);
+  }));
+
 test('create a queue, edit its rules and delete it', () =>
   browser.inPage('queues', async (page) => {
     const refuses = async (name, hasText) => {

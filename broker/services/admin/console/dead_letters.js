@@ -2,6 +2,7 @@
 import { html, useEffect, useRef, useState } from './preact.js';
 import { api, query, readLines, send, usePolled, useTopicRights } from './api.js';
 import { Badge, Dialog, Empty, Field, Loaded, Refused, Table, TopicHead, go, link, options, refine, useAction, useForm } from './parts.js';
+import { SettleDeadLetters } from './queue_actions.js';
 import { PartPreview } from './record_view.js';
 import { NONE, ago, count, plural } from './text.js';
 
@@ -103,26 +104,53 @@ function Redrive({ name, choice, onClose }) {
   <//>`;
 }
 
+/** @param {Api['DeadLetter']} row */
+const positionOf = (row) => `${row.partition}:${row.offset}`;
+
 /** The list is read again when `total` changes.
  * @param {{name: string, choice: Choice, isQueue?: boolean, total?: number, onChange?: () => void}} props */
 export function Unsent({ name, choice, isQueue, total, onChange }) {
   const may = useTopicRights(choice.topic);
-  const polled = usePolled(api`topics/${name}/dead-letters` + query(choice), false);
-  const [redrives, setRedrives] = useState(false);
+  const [after, setAfter] = useState(null);
+  const polled = usePolled(api`topics/${name}/dead-letters` + query({ ...choice, after }), false);
+  const [dialog, setDialog] = useState(null);
+  const [chosen, setChosen] = useState([]);
+  const mayChoose = isQueue && may('WRITE');
   const close = () => {
-    setRedrives(false);
+    setDialog(null);
     polled.load();
     onChange?.();
   };
+  const done = () => {
+    setChosen([]);
+    close();
+  };
+  /** @param {string | null} position */
+  const turn = (position) => {
+    setChosen([]);
+    setAfter(position);
+  };
+  /** @param {Api['DeadLetter']} row */
+  const checkbox = (row) => {
+    const at = positionOf(row);
+    const toggle = () => setChosen(chosen.includes(at) ? chosen.filter((/** @type {string} */ other) => other !== at) : [...chosen, at]);
+    return row.state !== 'duplicate' && html`<input type="checkbox" aria-label=${`Choose ${at}`} checked=${chosen.includes(at)} onChange=${toggle} />`;
+  };
+  const shown = [...(mayChoose ? [{ title: 'Choose', buttons: true, cell: checkbox }] : []), ...columns(name).filter((column) => !(isQueue && column.notInQueue))];
   useEffect(() => void polled.load(), [total]);
   /** @param {Api['DeadLetters']} list */
   const show = ({ dead_letters: rows, more }) => html`
     <div class="pages">
-      <span role="status">${more && 'More than '}${plural(rows.length, 'dead letter')} not sent back</span>
-      ${rows.length > 0 && may('WRITE') && html`<button type="button" class="main" onClick=${() => setRedrives(true)}>Redrive…</button>`}
+      <span role="status">${more && 'More than '}${plural(rows.length, after ? 'further dead letter' : 'dead letter')} not sent back</span>
+      ${after && html`<button type="button" onClick=${() => turn(null)}>First page</button>`}
+      ${more && rows.length > 0 && html`<button type="button" onClick=${() => turn(positionOf(rows[rows.length - 1]))}>Next page</button>`}
+      ${rows.length > 0 && mayChoose && html`<button type="button" onClick=${() => setDialog('discard')}>${chosen.length > 0 ? 'Discard chosen…' : 'Discard all…'}</button>`}
+      ${rows.length > 0 && may('WRITE') && html`<button type="button" class="main" onClick=${() => setDialog('redrive')}>${chosen.length > 0 ? 'Redrive chosen…' : 'Redrive…'}</button>`}
     </div>
-    ${rows.length > 0 && html`<${Table} caption="Dead letters" columns=${columns(name).filter((column) => !(isQueue && column.notInQueue))} rows=${rows} id=${(/** @type {Api['DeadLetter']} */ row) => `${row.partition}/${row.offset}`} />`}`;
-  return html`<${Loaded} from=${polled}>${show}<//>${redrives && html`<${Redrive} name=${name} choice=${choice} onClose=${close} />`}`;
+    ${rows.length > 0 && html`<${Table} caption="Dead letters" columns=${shown} rows=${rows} id=${positionOf} />`}`;
+  return html`<${Loaded} from=${polled}>${show}<//>${dialog && (dialog === 'redrive' && chosen.length === 0
+    ? html`<${Redrive} name=${name} choice=${choice} onClose=${close} />`
+    : html`<${SettleDeadLetters} queue=${choice.topic} verb=${dialog} positions=${chosen.length > 0 ? chosen : undefined} onDone=${done} onClose=${close} />`)}`;
 }
 
 /** @param {{choice: Choice, sources: string[], onChoose: (choice: Choice) => void}} props */

@@ -1,7 +1,7 @@
 // One group: its members, assignments and lag.
 import { html, useState } from './preact.js';
 import { groupPath, send, useDaemon, usePolled } from './api.js';
-import { Chart, Confirm, Empty, Heading, Loaded, Table, go, link } from './parts.js';
+import { Chart, Confirm, Empty, Heading, Loaded, QueueFact, Table, go, link } from './parts.js';
 import { GroupState, late, totalLag, totalLate } from './groups.js';
 import { ShareDelivery } from './share.js';
 import { count, plural } from './text.js';
@@ -73,7 +73,7 @@ export function Group({ names: [group] }) {
     await send('DELETE', groupPath(group));
     go('#/groups');
   };
-  const actions = can_write && about.data && html`
+  const actions = can_write && about.data && !about.data.queue && html`
     ${topics.length > 0 && about.data.can_reset && html`
       <a class="button" href=${link(['groups', group, 'reset'])}>Reset offsets…</a>
       ${about.data.can_delete && html`<button type="button" onClick=${() => setDialog('offsets')}>Delete offsets…</button>`}
@@ -87,6 +87,7 @@ export function Group({ names: [group] }) {
       <div><dt>Lag</dt><dd>${totalLag(g)}</dd></div>
       <div><dt>Time lag</dt><dd>${totalLate(g)}</dd></div>
       <div><dt>Protocol</dt><dd>${g.protocol}, ${g.state}</dd></div>
+      <${QueueFact} of=${g} />
     </dl>
     ${g.state === 'NotReady' && html`<p class="note">The group cannot work: topics are missing or have the wrong number of partitions. The application's log names them.</p>`}
     ${g.uncommitted_records > 0 && html`<p class="note">Assigned partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read.</p>`}

@@ -1,7 +1,7 @@
 // The list of consumer groups, with their lag.
 import { html } from './preact.js';
 import { query, usePolled } from './api.js';
-import { Badge, Empty, Find, Heading, Loaded, Pages, Table, link, refine } from './parts.js';
+import { Badge, Empty, Find, Heading, Loaded, Pages, QueueBadge, Table, link, refine } from './parts.js';
 import { count, plural, span } from './text.js';
 
 const KINDS = { stalled: 'bad', 'no commits': 'warn', behind: 'warn', 'keeping up': 'ok' };
@@ -17,7 +17,7 @@ export const totalLag = (g) => `${g.lag_records != null && (g.lag_complete === f
 export const totalLate = (g) => (g.lag_s_complete !== false && !g.uncommitted_records ? late(g.lag_s) : g.lag_s >= 1 ? `≥ ${late(g.lag_s)}` : '–');
 
 export const GROUP_COLUMNS = [
-  { title: 'Group', name: 'name', wide: true, cell: (g) => html`<a href=${link(['groups', g.group])}>${g.group}</a>${['share', 'streams'].includes(g.protocol) && html` <${Badge}>${g.protocol}<//>`}` },
+  { title: 'Group', name: 'name', wide: true, cell: (g) => html`<a href=${link(['groups', g.group])}>${g.group}</a><${QueueBadge} of=${g} />${!g.queue && ['share', 'streams'].includes(g.protocol) && html` <${Badge}>${g.protocol}<//>`}` },
   { title: 'State', cell: (g) => html`<${GroupState} word=${g.word} />` },
   { title: 'Members', number: true, less: 2, cell: (g) => count(g.members) },
   { title: 'Lag', name: '-lag', number: true, cell: (g) => html`${totalLag(g)}${g.uncommitted_records > 0 && html` <span class="dim">(${count(g.uncommitted_records)} without a commit)</span>`}` },

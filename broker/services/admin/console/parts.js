@@ -41,6 +41,11 @@ export const Tabs = ({ tabs, current }) => html`<nav class="tabs" aria-label="Ta
 
 export const Badge = ({ kind = '', children }) => html`<span class=${`badge ${kind}`}>${children}</span>`;
 
+/** Marks a topic or a group that belongs to a queue. */
+export const QueueBadge = ({ of: { queue } }) => queue && html` <${Badge}>queue<//>`;
+
+export const QueueFact = ({ of: { queue } }) => queue && html`<div><dt>Part of the queue</dt><dd><a href=${link(['queues', queue])}>${queue}</a></dd></div>`;
+
 /** In a cluster, says that its children describe only the broker that serves this page. */
 export function OneBroker({ children }) {
   const { alone, node_id } = useDaemon();
@@ -400,6 +405,7 @@ export function TopicHead({ topic, tab, actions }) {
       ${facts.remote_bytes > 0 && html`<div><dt>In the bucket</dt><dd>${bytes(facts.remote_bytes)}</dd></div>`}
       <div><dt>Records</dt><dd><${RecordCount} of=${facts} /></dd></div>
       <div><dt>Rate</dt><dd>${topicRate(facts, at)}</dd></div>
+      <${QueueFact} of=${facts} />
       <div><dt>Retention</dt><dd>${retention(facts)}</dd></div>
       <div><dt>Partitions</dt><dd>${count(facts.partitions)}${facts.replication_factor > 1 && html` <span class="dim">× ${facts.replication_factor} replicas</span>`}</dd></div>
       <div><dt>Last write</dt><dd>${facts.written_ms == null ? NONE : ago(facts.written_ms)}</dd></div>

@@ -9,7 +9,7 @@ const UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 const FOREVER = -1;
 
 /** @param {string} text */
-function parseDuration(text) {
+export function parseDuration(text) {
   const word = text.trim().toLowerCase();
   const [, amount, unit] = /^(\d+(?:\.\d+)?) *(ms|[dhms])$/.exec(word) ?? [];
   if (word === 'forever') return FOREVER;
@@ -37,8 +37,10 @@ const RULES = [
   { name: 'max_attempts', label: 'Attempts', ...NUMBER },
   { name: 'backoff_ms', label: 'Wait before each retry', hint: 'Such as 1s, 30s, 5m. The last one repeats.', ...DURATIONS },
   { name: 'lock_ms', label: 'Lock', hint: 'How long a worker has for a job, unless it asks for more', ...DURATION },
-  { name: 'retention_ms', label: 'Keep jobs', hint: 'Such as 14d, or forever', ...DURATION },
+  { name: 'retention_ms', label: 'Keep jobs', hint: 'Such as 14d, or forever. An older job becomes a dead letter.', ...DURATION },
   { name: 'dead_retention_ms', label: 'Keep dead letters', ...DURATION },
+  { name: 'finished_retention_ms', label: 'Keep finished jobs', ...DURATION, show: (ms) => (ms === FOREVER ? 'like other jobs' : span(ms)) },
+  { name: 'max_running', label: 'Running at most', hint: 'In each partition', ...NUMBER },
 ];
 
 /** @param {{rules: Api['QueueRules']}} props */
@@ -80,6 +82,6 @@ export function QueueForm({ queue, onDone, onClose }) {
     ${!queue && html`<${Field} label="Name"><input required ...${bind('name')} /><//>`}
     ${RULES.map(({ name, label, hint, type }) => html`<${Field} label=${label} hint=${hint}><input type=${type} placeholder=${queue ? 'unchanged' : 'default'} ...${bind(name)} /><//>`)}
     <label class="check"><input type="checkbox" checked=${form.ordered} onChange=${() => change({ ordered: !form.ordered })} /> Run jobs with the same key in order</label>
-    ${warned === form && html`<p class="note" role="alert">With a shorter time to keep them, the broker permanently deletes older jobs or dead letters, even unfinished ones.</p>`}
+    ${warned === form && html`<p class="note" role="alert">With a shorter time to keep them, the broker permanently deletes older dead letters, and turns older jobs into dead letters.</p>`}
   <//>`;
 }

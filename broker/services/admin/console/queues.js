@@ -1,8 +1,9 @@
 // The list of queues, and one queue with its status, rules and dead letters.
 import { html } from './preact.js';
 import { api, send, useDaemon, usePolled, useTopicRights } from './api.js';
-import { Badge, Confirm, Heading, Listing, Loaded, Tile, go, link, listed, useDialog } from './parts.js';
+import { Badge, Confirm, Heading, Listing, Loaded, Refused, Tile, go, link, listed, useAction, useDialog } from './parts.js';
 import { Unsent } from './dead_letters.js';
+import { Purge, SendJob } from './queue_actions.js';
 import { QueueForm, Rules } from './queue_rules.js';
 import { count, span } from './text.js';
 
@@ -26,8 +27,8 @@ const FIGURES = [
 ];
 
 const COLUMNS = [
-  { title: 'Queue', wide: true, cell: (/** @type {Api['Queue']} */ { name, complete, blocked }) => html`<a href=${link(['queues', name])}>${name}</a>${
-    (!complete || blocked) && html` <${Badge} kind="warn">${blocked ? 'blocked' : 'incomplete'}<//>`}` },
+  { title: 'Queue', wide: true, cell: (/** @type {Api['Queue']} */ { name, complete, blocked, paused }) => html`<a href=${link(['queues', name])}>${name}</a>${
+    (!complete || blocked) && html` <${Badge} kind="warn">${blocked ? 'blocked' : 'incomplete'}<//>`}${paused && html` <${Badge} kind="warn">paused<//>`}` },
   ...FIGURES.map(({ title, less, of }) => ({ title, less, number: true, cell: (/** @type {Api['Queue']} */ queue) => of(queue.status) })),
 ];
 
@@ -45,12 +46,13 @@ export function Queues({ values }) {
 }
 
 /** @param {Api['Queue'] & {reload: () => void}} props */
-function QueueBody({ name, complete, blocked, status, rules, reload }) {
+function QueueBody({ name, complete, blocked, paused, status, rules, reload }) {
   const mayDead = useTopicRights(`${name}.dead`);
   const { shows_records } = useDaemon();
   return html`
     ${!complete && html`<p class="note">A part of this queue is missing. Save its rules to complete it, or delete it.</p>`}
     ${blocked && html`<p class="note">Delayed jobs or dead letters wait, because the queue's creator has lost a permission. Save its rules to take it over.</p>`}
+    ${paused && html`<p class="note">This queue is paused. It takes new jobs, but its workers get none.</p>`}
     <dl class="numbers">${FIGURES.map(({ title, hint, of }) => html`<${Tile} name=${title} hint=${hint}>${of(status)}<//>`)}</dl>
     ${complete && Object.values(status).includes(null) && html`<p class="note">A figure is unknown while a broker is starting or down, or if you may not describe all parts of the queue.</p>`}
     <p class="intro">See also its <a href=${link(['topics', name])}>jobs</a>, <a href=${link(['topics', `${name}.later`, 'waiting'])}>delayed jobs</a> and <a href=${link(['groups', name])}>workers</a>.</p>
@@ -70,12 +72,21 @@ export function Queue({ names: [name] }) {
     await send('DELETE', api`queues/${name}`);
     go('#/queues');
   };
+  const pause = useAction(() => send('POST', api`queues/${name}/${polled.data.paused ? 'resume' : 'pause'}`, {}).then(polled.load));
   const actions = polled.data && html`
+    ${polled.data.complete && html`
+      ${may('WRITE') && html`<button type="button" onClick=${() => open('send')}>Send a job…</button>`}
+      ${may('ALTER_CONFIGS') && html`<button type="button" disabled=${pause.busy} onClick=${() => pause.run()}>${polled.data.paused ? 'Resume queue' : 'Pause queue'}</button>`}
+      ${may('DELETE') && html`<button type="button" onClick=${() => open('purge')}>Purge…</button>`}
+    `}
     ${may('ALTER_CONFIGS') && html`<button type="button" onClick=${() => open('rules')}>Edit rules…</button>`}
     ${may('DELETE') && html`<button type="button" class="danger" onClick=${() => open('delete')}>Delete queue…</button>`}`;
   return html`
     <${Heading} path=${[['Queues', '#/queues']]} actions=${actions}>${name}<//>
+    <${Refused} problem=${pause.problem} />
     <${Loaded} from=${polled}>${(/** @type {Api['Queue']} */ queue) => html`<${QueueBody} ...${queue} reload=${polled.load} />`}<//>
+    ${dialog === 'send' && html`<${SendJob} queue=${name} ...${closing} />`}
+    ${dialog === 'purge' && html`<${Purge} queue=${name} ...${closing} />`}
     ${dialog === 'rules' && html`<${QueueForm} queue=${polled.data} ...${closing} />`}
     ${dialog === 'delete' && html`<${Confirm} title="Delete queue" button="Delete" word=${name} act=${remove} onClose=${closing.onClose}>
       <p>This permanently deletes the queue with all its jobs and dead letters.</p>
