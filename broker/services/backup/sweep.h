@@ -6,12 +6,13 @@
 #include "broker/services/backup/manifest_index.h"
 #include "common/os/clock.h"
 
-/* It lasts for one run. The owner sets the first four fields before each sweep, and zeroes the rest once. */
+/* It lasts for one run. The owner sets the first five fields before each sweep, and zeroes the rest once. */
 struct bucket_sweeper {
     const struct clock *clock; /* only its monotonic time is used */
     uint64_t run;
     bool has_published; /* the run has ended a round, so the store must list its manifest */
     int64_t period_ms;
+    const char *dir;      /* has the files of bucket_note.h; is read only until the run has published */
     struct run_id anchor; /* the manifest from which the last sweep took the store's time */
     int64_t anchor_us;    /* when a sweep first saw that manifest */
 };
