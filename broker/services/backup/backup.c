@@ -412,7 +412,8 @@ static struct backup *new_backup(const struct backup_settings *settings)
     backup->repairs.settings = &backup->settings;
     backup->logs = backup_logs_new(&backup->settings);
     backup_writer_init(&backup->writer, &backup->settings, backup->logs);
-    backup->sweeper = (struct bucket_sweeper){&real_clock, backup->writer.publisher.run};
+    backup->sweeper =
+        (struct bucket_sweeper){&real_clock, backup->writer.publisher.run, .dir = settings->dir};
     backup->saved_ms = -1;
     backup->last_pass.oldest_ms = -1;
     backup->known_ms = backup->started_ms = clock_wall_ms(settings->clock);

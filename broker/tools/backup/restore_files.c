@@ -555,9 +555,11 @@ static bool succeed_restored_head(const struct manifest_index *index, struct run
     const struct manifest_header *from = &manifest_index_series_of(index, head)->header;
 
     for (size_t i = 0; i < from->kept.count; i++) {
-        const struct manifest_series *series = manifest_index_series_of(index, from->kept.at[i]);
+        struct run_id id = from->kept.at[i];
+        const struct manifest_series *series =
+            id.number == 0 ? manifest_index_last_of_run(index, id.run) : manifest_index_series_of(index, id);
 
-        if (series != NULL && series->is_kept && !run_ids_add(&to->kept, from->kept.at[i]))
+        if (series != NULL && series->is_kept && !run_ids_add(&to->kept, id))
             return false;
     }
     return run_ids_raise(&to->ancestors, head) && run_ids_raise_all(&to->ancestors, &from->ancestors);
