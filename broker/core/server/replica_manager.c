@@ -3,6 +3,7 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
@@ -95,9 +96,7 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
         ret->compact = true;
         ret->delete_expired = false;
     } else if (!metadata_name_is_internal(topic)) {
-        struct str undelete = extra_config_text(image, EXTRA_TOPIC_UNDELETE, topic);
-
-        ret->is_closed = undelete.length > 0 && !str_starts_with(undelete, "done");
+        ret->is_closed = extra_topic_is_closed(image, topic);
         ret->cleanup_paused |= ret->is_closed;
         ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
         resolve_delivery(replicas, image, topic, ret);

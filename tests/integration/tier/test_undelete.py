@@ -71,6 +71,7 @@ def test_a_second_run_continues_the_first():
     broker.kill()
     assert broker.start().client().produce("long", batch([b"early"]))[0] == NOT_ENOUGH_REPLICAS
     assert fetch(broker.client(), "long", 11)["errorCode"] == STORAGE_ERROR
+    assert "topic long is closed" in broker.offline("cluster", "status", "-b", "127.0.0.1:%d" % broker.port).stdout
     for _ in range(2):
         broker.undelete("long")
         assert broker.values("long") == wanted

@@ -6,6 +6,7 @@
 #include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/acls.h"
+#include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
@@ -166,6 +167,23 @@ static void find_broken_queues(const struct api_env *api, struct node_health *he
     metadata_release(image);
 }
 
+static void find_closed_topics(const struct api_env *api, struct node_health *health)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    struct extra_entry entry;
+
+    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
+        struct str name = entry.which == EXTRA_TOPIC_UNDELETE ? extra_entry_owner(image, &entry) : str_null();
+
+        if (!str_is_null(name) && extra_topic_is_closed(image, name))
+            node_problem_add(health, CHECK_TOPIC_CLOSED,
+                             "the topic %.*s is closed to its clients; unless penstock undelete is still "
+                             "running, run it again",
+                             STR_FORMAT(name));
+    }
+    metadata_release(image);
+}
+
 static void find_troubled_queues(struct shares *shares, struct node_health *health)
 {
     int64_t now_ms = shares_time_ms(shares);
@@ -193,6 +211,7 @@ void node_health_read(const struct api_env *api, struct node_health *health)
     find_failed_cleanup(api->logs, health);
     find_unenforced_acls(api, health);
     find_broken_queues(api, health);
+    find_closed_topics(api, health);
     if (api->shares != NULL)
         find_troubled_queues(api->shares, health);
     FOR_EACH_SERVICE (row, service_rows(api)) {
