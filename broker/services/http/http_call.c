@@ -94,10 +94,41 @@ const char *http_status_title(int status)
     return "Error";
 }
 
-static void put_own_headers(const struct http_exchange *exchange)
+static const struct common_header {
+    const char *name;
+    const char *value;
+    bool is_for_pages; /* it matters only if a browser shows or embeds the response */
+} common_headers[] = {
+    {"Content-Security-Policy",
+     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri "
+     "'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types "
+     "'none'",
+     true},
+    {"X-Content-Type-Options", "nosniff", false},
+    {"Referrer-Policy", "no-referrer", true},
+    {"Cross-Origin-Resource-Policy", "same-origin", true},
+    {"X-Frame-Options", "DENY", true},
+    {"Cache-Control", "no-store", false},
+};
+
+/* A request for jobs succeeds only as a POST with JSON, which no form, frame or link can send. The headers
+ * for pages would be most of its response. */
+static bool may_be_shown_as_page(const struct http_exchange *exchange)
+{
+    const struct http_route *route = exchange->call.route;
+
+    return exchange->status != 200 || route->executor != HTTP_ON_QUEUE || route->method != HTTP_POST;
+}
+
+static void put_response_headers(const struct http_exchange *exchange)
 {
     struct evkeyvalq *headers = evhttp_request_get_output_headers(exchange->request);
+    bool is_page = may_be_shown_as_page(exchange);
 
+    for (size_t i = 0; i < sizeof common_headers / sizeof common_headers[0]; i++) {
+        if (is_page || !common_headers[i].is_for_pages)
+            evhttp_add_header(headers, common_headers[i].name, common_headers[i].value);
+    }
     for (unsigned i = 0; i < exchange->header_count; i++) {
         evhttp_remove_header(headers, exchange->headers[i].name); /* overrides the default header */
         evhttp_add_header(headers, exchange->headers[i].name, exchange->headers[i].value);
@@ -158,7 +189,7 @@ static void respond(struct http_exchange *exchange)
         if (exchange->streaming) {
             evhttp_send_reply_end(exchange->request);
         } else {
-            put_own_headers(exchange);
+            put_response_headers(exchange);
             put_body(exchange);
             evhttp_send_reply(exchange->request, exchange->status, http_status_title(exchange->status), NULL);
             if (exchange->server->certificates == NULL)
@@ -196,7 +227,7 @@ static void begin_now(struct mail *mail)
 
     if (exchange->request == NULL)
         return;
-    put_own_headers(exchange);
+    put_response_headers(exchange);
     /* HTTP/1.0 has no chunks: only the end of the connection can end the stream */
     if (exchange->request->major == 1 && exchange->request->minor == 0) {
         while (evhttp_remove_header(evhttp_request_get_input_headers(exchange->request), "Connection") == 0)

@@ -539,28 +539,6 @@ static bool copy_body(struct http_exchange *exchange)
     return true;
 }
 
-static void put_common_headers(struct evhttp_request *request)
-{
-    static const struct {
-        const char *name;
-        const char *value;
-    } common[] = {
-        {"Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src "
-                                    "'self'; connect-src 'self'; base-uri "
-                                    "'none'; form-action 'none'; frame-ancestors 'none'; "
-                                    "require-trusted-types-for 'script'; trusted-types "
-                                    "'none'"},
-        {"X-Content-Type-Options", "nosniff"},
-        {"Referrer-Policy", "no-referrer"},
-        {"Cross-Origin-Resource-Policy", "same-origin"},
-        {"X-Frame-Options", "DENY"},
-        {"Cache-Control", "no-store"},
-    };
-
-    for (size_t i = 0; i < sizeof common / sizeof common[0]; i++)
-        evhttp_add_header(evhttp_request_get_output_headers(request), common[i].name, common[i].value);
-}
-
 /* Applies the guards, finds the route and runs its handler. */
 static void note_registry_client(struct http_exchange *exchange, struct evkeyvalq *headers)
 {
@@ -669,7 +647,6 @@ void http_on_request(struct evhttp_request *request, void *arg)
     list_init(&exchange->delayed_link);
     buf_init(&exchange->call.response_body, RESPONSE_BYTES_MAX);
     evhttp_connection_set_closecb(connection, on_client_left, exchange);
-    put_common_headers(request);
     serve(exchange);
     evbuffer_drain(evhttp_request_get_input_buffer(request), SIZE_MAX); /* a body that was not copied */
 }

@@ -1,9 +1,9 @@
 #include "protocol/ops/queue/names.h"
 
+#include "common/minmax.h"
 #include "common/murmur2.h"
 
 #include <ctype.h>
-#include <stdio.h>
 
 static const char *const topic_suffixes[QUEUE_TOPIC_COUNT] = {"", QUEUE_DELAY_SUFFIX, QUEUE_DEAD_SUFFIX};
 
@@ -24,7 +24,13 @@ const char *queue_name_fault(struct str name)
 
 struct str queue_topic_name(struct str queue, enum queue_topic which, char room[QUEUE_TOPIC_BYTES])
 {
-    snprintf(room, QUEUE_TOPIC_BYTES, "%.*s%s", STR_FORMAT(queue), topic_suffixes[which]);
+    size_t length = min_size(queue.length, QUEUE_TOPIC_BYTES - 1);
+    size_t suffix_length = min_size(strlen(topic_suffixes[which]), QUEUE_TOPIC_BYTES - 1 - length);
+
+    if (length > 0)
+        memcpy(room, queue.at, length);
+    memcpy(room + length, topic_suffixes[which], suffix_length);
+    room[length + suffix_length] = '\0';
     return str_of(room);
 }
 

@@ -22,7 +22,7 @@ READS_MAX = 2.5  # of the log: one by the share thread, and one for the response
 def post(action: str, **body: object) -> dict:
     connection.request("POST", "/api/v1/queues/mail/" + action, json.dumps(body).encode(), {"Content-Type": "application/json"})
     response = connection.getresponse()
-    assert response.status == 200
+    assert response.status == 200 and len(response.getheaders()) <= 5 and response.getheader("X-Content-Type-Options") == "nosniff"
     return json.load(response)
 
 
@@ -48,6 +48,13 @@ def a_job_needs_two_requests_and_no_other_socket() -> None:
     assert calls["pread64"] + calls["preadv2"] <= READS_MAX and calls["by the pool"] <= 0.5, calls
 
 
+def other_responses_keep_the_headers_for_browsers() -> None:
+    for method, path in (("GET", "/"), ("GET", "/api/v1/queues/mail"), ("POST", "/api/v1/queues/mail/jobs")):
+        connection.request(method, path)
+        response = connection.getresponse()
+        assert response.read() and "frame-ancestors 'none'" in response.getheader("Content-Security-Policy"), path
+
+
 if __name__ == "__main__":
     if is_sanitized():
         print("a sanitizer makes system calls of its own")
@@ -58,5 +65,5 @@ if __name__ == "__main__":
     broker = Broker(settings=SMALL, http=True, wrapper=["strace", "--daemonize", "--follow-forks", "--string-limit=0", "--output", str(TRACE)]).start()
     create_queue(broker, "mail", partitions=1).join()
     connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=120)
-    run(a_job_needs_two_requests_and_no_other_socket)
+    run(a_job_needs_two_requests_and_no_other_socket, other_responses_keep_the_headers_for_browsers)
     broker.stop()
