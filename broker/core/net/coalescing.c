@@ -1,6 +1,6 @@
 /* A saturated connection wakes its loop once for several requests: SO_RCVLOWAT keeps the socket unreadable
- * until they have arrived, and a timer bounds the wait. The timer is a timerfd, because the loop's timers
- * count milliseconds. */
+ * until they have arrived, and a timer bounds the wait. The timer is a timerfd, because libevent's timers
+ * are only as precise as the kernel's tick. */
 #include "broker/core/net/conn_internal.h"
 #include "broker/core/net/loop_internal.h"
 
@@ -25,7 +25,7 @@ static void set_coalescing_timer(const struct loop *loop)
 
         timer.it_value.tv_nsec = left_us > 0 ? left_us * 1000 : 1;
     }
-    timerfd_settime(loop->coalescing_timer.fd, 0, &timer, NULL);
+    timerfd_settime(loop->coalescing_fd, 0, &timer, NULL);
 }
 
 void conn_stop_coalescing(struct conn *conn)
@@ -37,13 +37,14 @@ void conn_stop_coalescing(struct conn *conn)
     conn_set_low_water(conn, 1);         /* the socket becomes readable if it holds anything */
 }
 
-static void on_coalescing_timer(struct poll_source *source, uint32_t events)
+static void on_coalescing_timer(evutil_socket_t fd, short what, void *arg)
 {
-    struct loop *loop = CONTAINER_OF(source, struct loop, coalescing_timer);
+    struct loop *loop = arg;
     int64_t due_us = clock_monotonic_us(loop->clock) - COALESCING_DELAY_US;
     struct conn *conn;
 
-    (void)events;
+    (void)fd;
+    (void)what;
     while ((conn = first_coalescing(loop)) != NULL && conn->coalescing.read_us <= due_us) {
         coalescing_policy_on_timeout(&conn->coalescing);
         conn_stop_coalescing(conn);
@@ -53,17 +54,20 @@ static void on_coalescing_timer(struct poll_source *source, uint32_t events)
 
 bool loop_coalescing_init(struct loop *loop)
 {
-    struct poll_source *timer = &loop->coalescing_timer;
-
-    timer->fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
-    timer->on_ready = on_coalescing_timer;
-    return timer->fd >= 0 && poller_want(&loop->poller, timer, EPOLLIN);
+    loop->coalescing_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
+    if (loop->coalescing_fd < 0)
+        return false;
+    event_assign(&loop->coalescing_event, loop->base, loop->coalescing_fd, EV_READ | EV_PERSIST,
+                 on_coalescing_timer, loop);
+    return event_add(&loop->coalescing_event, NULL) == 0;
 }
 
 void loop_coalescing_free(struct loop *loop)
 {
-    if (loop->coalescing_timer.fd >= 0)
-        close(loop->coalescing_timer.fd);
+    if (loop->coalescing_fd < 0)
+        return;
+    event_del(&loop->coalescing_event);
+    close(loop->coalescing_fd);
 }
 
 static bool is_within_an_eighth(size_t a, size_t b)

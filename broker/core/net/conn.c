@@ -13,27 +13,6 @@
 
 static _Atomic uint64_t conns_opened;
 
-void conn_poll_for(struct conn *conn, uint32_t event, bool is_wanted)
-{
-    uint32_t events = is_wanted ? conn->source.wanted | event : conn->source.wanted & ~event;
-
-    if (!conn->closing && !poller_want(&conn->loop->poller, &conn->source, events))
-        conn_close(conn,
-                   "the kernel cannot watch another socket; check its memory and fs.epoll.max_user_watches");
-}
-
-static void on_conn_ready(struct poll_source *source, uint32_t events)
-{
-    struct conn *conn = CONTAINER_OF(source, struct conn, source);
-
-    if ((events & EPOLLOUT) != 0) {
-        conn_poll_for(conn, EPOLLOUT, false);
-        conn_on_writable(conn);
-    }
-    if ((events & source->wanted & EPOLLIN) != 0)
-        conn_on_readable(conn);
-}
-
 void conn_open(struct loop *loop, struct transport transport, const struct sockaddr_storage *peer,
                const struct conn_context *context, void *data)
 {
@@ -67,7 +46,8 @@ void conn_open(struct loop *loop, struct transport transport, const struct socka
     loop_add_socket(loop, &conn->socket, transport.fd);
     list_push_back(&loop->conns, &conn->lru_link);
     list_push_back(&loop->by_age, &conn->age_link);
-    conn->source = (struct poll_source){.fd = transport.fd, .on_ready = on_conn_ready};
+    event_assign(&conn->read_event, loop->base, transport.fd, EV_READ | EV_PERSIST, conn_on_readable, conn);
+    event_assign(&conn->write_event, loop->base, transport.fd, EV_WRITE, conn_on_writable, conn);
     if (loop->idle_timer.node.index == HEAP_NOWHERE)
         loop_timer_start(loop, &loop->idle_timer, IDLE_CHECK_MS);
     conn_update_reading(conn);
@@ -96,7 +76,8 @@ void conn_close(struct conn *conn, const char *why)
     conn_set_close_cause(conn, why == NULL ? CONN_CAUSE_CLIENT : CONN_CAUSE_ERROR);
     conn->closing = true;
     conn->close_reason = why;
-    poller_want(&conn->loop->poller, &conn->source, 0);
+    event_del(&conn->read_event);
+    event_del(&conn->write_event);
     conn_end_starving(conn);
     conn_stop_coalescing(conn);
     loop_timer_stop(conn->loop, &conn->pause_timer);

@@ -9,6 +9,8 @@
 #include "common/list.h"
 #include "common/os/transport.h"
 
+#include <event2/event.h>
+#include <event2/event_struct.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 
@@ -59,7 +61,8 @@ struct conn {
     struct loop_socket socket;
     const struct conn_context *context;
     void *data;
-    struct poll_source source;
+    struct event read_event;
+    struct event write_event;
     struct list lru_link;
     struct list age_link; /* in the loop's by_age list */
     struct list resume_link;
@@ -113,13 +116,9 @@ struct conn {
     struct mail warm_mail;
 };
 
-/* Starts or stops waiting for EPOLLIN or EPOLLOUT. The wait for EPOLLOUT ends when that event arrives. If the
- * kernel cannot watch the socket, the connection is closed. */
-void conn_poll_for(struct conn *conn, uint32_t event, bool is_wanted);
-
 /* ---- frame_reader.c ---- */
 
-void conn_on_readable(struct conn *conn);
+void conn_on_readable(evutil_socket_t fd, short what, void *arg);
 /* Starts or stops reading. Call it after any condition for reading has changed. */
 void conn_update_reading(struct conn *conn);
 /* At the end of a turn, offers the waiting frames or receives what the transport has buffered. */
@@ -155,7 +154,7 @@ static inline bool conn_has_room(const struct conn *conn)
            conn->unsent_bytes <= limits->unsent_bytes_max;
 }
 
-void conn_on_writable(struct conn *conn);
+void conn_on_writable(evutil_socket_t fd, short what, void *arg);
 /* Sends the filled slots, as far as the socket accepts them. */
 void conn_flush(struct conn *conn);
 void conn_drop_slots(struct conn *conn);

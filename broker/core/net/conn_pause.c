@@ -37,7 +37,7 @@ void conn_end(struct conn *conn, int64_t delay_ms, const char *why)
     conn->close_reason = why;
     conn_set_close_cause(conn, CONN_CAUSE_REFUSED);
     conn->unsent_since_us = 0;
-    conn_poll_for(conn, EPOLLOUT, false);
+    event_del(&conn->write_event);
     pause_for(conn, CONN_HELD, delay_ms);
 }
 

@@ -35,8 +35,12 @@ void conn_update_reading(struct conn *conn)
     if (wanted == conn->reading)
         return;
     conn->reading = wanted;
-    conn_poll_for(conn, EPOLLIN, wanted);
-    want_buffered(conn);
+    if (wanted) {
+        event_add(&conn->read_event, NULL);
+        want_buffered(conn);
+    } else {
+        event_del(&conn->read_event);
+    }
 }
 
 /* ---- the shared memory of incomplete frames ---- */
@@ -491,8 +495,12 @@ static void receive_input(struct conn *conn)
         receive_small(conn, room);
 }
 
-void conn_on_readable(struct conn *conn)
+void conn_on_readable(evutil_socket_t fd, short what, void *arg)
 {
+    struct conn *conn = arg;
+
+    (void)fd;
+    (void)what;
     receive_input(conn);
     want_buffered(conn);
 }

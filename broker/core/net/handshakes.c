@@ -55,7 +55,7 @@ static void log_handshake_failure(struct handshaker *handshaker, const struct ha
 
 static void finish(struct handshake *handshake, bool ready)
 {
-    poller_want(&handshake->handshaker->loop->poller, &handshake->source, 0);
+    event_del(&handshake->event);
     list_remove(&handshake->link);
     handshake->handshaker->all->open--;
     handshake->done(handshake, ready);
@@ -67,20 +67,23 @@ static void fail(struct handshake *handshake, struct str reason)
     finish(handshake, false);
 }
 
-/* If the kernel cannot watch the socket, the handshake times out. */
+static void continue_handshake(evutil_socket_t fd, short what, void *arg);
+
 static void wait_for_peer(struct handshake *handshake, enum transport_wait wait)
 {
-    poller_want(&handshake->handshaker->loop->poller, &handshake->source,
-                wait == TRANSPORT_WAITS_TO_SEND ? EPOLLOUT : EPOLLIN);
+    event_assign(&handshake->event, handshake->handshaker->loop->base, handshake->transport->fd,
+                 wait == TRANSPORT_WAITS_TO_SEND ? EV_WRITE : EV_READ, continue_handshake, handshake);
+    event_add(&handshake->event, NULL);
 }
 
-static void continue_handshake(struct poll_source *source, uint32_t events)
+static void continue_handshake(evutil_socket_t fd, short what, void *arg)
 {
-    struct handshake *handshake = CONTAINER_OF(source, struct handshake, source);
+    struct handshake *handshake = arg;
     enum transport_wait wait = TRANSPORT_WAITS_TO_RECEIVE;
     struct buf reason;
 
-    (void)events;
+    (void)fd;
+    (void)what;
     buf_init(&reason, REASON_BYTES_MAX);
     if (transport_handshake(handshake->transport, &wait, &reason) == 0)
         finish(handshake, true);
@@ -129,7 +132,6 @@ static void begin(struct mail *mail)
 
     if (handshake->prepare != NULL)
         handshake->prepare(handshake);
-    handshake->source = (struct poll_source){.fd = handshake->transport->fd, .on_ready = continue_handshake};
     handshake->begun_us = clock_monotonic_us(handshaker->loop->clock);
     list_push_back(&handshaker->open, &handshake->link);
     wait_for_peer(handshake, TRANSPORT_WAITS_TO_RECEIVE); /* the client sends first */

@@ -8,12 +8,13 @@
 #define PENSTOCK_BROKER_CORE_NET_HANDSHAKES_H
 
 #include "broker/core/net/loop.h"
-#include "broker/core/net/poller.h"
 #include "common/list.h"
 #include "common/os/clock.h"
 #include "common/os/transport.h"
 #include "common/status.h"
 
+#include <event2/event.h>
+#include <event2/event_struct.h>
 #include <sys/socket.h>
 
 #define HANDSHAKES_MAX 1024u /* in progress */
@@ -33,7 +34,7 @@ struct handshake {
     /* private */
     struct mail mail;
     struct handshaker *handshaker;
-    struct poll_source source;
+    struct event event;
     struct list link;
     int64_t begun_us;
 };

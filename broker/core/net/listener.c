@@ -7,17 +7,11 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #define ACCEPTS_PER_TURN 64
 #define PAUSE_MS         100      /* after running out of descriptors or connections */
 #define SILENT_US        60000000 /* time without being full before that is logged again */
-
-struct accept_source {
-    struct poll_source source;
-    struct listener *listener;
-};
 
 struct listener {
     struct conn_context context;
@@ -37,7 +31,7 @@ struct listener {
     struct congestion congestion;
     struct listen_sockets sockets;
     int backlog;
-    struct accept_source accept_sources[LISTEN_SOCKETS_MAX];
+    struct event accept_events[LISTEN_SOCKETS_MAX];
     struct loop_timer pause_timer;
 };
 
@@ -206,7 +200,7 @@ enum pst_status listener_connect_internal(struct listener *listener, int fd, voi
 {
     struct arrival *arrival = calloc(1, sizeof *arrival);
 
-    if (arrival == NULL || ioctl(fd, FIONBIO, &(int){1}) != 0) {
+    if (arrival == NULL || evutil_make_socket_nonblocking(fd) != 0) {
         free(arrival);
         close(fd);
         return PST_NOMEM;
@@ -223,13 +217,13 @@ enum pst_status listener_connect_internal(struct listener *listener, int fd, voi
 static void accept_on(struct listener *listener)
 {
     for (unsigned i = 0; i < listener->sockets.count; i++)
-        poller_want(&listener->acceptor->poller, &listener->accept_sources[i].source, EPOLLIN);
+        event_add(&listener->accept_events[i], NULL);
 }
 
 static void accept_off(struct listener *listener)
 {
     for (unsigned i = 0; i < listener->sockets.count; i++)
-        poller_want(&listener->acceptor->poller, &listener->accept_sources[i].source, 0);
+        event_del(&listener->accept_events[i]);
 }
 
 /* New connections wait in the kernel's queue meanwhile. */
@@ -258,11 +252,11 @@ static bool listener_is_full(struct listener *listener)
     return true;
 }
 
-static void on_acceptable(struct poll_source *source, uint32_t events)
+static void on_acceptable(evutil_socket_t fd, short what, void *arg)
 {
-    struct listener *listener = CONTAINER_OF(source, struct accept_source, source)->listener;
+    struct listener *listener = arg;
 
-    (void)events;
+    (void)what;
     for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
         struct sockaddr_storage peer = {0};
         socklen_t length = sizeof peer;
@@ -273,7 +267,7 @@ static void on_acceptable(struct poll_source *source, uint32_t events)
             pause_accepting(listener, PAUSE_MS);
             return;
         }
-        accepted = accept4(source->fd, (struct sockaddr *)&peer, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        accepted = accept4(fd, (struct sockaddr *)&peer, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
         if (accepted >= 0) {
             if (admit_connection(listener, accepted, &peer, &pause_ms))
@@ -359,8 +353,8 @@ enum pst_status listener_open(const struct listener_settings *settings, struct l
     listener->internal.limits.sasl_frame_bytes_max = 0;
     loop_timer_init(&listener->pause_timer, pause_over);
     for (unsigned i = 0; i < listener->sockets.count; i++)
-        listener->accept_sources[i] =
-            (struct accept_source){{.fd = listener->sockets.fds[i], .on_ready = on_acceptable}, listener};
+        event_assign(&listener->accept_events[i], listener->acceptor->base, listener->sockets.fds[i],
+                     EV_READ | EV_PERSIST, on_acceptable, listener);
     start->mail.deliver = start_accepting;
     start->listener = listener;
     loop_post(listener->acceptor, &start->mail);

@@ -1,36 +1,48 @@
 #include "broker/core/net/loop_internal.h"
 
 #include "common/bug.h"
-#include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "common/os/time_slice.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 static _Thread_local struct loop *current_loop;
 
-static void on_mail(struct poll_source *source, uint32_t events)
+static void on_mail(evutil_socket_t fd, short what, void *arg)
 {
-    (void)events;
-    mailbox_deliver(CONTAINER_OF(source, struct loop, box_source)->box);
+    struct loop *loop = arg;
+
+    (void)fd;
+    (void)what;
+    mailbox_deliver(loop->box);
 }
 
-/* Returns -1 if no timer is running. */
-static int ms_to_first_timer(const struct loop *loop)
+static void arm_timer(struct loop *loop)
 {
     const struct heap_node *first = heap_first(&loop->timers);
+    struct timeval delay;
+    int64_t delay_us;
 
-    if (first == NULL)
-        return -1;
-    return (int)clamp_i64((first->key - clock_monotonic_us(loop->clock) + 999) / 1000, 0, INT_MAX);
+    if (first == NULL) {
+        event_del(&loop->timer_event);
+        return;
+    }
+    delay_us = first->key - clock_monotonic_us(loop->clock);
+    if (delay_us < 0)
+        delay_us = 0;
+    delay.tv_sec = delay_us / 1000000;
+    delay.tv_usec = delay_us % 1000000;
+    event_add(&loop->timer_event, &delay);
 }
 
-static void expire_loop_timers(struct loop *loop)
+static void on_loop_timer(evutil_socket_t fd, short what, void *arg)
 {
+    struct loop *loop = arg;
     int64_t now_us = clock_monotonic_us(loop->clock);
 
+    (void)fd;
+    (void)what;
     for (;;) {
         struct heap_node *first = heap_first(&loop->timers);
         struct loop_timer *timer;
@@ -41,6 +53,7 @@ static void expire_loop_timers(struct loop *loop)
         heap_remove(&loop->timers, first);
         timer->expired(timer);
     }
+    arm_timer(loop);
 }
 
 enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop **ret)
@@ -52,18 +65,20 @@ enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop 
         return PST_NOMEM;
     loop->index = index;
     loop->clock = clock;
-    loop->coalescing_timer.fd = -1;
+    loop->coalescing_fd = -1;
     pthread_mutex_init(&loop->sockets_lock, NULL);
     list_init(&loop->sockets);
     loop_conns_init(loop);
     loop->read_buffer = aligned_alloc(LOOP_READ_ALIGNMENT, LOOP_READ_BYTES);
-    if (!poller_open(&loop->poller) || loop->read_buffer == NULL)
+    loop->base = event_base_new();
+    if (loop->read_buffer == NULL || loop->base == NULL)
         goto fail;
     status = mailbox_new(&loop->box);
     if (status != PST_OK)
         goto fail;
-    loop->box_source = (struct poll_source){.fd = mailbox_fd(loop->box), .on_ready = on_mail};
-    if (!poller_want(&loop->poller, &loop->box_source, EPOLLIN) || !loop_coalescing_init(loop)) {
+    event_assign(&loop->box_event, loop->base, mailbox_fd(loop->box), EV_READ | EV_PERSIST, on_mail, loop);
+    event_assign(&loop->timer_event, loop->base, -1, 0, on_loop_timer, loop);
+    if (event_add(&loop->box_event, NULL) != 0 || !loop_coalescing_init(loop)) {
         status = PST_IO;
         goto fail;
     }
@@ -75,15 +90,11 @@ fail:
     return status;
 }
 
-/* Runs one turn: the events, the timers, then the work that they deferred. Sets *more if work is left, so
- * that the next turn does not block. */
+/* Runs one turn: the events, then the work that they deferred. Sets *more if work is left, so that the
+ * next turn does not block. */
 static void run_turn(struct loop *loop, bool *more)
 {
-    int timeout_ms = *more ? 0 : ms_to_first_timer(loop);
-
-    /* If a timer became due while the events were handled, the next turn does not block and expires it. */
-    if (!poller_run(&loop->poller, timeout_ms) || timeout_ms == 0)
-        expire_loop_timers(loop);
+    event_base_loop(loop->base, EVLOOP_ONCE | (*more ? EVLOOP_NONBLOCK : 0));
     if (loop->turn_end != NULL)
         loop->turn_end(loop->turn_end_arg);
     *more = loop_conns_turn_end(loop);
@@ -165,13 +176,17 @@ void loop_free(struct loop *loop)
     if (loop == NULL)
         return;
     BUG_ON(loop->started);
-    if (loop->box != NULL)
+    if (loop->box != NULL) {
         loop_deliver_late(loop); /* mail that workers posted after the stop */
-    poller_close(&loop->poller);
+        event_del(&loop->box_event);
+        event_del(&loop->timer_event);
+    }
     loop_coalescing_free(loop);
     loop_conns_free(loop);
     mailbox_free(loop->box, NULL);
     heap_free(&loop->timers);
+    if (loop->base != NULL)
+        event_base_free(loop->base);
     pthread_mutex_destroy(&loop->sockets_lock);
     free(loop->read_buffer);
     free(loop);
@@ -205,12 +220,14 @@ void loop_timer_start(struct loop *loop, struct loop_timer *timer, int64_t delay
     heap_remove(&loop->timers, &timer->node);
     timer->due_us = clock_monotonic_us(loop->clock) + delay_ms * 1000;
     BUG_ON(heap_add(&loop->timers, &timer->node, timer->due_us) != PST_OK);
+    if (heap_first(&loop->timers) == &timer->node)
+        arm_timer(loop);
 }
 
 void loop_timer_stop(struct loop *loop, struct loop_timer *timer)
 {
     ASSERT_OWNER(loop);
-    heap_remove(&loop->timers, &timer->node);
+    heap_remove(&loop->timers, &timer->node); /* the event stays armed and may find nothing to do */
 }
 
 void loop_set_turn_end(struct loop *loop, void (*turn_end)(void *arg), void *arg)

@@ -1,4 +1,4 @@
-/* One event loop: a thread with a poller, a mailbox, timers and the buffers that its connections
+/* One event loop: a thread with an event base, a mailbox, timers and the buffers that its connections
  * share.
  *
  * Only the loop's thread touches its connections, timers and buffers; other threads post mail. A loop

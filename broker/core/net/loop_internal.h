@@ -3,9 +3,10 @@
 #define PENSTOCK_BROKER_CORE_NET_LOOP_INTERNAL_H
 
 #include "broker/core/net/loop.h"
-#include "broker/core/net/poller.h"
 #include "common/list.h"
 
+#include <event2/event.h>
+#include <event2/event_struct.h>
 #include <pthread.h>
 
 /* Fits in the L2 cache, and a larger buffer gains little. Measured in CPU seconds per GB: 0.44 with 64 KB,
@@ -24,8 +25,10 @@ struct loop_socket {
 struct loop {
     unsigned index;
     const struct clock *clock;
+    struct event_base *base;
     struct mailbox *box;
-    struct poll_source box_source;
+    struct event box_event;
+    struct event timer_event;
     struct heap timers;
     pthread_t thread;
     bool started;
@@ -57,12 +60,12 @@ struct loop {
     struct list starved; /* connections whose large frame waits for memory, in order */
     struct loop_timer starved_timer;
     struct list coalescing; /* connections that wait for more requests, earliest deadline first */
-    struct poll_source coalescing_timer; /* a timerfd for the earliest deadline; -1 until created */
+    int coalescing_fd;      /* a timerfd for the earliest deadline; -1 until created */
+    struct event coalescing_event;
     struct list slots_free;
     unsigned slots_free_count;
     struct loop_timer idle_timer;
     struct loop_timer overrun_timer;
-    struct poller poller;
 };
 
 /* Only the loop's thread writes the counter, so it needs no atomic read-modify-write. */
@@ -83,7 +86,7 @@ bool loop_conns_turn_end(struct loop *loop);
 void loop_conns_close_all(struct loop *loop);
 void loop_conns_init(struct loop *loop);
 void loop_conns_free(struct loop *loop);
-/* Needs the poller. Returns false if the timer could not be created. */
+/* Needs the event base. Returns false if the timer could not be created. */
 bool loop_coalescing_init(struct loop *loop);
 void loop_coalescing_free(struct loop *loop);
 

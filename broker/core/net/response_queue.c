@@ -216,7 +216,7 @@ static void wait_writable(struct conn *conn)
 {
     if (conn->unsent_since_us == 0)
         conn->unsent_since_us = clock_monotonic_us(conn->loop->clock);
-    conn_poll_for(conn, EPOLLOUT, true);
+    event_add(&conn->write_event, NULL);
 }
 
 enum send_result {
@@ -435,8 +435,12 @@ void conn_flush(struct conn *conn)
         conn->context->owner->on_sent(conn, clock_monotonic_us(conn->loop->clock) - begun_us);
 }
 
-void conn_on_writable(struct conn *conn)
+void conn_on_writable(evutil_socket_t fd, short what, void *arg)
 {
+    struct conn *conn = arg;
+
+    (void)fd;
+    (void)what;
     conn->active_us = clock_monotonic_us(conn->loop->clock);
     conn_flush(conn);
 }

@@ -440,7 +440,7 @@ void socket_server_close(struct socket_server *network)
     for (unsigned i = 0; i < network->loop_count; i++)
         loop_deliver_late(network->loops[i]); /* after a failed start, the mail refers to the listeners */
     for (unsigned i = 0; i < network->listen.count; i++)
-        listener_close(network->listeners[i]); /* while the loops' pollers exist */
+        listener_close(network->listeners[i]); /* while the loops' event bases exist */
     loop_free(network->acceptor);
     for (unsigned i = 0; i < network->loop_count; i++)
         loop_free(network->loops[i]); /* ends calls whose responses arrived late */

@@ -6,7 +6,6 @@
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -138,7 +137,7 @@ static void fixture_init(struct fixture *fixture, size_t step)
     fixture->client = fds[0];
     fixture->server = fds[1];
     setsockopt(fixture->client, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-    assert_int_equal(fcntl(fixture->server, F_SETFL, O_NONBLOCK), 0);
+    assert_int_equal(evutil_make_socket_nonblocking(fixture->server), 0);
     assert_int_equal(loop_new(0, &real_clock, &fixture->loop), PST_OK);
     assert_int_equal(loop_start(fixture->loop), PST_OK);
 }

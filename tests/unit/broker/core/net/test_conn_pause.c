@@ -10,7 +10,6 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -157,7 +156,7 @@ static int setup(void **state)
     fixture.client = fds[0];
     fixture.server = fds[1];
     setsockopt(fixture.client, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-    assert_int_equal(fcntl(fixture.server, F_SETFL, O_NONBLOCK), 0);
+    assert_int_equal(evutil_make_socket_nonblocking(fixture.server), 0);
     assert_int_equal(loop_new(0, &fixture.clock.clock, &fixture.loop), PST_OK);
     assert_int_equal(loop_start(fixture.loop), PST_OK);
     return 0;
