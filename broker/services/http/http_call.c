@@ -17,6 +17,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 #include <zlib.h>
 
 #define GZIP_FROM_BYTES   1024u
@@ -120,6 +121,19 @@ static bool may_be_shown_as_page(const struct http_exchange *exchange)
     return exchange->status != 200 || route->executor != HTTP_ON_QUEUE || route->method != HTTP_POST;
 }
 
+/* libevent would format the date for each response. */
+static const char *current_date(struct http_server *server)
+{
+    time_t seconds = time(NULL);
+    struct tm parts;
+
+    if (seconds != server->date_seconds) {
+        evutil_date_rfc1123(server->date, sizeof server->date, gmtime_r(&seconds, &parts));
+        server->date_seconds = seconds;
+    }
+    return server->date;
+}
+
 static void put_response_headers(const struct http_exchange *exchange)
 {
     struct evkeyvalq *headers = evhttp_request_get_output_headers(exchange->request);
@@ -133,6 +147,7 @@ static void put_response_headers(const struct http_exchange *exchange)
         evhttp_remove_header(headers, exchange->headers[i].name); /* overrides the default header */
         evhttp_add_header(headers, exchange->headers[i].name, exchange->headers[i].value);
     }
+    evhttp_add_header(headers, "Date", current_date(exchange->server));
 }
 
 static const char *method_name(enum http_method method)

@@ -118,6 +118,8 @@ struct http_server {
     /* Those of requests that have ended. Allocating a large block makes malloc merge its small free ones. */
     struct arena *spare_arenas[SPARE_ARENAS_MAX];
     unsigned spare_arena_count;
+    time_t date_seconds;
+    char date[32]; /* the Date header for that second */
     bool running;
     pthread_t thread;
 };

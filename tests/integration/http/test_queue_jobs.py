@@ -51,6 +51,7 @@ def a_wrong_request_stores_nothing() -> None:
     create(admin, "a.topic")
     plain = replace(queue, group="a.topic")
     assert plain.try_put({"body": ""})[0] == plain.try_receive()[0] == 404
+    assert queue.receive() == [] and broker.ask("DELETE", "/queues/a.wrong")[0] < 300 and queue.try_put({"body": ""})[0] == 404
 
 
 def only_the_refused_jobs_of_a_list_fail() -> None:
