@@ -1,5 +1,8 @@
+/* The functions that handle one field are inlined into the loops over the fields. As calls, they took a tenth
+ * of all instructions of a small fetch. */
 #include "protocol/message.h"
 
+#include "common/json/emit.h"
 #include "common/json/json_escape.h"
 #include "protocol/message_schema.h"
 
@@ -75,7 +78,7 @@ static size_t element_wire_bytes_min(const struct message_field *field)
 
 /* ---- defaults ---- */
 
-static void set_default(const struct message_field *field, void *message)
+static ALWAYS_INLINE void set_default(const struct message_field *field, void *message)
 {
     void *at = member(field, message);
 
@@ -132,7 +135,7 @@ void message_init(const struct message_schema *schema, void *message)
 
 static bool is_default_struct(const struct message_schema *schema, const void *message);
 
-static bool is_default(const struct message_field *field, const void *message)
+static ALWAYS_INLINE bool is_default(const struct message_field *field, const void *message)
 {
     const void *at = member(field, message);
     const struct str *text = at;
@@ -206,7 +209,7 @@ static void fail_decoding(struct decoding *d, enum pst_status status)
 
 /* Reads the length of a string, bytes, records or array; -1 means null. In non-flexible versions the
  * length is an int32 if `wide`, otherwise an int16. */
-static int64_t read_length(struct decoding *d, const struct message_field *field, bool wide)
+static ALWAYS_INLINE int64_t read_length(struct decoding *d, const struct message_field *field, bool wide)
 {
     int64_t length;
 
@@ -249,7 +252,7 @@ static void decode_records(struct decoding *d, const struct message_field *field
     to->length = to->at == NULL ? 0 : (size_t)length;
 }
 
-static void decode_field_value(struct decoding *d, const struct message_field *field, void *at)
+static ALWAYS_INLINE void decode_field_value(struct decoding *d, const struct message_field *field, void *at)
 {
     struct wire_reader *r = d->reader;
     const uint8_t *raw;
@@ -346,7 +349,7 @@ static void decode_nullable_struct(struct decoding *d, const struct message_fiel
     *(void **)member(field, message) = at;
 }
 
-static void decode_field(struct decoding *d, const struct message_field *field, void *message)
+static ALWAYS_INLINE void decode_field(struct decoding *d, const struct message_field *field, void *message)
 {
     if (field->array)
         decode_array(d, field, message);
@@ -516,7 +519,7 @@ static void put_records(struct encoding *e, const struct message_field *field,
     buf_append(e->out, records->at, records->length);
 }
 
-static void encode_value(struct encoding *e, const struct message_field *field, const void *at)
+static ALWAYS_INLINE void encode_value(struct encoding *e, const struct message_field *field, const void *at)
 {
     switch (field->type) {
     case MESSAGE_BOOL:
@@ -583,7 +586,8 @@ static void encode_nullable_struct(struct encoding *e, const struct message_fiel
         encode_struct(e, field->of, at);
 }
 
-static void encode_field(struct encoding *e, const struct message_field *field, const void *message)
+static ALWAYS_INLINE void encode_field(struct encoding *e, const struct message_field *field,
+                                       const void *message)
 {
     if (field->array)
         encode_array(e, field, message);
