@@ -1,7 +1,9 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """The steps that penstock cluster promote prints turn a plain and a secured node into three combined nodes, or join a node to external controllers.
 
-A new cluster from the files of penstock certs --nodes works too, and takes a fourth node. Arguments choose among the cases."""
+A new cluster from the files of penstock certs --nodes works too, and takes a fourth node. An old one moves to the internal CA while it runs.
+Arguments choose among the cases."""
+import itertools
 import json
 import os
 import re
@@ -13,13 +15,16 @@ import ssl
 import subprocess
 import sys
 
+from tests import ROOT
 from tests.cluster import combined
 from tests.cluster.nodes import RESERVED, eventually, free_ports
 from tests.cluster.releases import java_of
 from tests.harness.ageing import NINETY_DAYS
 from tests.harness.client import kafka_responds
 from tests.harness.manual import write
+from tests.harness.node_pem import internal_pem
 from tests.harness.penstock import BUILD, TMP, Broker, run
+from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
 
 SECONDS = 300
 PROGRAM = os.path.join(BUILD, "penstock")
@@ -214,41 +219,100 @@ def a_node_joins_external_controllers_of_kafka_4_4() -> None:
     join_external_controllers("4.4.0", 1)
 
 
-def responds(site: Site, port: int, certificate: str = "") -> bool:
-    context = ssl.create_default_context(cafile=site.path("ca.pem"))
-    context.load_verify_locations(site.path("internal-ca.pem"))
+def responds(port: int, certificate: str | None) -> bool:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if certificate:
-        context.load_cert_chain(site.path(certificate))
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context.load_cert_chain(certificate)
     try:
-        with context.wrap_socket(socket.create_connection(("127.0.0.1", port), SECONDS), server_hostname="127.0.0.1") as connection:
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", port), SECONDS)) as connection:
             connection.sendall(bytes.fromhex("0000000a" "0012" "0000" "00000001" "ffff"))  # ApiVersions
             return connection.recv(4) != b""
     except (ssl.SSLError, ConnectionResetError, BrokenPipeError):
         return False
 
 
+def open_ports(site: Site, certificate: str | None) -> list[bool]:
+    """Returns whether the first node's ports for clients, controllers and nodes respond."""
+    return [responds(site.ports[0] + offset, certificate) for offset in range(3)]
+
+
+def keep_only_copied_files(site: Site) -> str:
+    """Moves the files to the operator's folder, which it returns, and copies back those that the manual names."""
+    own = shutil.move(site.folder, site.folder + " of the operator")
+    os.mkdir(site.folder)
+    for name in "ca.pem", "admin.properties", *("node%d%s" % (node_id, suffix) for node_id in (1, 2, 3) for suffix in (".pem", ".properties")):
+        shutil.copy(os.path.join(own, name), site.folder)
+    site.login = ["-F", site.path("admin.properties")]
+    return own
+
+
+def an_old_cluster_moves_to_the_internal_ca() -> None:
+    if not has_commit(PREVIOUS_RELEASE):
+        return
+    with open(os.path.join(ROOT, "broker/docs/controller.md")) as page:
+        changes = re.findall(r"^```text\n(ssl\..*?)^```", page.read(), re.M | re.S)
+    assert len(changes) == 3, changes
+    with Site("old") as site:
+        subprocess.run([os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstock"), "certs", "-q", site.folder, "--user", "admin",
+                        "--nodes", site.hosts()], check=True, timeout=SECONDS)
+        own = keep_only_copied_files(site)
+        site.start({node_id: site.path("node%d.properties" % node_id) for node_id in (1, 2, 3)})
+        site.wait_for_nodes(3)
+        site.ask("topics", "create", "orders", "-r", "3")
+        offline("certs", own, "--client", "bob")
+        assert open_ports(site, own + "/bob.pem") == [True, True, True]
+
+        def is_whole() -> bool:
+            return len(site.objects("topics", "describe", "orders")[0]["partitions"][0]["isr"]) == 3 and bool(site.ask("cluster", "status"))
+        offline("certs", own, "--nodes", site.hosts(), "--replace")
+        for number, (change, node) in enumerate(itertools.product(changes, site.nodes)):
+            name = "node%d.pem" % node.node_id
+            node.stop()
+            shutil.copy(os.path.join(own, name), site.folder)
+            with open(node.file, "a") as file:
+                for listener, line in itertools.product(("controller", "nodes"), change.splitlines(True)):
+                    file.write("listener.name.%s.%s" % (listener, line.replace("nodeN.pem", name).replace("DIR", site.folder)))
+            site.ask("produce", "-t", "orders", text=str(number))
+            node.start()
+            eventually(is_whole, SECONDS, "the return of node %d" % node.node_id)
+        assert site.ask("consume", "orders", "-o", "beginning", "-e").split() == list("012345678")
+        assert open_ports(site, own + "/bob.pem") == [True, False, False]
+
+
 def a_new_secured_cluster_admits_only_its_own() -> None:
     with Site("new") as site:
         offline("certs", site.folder, "--user", "admin", "--nodes", site.hosts())
-        site.login = ["-F", site.path("admin.properties")]
+        own = keep_only_copied_files(site)
         site.start({node_id: site.path("node%d.properties" % node_id) for node_id in (1, 2, 3)})
+        shutil.copy(own + "/ca-key.pem", site.folder)
         offline("certs", site.folder, "--nodes", site.hosts(4))
         site.start({4: site.path("node4.properties")})
         site.wait_for_nodes(4)
         site.ask("topics", "create", "orders", "-r", "4")
         site.ask("produce", "-t", "orders", text="hello")
         offline("certs", site.folder, "--client", "bob")
-        for certificate, is_node in ("", False), ("bob.pem", False), ("node2-internal.pem", True):
-            assert [responds(site, site.ports[0] + offset, certificate) for offset in range(3)] == [True, is_node, is_node], certificate
+        write(site.path("internal.pem"), internal_pem(site.path("node2.pem"), "key") + internal_pem(site.path("node2.pem"), "certificate"))
+        with open(site.path("bob.pem")) as bob:  # both CAs have the same key, so the internal one in the chain must not help
+            write(site.path("mixed.pem"), bob.read() + internal_pem(site.path("node2.pem"), "ca"))
+        assert open_ports(site, None) == open_ports(site, site.path("bob.pem")) == open_ports(site, site.path("mixed.pem")) == [True, False, False]
+        assert open_ports(site, site.path("internal.pem")) == [True, True, True]
 
         site.ask("users", "add", "ann", text="a long password\n")
         ann = [PROGRAM, "cluster", "remove-voter", "3", "--execute", *site.login, "-X",
                'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="a long password";']
         eventually(lambda: "CLUSTER_AUTHORIZATION_FAILED" in subprocess.run(ann, text=True, capture_output=True, timeout=SECONDS).stderr, SECONDS)
 
+        offline("certs", site.folder, "--nodes", site.hosts(4), "--replace")
+        for node in site.nodes[:3]:
+            node.wait_for_event(" controller.renewal ")
+        site.nodes[3].stop()
+        site.nodes[3].start()
+        assert not any(" tls.renewal.refused " in node.text() for node in site.nodes)
+
 
 TESTS = (a_plain_node_becomes_a_cluster, a_secured_node_becomes_a_cluster, a_node_joins_external_controllers_of_kafka_4_0,
-         a_node_joins_external_controllers_of_kafka_4_3, a_node_joins_external_controllers_of_kafka_4_4, a_new_secured_cluster_admits_only_its_own)
+         a_node_joins_external_controllers_of_kafka_4_3, a_node_joins_external_controllers_of_kafka_4_4, a_new_secured_cluster_admits_only_its_own,
+         an_old_cluster_moves_to_the_internal_ca)
 if __name__ == "__main__":
     run(*(test for test in TESTS if all(word in test.__name__ for word in sys.argv[1:])))

@@ -8,6 +8,7 @@
 
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -25,6 +26,7 @@ static const char *const shared_options[] = {
     "!sasl.jaas.config", /* has an effect only with a listener prefix */
     "!*sasl.enabled.mechanisms",
     "!*ssl.crl.location",
+    "!*ssl.*store.location", /* put_controller_store writes it */
     "allow.everyone.if.no.acl.found",
     "compression.*",
     "connection.failed.authentication.delay.ms",
@@ -245,16 +247,25 @@ static void put_controller_mechanisms(struct settings_writer *writer, const char
     put_listener_property(writer, listener, "sasl.enabled.mechanisms");
 }
 
-/* Penstock detects a store's type by its content; Kafka has to be told. */
-static void put_store_type(struct settings_writer *writer, const char *listener, const char *store,
-                           const char *type_key)
+static void put_store_property(struct settings_writer *writer, const char *listener, const char *key,
+                               const char *value)
 {
-    const char *type = controller_store_type(writer->options, listener, store);
-
-    if (type == NULL)
+    if (value == NULL || value[0] == '\0')
         return;
-    buf_append_text(&writer->value, type);
-    put_listener_property(writer, listener, type_key);
+    buf_append_text(&writer->value, value);
+    put_listener_property(writer, listener, key);
+}
+
+/* Penstock detects a store's type by its content; Kafka has to be told. In Kafka a listener cannot unset an
+ * inherited location either, so each listener gets its own. */
+static void put_controller_store(struct settings_writer *writer, const char *listener, const char *store)
+{
+    char key[32];
+
+    snprintf(key, sizeof key, "ssl.%s.type", store);
+    put_store_property(writer, listener, key, controller_store_type(writer->options, listener, store));
+    snprintf(key, sizeof key, "ssl.%s.location", store);
+    put_store_property(writer, listener, key, listener_option(writer->options, listener, NULL, key));
 }
 
 /* Overrides an earlier line with the key as it was given. */
@@ -299,8 +310,8 @@ enum pst_status controller_settings_write(const struct broker_options *options, 
         if (listener_has_sasl(listener))
             put_controller_mechanisms(&writer, listener->name);
         put_converted_key(&writer, listener->name);
-        put_store_type(&writer, listener->name, "keystore", "ssl.keystore.type");
-        put_store_type(&writer, listener->name, "truststore", "ssl.truststore.type");
+        put_controller_store(&writer, listener->name, "keystore");
+        put_controller_store(&writer, listener->name, "truststore");
     }
     buf_free(&writer.key);
     buf_free(&writer.value);

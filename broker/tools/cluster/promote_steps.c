@@ -63,10 +63,9 @@ static void print_secured_steps(const struct promote_steps *steps, struct buf *l
     promote_steps_print_word(steps->cluster_id);
     puts("\n   With certificates from another source, follow \"Secure a cluster with your own CA\" in "
          "controller.md instead.\n"
-         "2. Copy ca.pem, internal-ca.pem and each node's three files to the same directory on that node.  "
-         "Start all nodes\n"
-         "   with their file, the others with an empty data directory.  Each needs the package "
-         "penstock-controller.");
+         "2. Copy ca.pem and each node's two files to the same directory on that node.  Start all nodes with "
+         "their file, the\n"
+         "   others with an empty data directory.  Each needs the package penstock-controller.");
     for (unsigned i = 0; i < steps->nodes.count; i++) {
         buf_reset(lines);
         buf_printf(lines, "%s/%s.properties%c", certs, node_files_name(&steps->nodes.at[i], name), 0);

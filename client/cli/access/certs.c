@@ -42,12 +42,12 @@ static const char usage[] =
     "With --user, clients authenticate with SASL/SCRAM instead, and ACLs control access.  The first user\n"
     "is a super user.  USER.properties, USER.kcat and USER.json hold its generated password.\n"
     "\n"
-    "With --nodes, each node gets nodeID.pem, nodeID-internal.pem and nodeID.properties instead of the\n"
-    "broker's files.  Among themselves the nodes trust only internal-ca.pem, which signs nothing for "
-    "clients.\n"
-    "Copy a node's files, ca.pem and internal-ca.pem to the same directory on its machine.  The first three\n"
-    "nodes also run the controllers.  A node uses its port and the next two.  An existing broker.properties\n"
-    "is the template, and a longer list adds nodes.\n"
+    "With --nodes, nodeID.pem and nodeID.properties replace the broker's files.  The first three nodes also "
+    "run\n"
+    "the controllers.  A node uses its port and the next two.  Copy its files and ca.pem to the same "
+    "directory\n"
+    "on its machine.  An existing broker.properties is the template, and a longer list adds nodes.\n"
+    "Among themselves the nodes use an internal CA, which signs nothing for clients.\n"
     "\n"
     "Later runs add certificates signed by the same CA.\n";
 
@@ -83,7 +83,6 @@ struct certs {
     bool replace;
     struct out_dir dir;
     struct identity ca;
-    struct identity internal_ca; /* only with --nodes */
 };
 
 /* ---- the command line ---- */
@@ -340,57 +339,47 @@ static bool report_issuer_error(const struct certs *certs, const char *name)
     return false;
 }
 
-/* The files of a CA, without their suffix. */
-struct ca_names {
-    const char *certificate, *key;
-    const char *subject; /* the start of its CN */
-};
-
-static const struct ca_names main_ca = {"ca", "ca-key", "Penstock CA"};
-static const struct ca_names internal_ca = {NODE_FILES_CA, NODE_FILES_CA "-key", "Penstock internal CA"};
-
-static bool create_ca(const struct certs *certs, const struct ca_names *names, struct identity *ret)
+static bool create_ca(struct certs *certs)
 {
-    char name[64];
+    char name[32];
     struct identity_spec spec = {.use = IDENTITY_CA, .name = name, .days = CA_DAYS};
     struct buf key, certificate;
     uint32_t random = 0;
     bool made;
 
     (void)!getentropy(&random, sizeof random);
-    snprintf(name, sizeof name, "%s %08x", names->subject, random); /* distinguishes two such CAs */
+    snprintf(name, sizeof name, "Penstock CA %08x", random); /* distinguishes two such CAs */
     buf_init(&key, PEM_BYTES_MAX);
     buf_init(&certificate, PEM_BYTES_MAX);
-    made = issuer_issue(&spec, NULL, ret) && issuer_write_key(ret->key, &key) &&
-           issuer_write_certificate(ret->certificate, &certificate);
+    made = issuer_issue(&spec, NULL, &certs->ca) && issuer_write_key(certs->ca.key, &key) &&
+           issuer_write_certificate(certs->ca.certificate, &certificate);
     if (!made)
-        report_issuer_error(certs, names->certificate);
-    made = made && out_dir_write(&certs->dir, names->key, ".pem", 0600, NULL, &key) &&
-           out_dir_write(&certs->dir, names->certificate, ".pem", 0644, NULL, &certificate);
+        report_issuer_error(certs, "ca");
+    made = made && out_dir_write(&certs->dir, "ca-key", ".pem", 0600, NULL, &key) &&
+           out_dir_write(&certs->dir, "ca", ".pem", 0644, NULL, &certificate);
     if (made)
-        print_created_certificate(certs, names->certificate, ret, NULL);
+        print_created_certificate(certs, "ca", &certs->ca, NULL);
     buf_free(&key);
     buf_free(&certificate);
     return made;
 }
 
-static bool load_or_create_ca(const struct certs *certs, const struct ca_names *names, struct identity *ret)
+static bool load_or_create_ca(struct certs *certs)
 {
     FILE *certificate, *key;
     bool loaded;
 
-    if (!out_dir_has(&certs->dir, names->certificate, ".pem") &&
-        !out_dir_has(&certs->dir, names->key, ".pem"))
-        return create_ca(certs, names, ret);
-    certificate = out_dir_read(&certs->dir, names->certificate, ".pem");
-    key = certificate == NULL ? NULL : out_dir_read(&certs->dir, names->key, ".pem");
-    loaded = key != NULL && issuer_load(certificate, key, ret);
+    if (!out_dir_has(&certs->dir, "ca", ".pem") && !out_dir_has(&certs->dir, "ca-key", ".pem"))
+        return create_ca(certs);
+    certificate = out_dir_read(&certs->dir, "ca", ".pem");
+    key = certificate == NULL ? NULL : out_dir_read(&certs->dir, "ca-key", ".pem");
+    loaded = key != NULL && issuer_load(certificate, key, &certs->ca);
     if (key == NULL)
-        cli_error(&certs->cli, "%s/%s.pem is needed to sign certificates: %s", certs->dir.path,
-                  certificate == NULL ? names->certificate : names->key, strerror(errno));
+        cli_error(&certs->cli, "%s/%s is needed to sign certificates: %s", certs->dir.path,
+                  certificate == NULL ? "ca.pem" : "ca-key.pem", strerror(errno));
     else if (!loaded)
-        cli_error(&certs->cli, "%s: %s.pem and %s.pem do not belong together, or are damaged: %s",
-                  certs->dir.path, names->certificate, names->key, issuer_failure());
+        cli_error(&certs->cli, "%s: ca.pem and ca-key.pem do not belong together, or are damaged: %s",
+                  certs->dir.path, issuer_failure());
     if (key != NULL)
         fclose(key);
     if (certificate != NULL)
@@ -398,12 +387,45 @@ static bool load_or_create_ca(const struct certs *certs, const struct ca_names *
     return loaded;
 }
 
-static bool make_identity(struct certs *certs, const struct identity *ca, enum identity_use use,
-                          const char *name)
+static bool put_internal_pem(const char *name, bool is_written, struct buf *pem, struct buf *to)
 {
+    if (is_written)
+        node_files_put_pem(name, buf_view(pem), to);
+    buf_reset(pem);
+    return is_written;
+}
+
+/* Appends what a node needs for its own listeners.  The internal CA differs from the main one in its name
+ * only, so that ca-key.pem is all that a later run needs.  That is enough, because a certificate is valid
+ * only under the name of its issuer, which the signature covers. */
+static bool put_internal_identity(const struct certs *certs, struct buf *to)
+{
+    const struct identity_spec ca_spec = {
+        .use = IDENTITY_CA, .name = "Penstock internal CA", .days = CA_DAYS, .key = certs->ca.key};
+    const struct identity_spec spec = {
+        .use = IDENTITY_BROKER, .name = NODE_FILES_CN, .hosts = certs->hosts, .days = (int)certs->days};
+    struct identity ca = {0}, node = {0};
+    struct buf pem;
+    bool done;
+
+    buf_init(&pem, PEM_BYTES_MAX);
+    buf_append_text(to, "\n# The node's settings refer to these lines for its connections to other nodes.\n");
+    done = issuer_issue(&ca_spec, NULL, &ca) && issuer_issue(&spec, &ca, &node) &&
+           put_internal_pem(NODE_FILES_KEY, issuer_write_key(node.key, &pem), &pem, to) &&
+           put_internal_pem(NODE_FILES_CERTIFICATE, issuer_write_certificate(node.certificate, &pem), &pem,
+                            to) &&
+           put_internal_pem(NODE_FILES_CA, issuer_write_certificate(ca.certificate, &pem), &pem, to);
+    identity_free(&ca);
+    identity_free(&node);
+    buf_free(&pem);
+    return done;
+}
+
+static bool make_identity(struct certs *certs, enum identity_use use, const char *name)
+{
+    bool is_node = use == IDENTITY_BROKER && certs->node_text != NULL;
     struct identity_spec spec = {.use = use,
-                                 .name = use == IDENTITY_BROKER && certs->node_text != NULL ? NODE_FILES_CN
-                                                                                            : name,
+                                 .name = is_node ? NODE_FILES_CN : name,
                                  .hosts = use == IDENTITY_BROKER ? certs->hosts : NULL,
                                  .days = (int)certs->days};
     struct identity made = {0};
@@ -411,9 +433,10 @@ static bool make_identity(struct certs *certs, const struct identity *ca, enum i
     bool done;
 
     buf_init(&pem, PEM_BYTES_MAX);
-    done = issuer_issue(&spec, ca, &made) && issuer_write_key(made.key, &pem) &&
+    done = issuer_issue(&spec, &certs->ca, &made) && issuer_write_key(made.key, &pem) &&
            issuer_write_certificate(made.certificate, &pem) &&
-           issuer_write_certificate(ca->certificate, &pem);
+           issuer_write_certificate(certs->ca.certificate, &pem) &&
+           (!is_node || put_internal_identity(certs, &pem));
     if (!done)
         report_issuer_error(certs, name);
     else if (use == IDENTITY_BROKER)
@@ -593,9 +616,9 @@ static void find_hosts(struct certs *certs)
 
 /* ---- a cluster ---- */
 
-static void warn_of_shared_ca(const struct certs *certs, const struct broker_file *node)
+static void warn_of_shared_ca(const struct certs *certs)
 {
-    if (node_files_share_ca(node) && !certs->cli.quiet)
+    if (!certs->cli.quiet)
         cli_error(&certs->cli,
                   "warning: this cluster's controllers accept the certificates of clients, who can thereby "
                   "bypass the brokers' checks; see \"Give the nodes their own CA\" in controller.md");
@@ -606,9 +629,23 @@ static void warn_of_cluster_in_directory(const struct certs *certs)
 {
     struct broker_file node;
 
-    if (broker_file_read(&certs->dir, "node1", &node))
-        warn_of_shared_ca(certs, &node);
+    if (broker_file_read(&certs->dir, "node1", &node) && node_files_share_ca(&node))
+        warn_of_shared_ca(certs);
     buf_free(&node.text);
+}
+
+/* An earlier release has written a node's PEM file without the internal key. */
+static bool has_internal_key(const struct certs *certs, const char *name)
+{
+    FILE *file = out_dir_read(&certs->dir, name, ".pem");
+    char line[128];
+    bool has = false;
+
+    while (file != NULL && !has && fgets(line, sizeof line, file) != NULL)
+        has = str_starts_with(str_of(line), NODE_FILES_KEY "=");
+    if (file != NULL)
+        fclose(file);
+    return has;
 }
 
 /* Reads into certs->old what the nodes' files inherit: the first node's file, else the single broker's.
@@ -664,8 +701,8 @@ static bool begin_new_cluster(struct certs *certs, const struct node_list *nodes
         cli_error(&certs->cli, "out of memory");
         is_written = false;
     } else if (certs->user == NULL) {
-        is_written = check_no_files(certs, "client", "--client") &&
-                     make_identity(certs, &certs->ca, IDENTITY_CLIENT, "client");
+        is_written =
+            check_no_files(certs, "client", "--client") && make_identity(certs, IDENTITY_CLIENT, "client");
     } else {
         is_written = check_no_files(certs, certs->user, "--user") &&
                      write_client_settings(certs, certs->user, password);
@@ -684,17 +721,21 @@ static bool make_nodes(struct certs *certs, const struct node_files *files)
     bool is_made = true;
 
     for (unsigned i = 0; i < files->nodes->count && is_made; i++) {
-        char name[NODE_FILES_NAME_BYTES], internal[NODE_FILES_NAME_BYTES];
+        char name[NODE_FILES_NAME_BYTES];
 
         node_files_name(&files->nodes->at[i], name);
-        node_files_internal_name(&files->nodes->at[i], internal);
         certs->hosts = files->nodes->at[i].host;
         if (certs->replace || !out_dir_has(&certs->dir, name, ".pem"))
-            is_made = make_identity(certs, &certs->ca, IDENTITY_BROKER, name);
-        if (is_made && (certs->replace || !out_dir_has(&certs->dir, internal, ".pem")))
-            is_made = make_identity(certs, &certs->internal_ca, IDENTITY_BROKER, internal);
-        if (is_made && !out_dir_has(&certs->dir, name, ".properties"))
-            is_made = node_files_write(files, i);
+            is_made = make_identity(certs, IDENTITY_BROKER, name);
+        if (!is_made || out_dir_has(&certs->dir, name, ".properties"))
+            continue;
+        if (node_files_use_internal_ca(files) && !has_internal_key(certs, name)) {
+            cli_error(&certs->cli,
+                      "%s/%s.pem has no key for the connections between nodes; use --replace to renew it",
+                      certs->dir.path, name);
+            return false;
+        }
+        is_made = node_files_write(files, i);
     }
     return is_made;
 }
@@ -713,13 +754,12 @@ static int run_cluster_certs(struct certs *certs)
         (certs->cluster_id[0] == '\0' || !cli_is_printable(str_of(certs->cluster_id))))
         return cli_usage(&certs->cli,
                          "--cluster-id: expected the id that penstock cluster promote has printed");
-    if (!read_node_template(certs, &nodes, &is_node) || !load_or_create_ca(certs, &main_ca, &certs->ca) ||
-        !load_or_create_ca(certs, &internal_ca, &certs->internal_ca))
+    if (!read_node_template(certs, &nodes, &is_node) || !load_or_create_ca(certs))
         return CLI_FAILED;
-    if (is_node)
-        warn_of_shared_ca(certs, &certs->old);
     uuid_format(&id, new_id);
     files.cluster_id = is_node ? NULL : certs->cluster_id != NULL ? certs->cluster_id : new_id;
+    if (is_node ? node_files_share_ca(&certs->old) : !node_files_use_internal_ca(&files))
+        warn_of_shared_ca(certs);
     certs->hosts = nodes.at[0].host;
     password_generate(password);
     is_made = (certs->old.text.length > 0 || begin_new_cluster(certs, &nodes, password)) &&
@@ -756,10 +796,10 @@ static int run_certs(struct certs *certs)
         certs->client = NULL;
     if (certs->hosts == NULL)
         find_hosts(certs);
-    if (certs->known_hosts.status != PST_OK || !load_or_create_ca(certs, &main_ca, &certs->ca) ||
+    if (certs->known_hosts.status != PST_OK || !load_or_create_ca(certs) ||
         (certs->user != NULL && !make_user(certs)) ||
-        (certs->broker != NULL && !make_identity(certs, &certs->ca, IDENTITY_BROKER, certs->broker)) ||
-        (certs->client != NULL && !make_identity(certs, &certs->ca, IDENTITY_CLIENT, certs->client)))
+        (certs->broker != NULL && !make_identity(certs, IDENTITY_BROKER, certs->broker)) ||
+        (certs->client != NULL && !make_identity(certs, IDENTITY_CLIENT, certs->client)))
         return CLI_FAILED;
     if (certs->client != NULL)
         warn_of_cluster_in_directory(certs);
@@ -780,7 +820,6 @@ int cli_certs(int argc, char **argv)
     buf_free(&certs.old.text);
     out_dir_close(&certs.dir);
     identity_free(&certs.ca);
-    identity_free(&certs.internal_ca);
     buf_free(&certs.known_hosts);
     cli_end(&certs.cli);
     return code;

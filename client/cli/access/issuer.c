@@ -121,8 +121,12 @@ static bool fill(const struct identity_spec *spec, const struct identity *signer
 
 bool issuer_issue(const struct identity_spec *spec, const struct identity *signer, struct identity *ret)
 {
-    struct identity made = {.key = EVP_EC_gen("P-256"), .certificate = X509_new()};
+    struct identity made = {.certificate = X509_new()};
 
+    if (spec->key == NULL)
+        made.key = EVP_EC_gen("P-256");
+    else if (EVP_PKEY_up_ref(spec->key) == 1)
+        made.key = spec->key;
     if (!fill(spec, signer == NULL ? &made : signer, &made)) {
         identity_free(&made);
         return false;

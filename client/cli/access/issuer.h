@@ -26,9 +26,10 @@ struct identity_spec {
     const char *name;  /* the subject's CN */
     const char *hosts; /* a broker's host names and addresses, separated by commas */
     int days;
+    EVP_PKEY *key; /* NULL: a new one */
 };
 
-/* Creates a key and a certificate. `signer` is NULL for a CA, which signs itself. */
+/* Creates a certificate. `signer` is NULL for a CA, which signs itself. */
 bool issuer_issue(const struct identity_spec *spec, const struct identity *signer, struct identity *ret);
 /* Reads the PEM that issuer_write_certificate and issuer_write_key produce. */
 bool issuer_load(FILE *certificate, FILE *key, struct identity *ret);

@@ -12,49 +12,75 @@ const char *node_files_name(const struct listed_node *node, char name[NODE_FILES
     return name;
 }
 
-const char *node_files_internal_name(const struct listed_node *node, char name[NODE_FILES_NAME_BYTES])
+/* ---- the internal CA ---- */
+
+/* Some readers look for PEM's markers anywhere in a line, so the dashes are escaped. */
+void node_files_put_pem(const char *name, struct str pem, struct buf *to)
 {
-    snprintf(name, NODE_FILES_NAME_BYTES, "node%d-internal", node->id);
-    return name;
+    buf_printf(to, "%s=", name);
+    for (size_t i = 0; i < pem.length; i++) {
+        if (pem.at[i] == '-' || pem.at[i] == '\n')
+            buf_put_u8(to, '\\');
+        buf_put_u8(to, (uint8_t)(pem.at[i] == '\n' ? 'n' : pem.at[i]));
+    }
+    buf_put_u8(to, '\n');
 }
 
-static enum pst_status stop_at_key(void *wanted, const char *key, const char *value, unsigned line)
+struct setting_search {
+    const char *key, *part;
+};
+
+static enum pst_status stop_at_setting(void *arg, const char *key, const char *value, unsigned line)
 {
-    (void)value, (void)line;
-    return strcmp(key, *(const char **)wanted) == 0 ? PST_EXISTS : PST_OK;
+    const struct setting_search *search = arg;
+
+    (void)line;
+    return strcmp(key, search->key) == 0 && strstr(value, search->part) != NULL ? PST_EXISTS : PST_OK;
 }
 
-static bool has_node_setting(const struct broker_file *file, const char *key)
+/* Returns true if the file has the setting, with a value that contains `part`. */
+static bool has_node_setting(const struct broker_file *file, const char *key, const char *part)
 {
-    return properties_each(buf_view(&file->text), stop_at_key, &key) == PST_EXISTS;
+    return properties_each(buf_view(&file->text), stop_at_setting, &(struct setting_search){key, part}) ==
+           PST_EXISTS;
 }
 
 bool node_files_share_ca(const struct broker_file *file)
 {
-    return has_node_setting(file, "listener.name.controller.ssl.client.auth") &&
-           !has_node_setting(file, "listener.name.controller.ssl.truststore.location");
+    return has_node_setting(file, "listener.name.controller.ssl.client.auth", "") &&
+           !has_node_setting(file, "listener.name.controller.ssl.truststore.location", "");
 }
 
-/* Sets a value for both listeners of the nodes. */
-static void put_internal_setting(const char *name, const char *value, struct buf *to)
+/* A node that joins a cluster must do as the others.  A reference cannot name every path, and
+ * config.providers may switch references off. */
+bool node_files_use_internal_ca(const struct node_files *files)
 {
-    static const char *const listeners[] = {"controller", "nodes"};
-    char key[64];
+    if (files->cluster_id == NULL)
+        return has_node_setting(files->base, "listener.name.controller.ssl.keystore.key",
+                                ":" NODE_FILES_KEY "}");
+    return strpbrk(files->dir->path, ":}") == NULL && !has_node_setting(files->base, "config.providers", "");
+}
 
-    for (size_t i = 0; i < sizeof listeners / sizeof listeners[0]; i++) {
-        snprintf(key, sizeof key, "listener.name.%s.%s", listeners[i], name);
-        client_files_put_property(to, key, value);
+static void put_internal_stores(const struct node_files *files, const char *path, const char *listener,
+                                struct buf *to)
+{
+    static const char *const stores[][2] = {{"keystore.key", NODE_FILES_KEY},
+                                            {"keystore.certificate.chain", NODE_FILES_CERTIFICATE},
+                                            {"truststore.certificates", NODE_FILES_CA}};
+    char reference[PATH_MAX + 64];
+
+    for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++) {
+        snprintf(reference, sizeof reference, "${file:%s:%s}", path, stores[i][1]);
+        buf_printf(to, "listener.name.%s.ssl.%s=", listener, stores[i][0]);
+        client_files_put_value(to, str_of(reference));
     }
+    buf_printf(to, "listener.name.%s.ssl.keystore.location=\n", listener);
+    buf_printf(to, "listener.name.%s.ssl.truststore.location=\n", listener);
+    if (has_node_setting(files->base, "ssl.crl.location", "")) /* the internal CA has no CRL in that file */
+        buf_printf(to, "listener.name.%s.ssl.crl.location=\n", listener);
 }
 
-static void put_internal_store(const struct node_files *files, const char *setting, const char *name,
-                               struct buf *to)
-{
-    char path[PATH_MAX];
-
-    out_dir_path(files->dir, name, ".pem", path);
-    put_internal_setting(setting, path, to);
-}
+/* ---- the settings ---- */
 
 static enum pst_status keep_super_users(void *arg, const char *key, const char *value, unsigned line)
 {
@@ -84,9 +110,6 @@ static void put_cluster_security(const struct node_files *files, const char *pro
                         "listener.name.controller.ssl.principal.mapping.rules=" CN_RULE "\n"
                         "listener.name.nodes.ssl.client.auth=required\n"
                         "listener.name.nodes.ssl.principal.mapping.rules=" CN_RULE "\n");
-    put_internal_store(files, "ssl.truststore.location", NODE_FILES_CA, to);
-    if (has_node_setting(files->base, "ssl.crl.location")) /* the internal CA has no CRL in that file */
-        put_internal_setting("ssl.crl.location", "", to);
     buf_init(&users, SETTINGS_BYTES_MAX);
     if (properties_each(buf_view(&files->base->text), keep_super_users, &users) != PST_OK ||
         users.status != PST_OK)
@@ -101,7 +124,7 @@ static void put_cluster_security(const struct node_files *files, const char *pro
 bool node_files_write(const struct node_files *files, unsigned index)
 {
     const char *protocol = files->base->has_sasl ? "SASL_SSL" : "SSL";
-    char name[NODE_FILES_NAME_BYTES], internal[NODE_FILES_NAME_BYTES], key_path[PATH_MAX];
+    char name[NODE_FILES_NAME_BYTES], key_path[PATH_MAX];
     struct buf fresh, keys, merged;
     bool is_written;
 
@@ -111,11 +134,10 @@ bool node_files_write(const struct node_files *files, unsigned index)
     out_dir_path(files->dir, node_files_name(&files->nodes->at[index], name), ".pem", key_path);
     node_list_put_own_settings(files->nodes, index, protocol, &fresh);
     client_files_put_property(&fresh, "ssl.keystore.location", key_path);
-    /* A node that joins a cluster with one CA must do as the others. */
-    if (files->cluster_id != NULL ||
-        has_node_setting(files->base, "listener.name.controller.ssl.keystore.location"))
-        put_internal_store(files, "ssl.keystore.location",
-                           node_files_internal_name(&files->nodes->at[index], internal), &fresh);
+    if (node_files_use_internal_ca(files)) {
+        put_internal_stores(files, key_path, "controller", &fresh);
+        put_internal_stores(files, key_path, "nodes", &fresh);
+    }
     if (files->cluster_id != NULL) {
         node_list_put_shared_settings(files->nodes, files->cluster_id, &fresh);
         put_cluster_security(files, protocol, &fresh);

@@ -167,10 +167,9 @@ bool out_dir_check_name(const struct cli *cli, const char *name)
     size_t length = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
 
     if (length > 0 && name[length] == '\0' && length <= NAME_LENGTH_MAX && name[0] != '.' &&
-        !str_list_has(STR_LITERAL("ca,ca-key,internal-ca,internal-ca-key"), str_of(name)))
+        strcmp(name, "ca") != 0 && strcmp(name, "ca-key") != 0)
         return true;
-    cli_error(cli,
-              "the name '%s' must be up to %u letters, digits, dots and dashes, and not ca or internal-ca",
-              name, NAME_LENGTH_MAX);
+    cli_error(cli, "the name '%s' must be up to %u letters, digits, dots and dashes, and not ca", name,
+              NAME_LENGTH_MAX);
     return false;
 }

@@ -359,8 +359,14 @@ def the_controller_gets_only_stores_that_it_can_read() -> None:
     Node(1, ports, tls, "ssl.truststore.location=" + TMP).is_refused("cannot read a directory", "--check-config")
     node = Node(1, ports, tls, trust, "ssl.keystore.location=" + store("keys", b"\xce" * 4)).launch()
     node.logs("its cause")
-    for line in ("keystore.type=JCEKS", "truststore.type=PEM"):
+    for line in ("keystore.type=JCEKS", "truststore.type=PEM", trust.removeprefix("ssl.")):
         assert "listener.name.controller.ssl." + line in read(node.home, "controller.properties").splitlines()
+    kill_all()
+    own = "listener.name.controller.ssl.truststore."
+    node = Node(1, ports, tls, trust, "ssl.keystore.location=" + store("keys", b"\xce" * 4), own + "location=",
+                own + "certificates=-----BEGIN CERTIFICATE-----").launch()
+    node.logs("its cause")
+    assert "truststore.location" not in read(node.home, "controller.properties"), "Kafka refuses even an empty location beside PEM text"
     kill_all()
 
 
