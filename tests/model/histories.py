@@ -4,6 +4,7 @@ The generator never sees the broker, so it only guesses which steps make sense. 
 import random
 
 from tests.harness.relaying import HOUR
+from tests.model.logs import CONDITION
 from tests.model.queues import BACKOFF, COPY_RECORD, LETTER_TOPIC, ORDER, WEEK_MS
 from tests.model.reference import COPY_OF, DELIVER_TO
 
@@ -15,7 +16,7 @@ LAYOUTS = [["later", "main"], ["later", "main"], ["main", "copy"], ["main", "cop
            ["later", "sooner", "main"], ["feed", "sooner", "main"], ["later", "main", "copy", "dlq.all"], TOPICS]
 KEYS = ["k1", "k1", "k2", "k2", "k12", "", None]
 TAGS = ["a", "a", "b", "c", "ab", "", None]
-FILTERS = ["tag:a", "tag:a|b", "tag:c|ab", None]
+FILTERS = ["tag:a", "tag:a|b", CONDITION, None]
 INDEXES = ["key", "key,header:tag", "key,header:tag", "header:tag,header:penstock-origin", None]
 WEIGHTS = {"produce": 10, "transaction": 4, "end": 3, "cancel": 5, "clock": 3, "configure": 4, "restart": 2, "recreate": 1, "grow": 1,
            "delete_records": 1, "compact": 1, "work": 6, "configure_group": 2, "lookup": 3, "search": 2, "mistake": 0.5, "stalled_cancel": 1,

@@ -11,6 +11,7 @@ from tests.harness.transactions import TRANSACTIONAL
 
 ABORT, COMMIT = 0, 1
 CANCEL, RESCHEDULE, TOPIC_ID = "penstock-cancel", "penstock-reschedule", "penstock-topic-id"
+CONDITION = "(header.tag = 'c' or header.tag = 'ab') and not key = 'k12'"
 
 
 class Difference(Exception):
@@ -27,7 +28,9 @@ def header(record: Record | Sent, name: str) -> bytes | None:
 
 
 def passes(record: Record, rule: str | None) -> bool:
-    """Applies a filter NAME:A|B."""
+    """Applies a filter NAME:A|B, or CONDITION."""
+    if rule == CONDITION:
+        return passes(record, "tag:c|ab") and record.key != b"k12"
     name, _, values = (rule or "").partition(":")
     return not rule or any(key == name and value in values.encode().split(b"|") for key, value in record.headers)
 

@@ -34,11 +34,13 @@ def a_bad_or_expensive_condition_is_refused_with_its_remedy() -> None:
                              ("header.a = eu", "text in quotes"),
                              ("key matches 'a+'", "too expensive"), (" or ".join(["key = 1"] * 33), "too many parts"), (":", "at the end"),
                              ("key = 'user:7'", "Put a colon in front"), ("key = 'user:7' andd", "Put a colon in front"),
-                             ("header.a:b exists", "Put a colon in front"), ("key = 'a:b' || key = 1", "Put a colon in front")):
+                             ("header.a:b exists", "Put a colon in front"), ("key = 'a:b' || key = 1", "Put a colon in front"),
+                             ("key = user:7", "Put a colon in front"), ("not (header.at>12:30)", "Put a colon in front"),
+                             ("header.url contains http://a", "Put a colon in front"), (" :key = 'user:7'", "Expected a header")):
         for kind, setting in ((GROUP, SHARE), (TOPIC, COPY)):
             error, text = alter(client, kind, "refused", {setting: condition})
             assert error == INVALID_CONFIG and words in text, (condition, text)
-    for tags in "header.kind:a", "key:a", "my tag:it's":
+    for tags in "header.kind:a", "key:a", "my tag:it's", "a=b:c", "keyword=1:a", "key name:a", "header.url:a=b":
         assert alter(client, GROUP, "refused", {SHARE: tags})[0] == 0, tags
 
 

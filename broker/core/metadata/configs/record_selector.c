@@ -51,7 +51,23 @@ bool record_selector_is_valid(struct str text, struct buf *reason)
     return false;
 }
 
-/* A condition with a mistake counts too, if its first colon follows a quote that opens a text. */
+/* Returns true for the start of a condition such as "key = user:7", whose text lacks its quotes. */
+static bool compares_key_or_header(struct str text)
+{
+    while (str_take_prefix(&text, " ") || str_take_prefix(&text, "(") || str_take_prefix(&text, "not "))
+        continue;
+    if (!(str_take_prefix(&text, "key") || str_take_prefix(&text, "header")) || text.length == 0 ||
+        memchr(" .[=<>!", text.at[0], 7) == NULL)
+        return false;
+    for (size_t i = 0; i < text.length; i++) {
+        if (memchr("=<>", text.at[i], 3) != NULL)
+            return true;
+    }
+    return memmem(text.at, text.length, " contains ", strlen(" contains ")) != NULL;
+}
+
+/* A condition with a mistake counts too, if its first colon follows a comparison or a quote that opens a
+ * text. */
 static bool is_meant_as_condition(struct str text, struct str before_colon)
 {
     char problem[FILTER_REASON_BYTES];
@@ -61,7 +77,7 @@ static bool is_meant_as_condition(struct str text, struct str before_colon)
             memchr(" =<>[", before_colon.at[i - 1], 5) != NULL)
             return true;
     }
-    return check_condition(text, problem) == PST_OK;
+    return compares_key_or_header(before_colon) || check_condition(text, problem) == PST_OK;
 }
 
 /* Other syntax would be taken as tags here, match nothing, and so drop every record. */
