@@ -102,11 +102,15 @@ BUCKET_BUGS = {
     "a jump of the store's clock counts in full": (
         "test_bucket_model", "broker/services/backup/sweep.c", "left_ms / GAPS_PER_PERIOD", "left_ms"),
     "a clock that was behind replaces all rounds": (
-        "test_bucket_model", "broker/services/backup/sweep.c", "listed->stored_ms > sweep->horizon_ms &&", "false &&"),
+        "test_bucket_model", "broker/services/backup/sweep.c", "!has_period_passed(sweep, series, listed->stored_ms) &&", "false &&"),
     "time stands still in a full store": (
         "test_bucket_model", "broker/services/backup/sweep.c", "(now_us - sweeper->anchor_us) / 1000", "0"),
     "a clone replaces its silent original": (
-        "test_bucket_model", "broker/services/backup/publisher.c", "(is_copy || has_other_host)", "(is_copy && has_other_host)"),
+        "test_bucket_model", "broker/services/backup/publisher.c", "noted_ns != birth_ns) ||", "noted_ns != birth_ns) &&"),
+    "a sweep before the first round ignores what the broker has begun from": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "sweeper->has_published || count", "true || count"),
+    "a lowered period applies to the earlier rounds": (
+        "test_bucket_model", "broker/services/backup/sweep.c", "series->header.period_ms - sweep->period_ms", "series->header.period_ms * 0"),
     "a kept manifest expires": (
         "test_bucket_model", "broker/services/backup/sweep.c", "series->is_kept || series->status", "series->status"),
     "a forgotten head returns": (

@@ -49,7 +49,7 @@ void world_restart(struct world_node *node)
     dice_roll(&memory.dice, 1);
     node->publisher =
         (struct publisher){{memory.store, WORLD_CLUSTER}, &unsynced_files, node->dir, memory.dice.state};
-    node->sweeper = (struct bucket_sweeper){&world_clock, node->publisher.run};
+    node->sweeper = (struct bucket_sweeper){&world_clock, node->publisher.run, .dir = node->dir};
     node->is_loaded = false;
     node->history->metadata_offset++;
 }

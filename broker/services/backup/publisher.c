@@ -29,6 +29,8 @@
 #include <sys/stat.h>
 
 #define CONTAINER_ID_DIGITS 12
+#define POD_ALPHABET        "bcdfghjklmnpqrstvwxz2456789" /* of the parts that Kubernetes adds to a pod's name */
+#define POD_SUFFIX_LENGTH   5
 
 void publisher_free(struct publisher *publisher)
 {
@@ -176,14 +178,15 @@ static bool is_noted_run(const struct bucket_note *note, uint64_t run)
     return false;
 }
 
-/* The inherited manifest is lost, and with it the list of kept manifests. The earlier ones have that list
- * too. */
+/* The inherited manifest may lack some of the kept manifests: it may be lost, or the previous run may have
+ * ended before it could check a later one. The manifests that this run replaces have the list too. */
 static bool keep_what_ancestors_keep(struct publisher *publisher)
 {
     for (size_t i = 0; i < publisher->index.series_count; i++) {
         const struct manifest_series *series = &publisher->index.series[i];
 
-        if (!series->header.is_empty && run_ids_reach(&publisher->ancestors, series->base) &&
+        if ((publisher->has_last ? manifest_series_is_head(series) : !series->header.is_empty) &&
+            run_ids_reach(&publisher->ancestors, series->base) &&
             !add_run_ids(&publisher->kept, &series->header.kept))
             return false;
     }
@@ -197,7 +200,7 @@ enum pst_status publisher_read_index(struct publisher *publisher, struct store_e
 
     publisher->index.skips_replaced = true; /* tiered reads wait for this, and each new topic adds a series */
     status = manifest_index_read(&publisher->index, error);
-    if (status == PST_OK && !publisher->has_last && !keep_what_ancestors_keep(publisher))
+    if (status == PST_OK && !keep_what_ancestors_keep(publisher))
         return manifests_lack_memory(error);
     for (size_t i = ancestors->count; i > 0 && status == PST_OK; i--) {
         struct run_id id = ancestors->at[i - 1];
@@ -245,33 +248,62 @@ static int64_t birth_ns_of(const char *dir)
                      INT64_MAX / 2);
 }
 
-/* Docker and Podman give each new container its id as the host name, which says nothing about the machine. */
-static bool is_container_id(const char *host)
+/* Docker and Podman give each new container its id as the host name. Kubernetes names each new pod of a
+ * Deployment NAME-HASH-SUFFIX. Returns the part of the host name that such a restart leaves as it is. */
+static struct str lasting_part_of(const char *host)
 {
-    return strlen(host) == CONTAINER_ID_DIGITS && strspn(host, "0123456789abcdef") == CONTAINER_ID_DIGITS;
+    const char *suffix = strrchr(host, '-');
+    const char *hash = suffix == NULL ? NULL : memrchr(host, '-', (size_t)(suffix - host));
+
+    if (strlen(host) == CONTAINER_ID_DIGITS && strspn(host, "0123456789abcdef") == CONTAINER_ID_DIGITS)
+        return STR_LITERAL("");
+    if (hash != NULL && strlen(suffix + 1) == POD_SUFFIX_LENGTH && suffix - hash > POD_SUFFIX_LENGTH &&
+        strspn(hash, "-" POD_ALPHABET) == strlen(hash))
+        return str_of_bytes(host, (size_t)(hash + 1 - host));
+    return str_of(host);
 }
 
-/* This run is about to replace the last manifest of its data directory. If another machine or directory has
- * written that manifest, the data was either moved or cloned. A clone's original may only be switched off,
- * and still need its segments, so the manifest stays until the operator forgets it. */
+/* Whether this run replaces the series as a head of its own data, although another machine or directory has
+ * written it. */
+static bool is_head_from_elsewhere(const struct publisher *publisher, const struct manifest_series *head,
+                                   const char *host)
+{
+    int64_t noted_ns = publisher->note.dir_birth_ns, birth_ns = 0;
+
+    if (!manifest_series_is_head(head) || !is_noted_run(&publisher->note, head->base.run) ||
+        !run_ids_reach(&publisher->ancestors, head->last->name.id))
+        return false;
+    /* A copy's first run may have ended before it could note the new directory. Its head keeps the
+     * original's. */
+    if (!run_ids_has(&head->header.kept, (struct run_id){publisher->note.checked.id.run, 0}))
+        birth_ns = birth_ns_of(publisher->dir);
+    return (noted_ns != 0 && birth_ns != 0 && noted_ns != birth_ns) ||
+           (head->status == PST_OK && !str_equal(lasting_part_of(head->header.host), lasting_part_of(host)));
+}
+
+/* The data was either moved or cloned. A clone's original may only be switched off, and still need its
+ * segments, so its head stays until the operator forgets it. */
 static bool keep_heads_from_elsewhere(struct publisher *publisher, const char *host)
 {
-    int64_t noted_ns = publisher->note.dir_birth_ns, birth_ns = birth_ns_of(publisher->dir);
-    bool is_copy = noted_ns != 0 && birth_ns != 0 && noted_ns != birth_ns;
-
     for (size_t i = 0; i < publisher->index.series_count; i++) {
         const struct manifest_series *head = &publisher->index.series[i];
-        bool has_other_host = head->status == PST_OK && strcmp(head->header.host, host) != 0 &&
-                              !(is_container_id(head->header.host) && is_container_id(host));
 
-        if ((is_copy || has_other_host) && manifest_series_is_head(head) &&
-            is_noted_run(&publisher->note, head->base.run) &&
-            run_ids_reach(&publisher->ancestors, head->last->name.id) &&
+        if (is_head_from_elsewhere(publisher, head, host) &&
             (!run_ids_add(&publisher->kept, head->last->name.id) ||
              !run_ids_add(&publisher->kept, (struct run_id){head->base.run, 0})))
             return false;
     }
     return true;
+}
+
+static bool replaces_original_without_keeping_it(const struct publisher *publisher,
+                                                 const struct manifest_header *header)
+{
+    struct run_id id = publisher->last.name.id;
+    const struct manifest_series *series = manifest_index_series_of(&publisher->index, id);
+
+    return series != NULL && run_id_equal(series->last->name.id, id) &&
+           is_head_from_elsewhere(publisher, series, header->host) && !run_ids_has(&header->kept, id);
 }
 
 bool publisher_keep_loss(struct publisher *publisher, struct run_id id)
@@ -485,6 +517,7 @@ enum pst_status publisher_publish(struct publisher *publisher, struct bucket_man
         !add_run_ids(&manifest->header.kept, &publisher->kept) ||
         !ARRAY_RESERVE(publisher->sources, publisher->source_capacity, 1))
         return manifests_lack_memory(error);
+    ASSERT(!replaces_original_without_keeping_it(publisher, &manifest->header)); /* rule 10 */
     if (!continues_series(publisher, manifest))
         buf_free(&publisher->base_content);
     status = send_manifest(publisher, manifest, &content, error);

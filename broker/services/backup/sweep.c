@@ -3,8 +3,10 @@
  *
  *   A series that ...                          goes when                                              rule
  *   is kept, or is from a later release        never                                                  6
+ *   the sweeper has inherited                  at the earliest after the sweeper's first round        11
  *   was written by `penstock bucket forget`    all that it has forgotten is gone                      5
- *   opens a run, and no round has followed     the period has passed, and at least a week             2
+ *   opens a run, and no round has followed     the period and at least a week have passed, and the    2, 11
+ *                                              sweeper is another run that has published a round
  *   is a head                                  never                                                  5
  *   was replaced                               the period has passed since then, and its run has      5
  *                                              been silent for three intervals if it is the last one
@@ -18,6 +20,7 @@
  *   anything else                              old_layout.c says so                                   9 */
 #include "broker/services/backup/sweep.h"
 
+#include "broker/services/backup/bucket_note.h"
 #include "broker/services/backup/old_layout.h"
 #include "common/array.h"
 #include "common/bug.h"
@@ -38,7 +41,10 @@ struct sweep {
     struct store_error *error;
     int64_t anchor_ms; /* when the sweeper's anchor was stored */
     int64_t now_ms;
-    int64_t horizon_ms; /* the period has passed for what happened up to this time */
+    int64_t period_ms;  /* the longest of the sweeper and the heads */
+    int64_t horizon_ms; /* that period has passed for what happened up to this time */
+    struct run_id
+        inherited; /* the base of the series from which the sweeper has begun; zeroed after a round */
     struct bucket_needs needs;
     struct hashmap *counted;    /* the last manifests of the series that are in `needs` */
     struct hashmap *flagged;    /* the topics for which this sweep has written an object in dropped/ */
@@ -82,8 +88,8 @@ static int compare_latest_first(const void *left, const void *right)
 /* Brokers publish at regular intervals, so a long gap between two manifests means that no broker was running,
  * or that the store's clock has jumped. The sweep cannot tell which, and counts only a part of such a gap.
  *
- * The longest period that any manifest names applies to all. So a raised period keeps the earlier rounds, and
- * a clone with a short one takes nothing from its original. */
+ * The longest period that a head names applies to all series. So a raised period keeps the earlier rounds,
+ * and a clone with a short one takes nothing from its original. */
 static enum pst_status find_horizon(struct sweep *sweep)
 {
     const struct manifest_index *index = sweep->index;
@@ -93,9 +99,11 @@ static enum pst_status find_horizon(struct sweep *sweep)
     if (times_ms == NULL)
         return manifests_lack_memory(sweep->error);
     for (size_t i = 0; i < index->series_count; i++) {
-        left_ms = max_i64(left_ms, index->series[i].header.period_ms);
+        if (manifest_series_is_head(&index->series[i]))
+            left_ms = max_i64(left_ms, index->series[i].header.period_ms);
         gap_max_ms = max_i64(gap_max_ms, index->series[i].header.silence_ms);
     }
+    sweep->period_ms = left_ms;
     gap_max_ms = max_i64(gap_max_ms, left_ms / GAPS_PER_PERIOD);
     left_ms -= sweep->now_ms - sweep->anchor_ms;
     for (size_t i = 0; i < index->count; i++)
@@ -110,6 +118,15 @@ static enum pst_status find_horizon(struct sweep *sweep)
     return PST_OK;
 }
 
+/* A series from before the operator lowered the period still has its own. The rounds after it expire sooner
+ * and leave a gap, so the difference between the two periods is counted in plain time. */
+static bool has_period_passed(const struct sweep *sweep, const struct manifest_series *series,
+                              int64_t since_ms)
+{
+    return since_ms <= sweep->horizon_ms &&
+           sweep->horizon_ms - since_ms >= series->header.period_ms - sweep->period_ms;
+}
+
 /* ---- manifests ---- */
 
 /* A clone replaces its original's last manifest while the original may still be running. With a short period,
@@ -120,14 +137,15 @@ static bool is_successor_awaited(const struct sweep *sweep, const struct manifes
            llabs(sweep->now_ms - series->last->stored_ms) < series->header.silence_ms;
 }
 
-/* If the store's clock was behind for a while, a series seems to have been replaced before it was written. It
- * then counts from its own last manifest. A manifest from the future shows a wrong clock, and is ignored. */
+/* A series must have been replaced for the present period, and be older than its own. The second condition
+ * also covers a store whose clock was behind for a while, where a series seems to have been replaced before
+ * it was written. A manifest from the future shows a wrong clock, and is ignored. */
 static bool is_series_overdue(const struct sweep *sweep, const struct manifest_series *series)
 {
     if (series->replaced_ms > sweep->horizon_ms || is_successor_awaited(sweep, series))
         return false;
     for (const struct listed_manifest *listed = series->first; listed <= series->last; listed++)
-        if (listed->stored_ms > sweep->horizon_ms && listed->stored_ms <= sweep->now_ms)
+        if (!has_period_passed(sweep, series, listed->stored_ms) && listed->stored_ms <= sweep->now_ms)
             return false;
     return true;
 }
@@ -136,16 +154,19 @@ static bool is_series_expired(const struct sweep *sweep, const struct manifest_s
 {
     const struct run_ids *ancestors = &series->header.ancestors;
 
-    if (series->is_kept || series->status == PST_UNSUPPORTED)
+    if (series->is_kept || series->status == PST_UNSUPPORTED || run_id_equal(series->base, sweep->inherited))
         return false;
     if (!series->header.is_empty)
         return is_series_overdue(sweep, series);
     /* Each start publishes an empty manifest. If a clone is discarded before its first round, no manifest
      * replaces that one, so it expires by age. Should the broker still be running, check_manifest_sources
-     * finds the manifest missing, and the broker uploads again. */
+     * finds the manifest missing, and the broker uploads again. Until the sweeper has published a round, such
+     * a manifest may be the only one with its topics. */
     if (ancestors->count == 0)
         return is_series_overdue(sweep, series) ||
-               series->first->stored_ms <= min_i64(sweep->now_ms - FIRST_ROUND_MS, sweep->horizon_ms);
+               (sweep->sweeper->has_published && series->base.run != sweep->sweeper->run &&
+                sweep->now_ms - series->first->stored_ms >= FIRST_ROUND_MS &&
+                has_period_passed(sweep, series, series->first->stored_ms));
     /* The operator has forgotten these ancestors. Without this manifest, they would be heads again. */
     for (size_t i = 0; i < ancestors->count; i++)
         if (manifest_index_series_before(sweep->index, ancestors->at[i]) != NULL)
@@ -159,7 +180,7 @@ static bool may_still_upload(const struct sweep *sweep, const struct manifest_se
 {
     return manifest_index_last_of_run(sweep->index, series->base.run) == series &&
            (series->base.run == sweep->sweeper->run || is_successor_awaited(sweep, series) ||
-            series->last->stored_ms > sweep->horizon_ms);
+            !has_period_passed(sweep, series, series->last->stored_ms));
 }
 
 /* Within a series logs only advance (rule 4), so its first and its last manifest show all that it needs. */
@@ -202,6 +223,27 @@ static enum pst_status count_needs(struct sweep *sweep, bool counts_expired)
     return status;
 }
 
+/* Until its first round, no head says what the sweeper itself needs. A restored broker or an old copy begins
+ * from a replaced round, which may be about to expire. Returns false if the data directory does not show what
+ * the broker has begun from, as after an upgrade. The sweep then deletes nothing. */
+static bool count_inherited_needs(struct sweep *sweep)
+{
+    struct bucket_manifest restored;
+    struct bucket_note note;
+    bool is_counted;
+
+    if (bucket_note_load(sweep->sweeper->dir, &note) == PST_OK && note.checked.id.run != 0) {
+        sweep->inherited = note.base.id;
+        return manifest_index_find(sweep->index, note.base.id) != NULL;
+    }
+    is_counted = bucket_restored_load(sweep->sweeper->dir, &restored) == PST_OK &&
+                 bucket_needs_add(&sweep->needs, &restored, NULL);
+    for (size_t i = 0; i < restored.log_count && is_counted; i++) /* a restore lists only the logs */
+        is_counted = topic_set_add(sweep->needs.topics, &restored.logs[i].topic_id);
+    bucket_manifest_free(&restored);
+    return is_counted;
+}
+
 /* The sweep spares a topic that no manifest knows, because an earlier release may be writing it. So before a
  * deleted topic's last manifest goes, a flag object records the deletion for later sweeps. A full store may
  * refuse even that object. The result is then PST_NOSPACE, until this sweep has deleted the topic's segments.
@@ -239,8 +281,9 @@ static enum pst_status delete_series(struct sweep *sweep, const struct manifest_
 {
     enum pst_status status = mark_dropped_topics(sweep, series);
 
-    BUG_ON(manifest_series_is_head(series)); /* rule 5 */
-    BUG_ON(series->is_kept);                 /* rule 6 */
+    BUG_ON(manifest_series_is_head(series));              /* rule 5 */
+    BUG_ON(series->is_kept);                              /* rule 6 */
+    BUG_ON(run_id_equal(series->base, sweep->inherited)); /* rule 11 */
     for (const struct listed_manifest *after = series->last + 1; after > series->first && status == PST_OK;
          after--)
         status =
@@ -312,9 +355,10 @@ static bool is_object_garbage(const struct sweep *sweep, const struct swept_obje
         return false;
     if (object->kind != SWEPT_SEGMENT)
         return bucket_needs_no_trace_of(needs, &object->place.id);
-    return bucket_needs_is_dropped(needs, &object->place.id) ||
-           (!bucket_needs_object(needs, &object->place, &object->segment) &&
-            hashmap_get(needs->keys, object->key) == NULL);
+    if (!topic_set_has(needs->topics, &object->place.id))
+        return bucket_needs_is_dropped(needs, &object->place.id);
+    return !bucket_needs_object(needs, &object->place, &object->segment) &&
+           hashmap_get(needs->keys, object->key) == NULL;
 }
 
 /* While the sweep lists the manifests, a broker may publish one, and another sweep may delete its
@@ -418,7 +462,8 @@ enum pst_status bucket_sweep(struct bucket_sweeper *sweeper, struct manifest_ind
     if (status == PST_OK && sweeper->has_published && manifest_index_last_of_run(index, sweeper->run) == NULL)
         status = store_fail(error, PST_INVALID, "check the bucket's lifecycle rules",
                             "the store does not list this broker's manifests");
-    if (status == PST_OK && find_store_time(&sweep, sweeper))
+    if (status == PST_OK && find_store_time(&sweep, sweeper) &&
+        (sweeper->has_published || count_inherited_needs(&sweep)))
         status = delete_what_has_expired(&sweep);
     key_list_free(&sweep.candidates);
     key_list_free(&sweep.old_layout.keys);

@@ -665,6 +665,52 @@ static void a_full_store_frees_what_has_expired_and_the_backup_goes_on(void **st
     }
 }
 
+/* The broker goes back to a round from before a deletion, one day before that round would expire. */
+static void a_broker_whose_first_round_fails_keeps_the_segments_that_it_began_with(void **state)
+{
+    (void)state;
+    for (int is_restored = 0; is_restored < 2; is_restored++) {
+        struct bucket_manifest restored = {0};
+
+        open_model(1, 1);
+        start_clone();
+        if (is_restored) {
+            world_replace_disk(&copy->nodes[0]);
+            assert_non_null(bucket_manifest_add_log(&restored, &copy->topics[0].id, 0));
+            assert_int_equal(bucket_restored_save(&posix_files, copy->nodes[0].dir, &restored), PST_OK);
+            bucket_manifest_free(&restored);
+        }
+        world_recreate_topic(original, 0);
+        run_busily_for_days(6);
+        memory.objects_max = 1;
+        run_for_days(copy, 20);
+        assert_int_equal(memory_store_count("c/topics/*"), 1);
+        assert_int_equal(memory_store_count("c/manifests/*"), is_restored ? 1 : 3);
+        close_model();
+    }
+}
+
+/* A release without manifests has tiered a new topic. After the upgrade, the store takes only the opening. */
+static void an_opening_without_a_round_drops_none_of_the_brokers_topics(void **state)
+{
+    struct tier_key key;
+
+    (void)state;
+    open_model(1, 1);
+    world_recreate_topic(original, 1);
+    key =
+        world_object_key(&original->topics[1].id, &(struct tier_object){.next_offset = 1, .size_bytes = 40});
+    memory_store_put(key.text, STR_LITERAL(""));
+    memory.objects_max = memory.objects.count + 1;
+    for (int i = 0; i < 2; i++) {
+        world_restart(&original->nodes[0]);
+        run_busily_for_days(9);
+        memory.objects_max = 1;
+    }
+    assert_non_null(memory_store_find(key.text));
+    close_model();
+}
+
 static void a_longer_period_keeps_what_still_exists(void **state)
 {
     (void)state;
@@ -693,6 +739,29 @@ static void a_shorter_period_leaves_no_round_behind(void **state)
     original->silence_ms = WORLD_DAY_MS;
     run_for_days(original, 3);
     expect_no_garbage();
+    close_model();
+}
+
+static void a_long_period_that_was_taken_back_keeps_only_its_own_rounds(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    original->period_ms = 60 * WORLD_DAY_MS;
+    run_for_days(original, 1);
+    original->period_ms = WORLD_PERIOD_MS;
+    world_recreate_topic(original, 1);
+    run_for_days(original, 1);
+    append(original);
+    world_upload(original, 1);
+    world_recreate_topic(original, 1);
+    world_recreate_topic(original, 0);
+    assert_int_equal(memory_store_count("c/topics/*"), 2);
+    run_for_days(original, 9);
+    assert_int_equal(memory_store_count("c/topics/*"), 1);
+    run_for_days(original, 48);
+    assert_int_equal(memory_store_count("c/topics/*"), 1);
+    run_for_days(original, 4);
+    assert_int_equal(memory_store_count("c/topics/*"), 0);
     close_model();
 }
 
@@ -748,22 +817,60 @@ static void a_clone_keeps_the_last_round_of_a_silent_original_until_it_is_forgot
     }
 }
 
-static void a_new_container_on_the_same_disk_is_no_clone(void **state)
+static void fail_before_check(void)
 {
-    static const char *const ids[] = {"0123456789ab", "cdef01234567"};
+    before("GET c/manifests/*", fail_from_now_on);
+}
+
+static void a_clone_that_stops_before_checking_its_first_manifest_still_keeps_the_original(void **state)
+{
+    struct bucket_note note;
 
     (void)state;
-    open_model(1, 1);
-    for (int i = 0; i < 2; i++) {
-        forget_other_heads(original);
-        original->host = ids[i];
-        world_restart(&original->nodes[0]);
-        publish(original);
+    for (int64_t birth_ns = 0; birth_ns < 2; birth_ns++) { /* the original's is unknown, or long ago */
+        open_model(1, 1);
+        start_clone();
+        copy->host = "staging";
+        assert_int_equal(bucket_note_load(copy->nodes[0].dir, &note), PST_OK);
+        note.dir_birth_ns = birth_ns;
+        assert_int_equal(bucket_note_save(&posix_files, copy->nodes[0].dir, &note), PST_OK);
+        before("PUT c/manifests/*-[2-9]-[2-9]", fail_before_check);
+        publish(copy);
+        memory.fault_odds = 0;
+        world_restart(&copy->nodes[0]);
+        world_recreate_topic(copy, 0);
+        run_for_days(copy, 20);
+        world_expect_whole(&original->nodes[0].publisher.last, true);
+        assert_int_equal(copy->nodes[0].publisher.kept.count, 2); /* one manifest, and its run */
+        close_model();
     }
-    world_recreate_topic(original, 0);
-    run_for_days(original, 9);
-    assert_int_equal(memory_store_count("c/topics/*"), 0);
-    close_model();
+}
+
+static void a_new_container_or_pod_on_the_same_disk_is_no_clone(void **state)
+{
+    static const struct {
+        const char *hosts[2];
+        bool is_clone;
+    } cases[] = {{{"0123456789ab", "cdef01234567"}, false},
+                 {{"log-7d9c6b5f48-x2k4z", "log-5b8d7c9f6-qw7rt"}, false},
+                 {{"log-7d9c6b5f48-x2k4z", "dev-7d9c6b5f48-qw7rt"}, true},
+                 {{"log-frankfurt-prd24", "log-frankfurt-tst24"}, true},
+                 {{"penstock-0", "penstock-1"}, true}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        open_model(1, 1);
+        for (int k = 0; k < 2; k++) {
+            forget_other_heads(original);
+            original->host = cases[i].hosts[k];
+            world_restart(&original->nodes[0]);
+            publish(original);
+        }
+        world_recreate_topic(original, 0);
+        run_for_days(original, 9);
+        assert_int_equal(memory_store_count("c/topics/*"), cases[i].is_clone);
+        close_model();
+    }
 }
 
 /* ---- erasing ---- */
@@ -884,11 +991,15 @@ int main(void)
         cmocka_unit_test(a_start_does_not_read_every_series),
         cmocka_unit_test(a_time_chooses_a_round_of_the_heads_own_history),
         cmocka_unit_test(a_full_store_frees_what_has_expired_and_the_backup_goes_on),
+        cmocka_unit_test(a_broker_whose_first_round_fails_keeps_the_segments_that_it_began_with),
+        cmocka_unit_test(an_opening_without_a_round_drops_none_of_the_brokers_topics),
         cmocka_unit_test(a_longer_period_keeps_what_still_exists),
+        cmocka_unit_test(a_long_period_that_was_taken_back_keeps_only_its_own_rounds),
         cmocka_unit_test(a_shorter_period_leaves_no_round_behind),
         cmocka_unit_test(one_wrong_clock_expires_no_history_and_leaves_no_garbage),
         cmocka_unit_test(a_clone_keeps_the_last_round_of_a_silent_original_until_it_is_forgotten),
-        cmocka_unit_test(a_new_container_on_the_same_disk_is_no_clone),
+        cmocka_unit_test(a_clone_that_stops_before_checking_its_first_manifest_still_keeps_the_original),
+        cmocka_unit_test(a_new_container_or_pod_on_the_same_disk_is_no_clone),
         cmocka_unit_test(an_erasure_deletes_the_packs_of_a_killed_round),
         cmocka_unit_test_teardown(every_round_of_a_random_history_can_be_restored, name_last_seed),
         cmocka_unit_test(nothing_grows_in_a_year),
