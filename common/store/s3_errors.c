@@ -36,6 +36,7 @@ static const struct known_error known_errors[] = {
     {0, "InvalidDigest", PST_IO, true, check_path},
     {0, "XAmzContentChecksumMismatch", PST_IO, true, check_path},
     {0, "QuotaExceeded", PST_NOSPACE, false, make_room},
+    {0, "XMinioAdminBucketQuotaExceeded", PST_NOSPACE, false, make_room},
     {301, NULL, PST_IO, false, check_region},
     {307, NULL, PST_IO, false, check_region},
     {401, NULL, PST_DENIED, false, check_keys},

@@ -35,7 +35,7 @@ def test_a_full_store_frees_what_has_expired():
     store.fail((403, "AccessDenied"), "DELETE")
     broker = with_deleted_topic("full", store, 500)
     assert len(segments_in(store)) == 2
-    store.fail((507, "QuotaExceeded"), "PUT")
+    store.fail((400, "XMinioAdminBucketQuotaExceeded"), "PUT")
     create(broker.start().client(), "later")
     broker.fill("later", 1)
     wait_for(lambda: not segments_in(store), "the sweep")
@@ -70,7 +70,10 @@ def test_a_copy_of_the_directory_keeps_a_silent_originals_records_until_they_are
     assert clone.client().delete_topic("witness") == 0
     clone.wait_for_event(" tier.topic.deleted topic=witness ")
     assert len(original.objects("t")) == 2
-    clone.look("forget", clone.manifest_in("stray_objects"), "--execute")
+    kept = clone.manifest_in("stray_objects")
+    clone.stop()  # without a period, its manifests would expire while the command reads them
+    clone.look("forget", kept, "--execute")
+    clone.start()
     wait_for(lambda: not original.objects("t") and not clone.problems(), "the sweep")
     clone.stop()
 
