@@ -65,9 +65,13 @@ def back_up(disks: list[str]) -> None:
 
 def restore(disks: list[str]) -> None:
     """Leaves out the controller's folder, as the manual demands: with it, the node would vote with an old log."""
-    for disk in disks:
-        shutil.rmtree(disk)
-        os.rename(disk + ".backup", disk)
+    for disk in disks:  # the directory itself stays, as a mount point does, or the bucket would take the node for a clone
+        for name in os.listdir(disk):
+            path = os.path.join(disk, name)
+            (shutil.rmtree if os.path.isdir(path) else os.remove)(path)
+        for name in os.listdir(disk + ".backup"):
+            os.rename(os.path.join(disk + ".backup", name), os.path.join(disk, name))
+        os.rmdir(disk + ".backup")
         shutil.rmtree(os.path.join(disk, "controller"), ignore_errors=True)
 
 
