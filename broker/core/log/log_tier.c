@@ -87,6 +87,24 @@ bool log_object_fits(struct log *log, const struct tier_object *object, bool com
            !has_other_last_batch(log, object, offsets.high_watermark);
 }
 
+bool log_has_compacted_object(struct log *log, const struct tier_object *object)
+{
+    struct log_offsets offsets = log_offsets(log);
+    unsigned index;
+    bool is_same;
+
+    if (object->first_offset >= log->cleaned_offset ||
+        (object->first_offset < offsets.local_start && offsets.start < offsets.local_start))
+        return false;
+    pthread_mutex_lock(&log->state_lock);
+    index = log_segment_index(log, object->first_offset);
+    is_same = log->segments[index]->base_offset == object->first_offset &&
+              log->segments[index]->size_bytes == object->log_bytes &&
+              log_end_of_segment(log, index) == object->next_offset;
+    pthread_mutex_unlock(&log->state_lock);
+    return !is_same;
+}
+
 void log_set_tiered_end(struct log *log, int64_t offset)
 {
     atomic_store(&log->remote.tiered_end, offset);

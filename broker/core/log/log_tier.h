@@ -56,6 +56,9 @@ int32_t log_epoch_at(struct log *log, int64_t offset);
  * `compares_batch`, its last batch must also match the local one, if that is readable; only then does the
  * call block. */
 bool log_object_fits(struct log *log, const struct tier_object *object, bool compares_batch);
+/* Whether all the object's records are local, and compaction has left other segments in their place. Never
+ * blocks. */
+bool log_has_compacted_object(struct log *log, const struct tier_object *object);
 
 /* Objects cover the log from its start up to the tiered end. Local retention deletes only up to the deletable
  * end. Both may be lowered, and are -1 after the log was opened or truncated below them. Never block. */

@@ -99,6 +99,19 @@ bool partition_object_fits(struct partition *partition, const struct tier_object
     return fits;
 }
 
+bool partition_has_compacted_object(struct partition *partition, const struct tier_object *object)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    bool is_compacted;
+
+    if (log == NULL)
+        return false;
+    is_compacted = log_has_compacted_object(log, object);
+    partition_unpin_log(partition, pin);
+    return is_compacted;
+}
+
 void partition_set_tiered_end(struct partition *partition, const struct tier_object *last,
                               int64_t deletable_end)
 {
