@@ -2,6 +2,7 @@
  * retention delete what they hold. */
 #include "broker/services/tier/tier_internal.h"
 
+#include "broker/core/metadata/metadata.h"
 #include "common/array.h"
 #include "common/minmax.h"
 
@@ -85,6 +86,26 @@ static bool has_history_changed(const struct tier_round *round)
     return false;
 }
 
+/* A topic may have been compacted and then tiered without the tier seeing it, or without a manifest in
+ * between. Its earlier objects may have values whose tombstones are gone. The replicas of a cluster compact
+ * on their own, so only a single node can tell that from its segments. */
+static bool predates_compaction(const struct tier_round *round, const struct tier_object *object)
+{
+    return metadata_is_standalone(round->tier->env.metadata) &&
+           partition_has_compacted_object(round->partition, object);
+}
+
+static void drop_compacted_objects(const struct tier_round *round)
+{
+    size_t first = catalog_first_above(round->objects, round->offsets.local_start);
+
+    if (partition_cleaned_offset(round->partition) <= round->offsets.local_start)
+        return;
+    for (size_t i = round->objects->count; i > first; i--)
+        if (predates_compaction(round, &round->objects->at[i - 1].object))
+            remote_log_remove(&round->task->remote, i - 1, 1);
+}
+
 /* ---- listing ---- */
 
 /* A partition whose listing has failed misses the first manifest after an upgrade. */
@@ -159,7 +180,7 @@ static bool may_adopt_object(const struct tier_round *round, const struct tier_o
     int64_t from = max_i64(object->first_offset, round->offsets.start);
 
     if (object->next_offset <= from || round->task->drops_objects ||
-        catalog_find_object(round->objects, object) != NULL)
+        catalog_find_object(round->objects, object) != NULL || predates_compaction(round, object))
         return false;
     return trusts_listing(round) || (catalog_named_end(round->objects, from) <
                                          min_i64(object->next_offset, round->offsets.local_start) &&
@@ -250,7 +271,8 @@ static bool judge_catalog(const struct tier_round *round)
     bool is_ready;
 
     remote_log_remove(&task->remote, 0, unneeded);
-    if (unneeded > 0 && !round->tier->env.options->tier_backup)
+    drop_compacted_objects(round);
+    if (unneeded > 0 && (is_discarded || !round->tier->env.options->tier_backup))
         round->tier->wishes |= TIER_WANTS_MANIFEST;
     if (has_history_changed(round))
         remote_log_invalidate(&task->remote);

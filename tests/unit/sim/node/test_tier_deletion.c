@@ -1,4 +1,5 @@
 /* Which objects a broker deletes from the store, when it does so, and what must stop it. */
+#include "broker/core/log/compaction/compaction.h"
 #include "broker/services/backup/bucket_edits.h"
 #include "tests/sim/node/tiering.h"
 
@@ -426,6 +427,37 @@ static void the_objects_from_before_a_compaction_do_not_count_when_tiering_begin
     assert_starts(0, 4);
 }
 
+/* The tier sees neither the other policy nor the compaction, so the restart inherits the earlier objects. */
+static void a_single_node_notices_a_compaction_that_no_manifest_shows(void **state)
+{
+    const struct compaction_settings settings = {1 << 16, 0.5, 4096};
+    struct compaction_result result;
+    struct log_dirty_range range;
+
+    (void)state;
+    tiering.is_standalone = true;
+    tiering_tick(1);
+    for (int i = 0; i < 2; i++) {
+        node_produce("t", 0, "j=a k=b");
+        assert_int_equal(log_roll_below(tiering_log(), INT64_MAX), PST_OK);
+    }
+    tiering_tick(2);
+    assert_objects("0-2 2-4");
+    node_set_topic("t", "cleanup.policy", "compact");
+    log_measure_dirty_range(tiering_log(), &range);
+    assert_int_equal(log_compact(tiering_log(), &range, &settings, &result), PST_OK);
+    node_set_topic("t", "cleanup.policy", NULL);
+    tiering_restart();
+    tiering.failing = "PUT *.seg";
+    tiering_release();
+    tiering_tick(3);
+    assert_starts(0, 0);
+    tiering.failing = NULL;
+    tiering_tick(3);
+    assert_starts(0, 4);
+    assert_int_equal(tiering_status().objects, 1);
+}
+
 /* ---- deleted topics ---- */
 
 static void a_deleted_topic_waits_for_the_delay_across_a_restart(void **state)
@@ -629,6 +661,7 @@ int main(void)
         TIERING_CASE(objects_stay_without_consent),
         TIERING_CASE(a_restored_broker_must_see_tiering_being_turned_off),
         TIERING_CASE(the_objects_from_before_a_compaction_do_not_count_when_tiering_begins),
+        TIERING_CASE(a_single_node_notices_a_compaction_that_no_manifest_shows),
         TIERING_CASE(a_deleted_topic_waits_for_the_delay_across_a_restart),
         TIERING_CASE(a_deleted_topic_is_remembered_while_a_step_fails),
         TIERING_CASE(a_topic_with_the_longest_name_is_deleted_alone),
