@@ -118,22 +118,29 @@ void talk_take_responses(struct talk *talk)
     }
 }
 
-void talk_round_trip(struct talk *talk, int16_t key, int16_t version, const void *request)
+bool talk_ask(struct talk *talk, int16_t key, int16_t version, const void *request)
 {
     struct request_header header = {.api_key = key, .api_version = version};
     uint8_t prefix[FRAME_PREFIX_BYTES];
     struct buf frame;
     uint8_t *bytes;
+    bool has_failed;
 
-    buf_init(&frame, 4096);
+    buf_init(&frame, 1 << 20);
     request_header_encode(&header, &frame);
     BUG_ON(message_encode(api_find(key)->request, version, request, &frame) != PST_OK);
     BUG_ON(!talk_send_frame(talk, buf_view(&frame)) || !receive(talk, prefix, sizeof prefix, -1));
     bytes = malloc(load_be32(prefix));
     BUG_ON(bytes == NULL || !receive(talk, bytes, load_be32(prefix), -1));
-    BUG_ON(check_response(talk, bytes, load_be32(prefix)));
+    has_failed = check_response(talk, bytes, load_be32(prefix));
     free(bytes);
     buf_free(&frame);
+    return !has_failed;
+}
+
+void talk_round_trip(struct talk *talk, int16_t key, int16_t version, const void *request)
+{
+    BUG_ON(!talk_ask(talk, key, version, request));
 }
 
 void talk_create_topic(struct talk *talk)

@@ -29,7 +29,10 @@ bool talk_send_bytes(struct talk *talk, const void *bytes, size_t length);
 bool talk_send_frame(struct talk *talk, struct str frame);
 /* Checks responses until all have arrived, or until none arrives for a short time. */
 void talk_take_responses(struct talk *talk);
-/* Sends a struct of the API's request schema and waits for a response without an error code. */
+/* Sends a struct of the API's request schema, and waits for the response. Returns false if that has an error
+ * code. */
+bool talk_ask(struct talk *talk, int16_t key, int16_t version, const void *request);
+/* Like talk_ask, but the response must have no error code. */
 void talk_round_trip(struct talk *talk, int16_t key, int16_t version, const void *request);
 /* Creates the topic "topic" with two partitions. */
 void talk_create_topic(struct talk *talk);

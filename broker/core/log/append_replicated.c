@@ -230,15 +230,16 @@ static enum pst_status undo_unsealed_gap(struct log *log)
     return PST_NOSPACE;
 }
 
-/* Shortens `rest` to the batches that the directory has room for. */
+/* Shortens `rest` to the batches that the directory has room for. A leader's own batches come from a client,
+ * so none of them may use the reserve. */
 static void spare_reserve(struct log *log, struct log_replicated *append, struct received_batches *rest)
 {
     struct received_batches refused = *rest;
     struct record_batch_info info;
 
-    if (log_dir_has_room(log->dir, LOG_CLAIM_FOLLOWER))
+    if (log_dir_has_room(log->dir, append->is_own ? LOG_CLAIM_CLIENT : LOG_CLAIM_FOLLOWER))
         return;
-    while (next_received(&refused, &info) &&
+    while (!append->is_own && next_received(&refused, &info) &&
            (append->is_internal || (info.attributes & RECORD_BATCH_CONTROL) != 0)) {
         if (!log_dir_has_room(log->dir, LOG_CLAIM_INTERNAL)) {
             log_dir_note_no_space(log->dir);

@@ -41,7 +41,7 @@ def only_a_closed_topic_takes_them() -> None:
 def bad_batches_are_refused() -> None:
     create(admin, "bad", CLOSED)
     for wrong in (batch([b"a"])[:-1], batch([b"a"], crc=1), batch([b"a"], count=2), batch([b"a"], base_offset=-1),
-                  batch([b"a"], base_offset=1 << 62), batch([b"a", b"b"], last_delta=0), batch([b"a"], producer=(1, 0, -1)),
+                  batch([b"a", b"b"], base_offset=(1 << 46) - 1), batch([b"a", b"b"], last_delta=0), batch([b"a"], producer=(1, 0, -1)),
                   batch([b"a", b"b"], records=record(1, b"k", b"a") + record(0, b"k", b"b")), batch([b"a"]) * 2,
                   batch([b"a"], attributes=TRANSACTIONAL, producer=(1, 0, 0)), batch([b"a"], attributes=CONTROL),
                   batch([b"a"], attributes=CONTROL, producer=(1, 0, 0))):
@@ -49,11 +49,23 @@ def bad_batches_are_refused() -> None:
     assert install(admin, "bad", b"")[1] <= 1  # of the two equal batches, the first is right
 
 
+def a_long_request_is_appended_in_pieces() -> None:
+    """Each batch may begin a segment, so one append of them all could use up the broker's file descriptors."""
+    create(admin, "pieces", CLOSED)
+    assert install(admin, "pieces", b"".join(batch([b"a"], base_offset=index) for index in range(40)) + batch([b"a"])[:-1])[0] != 0
+    assert install(admin, "pieces", b"")[1] > 20
+
+
 def it_takes_two_permissions() -> None:
     create(admin, "guarded", CLOSED)
     for rights, error in (["WRITE"], NOT_AUTHORIZED), (["ALTER_CONFIGS"], NOT_AUTHORIZED), (["WRITE", "ALTER_CONFIGS"], 0):
         grant(admin, "alice", *(right + " Topic guarded" for right in rights))
         assert install(broker.client_of("alice"), "guarded", batch([b"a"]))[0] == error
+
+
+def an_internal_topic_cannot_be_closed() -> None:
+    create(admin, "__consumer_offsets")
+    assert alter(admin, TOPIC, "__consumer_offsets", CLOSED)[0] != 0 and install(admin, "__consumer_offsets", batch([b"a"]))[0] != 0
 
 
 def an_installed_progress_record_cannot_choose_its_target() -> None:
@@ -81,7 +93,7 @@ os.mkdir(os.path.join(TMP, "bucket"))
 broker = TeamBroker("install", ["penstock.tier.url=" + URL, "penstock.tier.backup=true", "penstock.tier.backup.interval.ms=100"]).start()
 admin = broker.client(120)
 try:
-    run(only_a_closed_topic_takes_them, bad_batches_are_refused, it_takes_two_permissions,
-        an_installed_progress_record_cannot_choose_its_target, undelete_needs_no_right_on_the_cluster)
+    run(only_a_closed_topic_takes_them, bad_batches_are_refused, a_long_request_is_appended_in_pieces, it_takes_two_permissions,
+        an_internal_topic_cannot_be_closed, an_installed_progress_record_cannot_choose_its_target, undelete_needs_no_right_on_the_cluster)
 finally:
     broker.stop()

@@ -1,5 +1,6 @@
 #include "broker/core/api/data/produce_install.h"
 
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/partition/append_error.h"
 #include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_log.h"
@@ -10,7 +11,11 @@
 
 #include "msg/produce.h"
 
-#define INSTALLED_OFFSET_MAX (INT64_C(1) << 61) /* leaves room for any sum of offsets */
+/* A filtered topic cannot store a higher position (copy_position.c), and sums of offsets must not overflow.
+ */
+#define INSTALLED_OFFSET_MAX ((INT64_C(1) << 46) - 1)
+/* Each batch may begin a segment, and the log closes files and waits for seals only between two appends. */
+#define BATCHES_PER_APPEND   16
 
 struct installation {
     struct call *call;
@@ -19,6 +24,8 @@ struct installation {
     struct partition *partition; /* referenced */
     uint8_t *bytes;              /* a copy of the batches */
     size_t checked_bytes;
+    size_t appended_bytes;
+    bool lacks_space;
     struct pending_ack ack;
     enum kafka_error ack_error;
 };
@@ -33,6 +40,8 @@ static void end_installation(struct installation *install, enum kafka_error erro
     message_init(&produce_response_partition_produce_response_schema, &part);
     part.index = install->wanted.partition;
     part.error_code = error;
+    if (install->lacks_space)
+        part.error_message = STR_LITERAL(LOG_DIR_FULL_TEXT);
     part.base_offset = error == KAFKA_NONE ? install->ack.end_offset : -1;
     topic.partition_responses = &part;
     topic.partition_responses_count = response.responses_count = 1;
@@ -71,7 +80,8 @@ static void installed_ack_ended(struct pending_ack *ack, enum kafka_error error)
 static bool has_installable_header(const struct record_batch_info *batch)
 {
     if ((batch->attributes & RECORD_BATCH_TRANSACTIONAL) != 0 || batch->base_offset < 0 ||
-        batch->base_offset > INSTALLED_OFFSET_MAX || batch->last_offset_delta < 0 || batch->record_count < 0)
+        batch->last_offset_delta < 0 ||
+        batch->base_offset > INSTALLED_OFFSET_MAX - batch->last_offset_delta || batch->record_count < 0)
         return false;
     if ((batch->attributes & RECORD_BATCH_CONTROL) != 0)
         return batch->producer_id == NO_PRODUCER_ID && batch->base_sequence == INSTALLED_SEQUENCE;
@@ -109,6 +119,7 @@ static enum kafka_error check_installed_batch(struct installation *install)
 static enum kafka_error append_installed(struct installation *install)
 {
     enum kafka_error error = partition_check_write(install->partition, true);
+    enum append_outcome outcome;
     struct log_offsets offsets;
 
     if (error != KAFKA_NONE)
@@ -117,8 +128,12 @@ static enum kafka_error append_installed(struct installation *install)
         return KAFKA_KAFKA_STORAGE_ERROR;
     if (offsets.end < install->wanted.known_end_offset)
         return KAFKA_OFFSET_OUT_OF_RANGE;
-    return error_of_append(
-        partition_install(install->partition, install->bytes, install->checked_bytes, &install->ack));
+    outcome = partition_install(install->partition, install->bytes + install->appended_bytes,
+                                install->checked_bytes - install->appended_bytes, &install->ack);
+    install->lacks_space = outcome == APPEND_NO_SPACE;
+    install->appended_bytes = install->checked_bytes;
+    install->wanted.known_end_offset = install->ack.end_offset; /* a new leader may cut the log meanwhile */
+    return error_of_append(outcome);
 }
 
 /* Thread: a user worker. */
@@ -129,9 +144,17 @@ static void install_for_one_step(struct call *call)
 
     if (call->is_disconnected || user_workers_are_stopping(call->env->user_workers))
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    while (error == KAFKA_NONE && install->checked_bytes < install->wanted.batches.length) {
+    for (unsigned count = 1; error == KAFKA_NONE && install->checked_bytes < install->wanted.batches.length;
+         count++) {
+        bool is_step_over;
+
         error = check_installed_batch(install);
-        if (error == KAFKA_NONE && call_step_is_over(call)) {
+        if (error != KAFKA_NONE || install->checked_bytes == install->wanted.batches.length)
+            break;
+        is_step_over = call_step_is_over(call);
+        if (is_step_over || count % BATCHES_PER_APPEND == 0)
+            error = append_installed(install);
+        if (is_step_over && error == KAFKA_NONE) {
             call_on_user_worker(call, install_for_one_step);
             return;
         }

@@ -7,7 +7,7 @@
  * | Field | Meaning |
  * |---|---|
  * | KnownEndOffset | The request fails with OFFSET_OUT_OF_RANGE if the log ends below it. |
- * | Batches | Whole batches, or none. Those that the log has are skipped. |
+ * | Batches | Whole batches, or none. Those that the log has are skipped. After an error, it may have some. |
  * | StartOffset | The log start rises to it, as far as the log reaches. |
  *
  * The response has one partition, whose BaseOffset is the log's end. It comes once the log is synced and

@@ -524,11 +524,48 @@ static void a_follower_leaves_the_reserve_to_markers_and_coordinators(void **sta
     log_fixture_free(&fixture);
 }
 
+static void installed_batches_stay_out_of_the_reserve(void **state)
+{
+    struct log_fixture fixture;
+    struct log_opening opening = {.path = fixture.path, .clean = true, .log_start_checkpoint = -1};
+    struct log_replicated append = {.leader_epoch = 4, .is_own = true};
+    int64_t total_bytes, free_bytes;
+    struct log_dir *dir;
+    uint32_t size;
+    uint8_t *marker = marker_make(7, 0, true, &size);
+    char *text;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    fixture.config.is_closed = true;
+    assert_int_equal(log_dir_open(&posix_files, fixture.root, &dir, &text), PST_OK);
+    assert_int_equal(log_open(&fixture.env, dir, &opening, &fixture.config, &fixture.log, &text), PST_OK);
+    assert_int_equal(log_dir_space(dir, &total_bytes, &free_bytes), PST_OK);
+    record_batch_set_offsets(marker, 0, 4);
+    append.bytes = marker;
+    append.size_bytes = size;
+
+    log_dir_watch_space(dir, 2 * free_bytes, 200); /* half of the reserve is used */
+    log_append_replicated(fixture.log, &append);
+    assert_int_equal(append.outcome, APPEND_NO_SPACE);
+    assert_int_equal(append.end_offset, 0);
+
+    log_dir_watch_space(dir, 0, 0);
+    log_append_replicated(fixture.log, &append);
+    assert_int_equal(append.outcome, APPEND_OK);
+    assert_int_equal(append.end_offset, 1);
+    free(marker);
+    log_fixture_close(&fixture);
+    log_dir_close(dir);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_leader_of_this_epoch_appends),
         cmocka_unit_test(a_follower_leaves_the_reserve_to_markers_and_coordinators),
+        cmocka_unit_test(installed_batches_stay_out_of_the_reserve),
         cmocka_unit_test(too_many_leader_epochs_refuse_appends_only),
         cmocka_unit_test(nothing_is_appended_after_leadership_is_lost),
         cmocka_unit_test(a_response_is_appended_as_far_as_it_is_valid),
