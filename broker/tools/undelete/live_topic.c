@@ -9,6 +9,7 @@
 #include "protocol/ops/queue/queue_types.h"
 
 #include "msg/delete_topics.h"
+#include "msg/describe_configs.h"
 
 #define MARK_SETTING       "penstock.undelete"
 /* They would copy, deliver or run records a second time, so only the parts of a queue get them back. */
@@ -59,26 +60,44 @@ static bool check_live_call(const struct cli *cli, const char *name, pst_err_t c
 
 /* ---- reading ---- */
 
-/* A missing topic has no settings. The caller frees *ret after a failure too. */
-static bool describe_live_settings(const struct cli *cli, const char *name, const struct pst_configs **ret)
+/* The broker lists the mark only if the request names it. A missing topic has no settings. The caller frees
+ * *ret after a failure too. */
+static bool describe_live_settings(const struct cli *cli, const char *name, struct reply *ret)
 {
+    struct str keys[CONFIG_COUNT], rest = STR_LITERAL(MARK_SETTING "," REPEATING_SETTINGS);
+    struct describe_configs_request_resource resource = {
+        .resource_type = PST_RESOURCE_TOPIC, .resource_name = str_of(name), .configuration_keys = keys};
+    struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct client_call call = {.api_key = API_DESCRIBE_CONFIGS,
+                               .version_min = 1,
+                               .version_max = 4,
+                               .target = CALL_ANY,
+                               .request_schema = &describe_configs_request_schema,
+                               .request = &request,
+                               .response_schema = &describe_configs_response_schema,
+                               .deadline_us = call_deadline_us(cli->client, CLI_TIMEOUT_MS)};
+    const struct describe_configs_response *response;
+    struct pst_outcome outcome = {0};
     struct pst_error error;
-    pst_err_t code = pst_describe_configs(cli->client, &(struct pst_resource){PST_RESOURCE_TOPIC, name}, 1,
-                                          false, false, CLI_TIMEOUT_MS, ret, &error);
+    pst_err_t code;
 
-    if (code != 0)
-        cli_report_error(cli, name, &error);
-    else if ((*ret)->resources->code != PST_KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
-             (code = (*ret)->resources->code) != 0)
-        cli_report_code(cli, code, (*ret)->resources->text, "%s", name);
-    return code == 0;
+    while (str_next_item(&rest, &keys[resource.configuration_keys_count]))
+        resource.configuration_keys_count++;
+    code = call_send(cli->client, &call, ret, &error);
+    response = code == 0 ? ret->message : NULL;
+    if (response != NULL && response->results_count > 0 &&
+        response->results->error_code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+        outcome_set(&outcome, response->results->error_code, response->results->error_message);
+    return check_live_call(cli, name, code, &error, &outcome);
 }
 
-static struct str live_setting(const struct pst_configs *configs, const char *name)
+static struct str live_setting(const struct reply *settings, const char *name)
 {
-    for (size_t i = 0; i < configs->resources->value_count; i++)
-        if (strcmp(configs->resources->values[i].name, name) == 0)
-            return str_of(configs->resources->values[i].value);
+    const struct describe_configs_response *response = settings->message;
+
+    for (int32_t i = 0; response->results_count > 0 && i < response->results->configs_count; i++)
+        if (str_equal_text(response->results->configs[i].name, name))
+            return response->results->configs[i].value;
     return str_null();
 }
 
@@ -89,7 +108,7 @@ static bool is_repeating_setting(const struct config_row *row)
 
 bool live_topic_describe(const struct cli *cli, const char *name, bool with_settings, struct live_topic *ret)
 {
-    const struct pst_configs *configs = NULL;
+    struct reply configs = {0};
     const struct pst_topics *found;
     struct pst_outcome outcome = {0};
     struct pst_error error;
@@ -109,13 +128,13 @@ bool live_topic_describe(const struct cli *cli, const char *name, bool with_sett
         return is_read;
     is_read = describe_live_settings(cli, name, &configs);
     for (const struct config_row *row = config_rows; is_read && row < config_rows + CONFIG_COUNT; row++)
-        if (is_repeating_setting(row) && live_setting(configs, row->name).length > 0)
+        if (is_repeating_setting(row) && live_setting(&configs, row->name).length > 0)
             ret->repeating = row->name;
     if (is_read) {
-        ret->mark = import_mark_parse(live_setting(configs, MARK_SETTING));
-        ret->is_of_queue = live_setting(configs, QUEUE_TOPIC_SETTING).length > 0;
+        ret->mark = import_mark_parse(live_setting(&configs, MARK_SETTING));
+        ret->is_of_queue = live_setting(&configs, QUEUE_TOPIC_SETTING).length > 0;
     }
-    pst_result_free(configs);
+    reply_free(&configs);
     return is_read;
 }
 
@@ -127,19 +146,19 @@ bool live_topic_check_filtered(const struct topic_import *import)
 
     for (size_t i = 0; i < bucket->topic_count && fits; i++) {
         const char *name = bucket->topics[i]->name;
-        const struct pst_configs *found = NULL;
+        struct reply found = {0};
 
         if (!str_equal_text(config_stored(bucket->metadata.image, row, str_of(name)), import->name))
             continue;
         fits = describe_live_settings(import->cli, name, &found);
-        if (fits && str_equal_text(live_setting(found, row->name), import->name)) {
+        if (fits && str_equal_text(live_setting(&found, row->name), import->name)) {
             cli_error(import->cli,
                       "the filtered topic %s would get all records a second time; delete that topic or its "
                       "penstock.copy.of, or choose another name with --as",
                       name);
             fits = false;
         }
-        pst_result_free(found);
+        reply_free(&found);
     }
     return fits;
 }
@@ -289,6 +308,7 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
             !live_topic_describe(import->cli, import->name, false, &import->live))
             return false;
     }
+    import->live.mark = import->mark;
     return true;
 }
 

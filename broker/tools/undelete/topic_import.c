@@ -270,6 +270,12 @@ static enum pst_status send_imported_partition(void *senders, size_t index, stru
     buf_init(&sender->batches, INT32_MAX);
     sender->builder = record_batch_builder_new();
     status = sender->builder == NULL ? PST_NOMEM : flush_imported_batches(sender, error); /* finds the end */
+    if (status == PST_OK && sender->request.install.known_end_offset >
+                                topic_import_shift(sender->import, sender->import->mark.count, sender->index))
+        status = store_fail(
+            error, PST_INVALID, "delete the topic, and run the command again",
+            "%s-%d ends after its backup, so it has lost or gained records since an earlier attempt",
+            sender->import->name, sender->index);
     if (status == PST_OK)
         status = history_read_batches(history, sender->first_offset, &sender->source->decided, import_batch,
                                       sender, error);

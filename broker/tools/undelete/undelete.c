@@ -315,8 +315,7 @@ static bool execute_undelete(struct undelete *command)
 
     if (!was_done && !fill_topics(command, &has_positions)) {
         for (const struct topic_import *import = first; import < first + command->import_count; import++)
-            if (import->live.partition_count > 0 &&
-                (import->mark.state == IMPORT_CHECKING || import->mark.state == IMPORT_FILLING))
+            if (import->live.mark.state == IMPORT_CHECKING || import->live.mark.state == IMPORT_FILLING)
                 cli_error(&command->cli,
                           "%s stays closed to its clients until this command has finished; to give up, "
                           "delete the topic",

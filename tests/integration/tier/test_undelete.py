@@ -9,9 +9,11 @@ from pathlib import Path
 
 from tests.harness.admin import GROUP, TOPIC, create, own_settings
 from tests.harness.batches import batch
+from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
 from tests.harness.share_client import ACCEPT, REJECT, Member, topic_id
+from tests.harness.teams import AUTHORIZER
 from tests.harness.tiering import EARLIEST_LOCAL, LATEST, value_at
 from tests.harness.transactions import Producer, fetch, read_committed
 
@@ -50,8 +52,7 @@ def test_records_settings_and_groups_come_back():
     assert [(line["records"], line["keepsOffsets"]) for line in outcome.of("undeleted")] == [(6, True), (2, True)]
     assert (broker.offset("orders", EARLIEST), broker.offset("orders", LATEST)) == (3, 25)
     assert broker.positions("billing") == {("orders", 0): 10, ("orders", 1): 2} and broker.groups().committed_by_id("billing", "orders", 0) == 10
-    after = own_settings(broker.client(), TOPIC, "orders")
-    assert after.pop("penstock.undelete").startswith("done,") and after == {**settings, "retention.ms": "-1"}
+    assert own_settings(broker.client(), TOPIC, "orders") == {**settings, "retention.ms": "-1"} and "undelete" not in broker.cli("export")
     assert [(line["name"], line["value"]) for line in outcome.of("withheld")] == [("retention.ms", "86400000")]
     broker.kill()
     assert broker.start() and [records("orders", index) for index in (0, 1)] == before
@@ -133,7 +134,7 @@ def test_new_records_follow_the_old_ones():
     assert producer.send("both", [b"open"])[0] == 0
     with concurrent.futures.ThreadPoolExecutor() as pool:
         merging = pool.submit(broker.undelete, "both", "--merge")
-        wait_for(lambda: "penstock.undelete" in own_settings(broker.client(), TOPIC, "both"), "the closing")
+        wait_for(lambda: fetch(broker.client(), "both", 0)["errorCode"] == STORAGE_ERROR, "the closing")
         assert producer.end() == 0
         assert [(line["records"], line["keepsOffsets"]) for line in merging.result().of("undeleted")] == [(3, True), (0, True), (3, False)]
     assert not broker.undelete("both", "--merge").lines
@@ -164,7 +165,7 @@ def test_a_new_topic_of_that_name_is_left_alone():
     create(broker.client(), "reused")
     new = broker.fill("reused", 1, tag=b"new")
     broker.wait_for_round()
-    assert "--as" in broker.undelete("reused", code=1).errors and not own_settings(broker.client(), TOPIC, "reused")
+    assert "--as" in broker.undelete("reused", code=1).errors and broker.values("reused") == new
     os.unlink(broker.objects("reused")[1])
     assert "--accept-loss" in broker.undelete("reused", "--as", "old", code=1).errors
     broker.undelete("reused", "--as", "old", "--accept-loss")
@@ -236,6 +237,36 @@ def test_an_abandoned_run_is_not_taken_for_the_topic():
     delete("abandoned")
     broker.undelete("abandoned")
     assert broker.values("abandoned") == wanted
+
+
+def test_a_gap_in_a_half_filled_topic_is_not_taken_for_records():
+    """A broker that loses the end of a log continues it after a gap, whose last batch the test installs here."""
+    broker.create_tiered("cut")
+    wanted = broker.fill("cut", 10)
+    broker.wait_for_offset("cut", EARLIEST_LOCAL, 8)
+    delete("cut")
+    with changed(broker.objects("cut")[1], flipped(100)):
+        broker.undelete("cut", code=1)
+    ask(broker.client(), "Produce", 13, {"acks": -1, "timeoutMs": 30000, "install": {
+        "topicId": topic_id(broker.client(), "cut"), "batches": batch([b"end"], base_offset=999999)}})
+    assert "delete the topic, and run the command again" in broker.undelete("cut", code=1).errors
+    delete("cut")
+    broker.undelete("cut")
+    assert broker.values("cut") == wanted
+
+
+def test_a_refusal_does_not_call_the_topic_closed():
+    """The request that would close the topic is refused, as by a broker of an earlier release."""
+    guarded = BackedUpBroker("guarded", [*FREQUENT, AUTHORIZER, "allow.everyone.if.no.acl.found=true"]).start()
+    create(guarded.client(), "kept")
+    guarded.fill("kept", 1)
+    guarded.wait_for_round()
+    assert guarded.client().delete_topic("kept") == 0
+    create(guarded.client(), "kept")
+    guarded.cli("acls", "allow", "ANONYMOUS", "read,write,describe-configs", "topic", "kept")
+    errors = guarded.undelete("kept", code=1).errors
+    assert "uthoriz" in errors and "closed" not in errors, errors
+    guarded.kill()
 
 
 def test_a_damaged_manifest_hides_no_record():
@@ -324,6 +355,7 @@ try:
         test_a_new_topic_of_that_name_is_left_alone, test_an_erased_topic_is_gone_from_every_round, test_a_compacted_topic_keeps_its_batches,
         test_a_new_waiting_topic_delivers_nothing_again, test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up,
         test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic, test_a_queue_comes_back_with_its_jobs,
-        test_an_empty_queue_of_that_name_gives_way)
+        test_an_empty_queue_of_that_name_gives_way, test_a_gap_in_a_half_filled_topic_is_not_taken_for_records,
+        test_a_refusal_does_not_call_the_topic_closed)
 finally:
     broker.stop()

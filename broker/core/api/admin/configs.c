@@ -23,11 +23,11 @@ static bool is_config_wanted(const describe_resource *resource, struct str name)
 }
 
 /* An extra setting that is not set is listed only if the request names it, because tools copy the whole list
- * to other clusters. */
+ * to other clusters. So is the state of penstock undelete, which is true of this one topic only. */
 static bool is_row_listed(const describe_resource *resource, const struct config_row *row, struct str stored)
 {
     if (!str_is_null(stored))
-        return true;
+        return row != &config_rows[TOPIC_UNDELETE] || resource->configuration_keys_count > 0;
     return !row->is_hidden && (row->storage == STORAGE_KAFKA || resource->configuration_keys_count > 0);
 }
 
