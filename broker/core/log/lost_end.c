@@ -10,6 +10,7 @@
 #include "protocol/txn_marker.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 /* The offsets on record can be a few seconds old, so the gap also covers what may have been appended since. A
  * busy log has high offsets, so that margin is as large as the offset, within these bounds. */
@@ -17,6 +18,7 @@
 #define MARGIN_MAX_OFFSETS INT64_C(100000000)
 /* No log gets this far, so a higher offset comes from a damaged file. */
 #define REACHED_OFFSET_MAX (INT64_MAX / 2)
+#define REPORTED_TEXT      "reported\n"
 
 /* ---- finding the loss ---- */
 
@@ -28,12 +30,25 @@ void log_note_reached(struct log *log, int64_t offset)
     atomic_store(&log->end.is_short, true);
 }
 
-enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path)
+enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path, bool is_reported)
 {
-    struct buf empty;
+    struct buf text;
 
-    buf_init(&empty, 1);
-    return text_file_save(files, path, UNKNOWN_END_FILE, &empty);
+    buf_init(&text, sizeof REPORTED_TEXT);
+    if (is_reported)
+        buf_append_str(&text, STR_LITERAL(REPORTED_TEXT));
+    return text_file_save(files, path, UNKNOWN_END_FILE, &text);
+}
+
+static bool was_end_reported(const struct log *log)
+{
+    size_t length;
+    char *text;
+
+    if (text_file_load(log->path, UNKNOWN_END_FILE, sizeof REPORTED_TEXT, &text, &length, NULL) != PST_OK)
+        return false;
+    free(text);
+    return length > 0;
 }
 
 /* Only a clean stop leaves the exact end in the checkpoints. Otherwise the last file alone shows it. */
@@ -69,7 +84,7 @@ void log_check_end(struct log *log, const struct log_opening *opening, int64_t n
     if (log_is_short(log) && !end->is_unknown && has_lost_track_of_end(log, opening)) {
         end->is_unknown = true;
         /* If the disk refuses the file, this run still leaves the gap. */
-        (void)!log_mark_end_unknown(log->env.files, log->path);
+        (void)!log_mark_end_unknown(log->env.files, log->path, false);
     }
 }
 
@@ -182,7 +197,8 @@ static enum pst_status leave_gap(struct log *log)
     if (end->next_offset == 0) {
         bool has_no_record = end->has_lost_folder && log->size_bytes == 0;
 
-        if (log_dir_note_loss(log->dir, log->path, has_no_record ? LOSS_FOLDER_MISSING : LOSS_END_MISSING,
+        if ((lost_end_offset >= 0 || !was_end_reported(log)) &&
+            log_dir_note_loss(log->dir, log->path, has_no_record ? LOSS_FOLDER_MISSING : LOSS_END_MISSING,
                               log->end_offset, lost_end_offset, clock_wall_ms(log->env.clock)) == PST_OFFLINE)
             return PST_OFFLINE;
         end->first_lost_offset = log->end_offset;

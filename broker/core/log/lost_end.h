@@ -6,7 +6,7 @@
  * continues the log after a gap. FILES.md describes the gap.
  *
  * A log that loses its folder or its last file without a clean stop may have gone beyond all offsets on
- * record. Its end is unknown, so it gets a gap whatever the backup adds. Until then, the empty
+ * record. Its end is unknown, so it gets a gap whatever the backup adds. Until then,
  * UNKNOWN_END_FILE in its folder keeps it short.
  *
  * A log that has other replicas is never short, because it gets its end from its leader.
@@ -50,8 +50,10 @@ bool log_ends_with_gap(const struct log *log);
 /* Makes the log short, so that log_settle_end continues it at the end of an earlier gap and reports nothing.
  */
 void log_repeat_gap(struct log *log, int64_t next_offset);
-/* Durably creates UNKNOWN_END_FILE in the folder of a log that is not open. Blocks. */
-MUST_CHECK enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path);
+/* Durably creates UNKNOWN_END_FILE in the folder of a log that is not open. With is_reported, the caller has
+ * told the operator, so the log lists a loss only if it also ends below an offset on record. Blocks. */
+MUST_CHECK enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path,
+                                                bool is_reported);
 /* Whether the log was short when it was opened, because a last file with synced records is gone or empty. */
 bool log_lost_last_file(const struct log *log);
 

@@ -250,9 +250,7 @@ static void print_steps_after_restore(const struct restore *restore)
     puts("3. Retention and compaction are paused. Check the topics' settings, and resume them:\n"
          "     " CLEANUP_RESUME_COMMAND);
     if (files->has_gaps)
-        puts("4. Records from after the round are lost, so new ones follow after a gap in the offsets. The "
-             "status\n"
-             "   lists each such partition until you dismiss its loss.");
+        puts("4. Any records from after the round are lost, so new ones follow after a gap in the offsets.");
 }
 
 static void print_restore_result(const struct restore *restore)

@@ -437,7 +437,7 @@ static bool write_restored_log(struct restore_writer *writer, const struct parti
     snprintf(path, sizeof path, "%s/%s-%d", writer->files->path, history->topic->name, history->index);
     status = open_restored_log(writer, history, path, &text);
     if (status == PST_OK && may_have_gone_on(writer->files, history)) {
-        status = log_mark_end_unknown(&posix_files, path);
+        status = log_mark_end_unknown(&posix_files, path, true);
         writer->files->has_gaps = true;
     }
     return check_restore_step(writer, path, status, text);

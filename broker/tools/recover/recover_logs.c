@@ -447,7 +447,7 @@ static void give_up_folder(const struct partition_check *check)
         status = file_sync_dir(&posix_files, check->dir->path);
     /* The start still asks the bucket, and continues above the folder's offsets. */
     if (status == PST_OK && is_end_unknown && !opens_as_replica(recover))
-        status = log_mark_end_unknown(&posix_files, path);
+        status = log_mark_end_unknown(&posix_files, path, false);
     if (status == PST_OK && reached > 0 && !opens_as_replica(recover))
         status = data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached);
     if (status == PST_OK && !opens_as_replica(recover))

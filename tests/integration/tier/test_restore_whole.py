@@ -136,6 +136,7 @@ def test_no_lost_offset_is_given_out_again():
     def next_offset_after_restore(*flags):
         broker.lose_disk()
         broker.offline("restore", broker.url, broker.dir, *flags)
+        broker.offline("recover", "--dry-run", broker.dir)
         error, offset = broker.start().client().produce("orders", batch([b"new"]))
         assert error == 0
         return offset
@@ -146,12 +147,15 @@ def test_no_lost_offset_is_given_out_again():
     broker.stop()
     assert next_offset_after_restore("--rehearse") == next_offset_after_restore() == 2, "a clean stop has left nothing out"
     broker.stop()
-    broker.start().wait_for_round()
+    before = broker.start().wait_for_round()
     broker.fill("orders", 1, tag=b"lost")
     assert next_offset_after_restore() == 2000000
-    assert "orders-0" in broker.offline("cluster", "status", "-b", "127.0.0.1:%d" % broker.port, code=1).stdout
+    assert "lost" not in broker.cli("cluster", "status"), "the restore has told the operator"
     found = read_committed(broker.client(), "orders")
     assert found[:3] == [*values, b"new"] and found[-1] == b"new"
+    broker.wait_for_round()
+    assert next_offset_after_restore("--at", before) == 2000000
+    assert read_committed(broker.client(), "orders") == [*values, b"new", b"new"], "the start takes no later record from the bucket"
     broker.kill()
 
 
