@@ -16,7 +16,7 @@ from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
-from tests.harness.stores import Request, S3Mock
+from tests.harness.stores import KEY_CHECK, Request, S3Mock
 from tests.harness.unreliable_store import drop_cloud_variables
 
 METHODS = ["PUT", "LIST", "GET", "DELETE"]
@@ -25,7 +25,7 @@ SMALL_PARTITIONS, SMALL_SECONDS = 12, 60
 
 
 def row_of(label: str, requests: list[Request], hours: float) -> list[str]:
-    counts = collections.Counter(request.method for request in requests)
+    counts = collections.Counter("GET" if request.method == KEY_CHECK else request.method for request in requests)
     sent_bytes = sum(int(request.headers.get("content-length", 0)) for request in requests)
     return [label, *(number(value / hours) for value in (*(counts[method] for method in METHODS), len(requests), sent_bytes / 1e6))]
 

@@ -22,6 +22,7 @@ from tests.harness.penstock import TMP
 
 KEY_ID, SECRET = "GK0123456789abcdef01234567", "5ec7e7" * 10 + "abcd"  # Garage insists on these forms
 BUCKET, PREFIX, REGION = "bucket", "prefix", "us-east-1"
+KEY_CHECK = "CHECK"  # the method under which the mock lists the GET that finds a key free before an upload
 
 # A fault is one of these, or (status, error code), or bytes for the body of a 200.
 SLOW_DOWN = "503"
@@ -183,6 +184,11 @@ class MockServer(http.server.ThreadingHTTPServer):
         self.server_close()
 
 
+def asks_for_crc(request: Request) -> bool:
+    first, _, last = request.headers.get("range", "").removeprefix("bytes=").partition("-")
+    return bool(last) and int(last) - int(first) == 3
+
+
 class S3Mock(S3Server):
     """One bucket in memory. `choose_fault(method, key)` picks the fault of each request, and may be replaced at any time."""
 
@@ -228,10 +234,10 @@ class S3Mock(S3Server):
                           {name.lower(): value for name, value in handler.headers.items()}, handler.client_address[1])
         with self.lock:
             choose, released = self.choose_fault, self.released
-        # Before an upload, the broker asks whether the key is free. Tests that count or disturb downloads do not mean that request.
-        if request.method != "GET" or not request.key.endswith(".seg") or request.key in self.modified:
-            request.fault = choose(request.method, request.key) if choose else None
-            self.requests.append(request)
+        if request.key.endswith(".seg") and request.key not in self.objects and asks_for_crc(request):
+            request.method = KEY_CHECK
+        request.fault = choose(request.method, request.key) if choose else None
+        self.requests.append(request)
         if request.fault == SILENCE:
             handler.rfile.read()
             return
@@ -266,7 +272,7 @@ class S3Mock(S3Server):
                 self.objects.pop(request.key, None)
                 self.modified.pop(request.key, None)
                 return 204, {}, b""
-            return self.get(request) if request.method == "GET" else self.list_page(request)
+            return self.get(request) if request.method in ("GET", KEY_CHECK) else self.list_page(request)
 
     def put(self, request: Request, body: bytes) -> Response:
         digests = {"content-md5": hashlib.md5(body).digest()}

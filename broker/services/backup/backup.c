@@ -26,6 +26,7 @@
 #define UNFINISHED_GAP_MS    60000 /* between rounds while segments catch up, or a head is taken over */
 #define FULL_LISTING_MS      (6 * 3600000) /* the longest time between sweeps, and between audits */
 #define FIRST_ROUND_GRACE_MS 30000
+#define FULL_DISK_WAIT_MS    15000 /* a full disk waits this long for the round after a deletion */
 #define ROUNDS_PER_AUDIT     100
 #define DISK_WAIT_THREADS    4
 #define BACKUP_JOB_THREADS   4
@@ -67,10 +68,10 @@ struct backup {
     _Atomic int final_stage;
 
     pthread_mutex_t watch_lock; /* keeps an older pass from replacing a newer one; comes before `lock` */
-    bool holds_history;         /* guarded by watch_lock */
-    pthread_mutex_t lock;       /* guards the rest */
-    int64_t saved_offset;       /* the bucket has the metadata up to here */
-    int64_t saved_ms;           /* and so all changes before this time; -1: unknown */
+    int64_t held_us;      /* guarded by watch_lock: since when a deletion waits for its round; 0: none does */
+    pthread_mutex_t lock; /* guards the rest */
+    int64_t saved_offset; /* the bucket has the metadata up to here */
+    int64_t saved_ms;     /* and so all changes before this time; -1: unknown */
     size_t saved_logs;
     unsigned gaps; /* as in the writer */
     struct backup_pass last_pass;
@@ -170,9 +171,12 @@ static void watch_backup(struct backup *backup)
     /* The next round must still find the last positions and job states of a deleted topic. */
     holds_history = backup->saved_offset < backup->writer.deleted_offset;
     pthread_mutex_unlock(&backup->lock);
-    if (holds_history || backup->holds_history)
+    if (holds_history || backup->held_us != 0)
         partition_table_each(backup->settings.partition_table, hold_internal_history, &holds_history);
-    backup->holds_history = holds_history;
+    if (!holds_history || backup->held_us == 0)
+        backup->held_us = holds_history ? clock_monotonic_us(&real_clock) : 0;
+    else if (clock_monotonic_us(&real_clock) - backup->held_us > shortened_us(backup, FULL_DISK_WAIT_MS))
+        deleted_topics_make_room(&backup->settings); /* the store may hang, and then no round fails */
     pthread_mutex_unlock(&backup->watch_lock);
 }
 
@@ -383,8 +387,6 @@ static void run_write_job(struct worker_job *job)
     status = is_final ? advance_final_stage(backup) : write_what_is_due(backup, false);
     if (status != PST_AGAIN && status != PST_CLOSED)
         report_writing(backup, status);
-    if (backup->failures > 0)
-        deleted_topics_make_room(&backup->settings);
     if (is_final && (backup->final_stage == FINAL_DONE || status == PST_DENIED || status == PST_INVALID))
         completion_signal(&backup->finished);
     pause_ms =

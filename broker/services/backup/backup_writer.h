@@ -12,11 +12,14 @@ struct metadata_image;
 
 struct spot_check {
     bool has_begun;
-    size_t log;                      /* the next one to read, modulo their number */
-    size_t item;                     /* among its segments and parts */
-    int64_t credit_bytes;            /* below 0 after a large object, so that the next audits read less */
+    size_t log;         /* the next one to read, modulo their number */
+    size_t item;        /* among its segments and parts */
+    unsigned chunk;     /* of that segment */
+    int64_t left_bytes; /* of the present audit */
+    int64_t deadline_us;
     struct manifest_log damaged_log; /* has only the id and the index; the id is zero if nothing is damaged */
     struct tier_object damaged;
+    unsigned damaged_chunk;
 };
 
 struct backup_writer {
@@ -40,6 +43,7 @@ struct backup_writer {
     /* The control thread sets these two when a topic is deleted. */
     _Atomic int64_t deleted_offset; /* in the metadata */
     _Atomic int64_t deleted_us;     /* monotonic; 0: never */
+    bool has_saved_strays;          /* those of the topics that were deleted before this run */
     unsigned repeated_rounds;       /* in a row, because a topic was deleted meanwhile */
     /* of the last survey; each may be empty */
     char rival[TIER_ERROR_BYTES];

@@ -2,7 +2,10 @@
  *
  * The topic's folders get the file TRASH_UNSAVED_FILE, for which the trash spares them, also after a restart.
  * Before the first round without the topic, the broker publishes an empty manifest with the topic's metadata
- * and the ends of its logs. Only penstock undelete reads such a manifest. */
+ * and the ends of its logs. Only penstock undelete reads such a manifest.
+ *
+ * A broker that was down or has crashed during the deletion has no marks, and its start renames the folders
+ * to strays. It saves those in the same way, but leaves them on the disk. */
 #include "broker/services/backup/backup_round.h"
 
 #include "broker/core/log/files/partition_metadata.h"
@@ -21,15 +24,16 @@
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
+#include <dirent.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define IN_USE_WAIT_US   30000000 /* a reader that hangs must not stop the backup of the other topics */
 
-/* A mark has the log's cleaned offset, in the topic's last folder then a snapshot of the topic's metadata,
- * and a CRC-32C. A power cut may leave the other marks empty. */
-#define MARK_FRAME_BYTES (sizeof(int64_t) + sizeof(uint32_t))
+/* A mark has the log's cleaned offset, the deletion's offset in the metadata, in the topic's last folder then
+ * a snapshot of the topic's metadata, and a CRC-32C. A power cut may leave the other marks empty. */
+#define MARK_FRAME_BYTES (2 * sizeof(int64_t) + sizeof(uint32_t))
 
 static void report_unsaved(const char *path, const char *reason, const char *effect)
 {
@@ -42,14 +46,16 @@ static void report_unsaved(const char *path, const char *reason, const char *eff
 /* ---- marking ---- */
 
 /* Drops the reference to the partition. With an image, the mark gets the topic's metadata, and is synced. */
-static void mark_deleted_partition(const struct backup_settings *settings, struct partition *partition,
+static void mark_deleted_partition(const struct backup_writer *writer, struct partition *partition,
                                    const struct metadata_image *image)
 {
+    const struct backup_settings *settings = writer->settings;
     enum pst_status status = PST_OK;
     struct buf mark;
 
     buf_init(&mark, BACKUP_OBJECT_BYTES_MAX);
     buf_put_be64(&mark, (uint64_t)partition_cleaned_offset(partition));
+    buf_put_be64(&mark, (uint64_t)writer->deleted_offset);
     if (image != NULL)
         status = metadata_export_topic(image, metadata_topic_find_by_id(image, &partition->topic_id), &mark);
     buf_put_be32(&mark, crc32c(0, buf_view(&mark).at, mark.length));
@@ -65,25 +71,26 @@ static void mark_deleted_partition(const struct backup_settings *settings, struc
 
 /* A topic may have thousands of partitions, so only the last mark is synced. A journal then commits the
  * earlier ones too. A folder that loses its mark all the same becomes a stray. */
-static void mark_deleted_topic(const struct backup_settings *settings, const struct metadata_image *image,
+static void mark_deleted_topic(const struct backup_writer *writer, const struct metadata_image *image,
                                const struct metadata_topic *topic)
 {
     struct partition *partition, *last = NULL;
     struct log_summary summary;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
-        if (partition_table_find_by_id(settings->partition_table, &topic->id, i, &partition) != PST_OK)
+        if (partition_table_find_by_id(writer->settings->partition_table, &topic->id, i, &partition) !=
+            PST_OK)
             continue;
         if (!partition_summarize_log(partition, &summary) || summary.offsets.end == 0) {
             partition_unref(partition);
             continue;
         }
         if (last != NULL)
-            mark_deleted_partition(settings, last, NULL);
+            mark_deleted_partition(writer, last, NULL);
         last = partition;
     }
     if (last != NULL)
-        mark_deleted_partition(settings, last, image);
+        mark_deleted_partition(writer, last, image);
 }
 
 void deleted_topics_mark(struct backup_writer *writer, const struct metadata_image *image,
@@ -92,7 +99,7 @@ void deleted_topics_mark(struct backup_writer *writer, const struct metadata_ima
     for (unsigned i = 0; i < delta->topic_count && delta->topics[i].after == NULL; i++) {
         writer->deleted_us = clock_monotonic_us(&real_clock);
         writer->deleted_offset = metadata_image_offset(image);
-        mark_deleted_topic(writer->settings, delta->before, delta->topics[i].before);
+        mark_deleted_topic(writer, delta->before, delta->topics[i].before);
     }
 }
 
@@ -139,6 +146,23 @@ static struct unsaved_folders list_unsaved_folders(const struct backup_settings 
     return folders;
 }
 
+static void add_stray_folders(struct unsaved_folders *folders, struct log_dir *dir)
+{
+    DIR *listing = log_dir_is_offline(dir) || log_dir_is_stalled(dir) ? NULL : opendir(log_dir_path(dir));
+    enum set_aside_kind kind;
+    char path[PATH_MAX];
+    int64_t time_ms;
+
+    if (listing == NULL)
+        return;
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;)
+        if (text_ends_with(entry->d_name, "-stray") &&
+            !set_aside_parse_name(entry->d_name, &kind, &time_ms) &&
+            snprintf(path, sizeof path, "%s/%s", log_dir_path(dir), entry->d_name) < (int)sizeof path)
+            add_unsaved_folder(folders, path, dir);
+    closedir(listing);
+}
+
 static void free_unsaved_folders(struct unsaved_folders *folders)
 {
     for (size_t i = 0; i < folders->count; i++)
@@ -159,9 +183,10 @@ void deleted_topics_make_room(const struct backup_settings *settings)
     struct unsaved_folders folders = list_unsaved_folders(settings);
 
     for (size_t i = 0; i < folders.count; i++) {
-        if (!log_dir_is_full(folders.at[i].dir))
+        if (!log_dir_is_full(folders.at[i].dir) || log_dir_is_stalled(folders.at[i].dir))
             continue;
-        report_unsaved(folders.at[i].path, "the disk is full, and the store fails", "the folder is deleted");
+        report_unsaved(folders.at[i].path, "the disk is full, and the store has not taken the records",
+                       "the folder is deleted");
         trash_release(log_manager_trash(settings->logs), folders.at[i].path);
     }
     free_unsaved_folders(&folders);
@@ -173,6 +198,8 @@ static void release_unsaved_folder(const struct backup_settings *settings,
 {
     char stray[PATH_MAX];
 
+    if (!text_ends_with(folder->path, DELETED_DIR_SUFFIX))
+        return;
     snprintf(stray, sizeof stray, "%.*s-stray", (int)(strlen(folder->path) - strlen(DELETED_DIR_SUFFIX)),
              folder->path);
     if (folder->status != PST_OK)
@@ -195,7 +222,7 @@ struct topic_remainder {
 };
 
 /* Returns the log's cleaned offset, and takes the topic's metadata if the mark has it. */
-static int64_t read_unsaved_mark(const char *path, struct buf *metadata)
+static int64_t read_unsaved_mark(const char *path, struct bucket_manifest *manifest)
 {
     int64_t cleaned_offset = -1;
     size_t length;
@@ -205,8 +232,10 @@ static int64_t read_unsaved_mark(const char *path, struct buf *metadata)
         return -1;
     if (length >= MARK_FRAME_BYTES && backup_content_is_intact(str_of_bytes(mark, length))) {
         cleaned_offset = (int64_t)load_be64(mark);
-        if (metadata->length == 0)
-            buf_append(metadata, mark + sizeof(int64_t), length - MARK_FRAME_BYTES);
+        if (manifest->metadata.length == 0 && length > MARK_FRAME_BYTES) {
+            manifest->metadata_offset = (int64_t)load_be64(mark + sizeof(int64_t));
+            buf_append(&manifest->metadata, mark + 2 * sizeof(int64_t), length - MARK_FRAME_BYTES);
+        }
     }
     free(mark);
     return cleaned_offset;
@@ -222,7 +251,7 @@ static enum pst_status capture_unsaved_log(struct topic_remainder *remainder,
                                         .recovery_point = own != NULL ? manifest_log_saved_end(own) : 0,
                                         .log_start_checkpoint = -1,
                                         .cleaner_checkpoint =
-                                            read_unsaved_mark(folder->path, &remainder->manifest.metadata),
+                                            read_unsaved_mark(folder->path, &remainder->manifest),
                                         .is_being_restored = true};
 
     return log_capture_folder(remainder->writer->settings->log_env, &opening, from_offset, ret);
@@ -265,6 +294,25 @@ static int64_t first_copied_offset(const struct manifest_log *earlier, const str
     return copied != NULL ? min_i64(offset, copied->copy.first_base) : offset;
 }
 
+/* An older stray may have the same partition, and then the better entry stays. The caller frees *entry. */
+static enum pst_status add_unsaved_log(struct bucket_manifest *manifest, struct manifest_log *entry)
+{
+    struct manifest_log *slot = NULL, other;
+
+    for (size_t i = 0; i < manifest->log_count; i++)
+        if (manifest->logs[i].partition == entry->partition)
+            slot = &manifest->logs[i];
+    if (slot != NULL && !manifest_log_outranks(entry, slot))
+        return PST_OK;
+    if (slot == NULL &&
+        (slot = bucket_manifest_add_log(manifest, &entry->topic_id, entry->partition)) == NULL)
+        return PST_NOMEM;
+    other = *slot;
+    *slot = *entry;
+    *entry = other;
+    return PST_OK;
+}
+
 /* Every replica saves its log, because the leader may have died just before the deletion. */
 static enum pst_status save_unsaved_folder(struct topic_remainder *remainder,
                                            const struct unsaved_folder *folder)
@@ -272,7 +320,7 @@ static enum pst_status save_unsaved_folder(struct topic_remainder *remainder,
     static const struct copy_list none;
     struct backup_writer *writer = remainder->writer;
     const char *name = strrchr(folder->path, '/') + 1, *dot = strrchr(name, '.');
-    struct manifest_log entry = {.topic_id = folder->topic_id, .leader_epoch = -1}, *added = NULL;
+    struct manifest_log entry = {.topic_id = folder->topic_id, .leader_epoch = -1};
     const struct manifest_log *own, *earlier, *copied;
     const struct peer_manifest *peer;
     struct log_capture capture;
@@ -297,14 +345,9 @@ static enum pst_status save_unsaved_folder(struct topic_remainder *remainder,
         status =
             enter_unsaved_log(remainder, &capture, copied != NULL ? &copied->copy : &none, earlier, &entry);
     log_capture_free(&capture);
-    if (status == PST_OK && entry.has_copy) {
-        added = bucket_manifest_add_log(&remainder->manifest, &entry.topic_id, entry.partition);
-        status = added != NULL ? PST_OK : PST_NOMEM;
-    }
-    if (added != NULL)
-        *added = entry;
-    else
-        manifest_log_free(&entry);
+    if (status == PST_OK && entry.has_copy)
+        status = add_unsaved_log(&remainder->manifest, &entry);
+    manifest_log_free(&entry);
     return status;
 }
 
@@ -313,7 +356,7 @@ static enum pst_status publish_remainder(struct topic_remainder *remainder, cons
     struct backup_writer *writer = remainder->writer;
     struct bucket_manifest *manifest = &remainder->manifest;
 
-    if (manifest->metadata.length == 0) /* the mark is damaged, but the last round may have the topic */
+    if (manifest->metadata.length == 0) /* no mark has it, but the last round may have the topic */
         buf_append_str(&manifest->metadata, buf_view(&writer->publisher.last.metadata));
     if (manifest->metadata.status != PST_OK || !bucket_manifest_add_topic(manifest, topic_id))
         return PST_NOMEM;
@@ -321,6 +364,14 @@ static enum pst_status publish_remainder(struct topic_remainder *remainder, cons
     return publisher_open(&writer->publisher, manifest, &writer->error);
 }
 
+static enum pst_status note_erased_flag(void *is_erased, const struct store_entry *entry)
+{
+    (void)entry;
+    *(bool *)is_erased = true;
+    return PST_OK;
+}
+
+/* The operator may have erased the topic while this broker was away, and its records must not return. */
 static enum pst_status save_deleted_topic(struct backup_round *round, struct unsaved_folder *folders,
                                           size_t count)
 {
@@ -329,14 +380,20 @@ static enum pst_status save_deleted_topic(struct backup_round *round, struct uns
     struct topic_remainder remainder = {writer,
                                         {.name.time_ms = round->manifest.name.time_ms,
                                          .header = round->manifest.header,
-                                         .metadata_offset = round->manifest.metadata_offset},
+                                         .metadata_offset = last->metadata_offset},
                                         {&writer->publisher, &writer->error, writer->uploaders}};
-    enum pst_status status =
-        packer_plan(&remainder.packer, last, last, &writer->lost_packs) ? PST_OK : PST_NOMEM;
+    struct tier_key flag =
+        bucket_topic_flag_key(writer->publisher.index.cluster_id, ERASED_FOLDER, &folders[0].topic_id);
+    bool is_erased = false;
+    const struct store_listing listing = {
+        .prefix = flag.text, .visit = note_erased_flag, .context = &is_erased};
+    enum pst_status status = packer_plan(&remainder.packer, last, last, &writer->lost_packs)
+                                 ? store_list(writer->publisher.index.store, &listing, &writer->error)
+                                 : PST_NOMEM;
 
     remainder.manifest.header.registered = (struct run_ids){0};
     buf_init(&remainder.manifest.metadata, BACKUP_OBJECT_BYTES_MAX);
-    for (size_t i = 0; i < count && status == PST_OK; i++) {
+    for (size_t i = 0; i < count && status == PST_OK && !is_erased; i++) {
         if (folders[i].status == PST_OK)
             folders[i].status = save_unsaved_folder(&remainder, &folders[i]);
         status = folders[i].status == PST_NOMEM ? PST_NOMEM : remainder.packer.status;
@@ -357,12 +414,34 @@ static int compare_unsaved_folders(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct uuid));
 }
 
+/* The metadata of an old copy lacks topics that were never deleted, so its strays stay untouched. */
+static bool may_have_missed_deletion(const struct backup_writer *writer)
+{
+    return !writer->has_saved_strays && writer->settings->logs != NULL &&
+           writer->registered_offset > writer->publisher.last.metadata_offset;
+}
+
+static bool is_due_for_saving(const struct backup_round *round, const struct unsaved_folder *folder)
+{
+    bool is_in_round = bucket_manifest_has_topic(&round->manifest, &folder->topic_id);
+
+    if (text_ends_with(folder->path,
+                       DELETED_DIR_SUFFIX)) /* a deletion after the cut waits for a later round */
+        return !is_in_round || round->writer->deleted_offset <= round->manifest.metadata_offset;
+    return folder->status == PST_OK && !is_in_round &&
+           bucket_manifest_has_topic(&round->writer->publisher.last, &folder->topic_id);
+}
+
 enum pst_status deleted_topics_save(struct backup_round *round)
 {
     struct unsaved_folders folders = list_unsaved_folders(round->settings);
-    enum pst_status status = folders.lacks_memory ? PST_NOMEM : PST_OK;
+    enum pst_status status;
     size_t count = 0;
 
+    for (unsigned i = 0;
+         may_have_missed_deletion(round->writer) && i < log_manager_dir_count(round->settings->logs); i++)
+        add_stray_folders(&folders, log_manager_dir(round->settings->logs, i));
+    status = folders.lacks_memory ? PST_NOMEM : PST_OK;
     for (size_t i = 0; i < folders.count; i++) {
         struct unsaved_folder folder = folders.at[i];
         bool is_stalled = log_dir_is_stalled(folder.dir);
@@ -370,11 +449,10 @@ enum pst_status deleted_topics_save(struct backup_round *round)
 
         if (!is_stalled)
             folder.status = partition_metadata_load(folder.path, &folder.topic_id, &reason);
-        if (is_stalled || (round->writer->deleted_offset > round->manifest.metadata_offset &&
-                           bucket_manifest_has_topic(&round->manifest, &folder.topic_id)))
-            free(folder.path); /* a later round takes it */
-        else
+        if (!is_stalled && is_due_for_saving(round, &folder))
             folders.at[count++] = folder;
+        else
+            free(folder.path);
     }
     folders.count = count;
     if (count > 0)
@@ -384,6 +462,7 @@ enum pst_status deleted_topics_save(struct backup_round *round)
             end++;
         status = save_deleted_topic(round, folders.at + first, end - first);
     }
+    round->writer->has_saved_strays |= status == PST_OK;
     free_unsaved_folders(&folders);
     return status;
 }

@@ -3,6 +3,7 @@
 #include "broker/services/backup/backup_writer.h"
 
 #include "broker/core/options/options.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/partition/partition_tier.h"
 #include "broker/services/backup/entry_reader.h"
@@ -36,8 +37,11 @@ static bool put_segment_again(struct backup_writer *writer, struct partition *pa
                               const struct tier_object *object)
 {
     struct store_error error;
-    struct log_upload upload;
-    bool is_put = partition_prepare_upload(partition, object->first_offset,
+    struct log_upload upload = {0};
+    struct log_summary summary;
+    bool is_put = partition_summarize_log(partition, &summary) &&
+                  summary.offsets.local_start <= object->first_offset &&
+                  partition_prepare_upload(partition, object->first_offset,
                                            writer->settings->options->tier_chunk_bytes, &upload) == PST_OK;
     const struct store_body body = {.fd = upload.fd,
                                     .file_bytes = upload.object.log_bytes,
@@ -66,30 +70,51 @@ bool backup_replace_segment(struct backup_writer *writer, struct partition *part
     return false;
 }
 
-static enum pst_status compare_stored_crc(struct store *store, struct bucket_range range,
-                                          struct store_error *error)
+static int64_t bytes_per_audit(const struct backup_writer *writer)
 {
-    return bucket_read_range(store, &range, (struct store_download){.fd = -1, .is_unmetered = true}, error);
+    return text_starts_with(store_url(writer->publisher.index.store), "file:") ? DIRECTORY_BYTES_PER_AUDIT
+                                                                               : S3_BYTES_PER_AUDIT;
 }
 
-static enum pst_status read_whole_segment(struct store *store, struct tier_key key,
-                                          const struct tier_object *object, struct store_error *error)
+static bool may_read_more(const struct spot_check *check)
+{
+    return check->left_bytes > 0 && clock_monotonic_us(&real_clock) < check->deadline_us;
+}
+
+static enum pst_status compare_stored_crc(struct backup_writer *writer, struct bucket_range range,
+                                          struct store_error *error)
+{
+    writer->spot_check.left_bytes -= max_i64(range.size_bytes, REQUEST_BYTES);
+    return bucket_read_range(writer->publisher.index.store, &range,
+                             (struct store_download){.fd = -1, .is_unmetered = true}, error);
+}
+
+/* Reads at least one chunk from *chunk on, and advances it. Returns PST_AGAIN if the audit ends before the
+ * segment. */
+static enum pst_status read_segment_chunks(struct backup_writer *writer, struct tier_key key,
+                                           const struct tier_object *object, unsigned *chunk,
+                                           struct store_error *error)
 {
     struct tier_tail tail;
-    enum pst_status status = bucket_read_tail(store, key.text, object, &tail, error);
+    enum pst_status status = bucket_read_tail(writer->publisher.index.store, key.text, object, &tail, error);
 
-    for (unsigned i = 0; status == PST_OK && i < tail.chunk_count; i++)
-        status = compare_stored_crc(store,
-                                    (struct bucket_range){key, tail.chunks[i].position,
-                                                          tail.chunks[i].size_bytes, tail.chunks[i].crc},
-                                    error);
+    writer->spot_check.left_bytes -= REQUEST_BYTES;
+    while (status == PST_OK && *chunk < tail.chunk_count) {
+        status =
+            compare_stored_crc(writer,
+                               (struct bucket_range){key, tail.chunks[*chunk].position,
+                                                     tail.chunks[*chunk].size_bytes, tail.chunks[*chunk].crc},
+                               error);
+        if (status == PST_OK && ++*chunk < tail.chunk_count && !may_read_more(&writer->spot_check))
+            status = PST_AGAIN;
+    }
     tier_tail_free(&tail);
     return status;
 }
 
-/* This and the next return false if the store fails. The rounds report that. */
+/* Returns false if the next audit must go on with this segment. The rounds report a store that fails. */
 static bool check_stored_segment(struct backup_writer *writer, const struct manifest_log *log,
-                                 const struct tier_object *object)
+                                 const struct tier_object *object, unsigned *chunk)
 {
     struct spot_check *check = &writer->spot_check;
     enum pst_status status = PST_OK;
@@ -99,44 +124,45 @@ static bool check_stored_segment(struct backup_writer *writer, const struct mani
     if (partition_table_find_by_id(writer->settings->partition_table, &log->topic_id, log->partition,
                                    &partition) != PST_OK)
         return true;
-    if (partition_is_led(partition)) {
-        check->credit_bytes -= max_i64(object->size_bytes, REQUEST_BYTES);
-        status = read_whole_segment(writer->publisher.index.store, remote_log_key(partition->remote, object),
-                                    object, &error);
-    }
+    if (partition_is_led(partition))
+        status =
+            read_segment_chunks(writer, remote_log_key(partition->remote, object), object, chunk, &error);
     /* The listings take care of a missing segment. */
     if (status != PST_NOT_FOUND && is_unreadable(status, &error) &&
         !backup_replace_segment(writer, partition, object, error.text)) {
         check->damaged_log = (struct manifest_log){.topic_id = log->topic_id, .partition = log->partition};
         check->damaged = *object;
+        check->damaged_chunk = *chunk;
     }
     partition_unref(partition);
-    return status == PST_OK || is_unreadable(status, &error);
+    if (status != PST_OK && status != PST_AGAIN && !is_unreadable(status, &error))
+        check->left_bytes = 0;
+    return status != PST_AGAIN;
 }
 
-static bool check_stored_part(struct backup_writer *writer, const struct copy_part *part, bool *is_intact)
+/* A part has one CRC, so one that is larger than an audit's share is left to penstock bucket verify. */
+static void check_stored_part(struct backup_writer *writer, const struct copy_part *part, bool *is_intact)
 {
-    const struct manifest_index *index = &writer->publisher.index;
     struct store_error error;
     enum pst_status status;
 
-    if (run_ids_has(&writer->lost_packs, part->pack))
-        return true;
-    writer->spot_check.credit_bytes -= max_i64(part->object.size_bytes, REQUEST_BYTES);
-    status = compare_stored_crc(index->store,
-                                (struct bucket_range){bucket_pack_key(index->cluster_id, part->pack),
-                                                      part->pack_position, part->object.size_bytes,
-                                                      part->object.crc},
-                                &error);
-    if (!is_unreadable(status, &error))
-        return status == PST_OK;
-    report_replaced(error.text);
-    *is_intact = false;
-    return run_ids_add(&writer->lost_packs, part->pack);
+    if (run_ids_has(&writer->lost_packs, part->pack) || part->object.size_bytes > bytes_per_audit(writer))
+        return;
+    status = compare_stored_crc(
+        writer,
+        (struct bucket_range){bucket_pack_key(writer->publisher.index.cluster_id, part->pack),
+                              part->pack_position, part->object.size_bytes, part->object.crc},
+        &error);
+    if (is_unreadable(status, &error) && run_ids_add(&writer->lost_packs, part->pack)) {
+        report_replaced(error.text);
+        *is_intact = false;
+    } else if (status != PST_OK) {
+        writer->spot_check.left_bytes = 0;
+    }
 }
 
 /* A segment that could not be replaced stays in the status, so each audit begins with it. */
-static bool check_damaged_segment(struct backup_writer *writer)
+static void check_damaged_segment(struct backup_writer *writer)
 {
     struct spot_check *check = &writer->spot_check;
     const struct tier_object object = check->damaged;
@@ -144,18 +170,15 @@ static bool check_damaged_segment(struct backup_writer *writer)
         &writer->publisher.last, &check->damaged_log.topic_id, check->damaged_log.partition);
 
     check->damaged_log.topic_id = (struct uuid){0};
-    return log == NULL || object.next_offset <= log->start_offset ||
-           check_stored_segment(writer, log, &object);
+    if (log != NULL && object.next_offset > log->start_offset)
+        (void)check_stored_segment(writer, log, &object, &check->damaged_chunk);
 }
 
 void backup_spot_check(struct backup_writer *writer, bool *is_intact)
 {
     const struct bucket_manifest *last = &writer->publisher.last;
     struct spot_check *check = &writer->spot_check;
-    bool is_directory = text_starts_with(store_url(writer->publisher.index.store), "file:");
-    int64_t deadline_us = clock_monotonic_us(&real_clock) + SPOT_CHECK_US;
     size_t left = 0;
-    bool works;
 
     for (size_t i = 0; i < last->log_count; i++)
         left += last->logs[i].object_count + manifest_log_part_count(&last->logs[i]);
@@ -166,21 +189,23 @@ void backup_spot_check(struct backup_writer *writer, bool *is_intact)
             (size_t)(writer->publisher.run >> 32) %
             (last->logs[check->log].object_count + manifest_log_part_count(&last->logs[check->log]) + 1);
     }
-    check->credit_bytes =
-        min_i64(check->credit_bytes, 0) + (is_directory ? DIRECTORY_BYTES_PER_AUDIT : S3_BYTES_PER_AUDIT);
-    for (works = check_damaged_segment(writer); works && left > 0 && check->credit_bytes > 0;) {
+    check->left_bytes = bytes_per_audit(writer);
+    check->deadline_us = clock_monotonic_us(&real_clock) + SPOT_CHECK_US;
+    check_damaged_segment(writer);
+    while (left > 0 && may_read_more(check)) {
         const struct manifest_log *log = &last->logs[check->log % last->log_count];
-        size_t item = check->item++;
 
-        if (item >= log->object_count + manifest_log_part_count(log)) {
+        if (check->item >= log->object_count + manifest_log_part_count(log)) {
             check->log++;
-            check->item = 0;
+            check->item = check->chunk = 0;
             continue;
         }
+        if (check->item >= log->object_count)
+            check_stored_part(writer, manifest_log_part(log, check->item - log->object_count), is_intact);
+        else if (!check_stored_segment(writer, log, &log->objects[check->item], &check->chunk))
+            return;
+        check->item++;
+        check->chunk = 0;
         left--;
-        works = item < log->object_count
-                    ? check_stored_segment(writer, log, &log->objects[item])
-                    : check_stored_part(writer, manifest_log_part(log, item - log->object_count), is_intact);
-        works &= clock_monotonic_us(&real_clock) < deadline_us;
     }
 }

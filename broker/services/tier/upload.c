@@ -44,7 +44,8 @@ static enum pst_status avoid_rival_objects(struct tier_task *task, struct str ta
         enum pst_status status =
             store_get(task->tier->env.store, remote_log_key(&task->remote, object).text, &end, error);
 
-        if (status == PST_NOT_FOUND || status == PST_OUT_OF_RANGE)
+        /* S3 may deny the read of an absent key if the access key may list only a part of the bucket. */
+        if (status == PST_NOT_FOUND || status == PST_OUT_OF_RANGE || status == PST_DENIED)
             return PST_OK;
         if (status != PST_OK || end.crc == own_crc)
             return status;

@@ -335,6 +335,8 @@ struct manifest_name *bucket_list_rounds(const struct bucket_contents *bucket, c
 struct found_topic {
     struct uuid id; /* zero: the manifest lacks the topic */
     bool has_records;
+    bool is_round; /* otherwise the manifest has only the deleted topic's last records */
+    int64_t metadata_offset;
 };
 
 struct topic_search {
@@ -358,7 +360,9 @@ static enum pst_status search_one_round(void *arg, size_t index, struct store_er
     if (image != NULL)
         topic = metadata_topic_find(image, str_of(search->topic));
     if (topic != NULL && bucket_manifest_has_topic(&manifest, &topic->id))
-        search->found[index].id = topic->id;
+        search->found[index] = (struct found_topic){.id = topic->id,
+                                                    .is_round = !manifest.header.is_empty,
+                                                    .metadata_offset = manifest.metadata_offset};
     search->found[index].has_records = /* a queue's topics belong together, even if one is empty */
         topic != NULL &&
         !str_is_null(extra_config_stored(image, EXTRA_TOPIC_QUEUE, metadata_topic_name(topic)));
@@ -452,19 +456,23 @@ static bool require_later_rounds(const struct topic_search *search, const struct
 }
 
 /* A client may have created the topic again, and the operator may have deleted that empty one. So this
- * returns the last deleted topic that has had a record, otherwise the last one, or NULL. */
+ * returns the last deleted topic that has had a record, otherwise the last one, or NULL. A broker may save a
+ * topic's last records long after the deletion, so among such manifests the metadata's offset gives the
+ * order. */
 static const struct uuid *choose_deleted_topic(const struct topic_search *search)
 {
-    const struct uuid *chosen = NULL;
+    const struct found_topic *chosen = NULL;
 
     for (const struct found_topic *found = search->found; found < search->found + search->count; found++) {
         if (uuid_is_zero(&found->id) || !bucket_wants_topic_id(search->bucket, &found->id))
             continue;
-        if (found->has_records)
-            return &found->id;
-        chosen = chosen != NULL ? chosen : &found->id;
+        if (chosen == NULL || (found->has_records &&
+                               (!chosen->has_records || found->metadata_offset > chosen->metadata_offset)))
+            chosen = found;
+        if (chosen->has_records && found->is_round && uuid_equal(&found->id, &chosen->id))
+            break;
     }
-    return chosen;
+    return chosen != NULL ? &chosen->id : NULL;
 }
 
 /* Brokers learn of a deletion at different times, so each gives its own last round with the topic, and the

@@ -1,13 +1,16 @@
 """The backup finds and replaces damage by itself, and stays one history through a move of the metadata or a downgrade."""
+import itertools
 import os
+import time
 from pathlib import Path
 
 from tests.harness.admin import create
+from tests.harness.batches import batch
 from tests.harness.copying import NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.penstock import run, wait_for
 from tests.harness.releases import OLDER_RELEASE, build_commit
 from tests.harness.restoring import flipped
-from tests.harness.stores import S3Mock
+from tests.harness.stores import KEY_CHECK, S3Mock
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS
 
 
@@ -51,6 +54,62 @@ def test_archived_objects_are_uploaded_again():
     segments, packs = store.count("PUT", ".seg"), store.count("PUT", "/packs/")
     broker.start()
     wait_for(lambda: store.count("PUT", ".seg") > segments and store.count("PUT", "/packs/") > packs, "the uploads")
+    broker.kill()
+    store.stop()
+
+
+def test_an_audit_reads_a_large_segment_in_several_steps():
+    def read_bytes():
+        ranges = [request.headers["range"].removeprefix("bytes=").split("-") for request in store.requests
+                  if request.method == "GET" and request.key.endswith(".seg")]
+        return sum(int(last) + 1 - int(first) for first, last in ranges)
+
+    store = S3Mock()
+    broker = CopyingBroker("large", [*store.settings(), SELDOM, WEEK, "penstock.tier.chunk.bytes=4194304"],
+                           faults=True, environment=store.environment()).start()
+    create(broker.client(), "t", {"segment.bytes": "80500000"})
+    client, record = broker.client(), batch([bytes(1000000)])
+    assert all(client.produce("t", record)[0] == 0 for _ in range(81))
+    broker.wait_for_offset("t", EARLIEST_PENDING, 80)
+    broker.stop_completely()
+    (key,) = [key for key in store.objects if key.endswith(".seg")]
+    store.objects[key] = flipped(79000000)(store.objects[key])
+    store.requests.clear()
+    broker.start()
+    wait_for(lambda: broker.backup_age() == 0, "the round that follows the audit")
+    assert read_bytes() < 70 << 20
+    shifts = itertools.cycle([7 * 3600000] * 50 + [0] * 50)  # each jump makes an audit due
+    wait_for(lambda: broker.shift_clock(next(shifts)) or store.count("PUT", ".seg"), "a later audit finds the damage", 120)
+    broker.kill()
+    store.stop()
+
+
+def test_an_upload_checks_its_key_once_and_needs_no_answer():
+    """S3 may deny the read of an absent key if the access key may list only a part of the bucket."""
+    store = S3Mock()
+    store.fail((403, "AccessDenied"), KEY_CHECK)
+    broker = CopyingBroker("checking", [*store.settings(), SELDOM, WEEK], environment=store.environment()).start()
+    create(broker.client(), "plain", SMALL_SEGMENTS)
+    broker.fill("plain", 10)
+    broker.wait_for_offset("plain", EARLIEST_PENDING, 8)
+    assert store.count(KEY_CHECK) == store.count("PUT", ".seg") == 2
+    broker.kill()
+    store.stop()
+
+
+def test_an_upload_spares_the_segment_of_a_clone_that_it_has_not_seen():
+    def be_first(method, key):
+        if method == KEY_CHECK and not taken:
+            taken.append(key)
+            store.objects[key], store.modified[key] = bytes(10000), time.time()
+
+    taken = []
+    store = S3Mock(be_first)
+    broker = CopyingBroker("second", [*store.settings(), SELDOM, WEEK], environment=store.environment()).start()
+    create(broker.client(), "plain", SMALL_SEGMENTS)
+    broker.fill("plain", 6)
+    broker.wait_for_offset("plain", EARLIEST_PENDING, 4)
+    assert store.objects[taken[0]] == bytes(10000) and store.count("PUT", ".seg") == 1
     broker.kill()
     store.stop()
 
@@ -127,5 +186,7 @@ def test_a_store_that_hangs_does_not_hold_up_the_stop():
 
 
 run(test_damaged_objects_are_uploaded_again, test_archived_objects_are_uploaded_again, test_damage_on_the_disk_starts_the_repair_and_the_backup_goes_on,
-    test_the_files_of_the_bucket_move_with_the_metadata, test_a_downgrade_leaves_one_history,
-    test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind, test_a_store_that_hangs_does_not_hold_up_the_stop)
+    test_an_audit_reads_a_large_segment_in_several_steps, test_an_upload_checks_its_key_once_and_needs_no_answer,
+    test_an_upload_spares_the_segment_of_a_clone_that_it_has_not_seen, test_the_files_of_the_bucket_move_with_the_metadata,
+    test_a_downgrade_leaves_one_history, test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind,
+    test_a_store_that_hangs_does_not_hold_up_the_stop)

@@ -1,11 +1,17 @@
 """What was acknowledged before a topic's deletion reaches the bucket before the topic's folders go."""
 import glob
 import os
+import shutil
+import subprocess
 from pathlib import Path
 
-from tests.harness.admin import TOPIC, create, own_settings
+from tests.harness.admin import TOPIC, alter, create, own_settings
+from tests.harness.batches import batch
+from tests.harness.copying import COMPACTED
 from tests.harness.penstock import run, wait_for
+from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, flipped
+from tests.harness.share_client import ACCEPT, Member, topic_id
 from tests.harness.tiering import EARLIEST_LOCAL
 
 SELDOM = [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=3600000"]
@@ -113,6 +119,131 @@ def test_a_folder_that_cannot_be_marked_goes_with_a_warning():
     broker.kill()
 
 
+def test_a_folder_that_a_crash_has_left_unmarked_is_saved_too():
+    broker = BackedUpBroker("missed", SELDOM).start()
+    create(broker.client(), "t", partitions=2)
+    broker.stop()
+    broker.start()
+    take_store_away(broker)
+    wanted = broker.fill("t", 1)
+    broker.kill()
+    shutil.copytree(broker.dir + "/t-0", broker.dir + "/t-0.%s-stray" % ("0" * 32))  # as an earlier reassignment leaves it
+    wanted += broker.start().fill("t", 2)
+    broker.fill("t", 2, partition=1)
+    assert broker.client().delete_topic("t") == 0
+    wait_for(lambda: len(deleted_folders(broker)) == 2, "the renames")
+    broker.kill()
+    (folder,) = glob.glob(broker.dir + "/t-0.*-delete")
+    for mark in Path(folder).glob(".topic.*"):
+        mark.unlink()
+    os.rename(folder, broker.dir + "/t-0")
+    bring_store_back(broker)
+    wait_until_saved(broker.start())
+    broker.undelete("t")
+    assert (broker.values("t"), broker.offset("t", -1, 1)) == (wanted, 2)
+    assert len(glob.glob(broker.dir + "/t-0.*-stray")) == 2
+    broker.kill()
+
+
+def test_the_last_of_several_deleted_topics_comes_back():
+    broker = BackedUpBroker("several", SELDOM).start()
+    wait_for(lambda: len(broker.manifests()) >= 2, "the first round")
+    take_store_away(broker)
+    for number in range(8):
+        create(broker.client(), "t")
+        wanted = broker.fill("t", 1, tag=b"%d-" % number)
+        assert broker.client().delete_topic("t") == 0
+    bring_store_back(broker)
+    wait_until_saved(broker)
+    broker.undelete("t")
+    assert broker.values("t") == wanted
+    broker.kill()
+
+
+def test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure():
+    broker = BackedUpBroker("late", SELDOM).start()
+    for topic in "t", "people":
+        create(broker.client(), topic)
+    broker.stop()
+    broker.start()
+    take_store_away(broker)
+    for topic, tag in ("t", b"old"), ("people", b"private"):
+        broker.fill(topic, 1, tag=tag)
+        assert broker.client().delete_topic(topic) == 0
+    wait_for(lambda: len(deleted_folders(broker)) == 2, "the renames")
+    broker.kill()
+    for folder in deleted_folders(broker):  # as on a replica that is cut off from the store for longer
+        shutil.copytree(folder, os.path.join(broker.dir + ".late", os.path.basename(folder)))
+    bring_store_back(broker)
+    wait_until_saved(broker.start())
+    create(broker.client(), "t")
+    wanted = broker.fill("t", 1, tag=b"new")
+    assert broker.client().delete_topic("t") == 0
+    wait_for(lambda: not deleted_folders(broker), "the folder goes")
+    broker.stop()
+    broker.look("erase", "people", "--execute")
+    shutil.copytree(broker.dir + ".late", broker.dir, dirs_exist_ok=True)
+    wait_until_saved(broker.start())
+    broker.undelete("t")
+    assert broker.values("t") == wanted
+    broker.stop()
+    assert not any(b"private" in content for content in broker.bucket_files().values())
+
+
+def test_positions_and_job_states_outlast_compaction_during_an_outage():
+    broker = BackedUpBroker("held", [*SELDOM, "log.cleaner.backoff.ms=20", "log.cleaner.min.cleanable.ratio=0.01",
+                                     "log.cleaner.dedupe.buffer.size=1048576", "share.coordinator.state.topic.prune.interval.ms=20"]).start()
+    broker.cli("queues", "create", "mail")
+    create(broker.client(), "witness", COMPACTED)
+    assert alter(broker.client(), TOPIC, "__consumer_offsets", {"internal.segment.bytes": "2000"})[0] == 0
+    broker.stop()
+    broker.start()
+    take_store_away(broker)
+    broker.cli("produce", "-t", "mail", "-X", "linger.ms=1000", stdin="first\nfinished\nlast\n")
+    worker = Member(broker.client(), "mail", [(topic_id(broker.client(), "mail"), 0)])
+    assert len(worker.take()) == 3 and worker.ack((1, 1, ACCEPT)) == 0
+    worker.close()
+    groups = broker.groups()
+    assert groups.commit("billing", {("mail", 0): 2}) == 0
+    broker.cli("queues", "delete", "mail")
+    broker.wait_for_event(" backup.failed ")
+    for _ in range(2):  # the cleaner has had its chance with the other logs
+        assert all(groups.commit("other", {("witness", 0): offset}) == 0 for offset in range(40))
+        assert all(broker.client().produce("witness", batch([bytes(1000)], keys=[b"k"]))[0] == 0 for _ in range(12))
+        wait_for(lambda: len(broker.batches("witness")) < 8, "a compaction")
+    bring_store_back(broker)
+    wait_until_saved(broker)
+    broker.undelete("mail")
+    assert broker.positions("billing") == {("mail", 0): 2} and broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
+    wait_for(lambda: len(broker.batches("__consumer_offsets")) < 60, "the compaction goes on")
+    broker.kill()
+
+
+def test_the_previous_release_goes_on_with_such_a_bucket():
+    broker = BackedUpBroker("back", SELDOM).start()
+    for topic in "stays", "goes":
+        create(broker.client(), topic)
+        wanted = broker.fill(topic, 3)
+    assert broker.client().delete_topic("goes") == 0
+    wait_until_saved(broker)
+    broker.stop()
+    old = build_commit(PREVIOUS_RELEASE, PROGRAMS)
+    broker.program = os.path.join(old, "penstockd")
+    wanted += broker.start().fill("stays", 1)
+    broker.stop()
+    assert broker.has_logged("backup.complete") and not broker.has_logged("tier.rival")
+    broker.lose_disk()
+    subprocess.run([os.path.join(old, "penstock"), "restore", broker.url, broker.dir], check=True, capture_output=True)
+    broker.program = "penstockd"
+    assert broker.start().values("stays") == wanted
+    broker.undelete("goes")
+    assert broker.values("goes") == wanted[:3]
+    broker.kill()
+
+
 run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_has_seen_survives_an_outage_and_a_kill,
     test_a_damaged_mark_costs_no_record, test_a_folder_goes_once_the_backup_is_off_and_stays_if_it_cannot_be_read,
-    test_a_folder_that_cannot_be_marked_goes_with_a_warning)
+    test_a_folder_that_cannot_be_marked_goes_with_a_warning, test_a_folder_that_a_crash_has_left_unmarked_is_saved_too,
+    test_the_last_of_several_deleted_topics_comes_back, test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure,
+    test_positions_and_job_states_outlast_compaction_during_an_outage,
+    test_the_previous_release_goes_on_with_such_a_bucket)

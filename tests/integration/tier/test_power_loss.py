@@ -22,6 +22,7 @@ from tests.harness.file_systems import Unavailable, enter_mount_namespace
 from tests.harness.metrics import scrape
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
+from tests.harness.stores import HELD, S3Mock
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, LATEST, SMALL_SEGMENTS, listed_offset
 from tests.harness.transactions import AGAIN, Producer, fetch, read_committed
 
@@ -283,24 +284,27 @@ def a_repair_survives_at_each_step() -> None:
 
 
 def a_deleted_topic_survives_a_power_cut_and_leaves_a_full_disk():
-    broker = BackedUpBroker("deleting", [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=600000"])
+    """The store hangs, so no round fails."""
+    store = S3Mock()
+    broker = BackedUpBroker("deleting", [*store.settings(), *KEEP_ROUNDS, "penstock.tier.request.timeout.ms=600000"], environment=store.environment())
     broker.dir = os.path.join(DATA.disk.path, "deleting")
     broker.start()
-    wait_for(lambda: len(broker.manifests()) >= 2, "the first round")
-    os.rename(broker.bucket, broker.bucket + ".away")
+    wait_for(lambda: store.count("PUT", "/manifests/") >= 2, "the first round")
+    store.fail(HELD)
     create(broker.client(), "t", {"flush.messages": "1"})
     broker.fill("t", 3)
     assert broker.client().delete_topic("t") == 0
     DATA.cut_power()
     broker.kill()
     DATA.restore_power(random.Random(SEED))
-    broker.start().wait_for_event(" backup.failed ")
+    broker.start()
     assert len(list(Path(broker.dir).glob("t-0.*-delete/.topic.unsaved"))) == 1
     DATA.fill()
     wait_for(lambda: not list(Path(broker.dir).glob("*-delete")), "the folder goes")
     assert broker.has_logged("backup.deleted.unsaved")
     DATA.free()
     broker.kill()
+    store.stop()
 
 
 run(no_synced_or_uploaded_record_is_lost, a_backup_and_its_restore_survive_too, a_restore_survives_in_its_middle_and_at_its_end,
