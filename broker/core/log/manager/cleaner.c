@@ -15,17 +15,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CHECK_TURNS 4u   /* see log_manager_hold */
-#define SAVE_MS     1000 /* between writes of the checkpoint, while more logs wait */
+#define TURN_MS                                                                                              \
+    3750 /* a check takes one turn of idle logs (log_visits.h) for each such time since the last */
+#define SAVE_MS  1000 /* between writes of the checkpoint, while more logs wait */
 
-#define LOAD_MIN    0.01
-#define LOAD_MAX    0.99
+#define LOAD_MIN 0.01
+#define LOAD_MAX 0.99
 
 struct cleaner_thread {
     struct worker_job job;
     struct cleaner *cleaner;
-    bool busy;     /* cleaner's mutex */
-    size_t cursor; /* see log_manager_hold */
+    bool busy;          /* cleaner's mutex */
+    size_t cursor;      /* see log_manager_hold */
+    int64_t checked_ms; /* monotonic */
 };
 
 struct cleaner {
@@ -205,11 +207,14 @@ static unsigned list_dirty_logs(struct cleaner_thread *thread, struct log_queue 
 {
     struct cleaner *cleaner = thread->cleaner;
     struct log_manager *manager = cleaner->manager;
+    int64_t now_ms = cleaner_now_ms(cleaner);
+    unsigned turns = (unsigned)clamp_i64((now_ms - thread->checked_ms) / TURN_MS, 1, INT16_MAX);
     size_t count;
-    struct manager_log **entries = log_manager_hold(manager, -1, &thread->cursor, CHECK_TURNS, &count);
+    struct manager_log **entries = log_manager_hold(manager, -1, &thread->cursor, turns, &count);
     struct dirty_log *dirty = malloc((count + 1) * sizeof *dirty);
     unsigned dirty_count = 0;
 
+    thread->checked_ms = now_ms;
     for (size_t i = 0; i < count; i++) {
         struct log_dirty_range range;
 
@@ -472,7 +477,7 @@ enum pst_status cleaner_new(struct log_manager *manager, const struct cleaner_se
     monotonic_cond_init(&cleaner->stopped);
     cleaner->last_ms = cleaner_now_ms(cleaner);
     for (unsigned i = 0; i < CLEANER_THREADS_MAX; i++)
-        cleaner->threads[i].cleaner = cleaner;
+        cleaner->threads[i] = (struct cleaner_thread){.cleaner = cleaner, .checked_ms = cleaner->last_ms};
     cleaner_set(cleaner, settings);
     *ret = cleaner;
     return PST_OK;

@@ -229,6 +229,18 @@ static void one_check_of_the_cleaner_serves_many_rounds(void **state)
         assert_int_equal(checkpointed(CHECKPOINT_CLEANER_FILE, "t", i), 2);
 }
 
+/* Otherwise a long back-off, or long rounds, would delay max.compaction.lag.ms many times over. */
+static void a_late_check_of_the_cleaner_visits_more_idle_logs(void **state)
+{
+    uint64_t before = manager->visit_count;
+
+    (void)state;
+    manual_clock_advance_ms(&fixture.clock, 3600000);
+    cleaner_tick(manager->cleaner);
+    cleaner_settle(manager->cleaner);
+    assert_int_equal(manager->visit_count - before, LOG_COUNT);
+}
+
 static void the_scrub_lists_the_logs_once_for_several_steps(void **state)
 {
     struct log_config config = fixture.config;
@@ -262,6 +274,7 @@ int main(void)
         TEST(the_turns_reach_every_idle_log),
         TEST(only_a_topic_of_the_same_name_waits_for_the_checkpoints),
         TEST(one_check_of_the_cleaner_serves_many_rounds),
+        TEST(a_late_check_of_the_cleaner_visits_more_idle_logs),
         TEST(the_scrub_lists_the_logs_once_for_several_steps),
     };
 
