@@ -37,6 +37,33 @@ def only_a_sole_replica_gets_a_gap() -> None:
         "alone-0 first_offset=2 end_offset=5 cause=end_missing", "gone-0 first_offset=0 end_offset=5 cause=folder_missing"]
 
 
+def a_topic_that_was_created_again_has_lost_nothing() -> None:
+    """The files become those of a broker that was killed before it removed the old folder of "kept", and after that of "removed"."""
+    names = "kept", "removed"
+    for name in names:
+        routes.create(name, [[1]])
+        assert produce(name, RECORD) == 0
+    checkpoint = Path(first.dir, "replication-offset-checkpoint")
+    eventually(lambda: all("%s 0 1\n" % name in checkpoint.read_text() for name in names))
+    old_files = {path: path.read_bytes() for path in (checkpoint, Path(first.dir, "kept-0", "partition.metadata"))}
+    for name in names:
+        assert routes.to(1).delete_topic(name) == 0
+        routes.create(name, [[1]])
+        eventually(lambda name=name: routes.to(1).list_offset(name, -1) == (0, -1, 0))
+    first.kill()
+    for path in Path(first.dir, "kept-0"), Path(first.dir, "removed-0"):
+        shutil.rmtree(path)
+    Path(first.dir, "recovery-point-offset-checkpoint").unlink()
+    Path(first.dir, "kept-0").mkdir()
+    for path, content in old_files.items():
+        path.write_bytes(content)
+    first.start()
+    routes.forget()
+    assert [produce(name, RECORD) for name in names] == [0, 0]
+    reports = [line for line in first.text().splitlines() if " log.loss " in line or " partition.lost " in line]
+    assert not [line for line in reports for name in names if "=" + name in line], reports
+
+
 def a_new_replica_copies_the_gap() -> None:
     topics = [{"name": "alone", "partitions": [{"partitionIndex": 0, "replicas": [1, 2]}]}]
     assert routes.ask(1, "AlterPartitionReassignments", 0, {"timeoutMs": 10000, "topics": topics})["errorCode"] == 0
@@ -51,4 +78,4 @@ with Cluster() as cluster:
     first = cluster.add(1, ["replica.high.watermark.checkpoint.interval.ms=50"]).start()
     cluster.add(2).start()
     routes = Routes(cluster)
-    run(only_a_sole_replica_gets_a_gap, a_new_replica_copies_the_gap)
+    run(only_a_sole_replica_gets_a_gap, a_topic_that_was_created_again_has_lost_nothing, a_new_replica_copies_the_gap)

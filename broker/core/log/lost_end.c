@@ -88,6 +88,11 @@ void log_check_end(struct log *log, const struct log_opening *opening, int64_t n
     }
 }
 
+void log_presume_new(struct log *log)
+{
+    log->end.has_lost_folder = false;
+}
+
 void log_note_lost_segments(struct log *log, struct log_opening *opening, int64_t last_offset)
 {
     /* After a clean stop, the checkpoints say whether the last segment had any record. */

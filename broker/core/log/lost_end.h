@@ -26,6 +26,9 @@ struct record_batch_info;
 void log_note_reached(struct log *log, int64_t offset);
 /* Recovery calls this once the log has its end, with the highest offset that the folder's files name. */
 void log_check_end(struct log *log, const struct log_opening *opening, int64_t named_offset);
+/* Declares that a missing folder has probably never existed. The log then reports a loss only if a group or
+ * the backup shows one. Call it before the log is shared. */
+void log_presume_new(struct log *log);
 
 /* These four run on any thread, and never block. */
 bool log_is_short(const struct log *log);

@@ -26,6 +26,7 @@ def the_next_start_finishes_the_deletion():
         broker.start()
         wait_for(lambda: not list(Path(broker.dir).glob("orders-0.*")), "the removal of the old folder")
         assert os.path.isdir(broker.dir + "/orders-0") == is_created_again
+    assert " partition.lost " not in broker.text()
     assert broker.client().read_all("orders") == [] and "all is well" in broker.cli("cluster", "status")
     assert broker.client().produce("orders", batch([b"new"])) == (0, 0) and broker.restart().client().read_all("orders") == [b"new"]
     broker.stop()

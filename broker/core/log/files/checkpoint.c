@@ -12,15 +12,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A topic name has at most 249 characters, a partition 10, an offset 19. */
-#define LINE_BYTES_MAX  (249u + 1u + 10u + 1u + 19u + 1u)
-#define FILE_BYTES_MAX  ((size_t)CHECKPOINT_COUNT_MAX * LINE_BYTES_MAX)
-#define CRC_ENTRY_NAME  "#crc32c"
-#define CRC_ENTRY_START CRC_ENTRY_NAME " 00 "
+/* A topic name has at most 249 characters, a partition 10, an offset 19, a tag 8. */
+#define LINE_BYTES_MAX   (249u + 1u + 10u + 1u + 19u + 1u + 8u)
+#define FILE_BYTES_MAX   ((size_t)CHECKPOINT_COUNT_MAX * LINE_BYTES_MAX)
+#define CRC_ENTRY_NAME   "#crc32c"
+#define CRC_ENTRY_START  CRC_ENTRY_NAME " 00 "
+#define TAGS_ENTRY_START "#topic-tags="
+#define TAG_DIGITS       8u
 
 struct stored_entry {
-    size_t topic_at; /* position in `names` */
+    uint32_t topic_at; /* position in `names` */
     uint32_t topic_length;
+    uint32_t topic_tag;
     int32_t partition;
     int64_t offset;
 };
@@ -31,7 +34,13 @@ struct offset_checkpoint {
     unsigned count;
     size_t capacity;
     struct buf names;
+    bool has_tags;
 };
+
+uint32_t offset_checkpoint_tag_of(const struct uuid *topic_id)
+{
+    return uuid_is_zero(topic_id) ? 0 : crc32c(0, topic_id->bytes, sizeof topic_id->bytes);
+}
 
 struct offset_checkpoint *offset_checkpoint_new(void)
 {
@@ -69,24 +78,31 @@ struct offset_checkpoint_entry offset_checkpoint_entry(const struct offset_check
     const struct stored_entry *entry = &checkpoint->entries[index];
 
     return (struct offset_checkpoint_entry){checkpoint_topic(checkpoint, entry), entry->partition,
-                                            entry->offset};
+                                            entry->offset, entry->topic_tag};
 }
 
 enum pst_status offset_checkpoint_add(struct offset_checkpoint *checkpoint, struct str topic,
                                       int32_t partition, int64_t offset)
 {
-    struct stored_entry *entry;
+    return offset_checkpoint_add_entry(checkpoint,
+                                       (struct offset_checkpoint_entry){topic, partition, offset, 0});
+}
 
+enum pst_status offset_checkpoint_add_entry(struct offset_checkpoint *checkpoint,
+                                            struct offset_checkpoint_entry entry)
+{
     if (checkpoint->count == CHECKPOINT_COUNT_MAX)
         return PST_FULL;
     if (!ARRAY_RESERVE(checkpoint->entries, checkpoint->capacity, checkpoint->count + 1))
         return PST_NOMEM;
-    entry = &checkpoint->entries[checkpoint->count];
-    *entry = (struct stored_entry){checkpoint->names.length, (uint32_t)topic.length, partition, offset};
-    buf_append_str(&checkpoint->names, topic);
+    checkpoint->entries[checkpoint->count] =
+        (struct stored_entry){(uint32_t)checkpoint->names.length, (uint32_t)entry.topic.length,
+                              entry.topic_tag, entry.partition, entry.offset};
+    buf_append_str(&checkpoint->names, entry.topic);
     if (checkpoint->names.status != PST_OK)
         return checkpoint->names.status;
     checkpoint->count++;
+    checkpoint->has_tags |= entry.topic_tag != 0;
     free(checkpoint->sorted);
     checkpoint->sorted = NULL;
     return PST_OK;
@@ -130,8 +146,8 @@ void offset_checkpoint_sort(struct offset_checkpoint *checkpoint)
     qsort_r(checkpoint->sorted, checkpoint->count, sizeof *checkpoint->sorted, compare_entries, checkpoint);
 }
 
-int64_t offset_checkpoint_find(const struct offset_checkpoint *checkpoint, struct str topic,
-                               int32_t partition)
+static const struct stored_entry *find_stored_entry(const struct offset_checkpoint *checkpoint,
+                                                    struct str topic, int32_t partition)
 {
     unsigned low = 0;
     unsigned high = checkpoint->count;
@@ -139,8 +155,8 @@ int64_t offset_checkpoint_find(const struct offset_checkpoint *checkpoint, struc
     if (checkpoint->sorted == NULL) {
         for (unsigned i = 0; i < checkpoint->count; i++)
             if (compare_with(checkpoint, &checkpoint->entries[i], topic, partition) == 0)
-                return checkpoint->entries[i].offset;
-        return -1;
+                return &checkpoint->entries[i];
+        return NULL;
     }
     while (low < high) {
         unsigned middle = low + (high - low) / 2;
@@ -148,18 +164,49 @@ int64_t offset_checkpoint_find(const struct offset_checkpoint *checkpoint, struc
         int order = compare_with(checkpoint, entry, topic, partition);
 
         if (order == 0)
-            return entry->offset;
+            return entry;
         if (order < 0)
             low = middle + 1;
         else
             high = middle;
     }
-    return -1;
+    return NULL;
+}
+
+int64_t offset_checkpoint_find(const struct offset_checkpoint *checkpoint, struct str topic,
+                               int32_t partition)
+{
+    const struct stored_entry *entry = find_stored_entry(checkpoint, topic, partition);
+
+    return entry == NULL ? -1 : entry->offset;
+}
+
+uint32_t offset_checkpoint_find_tag(const struct offset_checkpoint *checkpoint, struct str topic,
+                                    int32_t partition)
+{
+    const struct stored_entry *entry = find_stored_entry(checkpoint, topic, partition);
+
+    return entry == NULL ? 0 : entry->topic_tag;
 }
 
 /* ---- file ---- */
 
-static enum pst_status parse_line(struct offset_checkpoint *checkpoint, struct str line,
+static const char tag_digits[] = "0123456789abcdef";
+
+static void parse_topic_tags(struct offset_checkpoint *checkpoint, struct str digits)
+{
+    if (digits.length != (size_t)checkpoint->count * TAG_DIGITS)
+        return;
+    for (size_t i = 0; i < digits.length; i++) {
+        const char *digit = memchr(tag_digits, digits.at[i], sizeof tag_digits - 1);
+        uint32_t *tag = &checkpoint->entries[i / TAG_DIGITS].topic_tag;
+
+        *tag = *tag << 4 | (digit == NULL ? 0 : (uint32_t)(digit - tag_digits));
+    }
+    checkpoint->has_tags = checkpoint->count > 0;
+}
+
+static enum pst_status parse_line(struct offset_checkpoint *checkpoint, struct str line, bool has_crc,
                                   const char **ret_reason)
 {
     struct str topic, more;
@@ -173,11 +220,15 @@ static enum pst_status parse_line(struct offset_checkpoint *checkpoint, struct s
     }
     if (str_equal_text(topic, CRC_ENTRY_NAME)) /* another program has rewritten the file */
         return PST_OK;
-    return offset_checkpoint_add(checkpoint, topic, (int32_t)partition, offset);
+    if (!str_take_prefix(&topic, TAGS_ENTRY_START))
+        return offset_checkpoint_add(checkpoint, topic, (int32_t)partition, offset);
+    if (has_crc)
+        parse_topic_tags(checkpoint, topic);
+    return PST_OK;
 }
 
 static enum pst_status parse_checkpoint_entries(struct offset_checkpoint *checkpoint, struct str rest,
-                                                int64_t count, const char **ret_reason)
+                                                int64_t count, bool has_crc, const char **ret_reason)
 {
     struct str line, more;
 
@@ -188,7 +239,7 @@ static enum pst_status parse_checkpoint_entries(struct offset_checkpoint *checkp
             *ret_reason = "fewer entries than the count in line 2";
             return PST_CORRUPT;
         }
-        status = parse_line(checkpoint, line, ret_reason);
+        status = parse_line(checkpoint, line, has_crc, ret_reason);
         if (status != PST_OK)
             return status;
     }
@@ -203,11 +254,12 @@ static enum pst_status parse_checkpoint_entries(struct offset_checkpoint *checkp
 
 /* Takes the entry with the CRC from the `*count` entries in *rest, if there is one. Returns false if the CRC
  * does not match. */
-static bool take_crc_entry(struct str *rest, int64_t *count)
+static bool take_crc_entry(struct str *rest, int64_t *count, bool *ret_has_crc)
 {
     int64_t crc;
 
-    if (*count == 0 || !str_take_prefix(rest, CRC_ENTRY_START))
+    *ret_has_crc = *count > 0 && str_take_prefix(rest, CRC_ENTRY_START);
+    if (!*ret_has_crc)
         return true;
     --*count;
     return text_line_number(rest, 0, UINT32_MAX, &crc) && crc == crc32c(0, rest->at, rest->length);
@@ -220,17 +272,18 @@ enum pst_status offset_checkpoint_parse(struct str text, struct offset_checkpoin
     const char *reason = NULL;
     enum pst_status status = PST_CORRUPT;
     int64_t version, count;
+    bool has_crc;
 
     if (checkpoint == NULL)
         return PST_NOMEM;
     if (!text_line_number(&text, 0, 0, &version))
         reason = "the first line is not version 0";
-    else if (!text_line_number(&text, 0, CHECKPOINT_COUNT_MAX + 1, &count))
+    else if (!text_line_number(&text, 0, CHECKPOINT_COUNT_MAX + 2, &count))
         reason = "the second line is not a count";
-    else if (!take_crc_entry(&text, &count))
+    else if (!take_crc_entry(&text, &count, &has_crc))
         reason = "the entries do not match their CRC";
     else
-        status = parse_checkpoint_entries(checkpoint, text, count, &reason);
+        status = parse_checkpoint_entries(checkpoint, text, count, has_crc, &reason);
     if (status != PST_OK) {
         offset_checkpoint_free(checkpoint);
         if (status == PST_CORRUPT && ret_reason != NULL)
@@ -284,6 +337,19 @@ static void append_checkpoint_line(struct buf *to, const struct offset_checkpoin
     buf_append(to, start, (size_t)(end - start));
 }
 
+static void append_topic_tags(struct buf *to, const struct offset_checkpoint *checkpoint)
+{
+    buf_append_text(to, TAGS_ENTRY_START);
+    for (unsigned i = 0; i < checkpoint->count; i++) {
+        char digits[TAG_DIGITS];
+
+        for (unsigned k = 0; k < TAG_DIGITS; k++)
+            digits[k] = tag_digits[checkpoint->entries[i].topic_tag >> 4 * (TAG_DIGITS - 1 - k) & 15];
+        buf_append(to, digits, sizeof digits);
+    }
+    buf_append_text(to, " 0 0\n");
+}
+
 enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoint,
                                        const struct file_ops *files, const char *dir_path,
                                        const char *file_name)
@@ -293,10 +359,12 @@ enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoin
     buf_init(&entries, FILE_BYTES_MAX);
     for (unsigned i = 0; i < checkpoint->count; i++)
         append_checkpoint_line(&entries, checkpoint, &checkpoint->entries[i]);
+    if (checkpoint->has_tags)
+        append_topic_tags(&entries, checkpoint);
     if (entries.status != PST_OK)
         return text_file_save(files, dir_path, file_name, &entries);
     buf_init(&text, FILE_BYTES_MAX);
-    buf_printf(&text, "0\n%u\n", checkpoint->count == 0 ? 0 : checkpoint->count + 1);
+    buf_printf(&text, "0\n%u\n", checkpoint->count == 0 ? 0 : checkpoint->count + 1 + checkpoint->has_tags);
     if (checkpoint->count > 0) {
         buf_printf(&text, CRC_ENTRY_START "%" PRIu32 "\n", crc32c(0, entries.at, entries.length));
         buf_append_str(&text, buf_view(&entries));

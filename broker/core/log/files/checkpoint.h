@@ -9,6 +9,10 @@
  * they save the file, they drop the entry or write its partition as "0", so a CRC counts only after "00". A
  * file without such a CRC is trusted.
  *
+ * The format has no topic ids either. If an entry has a tag, the file ends with "#topic-tags=<tags> 0 0",
+ * which has eight hexadecimal digits for each entry. It counts only in a file with a CRC, because other
+ * programs change the order of the entries.
+ *
  * Threads: one thread owns a checkpoint at a time. Loading and saving block. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_CHECKPOINT_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_CHECKPOINT_H
@@ -16,6 +20,7 @@
 #include "common/os/file_ops.h"
 #include "common/status.h"
 #include "common/str.h"
+#include "common/uuid.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -35,7 +40,11 @@ struct offset_checkpoint_entry {
     struct str topic; /* valid as long as the checkpoint */
     int32_t partition;
     int64_t offset;
+    uint32_t topic_tag; /* tells topics of the same name apart; 0: unknown */
 };
+
+/* Returns a hash of the id, or 0 for the zero id. */
+uint32_t offset_checkpoint_tag_of(const struct uuid *topic_id);
 
 struct offset_checkpoint *offset_checkpoint_new(void); /* returns NULL if out of memory */
 void offset_checkpoint_free(struct offset_checkpoint *checkpoint);
@@ -55,12 +64,18 @@ MUST_CHECK enum pst_status offset_checkpoint_save(const struct offset_checkpoint
 /* The caller adds each partition only once. Fails with PST_NOMEM or PST_FULL. */
 MUST_CHECK enum pst_status offset_checkpoint_add(struct offset_checkpoint *checkpoint, struct str topic,
                                                  int32_t partition, int64_t offset);
+/* The same with a tag. */
+MUST_CHECK enum pst_status offset_checkpoint_add_entry(struct offset_checkpoint *checkpoint,
+                                                       struct offset_checkpoint_entry entry);
 /* Changes the offset of the entry with this index. */
 void offset_checkpoint_set(struct offset_checkpoint *checkpoint, unsigned index, int64_t offset);
 /* Returns the partition's offset, or -1 if it is not listed. Any number of threads may call this once
  * offset_checkpoint_sort() has followed the last add. */
 int64_t offset_checkpoint_find(const struct offset_checkpoint *checkpoint, struct str topic,
                                int32_t partition);
+/* The same for the partition's tag, or 0. */
+uint32_t offset_checkpoint_find_tag(const struct offset_checkpoint *checkpoint, struct str topic,
+                                    int32_t partition);
 void offset_checkpoint_sort(struct offset_checkpoint *checkpoint);
 unsigned offset_checkpoint_count(const struct offset_checkpoint *checkpoint);
 /* Entries are in the order in which they were added or read. `index` must be below the count. */

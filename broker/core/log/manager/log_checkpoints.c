@@ -1,5 +1,6 @@
 /* Writes the offset checkpoints of the log directories, and removes deleted logs from them. */
 #include "broker/core/log/compaction/compaction.h"
+#include "broker/core/log/log_internal.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/log_visits.h"
 
@@ -71,14 +72,16 @@ static enum pst_status add_line_for_log(const struct checkpoint_write *write, st
                                         int64_t offset)
 {
     struct offset_checkpoint *lines = write->written->lines;
+    struct offset_checkpoint_entry line = {str_of_bytes(entry->topic, entry->topic_length), entry->partition,
+                                           offset, 0};
 
+    if (write->manager->env.replicated) /* a single node has log_manager_prepare_topic */
+        line.topic_tag = offset_checkpoint_tag_of(&entry->log->end.topic_id);
     if (entry->dir == write->dir) { /* otherwise the log is moving here */
         entry->checkpointed[write->kind] = offset;
         entry->lines[write->kind] = offset_checkpoint_count(lines);
     }
-    return offset < 0 ? PST_OK
-                      : offset_checkpoint_add(lines, str_of_bytes(entry->topic, entry->topic_length),
-                                              entry->partition, offset);
+    return offset < 0 ? PST_OK : offset_checkpoint_add_entry(lines, line);
 }
 
 static enum pst_status list_all_offsets(struct checkpoint_write *write)

@@ -40,7 +40,7 @@ struct load_job {
     struct log_known known;
     struct log *log;
     bool has_existed;      /* as in struct log_wanted */
-    bool follows_deletion; /* see late_deletions */
+    bool follows_deletion; /* the disks show an earlier topic of that name, and none of this one */
     bool had_folder;
     enum log_loss loss;
     enum pst_status status;
@@ -48,20 +48,42 @@ struct load_job {
     struct load_job *next; /* in the list of planned or finished jobs */
 };
 
-/* Returns the highest offset that a checkpoint of any directory had for the partition at the start, or -1. */
-static int64_t highest_checkpoint(const struct log_manager *manager, struct str topic, int32_t partition)
+/* What the checkpoints of all directories had for a partition's name at the start. */
+struct checkpointed_name {
+    int64_t highest_offset; /* or -1 */
+    bool has_this_topic;
+    bool has_other_topic;
+};
+
+static struct checkpointed_name find_in_checkpoints(const struct load_job *job)
 {
-    int64_t highest = -1;
+    const struct log_manager *manager = job->manager;
+    const struct log_identity *name = &job->identity;
+    uint32_t own_tag = offset_checkpoint_tag_of(&job->known.topic_id);
+    struct checkpointed_name found = {.highest_offset = -1};
 
     for (const struct manager_dir *dir = manager->dirs; dir < manager->dirs + manager->dir_count; dir++) {
         const struct offset_checkpoint *all[] = {dir->recovery_points, dir->high_watermarks,
                                                  dir->start_offsets};
 
-        for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
-            if (all[i] != NULL)
-                highest = max_i64(highest, offset_checkpoint_find(all[i], topic, partition));
+        for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+            uint32_t tag;
+
+            if (all[i] == NULL)
+                continue;
+            tag = offset_checkpoint_find_tag(all[i], name->topic, name->partition);
+            found.has_this_topic |= tag == own_tag || own_tag == 0;
+            found.has_other_topic |= tag != own_tag && tag != 0;
+            found.highest_offset =
+                max_i64(found.highest_offset, offset_checkpoint_find(all[i], name->topic, name->partition));
+        }
     }
-    return highest;
+    return found;
+}
+
+static bool has_no_other_replica(const struct load_job *job)
+{
+    return !job->manager->env.replicated || job->known.is_only_replica;
 }
 
 /* Fills in the path and the checkpointed offsets. The caller frees *ret_path. */
@@ -93,8 +115,8 @@ static enum pst_status describe_opening(struct load_job *job, struct log_opening
     }
     ret->has_recovery_point = job->had_folder && ret->recovery_point >= 0;
     ret->has_lost_folder = !job->had_folder && job->has_existed;
-    if (ret->has_lost_folder && (!job->manager->env.replicated || ret->is_only_replica))
-        ret->high_watermark_checkpoint = highest_checkpoint(job->manager, topic, partition);
+    if (ret->has_lost_folder && has_no_other_replica(job))
+        ret->high_watermark_checkpoint = job->follows_deletion ? -1 : find_in_checkpoints(job).highest_offset;
     if (ret->recovery_point < 0)
         ret->recovery_point = 0;
     return PST_OK;
@@ -105,8 +127,8 @@ static enum log_loss find_loss(const struct load_job *job, const struct log_open
 {
     int64_t end = log_offsets(job->log).end;
 
-    if (!job->had_folder)
-        return job->follows_deletion ? LOG_LOSS_NONE : LOG_LOSS_FOLDER;
+    if (!job->had_folder) /* the disk may be an old copy, so a replica must not win an election over others */
+        return job->follows_deletion && has_no_other_replica(job) ? LOG_LOSS_NONE : LOG_LOSS_FOLDER;
     if (opening->high_watermark_checkpoint > end || log_lost_last_segments(job->log) ||
         (opening->clean && (truncated_bytes > 0 || opening->recovery_point > end)))
         return LOG_LOSS_TAIL;
@@ -132,6 +154,8 @@ static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
     free(path);
     if (job->status != PST_OK)
         return;
+    if (job->follows_deletion)
+        log_presume_new(job->log);
     if (opening.high_watermark_checkpoint > log_reached_offset(job->log))
         atomic_store(&manager->high_watermarks_fell, true);
     if (opening.recovery_point > log_offsets(job->log).end && !log_is_short(job->log))
@@ -178,15 +202,6 @@ void log_manager_set_has_all_writes(struct log_manager *manager)
     manager->has_all_writes = true;
 }
 
-static void note_deleted_at_start(struct log_manager *manager, const char *name)
-{
-    if (manager->deleted_at_start == NULL)
-        manager->deleted_at_start = hashmap_new();
-    if (manager->deleted_at_start == NULL ||
-        hashmap_put(manager->deleted_at_start, str_of(name), manager) != PST_OK)
-        log_manager_report(manager, NULL, "out of memory; a topic that was created again may report a loss");
-}
-
 /* Renames a directory that this broker no longer serves, to free its name for a new topic. */
 static void rename_to_stray(struct log_manager *manager, struct log_dir *dir, const char *path,
                             const char *reason)
@@ -194,10 +209,8 @@ static void rename_to_stray(struct log_manager *manager, struct log_dir *dir, co
     char text[1024];
     char *to;
 
-    if (finish_marked_deletion(manager, dir, path)) {
-        note_deleted_at_start(manager, strrchr(path, '/') + 1);
+    if (finish_marked_deletion(manager, dir, path))
         return;
-    }
     to = log_dir_unique_path(path, "-stray");
     if (to != NULL && set_aside_rename(manager->env.files, path, to) == 0)
         snprintf(text, sizeof text, "partition %s was renamed to %s: %s", strrchr(path, '/') + 1,
@@ -504,7 +517,7 @@ static void keep_unopened_entries(struct log_manager *manager, unsigned dir,
         if (log == NULL && !manager->dirs[dir].clean)
             manager->dirs[dir].lists_unknown_logs = true;
         if (status == PST_OK && (log == NULL || log_dir_of(log) != manager->dirs[dir].dir))
-            status = offset_checkpoint_add(kept, entry.topic, entry.partition, entry.offset);
+            status = offset_checkpoint_add_entry(kept, entry);
     }
     if (status != PST_OK || *checkpoint == NULL) {
         offset_checkpoint_free(kept);
@@ -723,19 +736,34 @@ static void count_pending_log(struct log_manager *manager, unsigned dir, int cha
     pthread_mutex_unlock(&manager->mutex);
 }
 
+/* A topic's folder is created only after an earlier topic of that name has left the disk and its checkpoints.
+ * So if the start has found such a topic, the new one never had a folder there. */
+static void check_earlier_topic(struct log_manager *manager, struct load_job *job)
+{
+    struct checkpointed_name listed = find_in_checkpoints(job);
+    char name[LOG_NAME_BYTES_MAX];
+    bool was_marked = manager->late_deletions != NULL &&
+                      hashmap_get(manager->late_deletions,
+                                  log_name(job->identity.topic, job->identity.partition, name)) != NULL;
+    bool is_listed =
+        listed.has_other_topic && !listed.has_this_topic && !is_absent_dir(manager, &job->known.directory);
+
+    job->follows_deletion = job->wanted->has_existed && (was_marked || is_listed);
+    job->has_existed = job->wanted->has_existed && !was_marked;
+    if ((!job->has_existed || job->follows_deletion) && listed.highest_offset > 0)
+        for (unsigned i = 0; i < manager->dir_count; i++)
+            manager->dirs[i].departures++; /* a log of that name may have been deleted before this start */
+}
+
 /* Returns NULL on failure, with the reason in wanted->status. */
 static struct load_job *plan_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
                                   const struct log_config *config, struct log_wanted *wanted)
 {
     unsigned dir = choose_dir(manager, topic, wanted);
-    char name[LOG_NAME_BYTES_MAX];
     struct load_job *job;
 
     wanted->text = NULL;
     wanted->status = PST_OFFLINE;
-    if (manager->deleted_at_start != NULL &&
-        hashmap_get(manager->deleted_at_start, log_name(topic, wanted->partition, name)) != NULL)
-        wanted->has_existed = false;
     if (dir == manager->dir_count && is_absent_dir(manager, &wanted->directory)) {
         manager->awaits_disk = find_unmounted(manager) != NULL;
         wanted->text = explain_absent_dir(manager, &wanted->directory);
@@ -756,13 +784,7 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
                                        .leader_epoch = wanted->leader_epoch,
                                        .is_only_replica = wanted->is_only_replica,
                                        .config = *config}};
-    job->follows_deletion =
-        wanted->has_existed && manager->late_deletions != NULL &&
-        hashmap_get(manager->late_deletions, log_name(topic, wanted->partition, name)) != NULL;
-    job->has_existed = wanted->has_existed && !job->follows_deletion;
-    if (!job->has_existed && highest_checkpoint(manager, topic, wanted->partition) > 0)
-        for (unsigned i = 0; i < manager->dir_count; i++)
-            manager->dirs[i].departures++; /* a log of that name may have been deleted before this start */
+    check_earlier_topic(manager, job);
     count_pending_log(manager, dir, 1);
     wanted->status = PST_AGAIN;
     return job;

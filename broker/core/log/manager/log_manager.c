@@ -57,7 +57,6 @@ void log_manager_free(struct log_manager *manager)
     trash_free(manager->env.trash);
     hashmap_free(manager->logs);
     hashmap_free(manager->late_deletions);
-    hashmap_free(manager->deleted_at_start);
     pthread_mutex_destroy(&manager->mutex);
     pthread_cond_destroy(&manager->idle);
     sem_destroy(&manager->creation_news);

@@ -193,10 +193,7 @@ struct log_manager {
     bool awaits_disk;          /* some logs are offline because an empty directory may lack its disk */
     _Atomic bool has_begun;    /* logs have been opened */
     struct cleaner *cleaner;   /* NULL: compaction is disabled */
-    /* The folders whose deletion this start has finished. Their checkpoint entries say nothing about a new
-     * topic of the same name. NULL: none. Control thread. */
-    struct hashmap *deleted_at_start;
-    bool has_all_writes;                /* as in struct log_opening */
+    bool has_all_writes;       /* as in struct log_opening */
     _Atomic bool wants_recovery_points; /* see log_manager_hasten_recovery_points */
 };
 

@@ -143,6 +143,34 @@ static void a_crc_that_another_program_has_kept_does_not_count(void **state)
     }
 }
 
+static void topic_tags_count_only_with_a_crc(void **state)
+{
+    struct offset_checkpoint *checkpoint = offset_checkpoint_new();
+    const struct offset_checkpoint_entry tagged = {STR_LITERAL("a"), 1, 345, 0xf00d1234};
+    char *dir = temp_dir_make();
+    size_t length;
+    char *text;
+
+    (void)state;
+    assert_int_equal(offset_checkpoint_add(checkpoint, str_of("b"), 0, 12), PST_OK);
+    assert_int_equal(offset_checkpoint_add_entry(checkpoint, tagged), PST_OK);
+    assert_int_equal(offset_checkpoint_save(checkpoint, &posix_files, dir, "c"), PST_OK);
+    offset_checkpoint_free(checkpoint);
+    text = file_get(path_in(dir, "c"), &length);
+    assert_true(str_ends_with(str_of_bytes(text, length), "\na 1 345\n#topic-tags=00000000f00d1234 0 0\n"));
+    for (int has_crc = 1; has_crc >= 0; has_crc--) {
+        assert_int_equal(offset_checkpoint_parse(str_of_bytes(text, length), &checkpoint, NULL), PST_OK);
+        assert_int_equal(offset_checkpoint_count(checkpoint), 2);
+        assert_int_equal(offset_checkpoint_find_tag(checkpoint, str_of("a"), 1),
+                         has_crc ? tagged.topic_tag : 0);
+        assert_int_equal(offset_checkpoint_find_tag(checkpoint, str_of("b"), 0), 0);
+        offset_checkpoint_free(checkpoint);
+        text[strlen("0\n4\n#crc32c 0")] = '1';
+    }
+    free(text);
+    temp_dir_remove(dir);
+}
+
 static void kafkas_own_checkpoints_are_written_back_with_a_crc(void **state)
 {
     static const struct {
@@ -332,6 +360,7 @@ int main(void)
         cmocka_unit_test(partitions_are_found_and_others_are_not),
         cmocka_unit_test(kafkas_own_checkpoints_are_written_back_with_a_crc),
         cmocka_unit_test(no_changed_bit_changes_an_offset),
+        cmocka_unit_test(topic_tags_count_only_with_a_crc),
         cmocka_unit_test(a_crc_that_another_program_has_kept_does_not_count),
         cmocka_unit_test(the_marker_of_a_clean_stop_comes_and_goes),
         cmocka_unit_test(partition_metadata_of_another_form_is_refused),
