@@ -625,7 +625,7 @@ int64_t broker_tick(struct broker *broker)
     }
     readiness_update(&broker->api, &broker->health);
     services_tick(&broker->services, &broker->api);
-    queue_keeper_tick(broker->api.shares, broker->api.syncers);
+    queue_keeper_tick(broker->api.shares, broker->api.logs, broker->api.syncers);
     unused_settings_tick(&broker->unused_settings,
                          &(struct unused_settings_env){broker->api.clock, broker->options,
                                                        broker->api.metadata, broker->api.control,

@@ -299,6 +299,19 @@ bool partition_index_step(struct partition *partition, struct str fields)
 
 /* ---- deletion and damage ---- */
 
+enum pst_status partition_flush(struct partition *partition)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    enum pst_status status;
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    status = log_flush(log);
+    partition_unpin_log(partition, pin);
+    return status;
+}
+
 enum pst_status partition_raise_start(struct partition *partition, int64_t offset, int64_t *ret_start)
 {
     unsigned pin;

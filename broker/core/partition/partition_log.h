@@ -82,6 +82,7 @@ bool partition_index_step(struct partition *partition, struct str fields);
 
 /* ---- deletion and damage ---- */
 
+MUST_CHECK enum pst_status partition_flush(struct partition *partition); /* see log_flush */
 /* Raises the log start as log_raise_start does, and wakes the waiters. A coordinator's topic is synced first,
  * because its later records replace the deleted ones. */
 enum pst_status partition_raise_start(struct partition *partition, int64_t offset, int64_t *ret_start);

@@ -1,14 +1,18 @@
 #include "broker/core/share/queue_keeper.h"
 
+#include "broker/core/coordinator/coordinator.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/share/backlog.h"
+#include "broker/core/share/state_table.h"
 #include "common/minmax.h"
 
 #include <stdlib.h>
 
-#define FIRST_ROUND_MS 30000 /* after the start, at the latest */
+#define FIRST_ROUND_MS     30000 /* after the start, at the latest */
+#define FULL_DISK_ROUND_MS 1000
 
 /* It passes from a worker to the share thread, and back. */
 struct keeper_round {
@@ -62,6 +66,38 @@ static bool read_kept_log_config(const struct keeper_round *round, struct partit
 
 /* ---- step 3 ---- */
 
+/* Also returns true if this broker has no copy of the partition. */
+static bool sync_local_copy(const struct keeper_round *round, const struct metadata_topic *topic,
+                            int32_t index)
+{
+    struct partition *copy;
+    bool is_synced;
+
+    if (partition_table_find_by_id(round->shares->settings.partition_table, &topic->id, index, &copy) !=
+        PST_OK)
+        return true;
+    is_synced = !partition_is_stalled(copy) && partition_flush(copy) == PST_OK;
+    /* A follower's failed disk must not stop retention, because the leader has the records too. */
+    is_synced |= round->shares->settings.peers != NULL && !partition_is_led(copy);
+    partition_unref(copy);
+    return is_synced;
+}
+
+static bool sync_dead_letters_and_state(const struct keeper_round *round, const struct share_backlog *item)
+{
+    char room[QUEUE_TOPIC_BYTES + SHARE_KEY_EXTRA_BYTES];
+    const struct metadata_topic *dead =
+        metadata_topic_find(round->image, queue_topic_name(item->group, QUEUE_DEAD, room));
+    const struct metadata_topic *states = metadata_topic_find(round->image, STR_LITERAL(SHARE_STATE_TOPIC));
+    struct str key = share_key_format(item->group, &item->source->topic_id, item->source->index, room);
+
+    for (int32_t i = 0; dead != NULL && i < dead->partition_count; i++)
+        if (!sync_local_copy(round, dead, i))
+            return false;
+    return states != NULL &&
+           sync_local_copy(round, states, coordinator_partition_among(key, states->partition_count));
+}
+
 static void release_finished_jobs(const struct keeper_round *round, const struct share_backlog *item,
                                   int64_t finished_end)
 {
@@ -71,6 +107,8 @@ static void release_finished_jobs(const struct keeper_round *round, const struct
     int64_t start;
 
     if (!read_kept_log_config(round, item->source, &config) || !partition_offsets(item->source, &offsets))
+        return;
+    if (finished_end > partition_kept_from(item->source) && !sync_dead_letters_and_state(round, item))
         return;
     partition_keep_from(item->source, finished_end);
     if (finished_end <= offsets.start)
@@ -171,7 +209,15 @@ static void begin_keeper_round(struct worker_job *job)
         share_backlog_submit(round->shares, &round->call);
 }
 
-void queue_keeper_tick(struct shares *shares, struct workers *workers)
+static bool has_full_disk(const struct log_manager *logs)
+{
+    for (unsigned i = 0; i < log_manager_dir_count(logs); i++)
+        if (log_dir_is_full(log_manager_dir(logs, i)))
+            return true;
+    return false;
+}
+
+void queue_keeper_tick(struct shares *shares, const struct log_manager *logs, struct workers *workers)
 {
     struct keeper_round *round;
     int64_t now_ms, interval_ms;
@@ -182,6 +228,8 @@ void queue_keeper_tick(struct shares *shares, struct workers *workers)
     interval_ms = shares->settings.options->log_retention_check_interval_ms;
     if (shares->keeper.next_round_ms == 0)
         shares->keeper.next_round_ms = now_ms + min_i64(interval_ms, FIRST_ROUND_MS);
+    if (has_full_disk(logs))
+        shares->keeper.next_round_ms = min_i64(shares->keeper.next_round_ms, now_ms + FULL_DISK_ROUND_MS);
     if (now_ms < shares->keeper.next_round_ms || atomic_load(&shares->keeper.is_busy) ||
         (round = malloc(sizeof *round)) == NULL)
         return;

@@ -8,16 +8,18 @@
  * 3. A worker lets retention go on to the start offset of the round before, and deletes the finished jobs
  *    below it that are older than penstock.queue.finished.retention.ms.
  *
- * The share state and the dead letters are not synced, and may be on other brokers. So the keeper stays one
- * round behind, in which they reach their disks. */
+ * A power loss must not take a job's dead letter or its stored result once the job is deleted. So step 3
+ * first syncs the copies that this broker has of them. It stays one round behind for the sake of the copies
+ * on other brokers, which reach their disks meanwhile. While a disk is full, a round begins every second. */
 #ifndef PENSTOCK_BROKER_CORE_SHARE_QUEUE_KEEPER_H
 #define PENSTOCK_BROKER_CORE_SHARE_QUEUE_KEEPER_H
 
+struct log_manager;
 struct shares;
 struct workers;
 
 /* Begins a round if one is due. `workers` may wait for the disk, and must finish before shares_drain. Accepts
  * NULL for `shares`. Main thread. */
-void queue_keeper_tick(struct shares *shares, struct workers *workers);
+void queue_keeper_tick(struct shares *shares, const struct log_manager *logs, struct workers *workers);
 
 #endif

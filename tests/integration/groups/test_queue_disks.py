@@ -1,0 +1,111 @@
+"""A queue's retention with a power loss, with jobs that are only in the bucket, and on a full disk."""
+import os
+import shutil
+import subprocess
+from http.client import HTTPException
+from pathlib import Path
+
+from tests.harness.admin import TOPIC, alter
+from tests.harness.batches import batch
+from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
+from tests.harness.penstock import BUILD, TMP, Broker, left_out, run, wait_for
+from tests.harness.queue_client import create_queue
+from tests.harness.relaying import HOUR, RelayBroker
+from tests.harness.share_client import SETTINGS
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TIERED, TieredBroker, value_at
+
+SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]
+try:
+    enter_mount_namespace()
+    why_no_mounts = None
+except Unavailable as why:
+    why_no_mounts = str(why)
+
+
+def copy_folders(patterns: tuple[str, ...], source: str, to: str) -> None:
+    for folder in (found for pattern in patterns for found in Path(source).glob(pattern)):
+        shutil.rmtree(Path(to, folder.name), ignore_errors=True)
+        shutil.copytree(folder, Path(to, folder.name))
+
+
+def a_job_is_deleted_only_after_its_end_is_synced() -> None:
+    broker = RelayBroker("power", [*SMALL, "log.retention.check.interval.ms=100"]).start()
+
+    def has_died_or_deleted(name: str) -> bool:
+        try:
+            return broker.get("/topics/" + name)["records_at_most"] == 0
+        except (OSError, HTTPException):
+            broker.process.wait(60)
+            return True
+
+    for name, synced in (("letter", "letter.dead-*"), ("state", "__share_group_state-*")):
+        unsynced = (name + ".dead-*", "__share_group_state-*")
+        worker = create_queue(broker, name, finished_retention_ms=0, lock_ms=HOUR)
+        worker.put({"body": "job"})
+        broker.stop()
+        copy_folders(unsynced, broker.dir, os.path.join(TMP, name))
+        broker.start()
+        jobs = worker.take(1)
+        broker.fail("fdatasync", synced + "/*.log", "KILL")
+        worker.settle("reject", jobs)
+        wait_for(lambda name=name: has_died_or_deleted(name), "the keeper", 60)
+        assert broker.process.poll() is not None, "the job was deleted before %s was synced" % synced
+        broker.work()
+        broker.lose_power()
+        copy_folders(unsynced, os.path.join(TMP, name), broker.dir)
+        broker.start()
+        assert worker.finish(1) == ["job"]
+        wait_for(lambda name=name: has_died_or_deleted(name), "the finished job to go", 60)
+    broker.stop()
+
+
+def the_bucket_keeps_unfinished_jobs() -> None:
+    broker = TieredBroker("tiered", SMALL, http=True, faults=True).start()
+    worker = create_queue(broker, "cold", retention_ms=HOUR, lock_ms=24 * HOUR, finished_retention_ms=-1)
+    assert alter(broker.client(), TOPIC, "cold", {**TIERED, "retention.bytes": 1})[0] == 0
+    bodies = [value_at(i).decode() for i in range(20)]
+    worker.put({"body": bodies[0]})
+    running = worker.take(1)
+    for body in bodies[1:]:
+        worker.put({"body": body})
+    broker.wait_for_offset("cold", EARLIEST_LOCAL, 12)
+    broker.shift_clock(2 * HOUR)
+
+    def dead_bodies() -> list[str]:
+        return [one["body"] for one in broker.get("/queues/cold/dead-letters")["dead_letters"]]
+
+    wait_for(lambda: dead_bodies() == bodies[1:], "dead letters with their bodies", 60)
+    broker.let_rounds_pass()
+    assert broker.offset("cold", EARLIEST) == 0, "the running job holds the log"
+    worker.settle("reject", running)
+    broker.wait_for_offset("cold", EARLIEST, 12)
+    assert dead_bodies() == [*bodies[1:], bodies[0]]
+    broker.stop()
+
+
+def a_queue_that_has_filled_the_disk_can_free_it_at_once() -> None:
+    if why_no_mounts:
+        left_out(why_no_mounts)
+        return
+    Disk("disk", 32)
+    broker = Broker("disk/data", [*SMALL, "log.retention.check.interval.ms=%d" % HOUR], http=True).start()
+    worker = create_queue(broker, "mail")
+    assert alter(broker.client(), TOPIC, "mail", {"segment.bytes": 1 << 20})[0] == 0
+
+    def deletes_records() -> bool:
+        return subprocess.run([os.path.join(BUILD, "penstock"), "records", "delete", "mail", "-p", "0", "-o", "all", "-b",
+                               "127.0.0.1:%d" % broker.port], capture_output=True, timeout=120).returncode == 0
+
+    client = broker.client()
+    while client.produce("mail", batch([bytes(200000)]))[0] == 0:
+        pass
+    broker.restart()
+    assert not deletes_records(), "the jobs are not finished"
+    broker.cli("queues", "purge", "mail")
+    wait_for(deletes_records, "the purged jobs to be deleted", 60)
+    wait_for(lambda: worker.try_put({"body": "next"})[1].get("succeeded"), "room", 60)
+    assert worker.finish(1) == ["next"]
+    broker.stop()
+
+
+run(a_job_is_deleted_only_after_its_end_is_synced, the_bucket_keeps_unfinished_jobs, a_queue_that_has_filled_the_disk_can_free_it_at_once)
