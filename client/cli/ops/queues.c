@@ -338,7 +338,7 @@ static void print_queue_rule(const struct queue_rules *rules, enum queue_rule ru
     char text[UNITS_TEXT_BYTES];
     int64_t ms;
 
-    printf("%-20s", rule_labels[rule]);
+    printf("%-15s ", rule_labels[rule]);
     if (rule == QUEUE_FINISHED_RETENTION_MS && str_is_null(list))
         fputs(unlimited, stdout);
     while (str_next_item(&list, &item)) {

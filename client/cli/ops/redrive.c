@@ -94,10 +94,10 @@ static void print_dead_job(const struct cli *cli, const struct redrive_item *ite
         json_line_end(stdout);
         return;
     }
-    printf("%s  attempt %d  position %s  ", when_format(item->time_ms, "-", time),
-           (int)max_i64(item->origin.delivery_count, 0), letter_position_format(item, position).at);
+    printf("%s  attempt %d  ", when_format(item->time_ms, "-", time),
+           (int)max_i64(item->origin.delivery_count, 0));
     print_failure_reason(&item->origin);
-    fputs("\n  ", stdout);
+    printf("  position %s\n  ", letter_position_format(item, position).at);
     cli_print_escaped(stdout, str_of_bytes(body.at, min_size(body.length, SHOWN_BODY_BYTES)), "");
     puts(body.length > SHOWN_BODY_BYTES ? "..." : "");
 }

@@ -9,8 +9,9 @@
 /* The metadata is this prefix and decimal numbers with commas between them: the format, the offset, the
  * topic's key, the fields of the pending batch, and a key and an offset for each group or run that is ahead.
  */
-#define PREFIX "penstock-redrive"
-#define FORMAT 1
+#define PREFIX           "penstock-redrive"
+#define FORMAT           1
+#define FORMAT_WITH_RUNS 2 /* earlier releases refuse it, because they would send the runs back */
 
 _Static_assert(sizeof PREFIX + (11 + 2 * PROGRESS_AHEAD_MAX) * sizeof "9223372036854775807" <
                    PROGRESS_TEXT_BYTES,
@@ -148,10 +149,18 @@ static size_t put_progress_number(char *text, size_t length, int64_t number)
 struct str progress_format(const struct redrive_progress *progress, char text[PROGRESS_TEXT_BYTES])
 {
     const struct pending_batch *batch = &progress->pending;
-    const int64_t numbers[] = {
-        FORMAT,           progress->offset, progress->topic_key,  batch->end,         batch->group,
-        batch->topic_key, batch->partition, batch->lowest_offset, batch->producer_id, batch->producer_epoch,
-        batch->sequence};
+    bool has_runs = progress_count_runs(progress, progress->offset) > 0 || progress_key_is_run(batch->group);
+    const int64_t numbers[] = {has_runs ? FORMAT_WITH_RUNS : FORMAT,
+                               progress->offset,
+                               progress->topic_key,
+                               batch->end,
+                               batch->group,
+                               batch->topic_key,
+                               batch->partition,
+                               batch->lowest_offset,
+                               batch->producer_id,
+                               batch->producer_epoch,
+                               batch->sequence};
     size_t length = sizeof PREFIX - 1;
 
     memcpy(text, PREFIX, length);
@@ -190,7 +199,7 @@ bool progress_parse(int64_t offset, struct str metadata, struct redrive_progress
     *ret = (struct redrive_progress){.offset = max_i64(offset, 0)};
     if (!str_take_prefix(&metadata, PREFIX ","))
         return true;
-    if (!take_progress_number(&metadata, FORMAT, &format) ||
+    if (!take_progress_number(&metadata, FORMAT_WITH_RUNS, &format) ||
         !take_progress_number(&metadata, INT64_MAX, &written_offset))
         return false;
     if (written_offset != offset)

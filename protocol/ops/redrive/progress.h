@@ -41,7 +41,7 @@ int64_t progress_key_of(struct str name);
 int64_t progress_key_of_topic(const struct uuid *id);
 
 /* A run of chosen dead letters counts as a group whose position starts at the run's first offset. Its key is
- * even, and that of a name is odd, so earlier releases keep the runs but ignore them. */
+ * even, and that of a name is odd. */
 static inline int64_t progress_key_of_run(int64_t first)
 {
     return 2 * (first + 1);

@@ -1,6 +1,7 @@
 """Purging and pausing a queue, choosing dead letters, and the commands of the previous release."""
 import json
 import os
+import re
 import subprocess
 
 from tests.harness.http_workers import answer_of, await_waiting
@@ -126,15 +127,26 @@ def the_previous_releases_commands_still_work() -> None:
         left_out("the previous release is not in this clone")
         return
 
-    def earlier(line: str) -> str:
-        return subprocess.run([os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstock"), "queues", *line.split(), "-b",
-                               "127.0.0.1:%d" % broker.port], capture_output=True, text=True, check=True, timeout=120).stdout
+    def earlier(line: str, status: int = 0) -> str:
+        done = subprocess.run([os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstock"), "queues", *line.split(), "-b",
+                               "127.0.0.1:%d" % broker.port], capture_output=True, text=True, timeout=120)
+        assert done.returncode == status, done
+        return done.stderr if status else done.stdout
 
     for line in ("create old --max-attempts 3", "set old -p 2 --retention 1m", "send old a b -k key", "receive old -c 2 --ack reject"):
         earlier(line)
     wait_for(lambda: len(letters("old")) == 2, "the dead letters", 60)
-    queues("redrive old " + letters("old")["b"])
-    assert "sent" in earlier("redrive old") and not letters("old")
+    await_counts(broker, "old", [0, 0, 0, 2])
+    assert set(earlier("describe old").splitlines()) <= set(queues("describe old").splitlines())
+    assert re.sub(r"  position \d+:\d+$", "", queues("dead-letters old"), flags=re.M) == earlier("dead-letters old")
+    first, second = letters("old").values()
+    queues("discard old " + second)
+    assert "use the release that wrote it" in earlier("redrive old", 1), "it would send the discarded job"
+    queues("discard old " + first)
+    earlier("send old c")
+    earlier("receive old -c 1 --ack reject")
+    wait_for(lambda: list(letters("old")) == ["c"], "the dead letter", 60)
+    assert "sent 1 " in earlier("redrive old") and not letters("old")
     assert earlier("delete old") == "deleted old\n" and not broker.get("/topics?find=old")["topics"]
 
 
