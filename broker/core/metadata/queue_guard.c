@@ -172,11 +172,10 @@ const char *queue_guard_settings(const struct metadata_image *image,
 
 #define DELETES_WAITING_JOBS "To delete its waiting and delayed jobs, run"
 
-/* `penstock queues delete` has always begun with these two topics, one at a time and by their ids. */
-const char *queue_guard_topic_deletion(const struct metadata_image *image, struct str topic, bool is_by_id,
+const char *queue_guard_topic_deletion(const struct metadata_image *image, struct str topic,
                                        struct arena *arena)
 {
-    enum queue_topic which = is_by_id ? QUEUE_TOPIC_COUNT : find_guarded_part(image, topic);
+    enum queue_topic which = find_guarded_part(image, topic);
     struct str queue = queue_name_of_topic(topic);
 
     if (which == QUEUE_DEAD)

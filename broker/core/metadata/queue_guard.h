@@ -15,8 +15,7 @@ const char *queue_guard_settings(const struct metadata_image *image,
                                  const struct metadata_altered_resource *resource, bool is_check,
                                  struct arena *arena);
 
-/* `is_by_id` means that the request names only this topic, and does so by its id. */
-const char *queue_guard_topic_deletion(const struct metadata_image *image, struct str topic, bool is_by_id,
+const char *queue_guard_topic_deletion(const struct metadata_image *image, struct str topic,
                                        struct arena *arena);
 
 /* For a request that deletes records from the first unfinished or undelivered one on. */

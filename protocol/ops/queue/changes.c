@@ -129,8 +129,10 @@ static bool mark_queue_incomplete(struct queue_attempt *attempt)
     struct part_change change = {&attempt->parts.at[QUEUE_GROUP]};
 
     attempt->has_begun = true;
-    if (attempt->parts.at[QUEUE_JOBS].settings == NULL && attempt->has_later_rules)
-        offer_part_setting(&change, finished_key, str_null(), DEFAULT_FINISHED_MS);
+    if (!queue_has_parts(&attempt->parts) && attempt->has_later_rules) {
+        require_part_setting(&change, finished_key, STR_LITERAL(DEFAULT_FINISHED_MS));
+        require_part_setting(&change, QUEUE_PAUSED_SETTING, str_null());
+    }
     require_part_setting(&change, QUEUE_GROUP_SETTING, STR_LITERAL("incomplete"));
     return send_part_change(attempt->client, &change);
 }
@@ -412,6 +414,18 @@ static bool check_topics_are_free(struct queue_attempt *attempt)
     return true;
 }
 
+/* An earlier release that deletes a queue leaves the settings behind that it does not know. */
+static bool has_settings_of_plain_group(const struct queue_part *group)
+{
+    for (int32_t i = 0; i < group->settings->configs_count; i++) {
+        const struct describe_configs_response_resource_result *config = &group->settings->configs[i];
+
+        if (queue_setting_is_own(config) && !str_starts_with(config->name, "penstock.queue."))
+            return true;
+    }
+    return false;
+}
+
 static bool check_group_is_free(struct queue_attempt *attempt)
 {
     struct queue_parts *parts = &attempt->parts;
@@ -420,7 +434,7 @@ static bool check_group_is_free(struct queue_attempt *attempt)
         return false;
     if (parts->is_consumer_group ||
         (!str_is_null(parts->other_topic) && !queue_owns_topic(parts, QUEUE_JOBS)) ||
-        (!queue_has_parts(parts) && !str_is_null(queue_part_own_value(&parts->at[QUEUE_GROUP], NULL))))
+        (!queue_has_parts(parts) && has_settings_of_plain_group(&parts->at[QUEUE_GROUP])))
         return queue_fail(
             attempt->client, KAFKA_TOPIC_ALREADY_EXISTS,
             "group %.*s is in use and is not part of this queue; choose another name for the queue",

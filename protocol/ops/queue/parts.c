@@ -201,13 +201,17 @@ bool queue_group_read(struct queue_client *client, struct queue_parts *parts)
 
 /* ---- what the settings mean ---- */
 
+bool queue_setting_is_own(const struct describe_configs_response_resource_result *config)
+{
+    return config->config_source == SOURCE_TOPIC || config->config_source == SOURCE_GROUP;
+}
+
 static struct str find_part_value(const struct queue_part *part, const char *key, bool must_be_own)
 {
     for (int32_t i = 0; part->settings != NULL && i < part->settings->configs_count; i++) {
         const struct describe_configs_response_resource_result *config = &part->settings->configs[i];
-        bool is_own = config->config_source == SOURCE_TOPIC || config->config_source == SOURCE_GROUP;
 
-        if ((key == NULL || str_equal_text(config->name, key)) && (is_own || !must_be_own))
+        if (str_equal_text(config->name, key) && (queue_setting_is_own(config) || !must_be_own))
             return config->value;
     }
     return str_null();

@@ -6,11 +6,12 @@ import subprocess
 from pathlib import Path
 
 from tests.harness.admin import APPEND, GROUP, TOPIC, alter, create, own_settings, replace
+from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, TMP, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue, tear_off
 from tests.harness.queue_status import await_counts
 from tests.harness.relaying import HOUR, RelayBroker
-from tests.harness.share_client import SETTINGS
+from tests.harness.share_client import SETTINGS, topic_id
 
 POLICY_VIOLATION = 44
 DAY = 24 * HOUR
@@ -68,6 +69,10 @@ def general_commands_name_the_command_to_use() -> None:
     for path in ("/groups/mail", "/topics/mail.dead"):
         assert "penstock queues" in broker.ask("DELETE", path)[1]["detail"]
     client = broker.client()
+    ask(client, "ApiVersions", 3, {"clientSoftwareName": "apache-kafka-java", "clientSoftwareVersion": "4.3.1"})
+    for topic in ("mail.later", "mail.dead"):
+        by_id = {"topics": [{"name": None, "topicId": topic_id(client, topic)}], "timeoutMs": 30000}
+        assert ask(client, "DeleteTopics", 6, by_id)["responses"][0]["errorCode"] == POLICY_VIOLATION
     assert alter(client, TOPIC, "mail", {"cleanup.policy": "compact"}, operation=APPEND)[0] == POLICY_VIOLATION
     assert alter(client, GROUP, "mail", {"errors.deadletterqueue.topic.name": None})[0] == POLICY_VIOLATION
     assert replace(client, GROUP, "mail", {}) == POLICY_VIOLATION
@@ -82,6 +87,13 @@ def deleting_its_topic_removes_the_queue() -> None:
         broker.cli("topics", "delete", *topics.split())
         assert not broker.get("/topics?find=gone")["topics"] and not broker.get("/groups?find=gone")["groups"]
         assert own_settings(broker.client(), GROUP, "gone") == {}
+
+
+def a_new_queue_takes_no_setting_that_an_earlier_release_has_left() -> None:
+    broker.cli("configs", "set", "-G", "again", "penstock.queue.paused=true", "penstock.queue.finished.retention.ms=0")
+    create_queue(broker, "again")
+    found = broker.get("/queues/again")
+    assert (found["paused"], found["rules"]["finished_retention_ms"]) == (False, DAY)
 
 
 def retention_passes_no_unfinished_job() -> None:
@@ -224,7 +236,8 @@ def groups_that_have_lost_their_state_go_on_and_say_so() -> None:
 broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
                               "log.retention.check.interval.ms=200"]).start()
 witness: QueueClient = create_queue(broker, "witness", finished_retention_ms=0)
-run(general_commands_name_the_command_to_use, deleting_its_topic_removes_the_queue, retention_passes_no_unfinished_job,
+run(general_commands_name_the_command_to_use, deleting_its_topic_removes_the_queue,
+    a_new_queue_takes_no_setting_that_an_earlier_release_has_left, retention_passes_no_unfinished_job,
     a_size_limit_and_a_restart_delete_no_waiting_job, finished_jobs_go_sooner_unless_the_queue_is_older, the_status_names_a_queue_that_holds_up_jobs,
     a_crashing_job_has_its_last_attempt_alone, a_long_lock_is_stored_before_its_job_leaves, attempts_reach_beyond_kafkas_limits,
     a_duration_without_a_unit_is_spelled_out, a_terminal_gets_no_escape_sequence_of_a_job, groups_that_have_lost_their_state_go_on_and_say_so)
