@@ -12,6 +12,7 @@
 #include "protocol/frame.h"
 #include "protocol/message_error.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 
 /* The most memory that a decoded request may take in addition to its frame. A Fetch of 100,000 partitions
@@ -65,12 +66,25 @@ void api_loop_free(struct api_loop *api_loop)
     free(api_loop);
 }
 
+static struct durations direct_produce_times;
+
+void note_direct_produce_time(int64_t duration_us)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* a histogram takes one writer at a time */
+
+    pthread_mutex_lock(&lock);
+    durations_note(&direct_produce_times, duration_us);
+    pthread_mutex_unlock(&lock);
+}
+
 struct duration_sums api_loops_times(struct api_loop *const *loops, unsigned count, int16_t key)
 {
     struct duration_sums sums = {0};
 
     for (unsigned i = 0; i < count && key >= 0 && key < (int)REQUEST_KEYS; i++)
         duration_sums_add(&sums, &loops[i]->times[key]);
+    if (key == API_PRODUCE)
+        duration_sums_add(&sums, &direct_produce_times);
     return sums;
 }
 

@@ -32,6 +32,12 @@ static void see_error(void *arg, enum kafka_error error)
     seen->any = true;
 }
 
+void request_errors_add(int16_t key, enum kafka_error error)
+{
+    if (is_countable(key, error))
+        atomic_fetch_add_explicit(&counts[key][error + 1], 1, memory_order_relaxed);
+}
+
 void request_errors_note(int16_t key, const struct message_schema *schema, int16_t version,
                          const void *response, void (*counted)(const void *arg, enum kafka_error error),
                          const void *arg)
@@ -42,7 +48,7 @@ void request_errors_note(int16_t key, const struct message_schema *schema, int16
     for (int at = 0; at < ERRORS_MAX && seen.any && is_countable(key, -1); at++) {
         if ((seen.bits[at / WORD_BITS] >> (at % WORD_BITS) & 1) == 0)
             continue;
-        atomic_fetch_add_explicit(&counts[key][at], 1, memory_order_relaxed);
+        request_errors_add(key, (enum kafka_error)(at - 1));
         counted(arg, (enum kafka_error)(at - 1));
     }
 }

@@ -19,6 +19,9 @@ void request_errors_note(int16_t key, const struct message_schema *schema, int16
                          const void *response, void (*counted)(const void *arg, enum kafka_error error),
                          const void *arg);
 
+/* Counts one response with this error. */
+void request_errors_add(int16_t key, enum kafka_error error);
+
 /* Returns the count since the broker started; 0 for an API that is not served. */
 uint64_t request_errors_count(int16_t key, enum kafka_error error);
 /* Returns the sum over all APIs. If the argument is true, errors that clients cause are left out. */

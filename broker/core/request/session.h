@@ -55,6 +55,8 @@ void api_loop_free(struct api_loop *api_loop);
 /* Returns the durations of an API's requests since the broker started. Any thread, until the loops are
  * freed. */
 struct duration_sums api_loops_times(struct api_loop *const *loops, unsigned count, int16_t key);
+/* Counts, as a Produce request, the appends that a service has made for a user without one. Any thread. */
+void note_direct_produce_time(int64_t duration_us);
 
 /* Creates a call in the session's list, without a response slot. Returns NULL if memory runs out. */
 struct call *call_new(struct session *session, const struct api_row *row);

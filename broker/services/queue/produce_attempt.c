@@ -4,6 +4,8 @@
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/quota/quotas.h"
 #include "broker/core/quota/throttle.h"
+#include "broker/core/request/failed_requests.h"
+#include "broker/core/request/session.h"
 #include "broker/core/server/broker_client.h"
 #include "broker/services/http/http_call.h"
 #include "broker/services/queue/queue_state.h"
@@ -22,7 +24,7 @@ int32_t leader_of_partition(const struct metadata_image *image, struct str topic
     return found->partitions[partition]->leader;
 }
 
-/* ---- the responses of other leaders ---- */
+/* ---- the results ---- */
 
 static void take_produce_result(struct attempted_batch *batch, const partition_produce_response *result)
 {
@@ -84,6 +86,36 @@ static void take_remote_results(struct produce_attempt *attempt, const struct pe
     }
 }
 
+static bool is_first_local_error(const struct produce_attempt *attempt, const struct attempted_batch *batch)
+{
+    for (const struct attempted_batch *earlier = attempt->batches; earlier < batch; earlier++) {
+        if (earlier->leader == batch->leader && earlier->error == batch->error)
+            return false;
+    }
+    return true;
+}
+
+/* Each leader's metrics show its part of the attempt as one Produce request. */
+static void count_local_batches(const struct produce_attempt *attempt)
+{
+    const struct api_env *api = attempt->api;
+    bool has_local_batch = false;
+
+    for (const struct attempted_batch *batch = attempt->batches; batch < attempt->batches + attempt->count;
+         batch++) {
+        if (batch->leader != api->node_id)
+            continue;
+        has_local_batch = true;
+        if (batch->error == KAFKA_NONE || !is_first_local_error(attempt, batch))
+            continue;
+        request_errors_add(API_PRODUCE, batch->error);
+        failed_requests_note(API_PRODUCE, batch->error, attempt->user, STR_LITERAL(HTTP_CLIENT_ID),
+                             clock_wall_ms(api->clock));
+    }
+    if (has_local_batch)
+        note_direct_produce_time(clock_monotonic_us(api->clock) - attempt->begun_us);
+}
+
 static void close_attempt_step(void *arg)
 {
     struct produce_attempt *attempt = arg;
@@ -93,6 +125,7 @@ static void close_attempt_step(void *arg)
     peer_calls_decode(&attempt->remote, attempt->arena);
     for (size_t i = 0; i < attempt->remote.count; i++)
         take_remote_results(attempt, &attempt->remote.at[i]);
+    count_local_batches(attempt);
     attempt->done(attempt);
 }
 
@@ -233,6 +266,7 @@ void produce_attempt_begin(struct produce_attempt *attempt)
 {
     attempt->remote = (struct peer_calls){
         .api = attempt->api, .user = attempt->user, .timeout_ms = PRODUCE_ATTEMPT_MS, .skips_audit = true};
+    attempt->begun_us = clock_monotonic_us(attempt->api->clock);
     attempt->open_count = 2; /* the other leaders, and this function */
     route_attempted_batches(attempt);
     peer_calls_send(&attempt->remote, close_attempt_step, attempt);

@@ -1,7 +1,7 @@
 /* One attempt to append a user's batches, each at the leader of its partition, with acks=all.
  *
- * This broker's own partitions get the checks of the Produce handler, but no request is encoded for them.
- * Each other leader gets one Produce request. Nothing is retried. */
+ * This broker's own partitions get the checks and metrics of the Produce handler, but no request is encoded
+ * for them. Each other leader gets one Produce request. Nothing is retried. */
 #ifndef PENSTOCK_BROKER_SERVICES_QUEUE_PRODUCE_ATTEMPT_H
 #define PENSTOCK_BROKER_SERVICES_QUEUE_PRODUCE_ATTEMPT_H
 
@@ -43,6 +43,7 @@ struct produce_attempt {
 
     /* private */
     struct peer_calls remote;
+    int64_t begun_us;
     _Atomic unsigned open_count;
 };
 
