@@ -112,8 +112,8 @@ static const struct common_header {
     {"Cache-Control", "no-store", false},
 };
 
-/* A request for jobs succeeds only as a POST with JSON, which no form, frame or link can send. The headers
- * for pages would be most of its response. */
+/* The headers for pages would be most of a response about jobs. A browser never shows or embeds such a
+ * response: http_guard refuses a POST from another origin, and the console's own pages may submit no form. */
 static bool may_be_shown_as_page(const struct http_exchange *exchange)
 {
     const struct http_route *route = exchange->call.route;

@@ -67,6 +67,8 @@ static void put_send_error(struct buf *to, const struct sent_job *sent)
         detail = QUEUE_NOT_REPLACED;
     else if (record->error == QUEUE_NO_MEMORY)
         detail = queue_error_text(record->error);
+    else if (record->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER)
+        detail = IDEMPOTENCY_KEY_IN_USE_TEXT;
     else if (record->error == KAFKA_MESSAGE_TOO_LARGE && record->detail == NULL)
         detail = "the job is too large; raise max.message.bytes of the queue's topics, or send a reference "
                  "to the data";

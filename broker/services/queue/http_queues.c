@@ -42,6 +42,12 @@ void http_queues_stop(struct http_queues *queues)
     queues->heartbeats = NULL;
 }
 
+void http_queues_flush(struct http_queues *queues)
+{
+    if (queues != NULL)
+        job_outbox_stop(queues->outbox);
+}
+
 void http_queues_free(struct http_queues *queues)
 {
     if (queues == NULL)

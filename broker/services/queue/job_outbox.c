@@ -5,6 +5,7 @@
 #include "broker/services/queue/produce_attempt.h"
 #include "common/bytes.h"
 #include "common/hashmap.h"
+#include "protocol/ops/scheduled/headers.h"
 #include "protocol/record_batch_builder.h"
 
 #include <event2/event.h>
@@ -115,7 +116,8 @@ static bool is_error_of_leadership(enum kafka_error error)
 static bool is_error_of_a_record(enum kafka_error error)
 {
     return error == KAFKA_INVALID_RECORD || error == KAFKA_MESSAGE_TOO_LARGE ||
-           error == KAFKA_RECORD_LIST_TOO_LARGE || error == KAFKA_INVALID_TIMESTAMP;
+           error == KAFKA_RECORD_LIST_TOO_LARGE || error == KAFKA_INVALID_TIMESTAMP ||
+           error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 
 static void end_outgoing_job(struct outgoing_job *job, enum kafka_error error, struct str detail)
@@ -259,12 +261,13 @@ static void job_attempt_ended(struct produce_attempt *attempt)
 static struct record_batch_settings settings_of_batch(const struct job_producer *producer,
                                                       const struct outgoing_batch *batch)
 {
-    const struct key_identity *key = &first_job_of(batch)->identity;
+    const struct outgoing_job *job = first_job_of(batch);
     struct record_batch_settings settings = {.codec = COMPRESS_NONE, .size_max = INT32_MAX};
 
-    if (key->producer_id != 0) {
-        settings.producer_id = key->producer_id;
-        settings.base_sequence = key->sequence;
+    if (job->identity.producer_id != 0) {
+        settings.producer_id = job->identity.producer_id;
+        settings.base_sequence = key_sequence_of(job->identity, job->key, job->value, job->headers,
+                                                 job->header_count, HEADER_DELAY_MS);
     } else if (producer->identity.producer_id != 0) {
         settings.producer_id = producer->identity.producer_id;
         settings.producer_epoch = producer->identity.epoch;
@@ -586,6 +589,11 @@ struct job_outbox *job_outbox_new(struct http_queues *queues)
         return outbox;
     job_outbox_free(outbox);
     return NULL;
+}
+
+void job_outbox_stop(struct job_outbox *outbox)
+{
+    user_workers_stop(outbox->workers);
 }
 
 /* The thread that has called the last `done` may still hold the lock. */

@@ -1,6 +1,6 @@
 /* Produces the jobs that HTTP users send. A user has one request under way for each leader. Jobs that arrive
  * meanwhile wait without a thread, and share the next request. The permissions, limits and schema validation
- * of any producer apply. Thread: any; only the last function blocks. */
+ * of any producer apply. Thread: any; only the last two functions block. */
 #ifndef PENSTOCK_BROKER_SERVICES_QUEUE_JOB_OUTBOX_H
 #define PENSTOCK_BROKER_SERVICES_QUEUE_JOB_OUTBOX_H
 
@@ -52,6 +52,9 @@ struct job_outbox *job_outbox_new(struct http_queues *queues);
 /* Jobs for one partition that share a key or an id are stored in their order. A change of leader is retried
  * for a few seconds, which stores no job twice. */
 void job_outbox_send(struct job_outbox *outbox, struct job_send *send);
+/* Waits for the appends that a stalled disk has held beyond the end of their sends. Call it after the last
+ * `done`, and before the logs close. */
+void job_outbox_stop(struct job_outbox *outbox);
 /* Call it after the last `done`. Accepts NULL. */
 void job_outbox_free(struct job_outbox *outbox);
 

@@ -88,6 +88,11 @@ static void stop_queue_service(void *state)
     http_queues_stop(state);
 }
 
+static void flush_queue_service(void *state)
+{
+    http_queues_flush(state);
+}
+
 static void free_queue_service(void *state)
 {
     http_queues_free(state);
@@ -96,6 +101,7 @@ static void free_queue_service(void *state)
 const struct service queue_service = {
     .start[SERVICE_CREATE] = create_queue_service,
     .stop[SERVICE_STOP] = stop_queue_service,
+    .stop[SERVICE_FLUSH] = flush_queue_service,
     .stop[SERVICE_FREE] = free_queue_service,
     .routes = queue_routes,
 };

@@ -3,6 +3,7 @@
 #include "common/bug.h"
 #include "protocol/api.h"
 #include "protocol/ops/redrive/requests.h"
+#include "protocol/ops/scheduled/headers.h"
 #include "protocol/record_batch_builder.h"
 
 #include "msg/produce.h"
@@ -57,11 +58,11 @@ void keyed_sender_free(struct keyed_sender *sender)
 static bool build_keyed_batch(struct keyed_sender *sender, const struct pst_record *record,
                               struct key_identity identity, struct wire_records *ret)
 {
-    const struct record_batch_settings settings = {.codec = COMPRESS_NONE,
-                                                   .producer_id = identity.producer_id,
-                                                   .base_sequence = identity.sequence,
-                                                   .size_max = INT32_MAX};
-    struct record_header headers[KEYED_HEADERS_MAX];
+    struct record_batch_settings settings = {
+        .codec = COMPRESS_NONE, .producer_id = identity.producer_id, .size_max = INT32_MAX};
+    struct record_header headers[KEYED_HEADERS_MAX] = {0};
+    struct str key = str_of_bytes(record->key, record->key_bytes);
+    struct str value = str_of_bytes(record->value, record->value_bytes);
     struct str bytes;
 
     BUG_ON(record->header_count > KEYED_HEADERS_MAX);
@@ -71,10 +72,10 @@ static bool build_keyed_batch(struct keyed_sender *sender, const struct pst_reco
         headers[i] = (struct record_header){str_of_bytes(header->key, header->key_bytes),
                                             str_of_bytes(header->value, header->value_bytes)};
     }
+    settings.base_sequence =
+        key_sequence_of(identity, key, value, headers, (int32_t)record->header_count, HEADER_DELAY_MS);
     record_batch_builder_reset(sender->builder, &settings);
-    if (record_batch_builder_add(sender->builder, clock_wall_ms(&real_clock),
-                                 str_of_bytes(record->key, record->key_bytes),
-                                 str_of_bytes(record->value, record->value_bytes), headers,
+    if (record_batch_builder_add(sender->builder, clock_wall_ms(&real_clock), key, value, headers,
                                  (int32_t)record->header_count) != PST_OK ||
         record_batch_builder_finish(sender->builder, &bytes) != PST_OK)
         return redrive_out_of_memory(&sender->client);
@@ -117,6 +118,8 @@ static bool produce_keyed_batch(struct keyed_sender *sender, struct redrive_topi
         *ret_offset = only_result_of(&response)->base_offset;
         return true;
     }
+    if (error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER)
+        return redrive_fail(&sender->client, KAFKA_NONE, IDEMPOTENCY_KEY_IN_USE_TEXT);
     /* After a retry, `response` may be that of an earlier attempt, whose text is freed. */
     if (!request.was_retried && only_result_of(&response) != NULL &&
         only_result_of(&response)->error_message.length > 0)

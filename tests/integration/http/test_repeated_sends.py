@@ -1,11 +1,14 @@
 """A job with an idempotency key is stored once, however often it is sent, and whatever happens to the broker in between."""
 import contextlib
 import http.client
+import os
 import random
 import subprocess
 from dataclasses import replace
+from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter
+from tests.harness.append_methods import metrics
 from tests.harness.batches import batch
 from tests.harness.file_systems import Unavailable, limit_memory
 from tests.harness.http_workers import answer_of
@@ -34,6 +37,13 @@ def drain(queue: QueueClient) -> list[str]:
     return bodies
 
 
+def refusal_of_command(*arguments: str) -> str:
+    try:
+        raise AssertionError(broker.cli("queues", "send", *arguments))
+    except subprocess.CalledProcessError as error:
+        return error.stderr
+
+
 def every_kind_of_job_is_stored_once() -> None:
     queue = create_queue(broker, "kinds", partitions=5)
     jobs = [job("keyed", key="k"), job("delayed", delay_ms=1), job("named", id="a"), *(job(str(number)) for number in range(95))]
@@ -56,15 +66,51 @@ def the_jobs_of_a_key_keep_their_order() -> None:
     assert drain(queue) == [one["body"] for one in jobs]
 
 
+def another_job_with_the_key_is_refused() -> None:
+    queue = create_queue(broker, "clash", partitions=1)
+    first = job("a", key="k", headers=[{"name": "h", "value": "1"}])
+    queue.put(first, job("later", delay_ms=HOUR))
+    queue.put(job("later", delay_ms=HOUR - 1))
+    for number, change in enumerate(({"body": "b"}, {"body": None}, {"key": "ka", "body": ""}, {"key": None}, {"id": "a"}, {"headers": []})):
+        status, found = queue.try_put(first | change, job(str(number), key="k"), first)
+        assert (status, [one["index"] for one in found["failed"]]) == (422, [0]) and "another job" in found["detail"], (change, found)
+    broker.cli("queues", "send", "clash", "b", "--idempotency-key", "b")
+    assert "another job" in refusal_of_command("clash", "c", "--idempotency-key", "b")
+    assert drain(queue) == list("a012345b")
+
+
 def a_refused_job_does_not_use_up_its_key() -> None:
     queue = create_queue(broker, "refused", partitions=1)
     assert alter(broker.client(), TOPIC, "refused", {"max.message.bytes": "1000"})[0] == 0
     assert [one["index"] for one in queue.try_put(job("a"), job("b", body="x" * 2000), job("c"))[1]["failed"]] == [1]
     broker.fail("pwritev", "refused-0", "ENOSPC")
-    assert queue.try_put(job("d"))[0] == 503
+    assert queue.try_put(*(job(name, body="lost") for name in "defghi"))[0] == 503
     broker.work()
-    wait_for(lambda: queue.try_put(*map(job, "abcd"))[0] == 200, "room on the disk", 60)
-    assert sorted(drain(queue)) == list("abcd")
+    wait_for(lambda: queue.try_put(*map(job, "abcdefghi"))[0] == 200, "room on the disk", 60)
+    assert sorted(drain(queue)) == list("abcdefghi")
+
+
+def a_job_that_a_power_cut_has_taken_is_stored_again() -> None:
+    queue, segment = create_queue(broker, "cut", partitions=1), Path(broker.dir, "cut-0", "%020d.log" % 0)
+    queue.put(job("a"))
+    kept_bytes = segment.stat().st_size
+    queue.put(job("b"))
+    broker.lose_power()
+    os.truncate(segment, kept_bytes)
+    broker.start()
+    wait_for(lambda: queue.try_put(job("a"), job("b"))[0] == 200, "the repeat", 60)
+    assert drain(queue) == list("ab")
+
+
+def sends_count_as_produce_requests() -> None:
+    queue = create_queue(broker, "counted", partitions=1)
+    assert alter(broker.client(), TOPIC, "counted", {"max.message.bytes": "1000"})[0] == 0
+    queue.put({"body": "a"})
+    assert queue.try_put(job("b", body="x" * 2000), job("c", body="x" * 2000))[0] == 422
+    found = metrics(broker)
+    assert found['penstock_request_seconds_count{api="Produce"}'] == 2
+    assert found['penstock_request_errors_total{api="Produce",error="MESSAGE_TOO_LARGE",class="client"}'] == 1
+    assert "MESSAGE_TOO_LARGE" in str(broker.get("/errors"))
 
 
 def a_send_to_a_stalled_disk_times_out_and_can_be_repeated() -> None:
@@ -127,10 +173,7 @@ def a_key_is_free_after_five_minutes() -> None:
         queue.put(job("a"))
         assert drain(queue) == stored, minutes
     assert alter(broker.client(), TOPIC, "window", {"message.timestamp.type": "CreateTime"})[0] == 0  # the sender's clock counts
-    try:
-        raise AssertionError(broker.cli("queues", "send", "window", "b", "--idempotency-key", "b"))
-    except subprocess.CalledProcessError as error:
-        assert "clocks" in error.stderr, error.stderr
+    assert "clocks" in refusal_of_command("window", "b", "--idempotency-key", "b")
 
 
 def a_flood_of_keys_is_refused_on_both_ports() -> None:
@@ -149,7 +192,8 @@ def a_flood_of_keys_is_refused_on_both_ports() -> None:
 
 
 broker = Broker("data", [*SMALL, "penstock.log.append.mode=write"], http=True, faults=True).start()
-run(every_kind_of_job_is_stored_once, the_jobs_of_a_key_keep_their_order, a_refused_job_does_not_use_up_its_key,
+run(sends_count_as_produce_requests, every_kind_of_job_is_stored_once, the_jobs_of_a_key_keep_their_order, another_job_with_the_key_is_refused,
+    a_refused_job_does_not_use_up_its_key, a_job_that_a_power_cut_has_taken_is_stored_again,
     a_repeat_spares_the_job_that_was_delayed_since, the_command_sends_only_the_missing_jobs, repeats_through_kills_store_each_job_once,
     a_send_to_a_stalled_disk_times_out_and_can_be_repeated, a_key_is_free_after_five_minutes)
 broker.stop()

@@ -384,8 +384,8 @@ void producer_state_await(struct producer_state *state, const struct record_batc
 {
     struct awaited_batch *awaited = find_awaited(state, batch->producer_id);
 
-    /* the sequence check already detects a missing batch */
-    if (find_producer(state, batch->producer_id) != NULL)
+    /* A key has only one batch, and the sequence check detects the missing batch of a known producer. */
+    if (producer_id_is_key(batch->producer_id) || find_producer(state, batch->producer_id) != NULL)
         return;
     if (awaited != NULL && awaited->epoch == batch->producer_epoch &&
         awaited->sequence <= batch->base_sequence)

@@ -89,6 +89,8 @@ static void the_hash_never_changes(void **state)
     assert_true(key_identity_of(STR_LITERAL("order"), 0, &identity));
     assert_int_equal(identity.producer_id, INT64_C(0x3b5fa153b1d1824f));
     assert_int_equal(identity.sequence, 0x3f9f246);
+    assert_int_equal(key_sequence_of(identity, str_null(), STR_LITERAL("body"), NULL, 0, "delay"),
+                     0x165b9dc4);
 }
 
 int main(void)
