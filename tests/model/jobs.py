@@ -4,6 +4,7 @@ It knows jobs and their states, and nothing of topics or partitions."""
 import itertools
 import random
 import sys
+import time
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -15,6 +16,7 @@ from tests.model.logs import require
 from tests.model.queues import WEEK_MS
 
 ATTEMPTS, IDS = 2, "abc"
+REPEAT_SECONDS = 170  # later in a history, a slow machine could let a key expire during its repeat
 hours = itertools.count(1)
 
 
@@ -37,6 +39,8 @@ class History:
         self.jobs: list[Job] = []
         self.stale: list[dict[str, Any]] = []
         self.is_paused = False
+        self.begun = time.monotonic()
+        self.repeatable: list[dict[str, Any]] = []  # the sent jobs whose idempotency keys the queue must still know
 
     def having(self, *states: str) -> list[Job]:
         return [job for job in self.jobs if job.state in states]
@@ -60,8 +64,19 @@ class History:
             job = Job(str(len(self.jobs)), id, key, "scheduled" if delay else "ready", delay)
             self.forget_scheduled(job.id)
             self.jobs.append(job)
-            sent.append({"body": job.body, "id": job.id, "key": job.key, "delay_ms": max(delay * HOUR - HOUR // 2, 0)})
+            sent.append({"body": job.body, "id": job.id, "key": job.key, "delay_ms": max(delay * HOUR - HOUR // 2, 0),
+                         "idempotency_key": self.random.choice([None, job.body, job.body])})
         self.worker.put(*sent)
+        self.repeatable += [one for one in sent if one["idempotency_key"]]
+
+    def repeat(self) -> None:
+        """A repeat changes nothing, whatever has become of the job or of its id. Another job with its key is refused."""
+        for sent in self.random.sample(self.repeatable, min(len(self.repeatable), 4)):
+            if time.monotonic() - self.begun > REPEAT_SECONDS:
+                return
+            for job, wanted in ((sent, 200), (sent | {"body": "another"}, 422)):
+                status, found = wait_for(lambda job=job: (answer := self.worker.try_put(job))[0] != 503 and answer, "a repeat", 60)
+                require(status == wanted, "a job with a known idempotency key gets the wrong status", self.path, job, found)
 
     def cancel(self) -> None:
         id = self.random.choice(IDS)
@@ -145,6 +160,7 @@ class History:
 
     def add_partition(self) -> None:
         self.ask("PUT", "", {"partitions": self.ask("GET", "")["rules"]["partitions"] + 1})
+        self.repeatable = [one for one in self.repeatable if one["delay_ms"]]  # the repeat of another job may go to another partition
 
     def are_letters_written(self) -> bool:
         return not any(one["dead_letters_waiting"] for one in self.broker.get("/groups/%s/delivery" % self.worker.group)["partitions"])
@@ -156,6 +172,7 @@ class History:
         self.random.choice([self.broker.kill, self.broker.stop])()
         if self.random.random() < 0.6:
             self.broker.shift_clock(next(hours) * HOUR)
+            self.repeatable = []
             for job in self.having("scheduled", "retrying"):
                 job.hours_left -= 1
                 job.state = job.state if job.hours_left else "ready"
@@ -171,7 +188,7 @@ class History:
     def run(self) -> int:
         """Returns the number of acknowledgements."""
         weights = {self.send: 8, self.receive: 8, self.work: 10, self.cancel: 2, self.redrive: 2, self.restart: 4, self.add_partition: 1,
-                   self.choose_dead_letters: 3, self.purge: 1, self.pause_or_resume: 2, self.delete_a_part: 1}
+                   self.choose_dead_letters: 3, self.purge: 1, self.pause_or_resume: 2, self.delete_a_part: 1, self.repeat: 5}
         for step in [*self.random.choices(list(weights), list(weights.values()), k=50), self.redrive, self.receive]:
             step()
             self.require_status()
