@@ -2,11 +2,14 @@
 
 #include "common/crc32c.h"
 #include "common/minmax.h"
+#include "common/os/file_ops.h"
 #include "protocol/record_batch.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
-#define SLICE_BYTES (4 << 20)
+#define SLICE_BYTES    (4 << 20)
+#define COMPARED_BYTES (64 << 10)
 
 bool bucket_is_damage(enum pst_status status)
 {
@@ -113,7 +116,7 @@ static enum pst_status take_whole_batches(struct entry_reader *reader, struct bu
     return status;
 }
 
-static enum pst_status read_entry_range(struct entry_reader *reader, struct bucket_range range)
+static enum pst_status take_range(struct entry_reader *reader, struct bucket_range range)
 {
     uint32_t *crcs = calloc((size_t)(range.size_bytes / SLICE_BYTES) + 1, sizeof *crcs);
     enum pst_status status = PST_OK;
@@ -141,6 +144,40 @@ static enum pst_status read_entry_range(struct entry_reader *reader, struct buck
     return status;
 }
 
+static bool file_has_range(const struct store_download *file, const struct bucket_range *range)
+{
+    char bytes[COMPARED_BYTES];
+    uint32_t crc = 0;
+
+    for (int64_t done = 0; done < range->size_bytes; done += COMPARED_BYTES) {
+        size_t length = (size_t)min_i64(range->size_bytes - done, COMPARED_BYTES);
+
+        if (file_read_exactly(file->fd, bytes, length, file->fd_position + done) != PST_OK)
+            return false;
+        crc = crc32c(crc, bytes, length);
+    }
+    return crc == range->crc;
+}
+
+static enum pst_status read_entry_range(struct entry_reader *reader, struct bucket_range range)
+{
+    struct store_download file = {.fd = reader->fd, .fd_position = reader->file_bytes};
+
+    if (reader->take != NULL)
+        return take_range(reader, range);
+    reader->file_bytes += range.size_bytes;
+    if (file.fd >= 0 && file_has_range(&file, &range))
+        return PST_OK;
+    return blame_store(reader, bucket_read_range(reader->store, &range, file, reader->error));
+}
+
+enum pst_status entry_read_part(struct entry_reader *reader, const struct copy_part *part)
+{
+    return read_entry_range(reader,
+                            (struct bucket_range){reader->key_of_part(reader, part), part->pack_position,
+                                                  part->object.size_bytes, part->object.crc});
+}
+
 static enum pst_status read_entry_copy(struct entry_reader *reader)
 {
     const struct copy_list *copy = &reader->entry->copy;
@@ -151,17 +188,14 @@ static enum pst_status read_entry_copy(struct entry_reader *reader)
 
         if (part->next_offset <= reader->offset)
             continue;
-        status = read_entry_range(reader, (struct bucket_range){reader->key_of_part(reader, part),
-                                                                part->pack_position, part->object.size_bytes,
-                                                                part->object.crc});
+        status = entry_read_part(reader, part);
         if (part->next_offset >= reader->limit)
             break;
     }
     return status;
 }
 
-static struct tier_key key_of_entry_object(const struct entry_reader *reader,
-                                           const struct tier_object *object)
+struct tier_key entry_object_key(const struct entry_reader *reader, const struct tier_object *object)
 {
     char name[TIER_OBJECT_NAME_BYTES];
 
@@ -172,24 +206,30 @@ static struct tier_key key_of_entry_object(const struct entry_reader *reader,
 enum pst_status entry_read_tail(struct entry_reader *reader, const struct tier_object *object,
                                 struct tier_tail *ret)
 {
-    return blame_store(reader, bucket_read_tail(reader->store, key_of_entry_object(reader, object).text,
-                                                object, ret, reader->error));
+    return blame_store(reader, bucket_read_tail(reader->store, entry_object_key(reader, object).text, object,
+                                                ret, reader->error));
 }
 
-static enum pst_status read_entry_object(struct entry_reader *reader, const struct tier_object *object)
+enum pst_status entry_read_object(struct entry_reader *reader, const struct tier_object *object,
+                                  struct tier_tail *ret_tail)
 {
-    struct tier_key key = key_of_entry_object(reader, object);
-    struct tier_tail tail;
-    enum pst_status status = entry_read_tail(reader, object, &tail);
+    struct tier_key key = entry_object_key(reader, object);
+    enum pst_status status = entry_read_tail(reader, object, ret_tail);
 
     if (status == PST_OK && reader->enter != NULL)
-        status = reader->enter(reader, &tail);
-    for (unsigned i = tier_tail_find(&tail, reader->offset);
-         i < tail.chunk_count && tail.chunks[i].first_offset < reader->limit && status == PST_OK; i++)
-        status =
-            read_entry_range(reader, (struct bucket_range){key, tail.chunks[i].position,
-                                                           tail.chunks[i].size_bytes, tail.chunks[i].crc});
-    tier_tail_free(&tail);
+        status = reader->enter(reader, ret_tail);
+    for (unsigned i = tier_tail_find(ret_tail, reader->offset);
+         i < ret_tail->chunk_count && ret_tail->chunks[i].first_offset < reader->limit && status == PST_OK;
+         i++) {
+        const struct tier_chunk *chunk = &ret_tail->chunks[i];
+
+        status = read_entry_range(reader,
+                                  (struct bucket_range){key, chunk->position, chunk->size_bytes, chunk->crc});
+        if (status == PST_CORRUPT && reader->blames_store)
+            store_fail(reader->error, status, DAMAGE_ADVICE,
+                       "%s is damaged at offsets %" PRId64 " to %" PRId64, key.text, chunk->first_offset,
+                       chunk->next_offset - 1);
+    }
     return status;
 }
 
@@ -226,8 +266,11 @@ enum pst_status entry_read(struct entry_reader *reader, int64_t first, int64_t e
             reader->limit = min_i64(end, entry->copy.end_offset);
             status = read_entry_copy(reader);
         } else if (object != NULL && object->first_offset <= reader->offset) {
+            struct tier_tail tail;
+
             reader->limit = min_i64(reader->limit, object->next_offset);
-            status = read_entry_object(reader, object);
+            status = entry_read_object(reader, object, &tail);
+            tier_tail_free(&tail);
         } else if (!reader->skips_gaps) {
             status = PST_NOT_FOUND;
         } else if (object != NULL) {

@@ -32,18 +32,23 @@ MUST_CHECK enum pst_status bucket_read_tail(struct store *store, const char *key
                                             const struct tier_object *object, struct tier_tail *ret,
                                             struct store_error *error);
 
-/* The owner embeds it and sets the fields up to `error`, which it only lends. */
+/* The caller sets the fields up to `error`, which it only lends. */
 struct entry_reader {
     struct store *store;
     const struct manifest_log *entry;
     struct tier_key prefix; /* tier_partition_prefix */
     struct tier_key (*key_of_part)(const struct entry_reader *reader, const struct copy_part *part);
+    const void *owner; /* for key_of_part */
     /* Runs before the batches of an object, or without a tail before those of the copy. May be NULL. */
     enum pst_status (*enter)(struct entry_reader *reader, const struct tier_tail *tail);
     /* Gets whole batches in order, and may change them. Some may lie outside `offset` to `limit`. */
     enum pst_status (*take)(struct entry_reader *reader, uint8_t *bytes, size_t size_bytes);
+    /* Without `take`, the bytes go into this file, which keeps those that it has already. With -1, they are
+     * only checked. */
+    int fd;
     bool skips_gaps; /* otherwise an offset that neither an object nor the copy covers gives PST_NOT_FOUND */
     struct store_error *error;
+    int64_t file_bytes; /* where the next bytes go */
     /* The present object or copy supplies these offsets. */
     int64_t offset;
     int64_t limit;
@@ -52,6 +57,12 @@ struct entry_reader {
 
 /* Reads the offsets from `first` to before `end`, until a callback returns anything but PST_OK. */
 MUST_CHECK enum pst_status entry_read(struct entry_reader *reader, int64_t first, int64_t end);
+/* These two are for a caller that chooses the pieces itself. The first reads the chunks between the reader's
+ * `offset` and `limit`, and the caller frees *ret_tail after a failure too. */
+MUST_CHECK enum pst_status entry_read_object(struct entry_reader *reader, const struct tier_object *object,
+                                             struct tier_tail *ret_tail);
+MUST_CHECK enum pst_status entry_read_part(struct entry_reader *reader, const struct copy_part *part);
+struct tier_key entry_object_key(const struct entry_reader *reader, const struct tier_object *object);
 MUST_CHECK enum pst_status entry_read_tail(struct entry_reader *reader, const struct tier_object *object,
                                            struct tier_tail *ret);
 

@@ -27,20 +27,13 @@ static enum pst_status check_history_object(const struct partition_history *hist
                                             const struct tier_object *object, bool reads_all,
                                             struct store_error *error)
 {
-    struct tier_key key = history_object_key(history, object);
-    enum pst_status status = bucket_check_listed(history->bucket, key.text, object->size_bytes, error);
+    struct entry_reader reader = history_reader(history, error);
+    enum pst_status status = bucket_check_listed(history->bucket, entry_object_key(&reader, object).text,
+                                                 object->size_bytes, error);
     struct tier_tail tail = {0};
 
     if (status == PST_OK && reads_all)
-        status = bucket_read_tail(history->bucket->store, key.text, object, &tail, error);
-    for (unsigned i = 0; i < tail.chunk_count && status == PST_OK; i++) {
-        struct bucket_range range = history_chunk_range(history, object, &tail.chunks[i]);
-
-        status = bucket_read_range(history->bucket->store, &range, (struct store_download){.fd = -1}, error);
-        if (status == PST_CORRUPT)
-            store_fail(error, status, error->advice, "offsets %" PRId64 " to %" PRId64 " are damaged in %s",
-                       tail.chunks[i].first_offset, tail.chunks[i].next_offset - 1, key.text);
-    }
+        status = entry_read_object(&reader, object, &tail);
     tier_tail_free(&tail);
     return status;
 }
@@ -49,12 +42,12 @@ static enum pst_status check_history_part(const struct partition_history *histor
                                           const struct copy_part *part, bool reads_all,
                                           struct store_error *error)
 {
-    struct bucket_range range = history_part_range(history, part);
+    struct entry_reader reader = history_reader(history, error);
 
     if (reads_all)
-        return bucket_read_range(history->bucket->store, &range, (struct store_download){.fd = -1}, error);
-    return bucket_check_listed(history->bucket, range.key.text,
-                               history->is_legacy ? range.size_bytes : part->pack_bytes, error);
+        return entry_read_part(&reader, part);
+    return bucket_check_listed(history->bucket, reader.key_of_part(&reader, part).text,
+                               history->is_legacy ? part->object.size_bytes : part->pack_bytes, error);
 }
 
 static enum pst_status check_history_piece(void *arg, size_t index, struct store_error *error)
@@ -153,6 +146,7 @@ static enum pst_status drop_lost_parts(struct partition_history *history, const 
 
 static enum pst_status find_history_end(struct partition_history *history, struct store_error *error)
 {
+    struct entry_reader reader = history_reader(history, error);
     struct manifest_log *log = &history->log;
 
     history->source = log->has_copy ? HISTORY_FROM_COPY : HISTORY_EMPTY;
@@ -163,8 +157,7 @@ static enum pst_status find_history_end(struct partition_history *history, struc
 
         if (history->tail.next_offset != last->next_offset) {
             tier_tail_free(&history->tail);
-            status = bucket_read_tail(history->bucket->store, history_object_key(history, last).text, last,
-                                      &history->tail, error);
+            status = entry_read_tail(&reader, last, &history->tail);
         }
         if (status == PST_OK) {
             history->source = HISTORY_FROM_OBJECTS;

@@ -24,11 +24,6 @@ struct history_reading {
     struct txn_index_found aborted;
 };
 
-static struct tier_key key_of_history_part(const struct entry_reader *reader, const struct copy_part *part)
-{
-    return history_part_range(CONTAINER_OF(reader, struct history_reading, reader)->history, part).key;
-}
-
 static enum pst_status visit_history_batches(struct entry_reader *reader, uint8_t *bytes, size_t size_bytes)
 {
     struct history_reading *reading = CONTAINER_OF(reader, struct history_reading, reader);
@@ -44,22 +39,13 @@ static enum pst_status visit_history_batches(struct entry_reader *reader, uint8_
                                            : bucket_explain(reader->prefix.text, status, reader->error);
 }
 
-static enum pst_status read_history(struct history_reading *reading, int64_t first, struct store_error *error)
+static enum pst_status read_history(struct history_reading *reading, int64_t first)
 {
-    const struct partition_history *history = reading->history;
-    struct entry_reader *reader = &reading->reader;
     enum pst_status status;
 
-    reader->store = history->bucket->store;
-    reader->entry = &history->log;
-    reader->prefix = tier_partition_prefix(history->bucket->cluster_id, str_of(history->topic->name),
-                                           &history->topic->id, history->index);
-    reader->key_of_part = key_of_history_part;
-    reader->take = visit_history_batches;
-    reader->skips_gaps = true;
-    reader->error = error;
-    status = entry_read(reader, first, history->end);
-    return status == PST_NOMEM ? manifests_lack_memory(error) : status;
+    reading->reader.take = visit_history_batches;
+    status = entry_read(&reading->reader, first, reading->history->end);
+    return status == PST_NOMEM ? manifests_lack_memory(reading->reader.error) : status;
 }
 
 /* ---- transactions ---- */
@@ -75,9 +61,10 @@ static enum pst_status stop_at_transaction(struct history_reading *reading, uint
 enum pst_status history_has_transactions(const struct partition_history *history, bool *ret,
                                          struct store_error *error)
 {
-    enum pst_status status =
-        read_history(&(struct history_reading){.history = history, .visit = stop_at_transaction},
-                     history->log.copy.local_start, error);
+    enum pst_status status = read_history(&(struct history_reading){.reader = history_reader(history, error),
+                                                                    .history = history,
+                                                                    .visit = stop_at_transaction},
+                                          history->log.copy.local_start);
 
     *ret = status == PST_EOF;
     return *ret ? PST_OK : status;
@@ -136,15 +123,17 @@ static enum pst_status follow_transaction(struct history_reading *reading, uint8
 static enum pst_status hide_copy_transactions(struct history_reading *reading)
 {
     const struct copy_list *copy = &reading->history->log.copy;
-    struct history_reading ahead = {
-        .history = reading->history, .visit = follow_transaction, .open_txns = hashmap_new()};
+    struct history_reading ahead = {.reader = history_reader(reading->history, reading->reader.error),
+                                    .history = reading->history,
+                                    .visit = follow_transaction,
+                                    .open_txns = hashmap_new()};
     enum pst_status status;
     size_t cursor = 0;
     void *value;
 
     if (ahead.open_txns == NULL)
         return PST_NOMEM;
-    status = read_history(&ahead, copy->local_start, reading->reader.error);
+    status = read_history(&ahead, copy->local_start);
     while (hashmap_next(ahead.open_txns, &cursor, NULL, &value)) {
         const struct log_producer *open = value;
 
@@ -193,14 +182,16 @@ enum pst_status history_read_batches(const struct partition_history *history, in
                                      const struct decided_txns *decided, history_batch_reader read, void *arg,
                                      struct store_error *error)
 {
-    struct history_reading reading = {.reader.enter = enter_history_source,
+    struct history_reading reading = {.reader = history_reader(history, error),
                                       .history = history,
                                       .decided = decided,
                                       .visit = read_committed_batch,
                                       .read = read,
                                       .arg = arg};
-    enum pst_status status = read_history(&reading, max_i64(first, history->start), error);
+    enum pst_status status;
 
+    reading.reader.enter = enter_history_source;
+    status = read_history(&reading, max_i64(first, history->start));
     aborted_filter_free(&reading.filter);
     return status;
 }

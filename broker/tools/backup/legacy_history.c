@@ -89,9 +89,9 @@ static enum pst_status end_with_last_object(struct legacy_partition *partition)
     struct partition_history *history = partition->history;
 
     while ((partition->last = best_object_below(partition, partition->last)) != NULL) {
-        struct tier_key key = history_object_key(history, partition->last);
-        enum pst_status status = bucket_read_tail(history->bucket->store, key.text, partition->last,
-                                                  &history->tail, partition->error);
+        struct entry_reader reader = history_reader(history, partition->error);
+        struct tier_key key = entry_object_key(&reader, partition->last);
+        enum pst_status status = entry_read_tail(&reader, partition->last, &history->tail);
 
         if (status == PST_OK)
             status = bucket_explain(key.text,

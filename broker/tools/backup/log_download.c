@@ -11,7 +11,6 @@
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "common/array.h"
-#include "common/crc32c.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
 
@@ -194,54 +193,24 @@ static enum pst_status prepare_log_download(struct log_download *download,
 
 /* ---- one segment ---- */
 
-static bool file_has_range(const struct store_download *file, const struct bucket_range *range)
-{
-    char bytes[READ_BUFFER_BYTES];
-    uint32_t crc = 0;
-
-    for (int64_t done = 0; done < range->size_bytes; done += READ_BUFFER_BYTES) {
-        size_t length = (size_t)min_i64(range->size_bytes - done, READ_BUFFER_BYTES);
-
-        if (file_read_exactly(file->fd, bytes, length, file->fd_position + done) != PST_OK)
-            return false;
-        crc = crc32c(crc, bytes, length);
-    }
-    return crc == range->crc;
-}
-
-static enum pst_status append_downloaded_range(struct store *store, struct segment *segment,
-                                               struct bucket_range range, struct store_error *error)
-{
-    struct store_download file = {.fd = segment->fd, .fd_position = segment->size_bytes};
-
-    segment->size_bytes += range.size_bytes;
-    return file_has_range(&file, &range) ? PST_OK : bucket_read_range(store, &range, file, error);
-}
-
 static enum pst_status download_segment_bytes(const struct planned_segment *planned, struct segment *segment,
                                               struct tier_tail *tail, struct store_error *error)
 {
-    const struct partition_history *history = planned->history;
-    const struct copy_list *copy = &history->log.copy;
-    struct store *store = history->bucket->store;
+    struct entry_reader reader = history_reader(planned->history, error);
+    const struct copy_list *copy = &planned->history->log.copy;
     enum pst_status status = PST_OK;
 
-    segment->size_bytes = 0;
-    if (planned->object == NULL) {
+    reader.fd = segment->fd;
+    reader.limit = planned->next_base;
+    if (planned->object != NULL)
+        status = entry_read_object(&reader, planned->object, tail);
+    else
         for (size_t i = planned->first_part;
              i < copy->part_count && copy->parts[i].object.base_offset == segment->base_offset &&
              status == PST_OK;
              i++)
-            status =
-                append_downloaded_range(store, segment, history_part_range(history, &copy->parts[i]), error);
-        return status;
-    }
-    status = bucket_read_tail(store, history_object_key(history, planned->object).text, planned->object, tail,
-                              error);
-    for (unsigned i = 0;
-         i < tail->chunk_count && tail->chunks[i].first_offset < planned->next_base && status == PST_OK; i++)
-        status = append_downloaded_range(
-            store, segment, history_chunk_range(history, planned->object, &tail->chunks[i]), error);
+            status = entry_read_part(&reader, &copy->parts[i]);
+    segment->size_bytes = reader.file_bytes;
     return status;
 }
 

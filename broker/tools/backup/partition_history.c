@@ -16,30 +16,29 @@ enum pst_status history_tolerate(struct partition_history *history, enum pst_sta
 
 /* ---- where the bytes are ---- */
 
-struct tier_key history_object_key(const struct partition_history *history, const struct tier_object *object)
+static struct tier_key key_of_history_part(const struct entry_reader *reader, const struct copy_part *part)
+{
+    const struct partition_history *history = reader->owner;
+
+    return history->is_legacy ? history_legacy_key(history, &part->object)
+                              : bucket_pack_key(history->bucket->cluster_id, part->pack);
+}
+
+struct entry_reader history_reader(const struct partition_history *history, struct store_error *error)
 {
     const struct bucket_topic *topic = history->topic;
-    struct tier_key prefix =
-        tier_partition_prefix(history->bucket->cluster_id, str_of(topic->name), &topic->id, history->index);
-    char name[TIER_OBJECT_NAME_BYTES];
 
-    tier_object_format(object, name);
-    return tier_key_of("%s%s", prefix.text, name);
-}
-
-struct bucket_range history_chunk_range(const struct partition_history *history,
-                                        const struct tier_object *object, const struct tier_chunk *chunk)
-{
-    return (struct bucket_range){history_object_key(history, object), chunk->position, chunk->size_bytes,
-                                 chunk->crc};
-}
-
-struct bucket_range history_part_range(const struct partition_history *history, const struct copy_part *part)
-{
-    struct tier_key key = history->is_legacy ? history_legacy_key(history, &part->object)
-                                             : bucket_pack_key(history->bucket->cluster_id, part->pack);
-
-    return (struct bucket_range){key, part->pack_position, part->object.size_bytes, part->object.crc};
+    return (struct entry_reader){.store = history->bucket->store,
+                                 .entry = &history->log,
+                                 .prefix =
+                                     tier_partition_prefix(history->bucket->cluster_id, str_of(topic->name),
+                                                           &topic->id, history->index),
+                                 .key_of_part = key_of_history_part,
+                                 .owner = history,
+                                 .fd = -1,
+                                 .skips_gaps = true,
+                                 .error = error,
+                                 .limit = INT64_MAX};
 }
 
 int64_t history_local_start(const struct partition_history *history)

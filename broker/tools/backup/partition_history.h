@@ -47,10 +47,8 @@ struct bucket_histories {
 
 struct tier_key history_legacy_key(const struct partition_history *history,
                                    const struct backup_object *object);
-struct tier_key history_object_key(const struct partition_history *history, const struct tier_object *object);
-struct bucket_range history_chunk_range(const struct partition_history *history,
-                                        const struct tier_object *object, const struct tier_chunk *chunk);
-struct bucket_range history_part_range(const struct partition_history *history, const struct copy_part *part);
+/* Returns a reader that only checks the bytes, until it gets a file or a callback. */
+struct entry_reader history_reader(const struct partition_history *history, struct store_error *error);
 /* Returns the offset below which the records are only in the objects. */
 int64_t history_local_start(const struct partition_history *history);
 
