@@ -9,6 +9,7 @@
 The rows `stored` and `keys` need root for their memory limit, and 12 GB in $TMPDIR. The others keep their files in /dev/shm, and need 4 GB there."""
 import argparse
 import contextlib
+import itertools
 import os
 import random
 import shutil
@@ -23,7 +24,7 @@ from tests import ROOT
 from tests.bench.brokers import HERE, Clock, Conditions, Kafka, evict
 from tests.bench.tables import number, record, table
 from tests.harness import penstock
-from tests.harness.admin import BROKER, TOPIC, alter, create
+from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch, raw_batches
 from tests.harness.cgroups import MemoryCgroup
 from tests.harness.client import Client, new_topic, produce_request, produce_results
@@ -196,32 +197,44 @@ def segments(run: Run) -> Figures:
         return figures | {"a new `penstock.ttl.ms` and a fetch there, CPU ms": number(cpu_ms_each(broker, 100, pass_expired))}
 
 
+def compaction_ms_each(broker: Broker, names: list[str]) -> float:
+    """Starts the broker again, because a change of the back-off while it runs would reconfigure all partitions."""
+    client, now_ms = connect(broker), int(time.time() * 1000)
+    for name in names:
+        for i in range(3):
+            expect(client.produce(name, batch([b"v"], timestamp=now_ms + 10 * i)), (0, i))
+    broker.stop()
+    broker.settings.append("log.cleaner.backoff.ms=4000")
+    broker.start()
+    clock, left = Clock(broker.process.pid), len(names) - broker.text().count(" log.compacted ")
+    wait_for_compactions(broker, len(names), 2)
+    return clock.seconds() * 1000 / left
+
+
+def create_queue(broker: Broker, number_in_name: int) -> None:
+    expect(broker.ask("PUT", "/queues/queue-%d" % number_in_name, {"partitions": 1})[0] < 300, True)
+
+
 def operations_among(run: Run, count: int) -> dict[str, float]:
-    """Each topic is compacted and has a setting of its own."""
+    """Each topic is compacted and has a setting of its own. After the restart the logs are idle, so periodic work adds little.
+    The deletions include the checkpoints, which the broker writes later."""
     setting, used = "retention.ms" if run.is_kafka else "penstock.ttl.ms", 500 // run.divide
     with run.broker(() if run.is_kafka else ("log.cleaner.backoff.ms=%d" % DAY_MS,)) as broker:
-        client, names, now_ms = connect(broker), ["topic-%d" % i for i in range(count)], int(time.time() * 1000)
-        create_topics(client, names, 1, {"cleanup.policy": "compact", "segment.ms": "1", setting: str(DAY_MS)})
-        costs = {"changing a setting": cpu_ms_each(broker, used, lambda i: expect(alter(client, TOPIC, names[i], {setting: 2 * DAY_MS})[0], 0))}
+        names = ["topic-%d" % i for i in range(count)]
+        create_topics(connect(broker), names, 1, {"cleanup.policy": "compact", "segment.ms": "1", setting: str(DAY_MS)})
+        costs = {} if run.is_kafka else {"compacting a partition": compaction_ms_each(broker, names[:used])}
+        client = connect(broker)
 
-        def compact_all(_: int) -> None:
-            expect(alter(client, BROKER, "", {"log.cleaner.backoff.ms": 1000})[0], 0)
-            wait_for_compactions(broker, used, 2)
+        def delete_topic(i: int) -> None:
+            expect(client.delete_topic(names[i]), 0)
+            if i + 1 == used and not run.is_kafka:
+                wait_for_compactions(broker, 0, 2)
 
-        def create_queue(i: int) -> None:
-            expect(broker.ask("PUT", "/queues/queue-%d" % i, {"partitions": 1})[0] < 300, True)
-
+        costs["changing a setting"] = cpu_ms_each(broker, used, lambda i: expect(alter(client, TOPIC, names[i], {setting: 2 * DAY_MS})[0], 0))
+        costs["deleting a topic"] = cpu_ms_each(broker, used, delete_topic)
         if not run.is_kafka:
-            for name in names[:used]:
-                for i in range(3):
-                    expect(client.produce(name, batch([b"v"], timestamp=now_ms + 10 * i)), (0, i))
-            wait_for(lambda: len(list(Path(broker.dir, names[used - 1] + "-0").glob("*.snapshot"))) == 2, "the last seal")
-            costs["compacting a partition"] = cpu_ms_each(broker, 1, compact_all) / used
-            expect(alter(client, BROKER, "", {"log.cleaner.backoff.ms": DAY_MS})[0], 0)
-        costs["deleting a topic"] = cpu_ms_each(broker, used, lambda i: expect(client.delete_topic(names[i]), 0))
-        if not run.is_kafka:
-            create_queue(count)  # also creates the internal topics
-            costs["creating a queue"] = cpu_ms_each(broker, used // 10, create_queue)
+            create_queue(broker, count)  # also creates the internal topics
+            costs["creating a queue"] = cpu_ms_each(broker, used // 10, lambda i: create_queue(broker, i))
         return costs
 
 
@@ -229,6 +242,14 @@ def operations(run: Run) -> Figures:
     counts = 1000 // run.divide, 10_000 // run.divide
     few, many = (operations_among(run, count) for count in counts)
     return {"{} among {:,}; {:,} topics, CPU ms".format(name, *counts): "%s; %s" % (number(few[name]), number(many[name])) for name in few}
+
+
+def queues(run: Run) -> Figures:
+    """Each step creates as many queues as the smaller count has."""
+    step, serial_numbers = max(30 // run.divide, 2), itertools.count()
+    with run.broker() as broker:
+        costs = [cpu_ms_each(broker, step, lambda _: create_queue(broker, next(serial_numbers))) for _ in range(11)]
+        return {"creating a queue among %d; %d queues, CPU ms" % (step, 10 * step): "%s; %s" % (number(costs[1]), number(costs[10]))}
 
 
 def idle(run: Run) -> Figures:
@@ -261,7 +282,7 @@ def idle(run: Run) -> Figures:
                 "the written ones; the idle ones, % of a CPU": "%s; %s" % (number(alone, 2), number(beside - alone, 2))}
 
 
-ROWS = {row.__name__: row for row in (stored, keys, segments, operations, idle)}
+ROWS = {row.__name__: row for row in (stored, keys, segments, operations, queues, idle)}
 KAFKA_ROWS = segments, operations, idle  # its heap alone exceeds the limit of the others
 
 
