@@ -288,7 +288,9 @@ $(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): private TEST_ARCHIVES
 # Crash simulations run their workers inline, in an order that the seed determines.
 SIM_BIN := $(filter-out $(BUILD)/tests/unit/sim/node/%,$(filter $(BUILD)/tests/unit/sim/%,$(UNIT_BIN)))
 SIM_OBJ := $(call objects,$(wildcard tests/sim/*.c))
-$(SIM_BIN): $(SIM_OBJ)
+# The model of the bucket needs the real metadata, which another simulation replaces.
+$(SIM_BIN): $(filter-out %/bucket_world.o,$(SIM_OBJ))
+$(BUILD)/tests/unit/sim/test_bucket_model: $(BUILD)/tests/sim/bucket_world.o
 
 # The simulated node replaces the metadata and the peers, and decides when each thread runs.
 NODE_BIN := $(filter $(BUILD)/tests/unit/sim/node/%,$(UNIT_BIN))
