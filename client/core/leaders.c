@@ -58,6 +58,7 @@ static pst_err_t do_node(struct pst_client *client, struct leader_work *work, st
     }
     work->call.target = CALL_BROKER;
     work->call.broker = node;
+    work->call.is_sent_once = true;
     code = call_send(client, &work->call, &reply, error);
     if (code == PST_ERR_NONE) {
         for (size_t i = 0; i < count; i++)
@@ -72,7 +73,8 @@ static pst_err_t do_node(struct pst_client *client, struct leader_work *work, st
         reply_free(&reply);
     }
     arena_free(arena);
-    return code;
+    /* The broker may have died. Its items stay open, and the next pass looks for their leader again. */
+    return code == PST_ERR_TRANSPORT ? PST_ERR_NONE : code;
 }
 
 /* Makes one pass over the open items.  *ret_open is the number that remain open. */

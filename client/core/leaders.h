@@ -18,7 +18,7 @@ struct leader_item {
 
 /* The parts that are specific to one API.  `arg` is passed to the callbacks. */
 struct leader_work {
-    struct client_call call; /* leaders_do sets the target, the request and the deadline */
+    struct client_call call; /* leaders_do sets the target, the request, the deadline and is_sent_once */
     /* Builds the request in `arena` from the chosen items, which are indexes into `items`.  Returns NULL
      * if memory runs out. */
     void *(*build)(struct arena *arena, const struct leader_item *items, const size_t *chosen, size_t count,

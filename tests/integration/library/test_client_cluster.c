@@ -9,9 +9,13 @@
 #include "protocol/frame.h"
 #include "tests/support/stage.h"
 
+#include <netinet/in.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #define RECORDS     10
 #define VALUE_BYTES 50
@@ -601,12 +605,71 @@ static void unspecific_errors_are_retried_and_reported_if_they_persist(void **st
     pst_client_free(client);
 }
 
+/* ---- a leader that has died ---- */
+
+struct dead_leader {
+    uint16_t port; /* refuses connections */
+    atomic_bool was_named;
+};
+
+/* The first response with a partition names the dead broker as its leader. */
+static void name_dead_leader(void *message, struct arena *arena, void *arg)
+{
+    struct metadata_response *response = message;
+    struct dead_leader *dead = arg;
+
+    add_broker(message, arena, NULL);
+    response->brokers[1].port = dead->port;
+    if (response->topics_count > 0 && response->topics->partitions_count > 0 &&
+        !atomic_exchange(&dead->was_named, true))
+        response->topics->partitions->leader_id = OTHER_BROKER;
+}
+
+static enum proxy_verdict report_dead_leader(struct proxy_frame *frame, void *arg)
+{
+    struct metadata_response response;
+
+    if (frame->is_response && frame->api_key == API_METADATA)
+        rewrite_frame(frame, &metadata_response_schema, &response, name_dead_leader, arg);
+    return PROXY_PASS;
+}
+
+static void a_call_goes_to_the_successor_of_a_dead_leader(void **state)
+{
+    static struct dead_leader dead;
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t length = sizeof address;
+    struct stage *stage = *state;
+    struct pst_client *client;
+    struct pst_error error;
+    const char *topic;
+    int64_t low, high;
+    int fd;
+
+    stage_needs_own(stage);
+    fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_true(fd >= 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)&address, sizeof address), 0);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &length), 0);
+    dead.port = ntohs(address.sin_port);
+    client = client_open(stage, NULL);
+    topic = topic_make(client, 1, NULL);
+    pst_client_free(client);
+    proxy_set_hook(stage->proxy, report_dead_leader, &dead);
+    client = client_open(stage, NULL);
+    MUST(pst_watermarks(client, topic, 0, STAGE_WAIT_MS, &low, &high, &error));
+    assert_true(dead.was_named);
+    pst_client_free(client);
+    close(fd);
+}
+
 int main(int argc, char **argv)
 {
 #define TEST(f) cmocka_unit_test_teardown(f, stage_reset)
     const struct CMUnitTest tests[] = {
         TEST(members_are_given_what_is_in_their_rack),
         TEST(records_without_a_key_go_where_there_is_a_leader),
+        TEST(a_call_goes_to_the_successor_of_a_dead_leader),
         TEST(a_deleted_topic_goes_from_its_group),
         TEST(a_consumer_reports_a_deleted_topic),
         TEST(a_producer_reports_a_deleted_topic_and_resumes_when_it_is_recreated),
