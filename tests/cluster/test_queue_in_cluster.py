@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""All nodes create the same queue at once, and its delayed jobs and dead letters outlast the death of a leader."""
+"""All nodes create the same queue at once, and its jobs and dead letters outlast the death of a leader."""
 import json
 from concurrent.futures import ThreadPoolExecutor
 
@@ -11,6 +11,7 @@ from tests.harness.queue_status import await_counts
 
 HOUR = 3600000
 SETTINGS = ["penstock.http.listener=http://127.0.0.1:0", "group.share.assignment.interval.ms=0",
+            "log.retention.check.interval.ms=200",
             *(topic + setting for topic in ("offsets.topic", "share.coordinator.state.topic")
               for setting in (".num.partitions=1", ".replication.factor=3"))]
 
@@ -23,6 +24,23 @@ def all_nodes_create_it_at_once() -> None:
         eventually(lambda node=node: node.get("/queues/mail")["complete"], 120)
         assert node.ask("PUT", "/queues/mail", {"max_attempts": attempts})[1]["rules"]["max_attempts"] == attempts
         assert node.ask("POST", "/topics/mail.later/partitions", {"count": 2})[0] == 422
+
+
+def a_follower_deletes_no_waiting_job() -> None:
+    nodes[0].cli("queues", "create", "kept", "-r", "3", "--finished-retention", "0", "--lock", "1h")
+    nodes[0].cli("configs", "set", "-t", "kept", "retention.bytes=0")
+    nodes[0].cli("queues", "send", "kept", "finished")
+    assert nodes[0].cli("queues", "receive", "kept", "-c", "1") == "finished\n"
+    nodes[0].cli("queues", "send", "kept", "waiting")
+    leader = cluster.brokers[ask(nodes[0].client(), "Metadata", 9, {"topics": [{"name": "kept"}]})["topics"][0]["partitions"][0]["leaderId"]]
+    eventually(lambda: leader.get("/topics/kept")["records_at_most"] == 1, 120)
+    leader.kill()
+    other = next(node for node in nodes if node is not leader)
+    assert other.cli("queues", "receive", "kept", "-c", "1") == "waiting\n"
+    eventually(lambda: other.get("/topics/kept")["records_at_most"] == 0, 120)
+    leader.start()
+    eventually(lambda: all(len(partition["isrNodes"]) == len(partition["replicaNodes"]) for node in nodes
+                           for topic in ask(node.client(), "Metadata", 9, {"topics": None})["topics"] for partition in topic["partitions"]), 120)
 
 
 def jobs_outlast_the_leader_of_the_delay_topic() -> None:
@@ -72,4 +90,5 @@ with cluster:
     nodes = [cluster.add(node_id, SETTINGS) for node_id in (1, 2, 3)]
     for added in nodes:
         added.start()
-    run(all_nodes_create_it_at_once, jobs_outlast_the_leader_of_the_delay_topic, any_node_operates_it_and_refuses_damage)
+    run(all_nodes_create_it_at_once, a_follower_deletes_no_waiting_job, jobs_outlast_the_leader_of_the_delay_topic,
+        any_node_operates_it_and_refuses_damage)
