@@ -5,6 +5,7 @@ import re
 import subprocess
 
 from tests.harness.http_workers import answer_of, await_waiting
+from tests.harness.messages import ask
 from tests.harness.penstock import left_out, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.queue_status import await_counts
@@ -12,6 +13,8 @@ from tests.harness.relaying import HOUR
 from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
 from tests.harness.share_client import SETTINGS
 from tests.harness.teams import TeamBroker
+
+TOPIC_AUTHORIZATION_FAILED = 29
 
 
 def queues(line: str) -> str:
@@ -115,6 +118,10 @@ def workers_and_senders_see_their_queue_but_cannot_empty_it() -> None:
         assert [json.loads(line)["name"] for line in broker.command_of(user, "queues", "list", "-J").splitlines()] == ["team"]
         for line in ("purge team", "pause team", "discard team --all"):
             assert not refusal(line, user).startswith("accepted"), (user, line)
+        for topic in ("team", "team.later"):  # the command stops before it sends this request
+            purge = {"topics": [{"name": topic, "partitions": [{"partitionIndex": 0, "offset": 0}]}], "timeoutMs": 30000, "purgesQueue": True}
+            result = ask(broker.client_of(user), "DeleteRecords", 2, purge)["topics"][0]["partitions"][0]
+            assert result["errorCode"] == TOPIC_AUTHORIZATION_FAILED, (user, topic, result)
     await_counts(broker, "team", [1, 0, 0, 1])
     broker.cli("acls", "allow", "alice", "all", "queue", "team")
     for line in ("purge team", "pause team", "discard team --all"):
