@@ -48,7 +48,7 @@ AREAS = {
                     */test_transactions.py */test_shared_disk.py */test_log_dirs.py */test_schema_validation.py */test_permissions.py
                     */test_oracle.py */test_quotas.py */test_data_path.py"""),
     "log": Area("broker/core/log", STORAGE + "unit/broker/core/log fuzz/fuzz_loss_list.c fuzz/fuzz_key_index.c integration/tier */test_offline.py"),
-    "partition": Area("broker/core/partition", STORAGE + "integration/protocol unit/broker/core/api fuzz/fuzz_absences.c"),
+    "partition": Area("broker/core/partition", STORAGE + "integration/protocol unit/broker/core/api fuzz/fuzz_absences.c fuzz/fuzz_install.c"),
     "replication": Area("broker/core/replication", "unit/sim unit/broker/core/partition */test_bucket_repairs.py fuzz/fuzz_leader.c"),
     "metadata": Area("broker/core/metadata broker/core/peers",
                      """unit/broker/core/metadata unit/broker/core/peers */test_crash_metadata.c */test_metadata_damage.py */test_admin_requests.py
@@ -81,7 +81,7 @@ AREAS = {
     "lookup": Area("broker/services/lookup", "integration/*/test_lookup*"),
     "queue": Area("broker/services/queue protocol/ops/*.h protocol/ops/queue protocol/ops/redrive protocol/ops/scheduled client/cli/ops",
                   """*/test_http_queue* */test_queue* */test_redrive* */test_scheduled.py */test_route_* */test_apply.py fuzz/fuzz_receipt.c
-                  fuzz/fuzz_redrive.c */test_release_http.py"""),
+                  fuzz/fuzz_redrive.c */test_release_http.py */test_job_cost.py */test_repeated_sends.py"""),
     "relay": Area("broker/services/relay", "integration/relay */test_relay_parts.c */test_copying.c */test_scheduling.c fuzz/fuzz_relay.c"),
     "schemas": Area("broker/services/schemas client/cli/schemas", "integration/registry */test_route_* */test_release_http.py fuzz/fuzz_schema_records.c"),
     "tier": Area("broker/services/tier", BUCKET + "*/test_tiered.py */test_crash_tiered.c fuzz/fuzz_tier_*"),
