@@ -229,6 +229,27 @@ static void one_check_of_the_cleaner_serves_many_rounds(void **state)
         assert_int_equal(checkpointed(CHECKPOINT_CLEANER_FILE, "t", i), 2);
 }
 
+static void a_changed_setting_reaches_idle_logs_at_once(void **state)
+{
+    struct log_config config = fixture.config;
+
+    (void)state;
+    config.segment_bytes = 150;
+    for (int32_t i = 0; i < 10; i++) {
+        log_set_config(log_at(i), &config);
+        append_to(log_at(i), 3);
+    }
+    pass_seconds(3 * IDLE_AFTER_TICKS);
+    assert_int_equal(manager->busy_logs.count, 0);
+    config.compact = true;
+    config.min_cleanable_ratio = 0.5;
+    for (int32_t i = 0; i < 10; i++)
+        log_set_config(log_at(i), &config);
+    pass_seconds(15);
+    for (int32_t i = 0; i < 10; i++)
+        assert_int_equal(checkpointed(CHECKPOINT_CLEANER_FILE, "t", i), 2);
+}
+
 /* Otherwise a long back-off, or long rounds, would delay max.compaction.lag.ms many times over. */
 static void a_late_check_of_the_cleaner_visits_more_idle_logs(void **state)
 {
@@ -274,6 +295,7 @@ int main(void)
         TEST(the_turns_reach_every_idle_log),
         TEST(only_a_topic_of_the_same_name_waits_for_the_checkpoints),
         TEST(one_check_of_the_cleaner_serves_many_rounds),
+        TEST(a_changed_setting_reaches_idle_logs_at_once),
         TEST(a_late_check_of_the_cleaner_visits_more_idle_logs),
         TEST(the_scrub_lists_the_logs_once_for_several_steps),
     };
