@@ -1,6 +1,7 @@
 """A broker is killed after it has acknowledged a topic's deletion, while a thread still uses the topic's log or the checkpoints list it."""
 import contextlib
 import os
+import shutil
 from pathlib import Path
 
 from tests.harness.admin import create
@@ -55,4 +56,24 @@ def a_new_topic_never_inherits_the_checkpoints():
         broker.stop()
 
 
-run(the_next_start_finishes_the_deletion, a_new_topic_never_inherits_the_checkpoints)
+def a_topic_that_waited_for_the_old_log_has_lost_nothing():
+    """The files become those of a broker that was killed between the late removal of the old folder and the write of the checkpoints."""
+    broker = Broker("waited").start()
+    create(broker.client(), "orders")
+    assert broker.client().produce("orders", batch([b"old"] * 5)) == (0, 0)
+    broker.stop()
+    old_files = {path: path.read_bytes() for path in Path(broker.dir).glob("re*-offset-checkpoint")}
+    client = broker.start().client()
+    assert client.delete_topic("orders") == 0
+    create(client, "orders")
+    wait_for(lambda: client.list_offset("orders", -1) == (0, -1, 0), "the new log")
+    broker.kill()
+    shutil.rmtree(broker.dir + "/orders-0")
+    for path, content in old_files.items():
+        path.write_bytes(content)
+    assert broker.start().client().produce("orders", batch([b"new"])) == (0, 0)
+    assert " partition.lost " not in broker.text() and " log.loss " not in broker.text()
+    broker.stop()
+
+
+run(the_next_start_finishes_the_deletion, a_new_topic_never_inherits_the_checkpoints, a_topic_that_waited_for_the_old_log_has_lost_nothing)

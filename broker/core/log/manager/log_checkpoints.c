@@ -75,7 +75,7 @@ static enum pst_status add_line_for_log(const struct checkpoint_write *write, st
     struct offset_checkpoint_entry line = {str_of_bytes(entry->topic, entry->topic_length), entry->partition,
                                            offset, 0};
 
-    if (write->manager->env.replicated) /* a single node has log_manager_prepare_topic */
+    if (write->kind != CHECKPOINT_CLEANED_OFFSET) /* that file never shows a loss */
         line.topic_tag = offset_checkpoint_tag_of(&entry->log->end.topic_id);
     if (entry->dir == write->dir) { /* otherwise the log is moving here */
         entry->checkpointed[write->kind] = offset;
