@@ -251,9 +251,17 @@ static bool pin_group_start(struct queue_attempt *attempt)
     for (int32_t i = 0; response.responses_count > 0 && i < response.responses->partitions_count; i++)
         if (!queue_succeeded(client, group, response.responses->partitions[i].error_code, str_null()))
             return false;
-    /* Members start a new partition at its first record themselves. */
+    /* An earlier release refuses a group with members, which start a new partition at its first record
+     * themselves. */
     return response.error_code == KAFKA_NON_EMPTY_GROUP ||
            queue_succeeded(client, group, response.error_code, response.error_message);
+}
+
+bool queue_start_new_partitions(struct queue_client *client, struct str name)
+{
+    struct queue_attempt attempt = {client, name};
+
+    return queue_parts_read(client, name, &attempt.parts) && pin_group_start(&attempt);
 }
 
 /* ---- the topics ---- */

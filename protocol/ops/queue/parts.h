@@ -70,6 +70,9 @@ bool queue_part_read_settings(struct queue_client *client, struct queue_part *pa
 bool queue_parts_read(struct queue_client *client, struct str name, struct queue_parts *ret);
 bool queue_group_read(struct queue_client *client, struct queue_parts *parts);
 
+/* Lets the group begin the partitions that it has not seen, at their first record. */
+bool queue_start_new_partitions(struct queue_client *client, struct str name);
+
 bool queue_setting_is_own(const struct describe_configs_response_resource_result *config);
 /* These return a null string if the part has no such value in effect, or none of its own. */
 struct str queue_part_value(const struct queue_part *part, const char *key);

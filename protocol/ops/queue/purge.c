@@ -63,6 +63,18 @@ static bool attempt_partition_purge(struct queue_client *client, const struct pu
                                             "broker %d cannot purge a queue; upgrade it first", leader));
 }
 
+/* The broker refuses a new partition until the group has a state for it. */
+static bool prepare_purge_retry(struct queue_client *client, struct purged_topic *topic, int64_t *waited_us)
+{
+    bool lacks_state = client->error == KAFKA_POLICY_VIOLATION;
+
+    if (!(lacks_state || kafka_error_is_retriable(client->error)) || !queue_wait_for_retry(client, waited_us))
+        return false;
+    if (lacks_state) /* after a failure, the next attempt reports the missing state */
+        (void)queue_start_new_partitions(client, queue_name_of_topic(topic->part.name));
+    return read_purged_topic(client, topic);
+}
+
 static bool purge_queue_topic(struct queue_client *client, struct purged_topic *topic)
 {
     int64_t waited_us = 0;
@@ -70,8 +82,7 @@ static bool purge_queue_topic(struct queue_client *client, struct purged_topic *
     for (int32_t index = 0; index < topic->found->partitions_count;) {
         if (attempt_partition_purge(client, topic, index))
             index++;
-        else if (!kafka_error_is_retriable(client->error) || !queue_wait_for_retry(client, &waited_us) ||
-                 !read_purged_topic(client, topic))
+        else if (!prepare_purge_retry(client, topic, &waited_us))
             return false;
     }
     return true;

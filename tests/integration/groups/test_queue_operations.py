@@ -64,6 +64,19 @@ def a_purge_spares_only_running_jobs_and_dead_letters() -> None:
     assert worker.finish(1) == ["next"] and list(letters("mail")) == [dead["body"]]
 
 
+def a_purge_reaches_partitions_that_no_worker_has_seen() -> None:
+    for name in ("alone", "served"):
+        worker = create_queue(broker, name, broker.login)
+        if name == "served":
+            worker.join()
+            broker.restart()  # the member stays in the group, but sends no more heartbeats
+        assert broker.ask("POST", "/topics/%s/partitions" % name, {"count": 2})[0] < 300
+        broker.cli("produce", "-t", name, "-p", "1", stdin="purged")
+        queues("purge " + name)
+        broker.cli("produce", "-t", name, "-p", "1", stdin="next")
+        assert worker.finish(1) == ["next"] and not letters(name)
+
+
 def a_paused_queue_takes_jobs_and_acknowledgements() -> None:
     worker = create_queue(broker, "held", broker.login, lock_ms=HOUR)
     worker.put({"body": "running"})
@@ -158,6 +171,7 @@ def the_previous_releases_commands_still_work() -> None:
 
 
 broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]).start()
-run(a_purge_spares_only_running_jobs_and_dead_letters, a_paused_queue_takes_jobs_and_acknowledgements, dead_letters_are_paged_and_chosen,
+run(a_purge_spares_only_running_jobs_and_dead_letters, a_purge_reaches_partitions_that_no_worker_has_seen,
+    a_paused_queue_takes_jobs_and_acknowledgements, dead_letters_are_paged_and_chosen,
     scattered_choices_have_a_limit_that_loses_nothing, workers_and_senders_see_their_queue_but_cannot_empty_it, the_previous_releases_commands_still_work)
 broker.stop()

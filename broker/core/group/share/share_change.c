@@ -153,12 +153,28 @@ static bool would_damage_queue(const struct shard *shard, const struct share_gro
     return false;
 }
 
+/* The next heartbeat would do the same, but a member that has died sends none. */
+static bool starts_new_partitions_of_queue(const struct shard *shard, const struct share_group *share,
+                                           const struct share_change *change)
+{
+    const struct metadata_topic *jobs =
+        shard->image == NULL ? NULL : queue_guard_progress(shard->image, change->group_id);
+
+    if (jobs == NULL || change->kind != SHARE_CHANGE_RESET || change->item_count == 0)
+        return false;
+    for (uint32_t i = 0; i < change->item_count; i++)
+        if (!uuid_equal(&change->items[i].topic_id, &jobs->id))
+            return false;
+    return !would_damage_queue(shard, share, change);
+}
+
 static enum kafka_error check_share_change(const struct shard *shard, const struct share_group *share,
                                            const struct share_change *change)
 {
     if (share == NULL && (change->kind != SHARE_CHANGE_RESET || group_find(shard, change->group_id) != NULL))
         return KAFKA_GROUP_ID_NOT_FOUND;
-    if (share != NULL && change->kind != SHARE_CHANGE_INITIALIZE && share->member_count > 0)
+    if (share != NULL && change->kind != SHARE_CHANGE_INITIALIZE && share->member_count > 0 &&
+        !starts_new_partitions_of_queue(shard, share, change))
         return KAFKA_NON_EMPTY_GROUP;
     if (would_damage_queue(shard, share, change))
         return KAFKA_POLICY_VIOLATION;
@@ -206,7 +222,7 @@ static void record_intention(struct shard *shard, struct share_group *share, str
     }
     share->change = change;
     share->state_check = NULL;
-    share->change_bars_joins = change->kind != SHARE_CHANGE_INITIALIZE;
+    share->change_bars_joins = change->kind != SHARE_CHANGE_INITIALIZE && share->member_count == 0;
     change->has_begun = true;
 }
 
