@@ -59,6 +59,8 @@ class Outcome:
 
 
 class BackedUpBroker(TieredBroker):
+    keeps_gaps = False  # after a restore; without them, a test can compare each log with what it was
+
     def __init__(self, name, settings=(), **more):
         super().__init__(name, [*BACKUP, *settings], **more)
         self.url = "file://" + self.bucket
@@ -71,9 +73,8 @@ class BackedUpBroker(TieredBroker):
         return done
 
     def restore(self, *flags: str, **more) -> Outcome:
-        """The broker will leave no gaps, so a test can compare each log with what it was. test_restore_whole.py checks the gaps."""
         outcome = Outcome(self.offline("restore", "-J", self.url, self.dir, *flags, **more))
-        for path in glob.glob(glob.escape(self.dir) + "/*/.unknown-end.deleted"):
+        for path in [] if self.keeps_gaps else glob.glob(glob.escape(self.dir) + "/*/.unknown-end.deleted"):
             os.unlink(path)
         return outcome
 

@@ -130,7 +130,7 @@ def test_the_metadata_is_older_than_a_topic():
     outcome = broker.come_back("--rehearse", "--head", broker.remembered_round)
     assert {line["topic"]: line["reason"] for line in outcome.of("omitted")} == {"young": "unknown", "deleted": "deleted"}
     broker.come_back("--unknown-topics", "--head", broker.remembered_round)
-    assert len(broker.batches("young")) == 4
+    assert len(read_committed(broker.client(), "young")) == 4
     broker.kill()
 
 
@@ -239,6 +239,7 @@ def test_a_first_backup_has_not_finished():
     broker.kill()
 
 
+BackedUpBroker.keeps_gaps = True
 run(test_readers_that_were_ahead_skip_no_new_record, test_each_restore_of_one_round_gives_new_schema_ids, test_open_transactions_end_as_they_did,
     test_input_is_read_again_if_its_output_may_be_lost, test_the_metadata_is_older_than_a_topic,
     test_a_share_group_without_its_state_and_a_waiting_record_go_on, test_a_delivery_that_the_target_lacks_is_repeated_once,

@@ -93,4 +93,5 @@ def test_an_older_client_gets_its_marker_too():
     broker.kill()
 
 
+BackedUpBroker.keeps_gaps = True
 run(test_a_counter_survives_kills, test_a_decided_transaction_gets_its_missing_markers, test_an_older_client_gets_its_marker_too)
