@@ -7,15 +7,20 @@ from pathlib import Path
 from tests.cluster.combined import CombinedCluster
 from tests.cluster.nodes import eventually
 from tests.cluster.test_two_teams import Node
+from tests.harness.admin import TOPIC, alter
 from tests.harness.http_workers import answer_of
 from tests.harness.messages import ask
 from tests.harness.penstock import run
-from tests.harness.queue_client import create_queue
+from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.teams import grant, log_in
 
 
 def keyed_jobs(prefix: str) -> list[dict]:
     return [{"body": "%s %d" % (prefix, number), "key": str(number)} for number in range(30)]
+
+
+def copies(node_id: int, body: str) -> int:
+    return sum(path.read_bytes().count(body.encode()) for path in Path(nodes[node_id].dir).glob("a.moved-0/*.log"))
 
 
 def each_node_reaches_all_leaders() -> None:
@@ -44,9 +49,6 @@ def a_retry_at_a_new_leader_stores_no_job_twice() -> None:
             {"name": "a.moved", "partitions": [{"partitionIndex": 0, "replicas": [leader, 3 - leader, 3]}]}]})
         ask(admin, "ElectLeaders", 2, {"electionType": 0, "timeoutMs": 10000, "topicPartitions": [{"topic": "a.moved", "partitions": [0]}]})
         return ask(admin, "Metadata", 12, {"topics": [{"name": "a.moved"}]})["topics"][0]["partitions"][0]["leaderId"] == leader
-
-    def copies(node_id: int, body: str) -> int:
-        return sum(path.read_bytes().count(body.encode()) for path in Path(nodes[node_id].dir).glob("a.moved-0/*.log"))
 
     eventually(lambda: is_led_by(1), 60)
     for new, body in ((2, "sent to the leader"), (1, "forwarded")):
@@ -84,6 +86,15 @@ def only_the_jobs_of_a_dead_leader_fail_and_repeats_are_safe() -> None:
     assert sorted(bodies.values()) == sorted([*wanted, "last"])
 
 
+def a_leader_with_too_few_replicas_stores_no_job() -> None:
+    """Node 3 is dead, and one of the other two leads the queue."""
+    eventually(lambda: alter(log_in(nodes[1].port, "admin"), TOPIC, "a.moved", {"min.insync.replicas": "3"})[0] == 0, 60)
+    for node_id in (1, 2):
+        queue = QueueClient(nodes[node_id], "a.moved", "a.moved", "alice:secret")
+        eventually(lambda queue=queue: queue.try_put({"body": "too early"})[1].get("code") == "NOT_ENOUGH_REPLICAS", 60)
+        assert queue.try_put({"body": "refused"})[0] == 503 and copies(1, "refused") + copies(2, "refused") == 0
+
+
 if __name__ == "__main__":
     cluster = CombinedCluster()
     nodes = cluster.brokers = {node_id: Node(cluster, node_id) for node_id in cluster.ports}
@@ -97,4 +108,4 @@ if __name__ == "__main__":
         first = create_queue(nodes[1], "a.mail", "alice:secret", partitions=3, replicas=3)
         queues = {node_id: replace(first, broker=node).join() for node_id, node in nodes.items()}
         run(each_node_reaches_all_leaders, forwarded_jobs_count_against_the_quota, a_retry_at_a_new_leader_stores_no_job_twice,
-            only_the_jobs_of_a_dead_leader_fail_and_repeats_are_safe)
+            only_the_jobs_of_a_dead_leader_fail_and_repeats_are_safe, a_leader_with_too_few_replicas_stores_no_job)

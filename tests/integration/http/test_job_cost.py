@@ -2,8 +2,10 @@
 
 A change that needs a higher limit here changes the design."""
 import collections
+import errno
 import http.client
 import json
+import os
 import re
 import shutil
 import sys
@@ -22,12 +24,23 @@ READS_MAX = 2.5  # of the log: one by the share thread, and one for the response
 def post(action: str, **body: object) -> dict:
     connection.request("POST", "/api/v1/queues/mail/" + action, json.dumps(body).encode(), {"Content-Type": "application/json"})
     response = connection.getresponse()
-    assert response.status == 200 and len(response.getheaders()) <= 5 and response.getheader("X-Content-Type-Options") == "nosniff"
+    assert response.status == 200 and len(response.getheaders()) <= 5
+    assert (response.getheader("X-Content-Type-Options"), response.getheader("Cache-Control")) == ("nosniff", "no-store")
     return json.load(response)
 
 
 def thread_names() -> dict[str, str]:
     return {task.name: (task / "comm").read_text().strip() for task in Path("/proc/%d/task" % broker.process.pid).iterdir()}
+
+
+def can_read_without_waiting() -> bool:
+    """Where the file system cannot tell whether a page is cached, as on tmpfs, the broker needs further calls."""
+    with TRACE.open("rb") as file:
+        try:
+            os.preadv(file.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
+        except OSError as error:
+            return error.errno == errno.EAGAIN
+    return True
 
 
 def a_job_needs_two_requests_and_no_other_socket() -> None:
@@ -45,7 +58,8 @@ def a_job_needs_two_requests_and_no_other_socket() -> None:
     assert calls["writev"] >= 1.9, "the trace lacks the HTTP server"
     for call, limit in LIMITS.items():
         assert calls[call] <= limit, "%s: %.1f for each job, and the limit is %.1f" % (call, calls[call], limit)
-    assert calls["pread64"] + calls["preadv2"] <= READS_MAX and calls["by the pool"] <= 0.5, calls
+    if can_read_without_waiting():
+        assert calls["pread64"] + calls["preadv2"] <= READS_MAX and calls["by the pool"] <= 0.5, calls
 
 
 def other_responses_keep_the_headers_for_browsers() -> None:
@@ -53,6 +67,13 @@ def other_responses_keep_the_headers_for_browsers() -> None:
         connection.request(method, path)
         response = connection.getresponse()
         assert response.read() and "frame-ancestors 'none'" in response.getheader("Content-Security-Policy"), path
+
+
+def no_page_of_another_site_gets_a_response_without_them() -> None:
+    for headers in ({"Origin": "http://other.example"}, {"Sec-Fetch-Site": "cross-site"}):
+        connection.request("POST", "/api/v1/queues/mail/receive", headers=headers)  # without a body, as any page can send it
+        response = connection.getresponse()
+        assert response.read() and (response.status, response.getheader("Cross-Origin-Resource-Policy")) == (403, "same-origin"), headers
 
 
 if __name__ == "__main__":
@@ -65,5 +86,5 @@ if __name__ == "__main__":
     broker = Broker(settings=SMALL, http=True, wrapper=["strace", "--daemonize", "--follow-forks", "--string-limit=0", "--output", str(TRACE)]).start()
     create_queue(broker, "mail", partitions=1).join()
     connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=120)
-    run(a_job_needs_two_requests_and_no_other_socket, other_responses_keep_the_headers_for_browsers)
+    run(a_job_needs_two_requests_and_no_other_socket, other_responses_keep_the_headers_for_browsers, no_page_of_another_site_gets_a_response_without_them)
     broker.stop()
