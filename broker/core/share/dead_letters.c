@@ -17,11 +17,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define RANGES_MAX    512
-#define BATCH_BYTES   (256u << 10)
-#define REQUEST_BYTES 512 /* of a Produce request without its batch, at most */
-#define RETRY_MS      1000
-#define OWN_HEADERS   7 /* and one for a reason */
+#define RANGES_MAX          512
+#define BATCH_BYTES         (256u << 10)
+#define REQUEST_BYTES       512 /* of a Produce request without its batch, at most */
+#define RETRY_MS            1000
+#define OWN_HEADERS         7 /* and one for a reason */
+
+/* Kafka has no error for a record that exceeds the broker's memory. No Produce fails with this one. */
+#define ERROR_BEYOND_MEMORY KAFKA_INVALID_FETCH_SIZE
 
 /* A dead letter that is too large for its topic is tried again in the next form. */
 enum dead_letter_form {
@@ -51,6 +54,8 @@ struct dead_letter_batch {
     size_t bytes_max;  /* of the finished batch */
     bool awaits_chunk; /* from the object store, which is no error */
     bool copies_records;
+    bool needs_copies;        /* a queue deletes the original soon, so a job waits until it can be copied */
+    bool is_beyond_memory;    /* the job at `end` */
     int64_t oversized_offset; /* as in struct share_partition */
     enum dead_letter_form oversized_form;
     int64_t last_added; /* the offset of the last record that has a dead letter in the builder */
@@ -78,6 +83,17 @@ static enum dead_letter_form form_of_dead_letter(const struct dead_letter_batch 
     return offset == batch->oversized_offset ? batch->oversized_form : FORM_PLAIN;
 }
 
+static void keep_first_headers(struct record *record, int32_t count)
+{
+    struct str rest = record->raw_headers;
+    struct record_header header;
+
+    record->header_count = 0;
+    while (record->header_count < count && record_header_next(&rest, &header))
+        record->header_count++;
+    record->raw_headers.length -= rest.length;
+}
+
 /* `record` is NULL if it is deleted, damaged or too large. Returns PST_FULL if the batch is full. */
 static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t offset,
                                        const struct record *record)
@@ -86,6 +102,7 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
     const struct dead_letter_range *range = &batch->ranges[batch->next];
     struct record_header headers[OWN_HEADERS + 1];
     int32_t own_count = str_is_null(range->reason) ? OWN_HEADERS : OWN_HEADERS + 1;
+    int32_t headers_max = PRODUCE_HEADERS_MAX - own_count;
     const struct header_changes changes = {is_dead_letter_header, headers, own_count};
     struct record dead_letter = {0};
     char partition[16], offset_text[24], count[8], message[200], topic_id[UUID_TEXT_LENGTH + 1];
@@ -95,11 +112,15 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
 
     if (record == NULL)
         remark = " It can no longer be read.";
-    else if (batch->copies_records && (form_of_dead_letter(batch, offset) == FORM_WITHOUT_COPY ||
-                                       record->header_count > PRODUCE_HEADERS_MAX - own_count))
+    else if (batch->copies_records && !batch->needs_copies &&
+             (form_of_dead_letter(batch, offset) == FORM_WITHOUT_COPY || record->header_count > headers_max))
         remark = " It is too large to be copied.";
     else if (batch->copies_records)
         dead_letter = *record;
+    if (dead_letter.header_count > headers_max) {
+        keep_first_headers(&dead_letter, headers_max);
+        remark = " Its last headers are left out.";
+    }
     dead_letter.timestamp_ms = batch->now_ms;
     snprintf(partition, sizeof partition, "%d", share->key.index);
     snprintf(offset_text, sizeof offset_text, "%" PRId64, offset);
@@ -144,6 +165,15 @@ static enum pst_status add_dead_letters_without_records(struct dead_letter_batch
     return status;
 }
 
+/* The records up to `last` do not fit in memory. Returns PST_FULL if the batch ends before them. */
+static enum pst_status add_dead_letters_beyond_memory(struct dead_letter_batch *batch, int64_t last)
+{
+    if (!batch->needs_copies || batch->end > last)
+        return add_dead_letters_without_records(batch, last);
+    batch->is_beyond_memory = true;
+    return PST_FULL;
+}
+
 /* The builder holds a second copy of the record, and keeps it until the batch is produced. */
 static enum pst_status add_dead_letter_of_record(struct dead_letter_batch *batch,
                                                  const struct batch_reader *reader)
@@ -158,10 +188,13 @@ static enum pst_status add_dead_letter_of_record(struct dead_letter_batch *batch
             record_batch_builder_reset(batch->builder, &batch->settings);
             bytes *= 2; /* for the codec's output */
         }
-        status = memory_claim_set(&batch->claim, &batch->claimed_bytes, bytes);
+        /* The reader keeps its memory meanwhile, so waiting helps only if both fit. */
+        status = reader->claim.bytes + bytes > memory_claim_limit()
+                     ? PST_FULL
+                     : memory_claim_set(&batch->claim, &batch->claimed_bytes, bytes);
     }
     if (status == PST_FULL)
-        return add_dead_letter(batch, record->offset, NULL);
+        return add_dead_letters_beyond_memory(batch, record->offset);
     return status == PST_OK ? add_dead_letter(batch, record->offset, record) : status;
 }
 
@@ -179,7 +212,9 @@ static enum pst_status add_dead_letters_of_batch(struct dead_letter_batch *batch
             return PST_OK;
         reader->offset = batch->end;
     }
-    if ((status == PST_CORRUPT || status == PST_FULL) && seek_dead_letter(batch, reader->batch.base_offset))
+    if (status == PST_FULL && seek_dead_letter(batch, reader->batch.base_offset))
+        return add_dead_letters_beyond_memory(batch, reader->batch.last_offset);
+    if (status == PST_CORRUPT && seek_dead_letter(batch, reader->batch.base_offset))
         return add_dead_letters_without_records(batch, reader->batch.last_offset);
     if (status != PST_EOF && status != PST_CORRUPT && status != PST_FULL)
         return status;
@@ -221,7 +256,7 @@ static void build_dead_letters(struct worker_job *job)
     if (record_batch_builder_count(batch->builder) > 0 && status != PST_NOMEM)
         status = record_batch_builder_finish(batch->builder, &bytes);
     if (status != PST_OK) {
-        batch->error = KAFKA_OFFSET_NOT_AVAILABLE;
+        batch->error = batch->is_beyond_memory ? ERROR_BEYOND_MEMORY : KAFKA_OFFSET_NOT_AVAILABLE;
         batch->awaits_chunk = awaits_chunk;
     } else if (bytes.length > batch->bytes_max) { /* another broker might close the connection instead */
         batch->error = KAFKA_MESSAGE_TOO_LARGE;
@@ -262,7 +297,10 @@ const char *advice_on_dead_letter_error(enum kafka_error error)
     case KAFKA_INVALID_RECORD:
         return "the dead letter topic rejects the record: it must not be compacted";
     case KAFKA_OFFSET_NOT_AVAILABLE:
-        return "the record cannot be read at the moment";
+        return "the record cannot be read at the moment: check the broker's disks, memory and object store";
+    case ERROR_BEYOND_MEMORY:
+        return "a job is too large to be copied within the broker's memory limit: restart the broker with "
+               "more memory";
     default:
         return "check the leaders, in-sync replicas and disks of the dead letter topic";
     }
@@ -287,9 +325,10 @@ static bool shrink_dead_letters(const struct dead_letter_batch *batch)
 {
     struct share_partition *share = batch->share;
     enum dead_letter_form form = form_of_dead_letter(batch, batch->last_added);
-    /* A queue deletes the original soon, so it waits for room instead of giving up the copy. */
-    enum dead_letter_form last_form = share->group->is_queue ? FORM_COMPRESSED : FORM_WITHOUT_COPY;
+    enum dead_letter_form last_form = batch->needs_copies ? FORM_COMPRESSED : FORM_WITHOUT_COPY;
 
+    if (batch->error == ERROR_BEYOND_MEMORY)
+        share->oversized_form = FORM_PLAIN; /* it needs less memory, and fits once the limit is raised */
     if (batch->error != KAFKA_MESSAGE_TOO_LARGE && batch->error != KAFKA_RECORD_LIST_TOO_LARGE)
         return false;
     share->sends_single_dead_letters = true;
@@ -320,7 +359,8 @@ static void apply_dead_letter_result(struct dead_letter_batch *batch)
         losses_add_dropped(share, LOSS_NO_LETTER, archived - count);
         shares_of(share)->counts.dead_letters += (uint64_t)count;
         share->dead_letter_error = KAFKA_NONE;
-        if (count > 0 && form_of_dead_letter(batch, batch->last_added) == FORM_WITHOUT_COPY)
+        if (count > 0 && !batch->needs_copies &&
+            form_of_dead_letter(batch, batch->last_added) == FORM_WITHOUT_COPY)
             LOG_SHARE(LOGGER_WARN, "coordinator.share.dead_letters", share,
                       "offset=%" PRId64 " reason=\"%s\"", batch->last_added,
                       "the record is too large for the dead letter topic, so its dead letter has no copy");
@@ -490,6 +530,7 @@ void dead_letters_send(struct share_partition *share)
     batch->produce = produce;
     batch->copies_records =
         extra_config_number(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_COPY, share->group->id) != 0;
+    batch->needs_copies = batch->copies_records && share->group->is_queue;
     batch->bytes_max = (size_t)shares->settings.options->socket_request_max_bytes - REQUEST_BYTES;
     batch->now_ms = clock_wall_ms(shares->settings.clock);
     batch->job.run = build_dead_letters;

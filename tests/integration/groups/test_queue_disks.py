@@ -10,8 +10,10 @@ from tests.harness.batches import batch
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.penstock import BUILD, TMP, Broker, left_out, run, wait_for
 from tests.harness.queue_client import create_queue
+from tests.harness.queue_status import await_blocked_queue
 from tests.harness.relaying import HOUR, RelayBroker
 from tests.harness.share_client import SETTINGS
+from tests.harness.stores import SLOW_DOWN, S3Mock
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TIERED, TieredBroker, value_at
 
 SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]
@@ -83,6 +85,25 @@ def the_bucket_keeps_unfinished_jobs() -> None:
     broker.stop()
 
 
+def a_job_in_the_bucket_waits_for_the_end_of_an_outage() -> None:
+    store = S3Mock()
+    broker = TieredBroker("outage", [*SMALL, *store.settings()], http=True, environment=store.environment()).start()
+    worker = create_queue(broker, "cold", lock_ms=24 * HOUR, finished_retention_ms=0)
+    worker.put({"body": "job"})
+    jobs = worker.take(1)
+    store.fail(SLOW_DOWN, "GET", ".seg")
+    assert alter(broker.client(), TOPIC, "cold", TIERED)[0] == 0
+    for i in range(10):
+        worker.put({"body": value_at(i).decode()})
+    broker.wait_for_offset("cold", EARLIEST_LOCAL, 1)
+    worker.settle("reject", jobs)
+    assert "object store" in await_blocked_queue(broker)
+    store.release()
+    assert wait_for(lambda: broker.get("/queues/cold/dead-letters")["dead_letters"], "the dead letter", 120)[0]["body"] == "job"
+    broker.stop()
+    store.stop()
+
+
 def a_queue_that_has_filled_the_disk_can_free_it_at_once() -> None:
     if why_no_mounts:
         left_out(why_no_mounts)
@@ -108,4 +129,5 @@ def a_queue_that_has_filled_the_disk_can_free_it_at_once() -> None:
     broker.stop()
 
 
-run(a_job_is_deleted_only_after_its_end_is_synced, the_bucket_keeps_unfinished_jobs, a_queue_that_has_filled_the_disk_can_free_it_at_once)
+run(a_job_is_deleted_only_after_its_end_is_synced, the_bucket_keeps_unfinished_jobs, a_job_in_the_bucket_waits_for_the_end_of_an_outage,
+    a_queue_that_has_filled_the_disk_can_free_it_at_once)
