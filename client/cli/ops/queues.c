@@ -204,6 +204,10 @@ static int read_rule_flags(struct queues_command *command, struct queue_rules *r
             return cli_usage(&command->cli, "%s: %s", command->rules[rule], fault);
         warn_of_missing_units(&command->cli, rule, command->rules[rule]);
     }
+    if (queue_rule_number(ret, QUEUE_MAX_ATTEMPTS) == 1)
+        cli_error(&command->cli,
+                  "warning: with one attempt, a worker that crashes makes dead letters of all the jobs that "
+                  "it holds; use --max-attempts 2, or let each worker hold one job at a time");
     return CLI_OK;
 }
 

@@ -176,6 +176,20 @@ def a_crashing_job_has_its_last_attempt_alone() -> None:
     await_counts(broker, "crash", [0, 0, 0, 0])
 
 
+def two_attempts_are_enough_for_that_and_one_gets_a_warning() -> None:
+    worker = create_queue(broker, "twice", max_attempts=2, backoff_ms=[0], lock_ms=7 * DAY)
+    worker.put({"body": "crashes"}, {"body": "harmless"})
+    worker.settle("extend", worker.take(2), lock_ms=1000)
+    await_counts(broker, "twice", [2, 0, 0, 0])
+    last = worker.take(1)
+    assert not worker.receive(), "the other job waits"
+    worker.settle("extend", last, lock_ms=1000)
+    assert worker.finish(1) == ["harmless"]
+    wait_for(lambda: dead_bodies("twice") == ["crashes"], "the dead letter", 60)
+    assert "--max-attempts 2" in command("queues set twice --max-attempts 1").stderr
+    assert command("queues set twice --max-attempts 2").stderr == ""
+
+
 def a_long_lock_is_stored_before_its_job_leaves() -> None:
     worker = create_queue(broker, "long", lock_ms=HOUR)
     worker.put({"body": "job"})
@@ -239,6 +253,7 @@ witness: QueueClient = create_queue(broker, "witness", finished_retention_ms=0)
 run(general_commands_name_the_command_to_use, deleting_its_topic_removes_the_queue,
     a_new_queue_takes_no_setting_that_an_earlier_release_has_left, retention_passes_no_unfinished_job,
     a_size_limit_and_a_restart_delete_no_waiting_job, finished_jobs_go_sooner_unless_the_queue_is_older, the_status_names_a_queue_that_holds_up_jobs,
-    a_crashing_job_has_its_last_attempt_alone, a_long_lock_is_stored_before_its_job_leaves, attempts_reach_beyond_kafkas_limits,
+    a_crashing_job_has_its_last_attempt_alone, two_attempts_are_enough_for_that_and_one_gets_a_warning,
+    a_long_lock_is_stored_before_its_job_leaves, attempts_reach_beyond_kafkas_limits,
     a_duration_without_a_unit_is_spelled_out, a_terminal_gets_no_escape_sequence_of_a_job, groups_that_have_lost_their_state_go_on_and_say_so)
 broker.stop()
