@@ -5,6 +5,7 @@
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/link_changes.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/topic_links.h"
@@ -825,15 +826,11 @@ static struct hashmap *list_reconfigured_topics(const struct metadata_image *ima
     return NULL;
 }
 
-static bool changes_delivery_chain(const struct metadata_image *image, const struct hashmap *changed,
-                                   struct str topic)
+static void reconfigure_delay_topic(void *arg, struct str name)
 {
-    for (int hop = 0; hop < DELIVERY_HOPS_MAX && topic.length > 0; hop++) {
-        topic = extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, topic);
-        if (changed == NULL || hashmap_get(changed, topic) != NULL)
-            return true;
-    }
-    return false;
+    const struct reconfiguring *r = arg;
+
+    reconfigure_topic(r->replicas, r->image, name);
 }
 
 /* A delay topic refuses the records that its target would refuse. */
@@ -841,16 +838,10 @@ static void reconfigure_waiting_topics(struct replica_manager *replicas, const s
                                        const struct metadata_delta *delta)
 {
     struct hashmap *changed = list_reconfigured_topics(image, delta); /* NULL counts as all */
-    bool has_changes = changed == NULL || hashmap_count(changed) > 0;
-    struct extra_entry entry;
 
-    for (unsigned cursor = 0; has_changes && extra_relay_link_next(image, &cursor, &entry);) {
-        const struct metadata_topic *topic =
-            entry.which == EXTRA_TOPIC_DELIVER_TO ? metadata_topic_find_by_id(image, &entry.topic_id) : NULL;
-
-        if (topic != NULL && changes_delivery_chain(image, changed, metadata_topic_name(topic)))
-            reconfigure_topic(replicas, image, metadata_topic_name(topic));
-    }
+    if (changed == NULL || hashmap_count(changed) > 0)
+        each_topic_delivering_to(image, changed, reconfigure_delay_topic,
+                                 &(struct reconfiguring){replicas, image});
     hashmap_free(changed);
 }
 

@@ -1,6 +1,7 @@
 /* The thread, and the choice of its tasks from the metadata. */
 #include "broker/services/relay/relay.h"
 
+#include "broker/core/metadata/configs/link_changes.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/relay_links.h"
 #include "broker/core/metadata/quorum_state.h"
@@ -59,7 +60,6 @@ struct relay_plan {
     struct relay_links links;
     unsigned next_link;
     struct list *next_task; /* in relay->planned */
-    bool lacks_tasks;       /* the last phase has work to do */
 };
 
 /* What the tasks of one link have in common. */
@@ -205,7 +205,7 @@ static void plan_relay_task(struct relay *relay, const struct planned_link *link
     if (relay->plan.phase == PLAN_KEEPING) {
         if (planned->task != NULL && !keep_relay_task(planned->task, &key, link))
             replace_planned_task(relay, planned, NULL);
-        relay->plan.lacks_tasks |= planned->task == NULL;
+        relay->plan.links.at[relay->plan.next_link].lacks_tasks |= planned->task == NULL;
     } else if (planned->task == NULL) {
         replace_planned_task(relay, planned, start_relay_task(relay, &key, &link->route));
         if (planned->task != NULL && !assign_task_account(planned->task, &key, link->user))
@@ -394,7 +394,9 @@ static void advance_relay_plan(struct relay *relay)
     if (plan->phase == PLAN_READING) {
         read_planned_link(relay);
     } else if (plan->next_link < plan->links.count) {
-        plan_relay_link(relay, &plan->links.at[plan->next_link++]);
+        if (plan->phase == PLAN_KEEPING || plan->links.at[plan->next_link].lacks_tasks)
+            plan_relay_link(relay, &plan->links.at[plan->next_link]);
+        plan->next_link++;
     } else if (plan->phase == PLAN_KEEPING) {
         plan->phase = PLAN_DROPPING;
         plan->next_task = relay->planned.next;
@@ -406,7 +408,7 @@ static void advance_relay_plan(struct relay *relay)
             warn_of_abandoned_records(plan->image, planned);
             drop_planned_task(relay, planned);
         }
-    } else if (plan->phase == PLAN_DROPPING && plan->lacks_tasks) {
+    } else if (plan->phase == PLAN_DROPPING) {
         plan->phase = PLAN_STARTING;
         plan->next_link = 0;
     } else {
@@ -537,10 +539,12 @@ void relay_follow(void *arg, const struct metadata_image *image, const struct me
 {
     struct relay *relay = arg;
     const struct metadata_image *older = NULL;
+    bool needs_plan;
 
     if (delta != NULL && delta->topic_count == 0 && delta->config_count == 0 && delta->record_count == 0)
         return;
     pthread_mutex_lock(&relay->lock);
+    needs_plan = !relay->is_started || delta == NULL || delta_may_concern_links(image, delta);
     if (!relay->is_started && !atomic_load(&relay->is_stopping) && has_relay_links(image)) {
         relay->is_started = start_relay_thread(relay);
         if (!relay->is_started)
@@ -552,7 +556,7 @@ void relay_follow(void *arg, const struct metadata_image *image, const struct me
         older = relay->newest;
         relay->newest = image;
         metadata_hold(image);
-        if (!atomic_exchange(&relay->is_replan_posted, true))
+        if (needs_plan && !atomic_exchange(&relay->is_replan_posted, true))
             mailbox_post(relay->context.mailbox, &relay->replan);
     }
     pthread_mutex_unlock(&relay->lock);

@@ -160,6 +160,27 @@ bool extra_relay_link_next(const struct metadata_image *image, unsigned *cursor,
     return extra_config_next_if(image, is_relay_link, cursor, ret);
 }
 
+bool extra_relay_link_next_naming(const struct metadata_image *image, const struct hashmap *topics,
+                                  unsigned *cursor, struct extra_entry *ret)
+{
+    const struct metadata_configs *all = cluster_wide_configs(image);
+    uint8_t delivers = metadata_config_ending(str_of(extra_config_rows[EXTRA_TOPIC_DELIVER_TO]->name));
+    uint8_t copies = metadata_config_ending(str_of(extra_config_rows[EXTRA_TOPIC_COPY_OF]->name));
+
+    while (all != NULL && *cursor < all->count) {
+        unsigned at = (*cursor)++;
+        const struct metadata_config *config = &all->configs[at];
+
+        if ((all->endings[at] == delivers || all->endings[at] == copies) && config->value.length > 0 &&
+            hashmap_get(topics, config->value) != NULL && parse_extra_key(config->name, ret) &&
+            is_relay_link(ret->which)) {
+            ret->value = config->value;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns a null string if the owner can have no extra settings. */
 static struct str key_of_owner(const struct metadata_image *image, enum extra_config which, struct str owner,
                                char room[EXTRA_KEY_BYTES_MAX])
@@ -308,6 +329,17 @@ bool extra_diff_next_entry(struct config_diff *diff, struct extra_entry *ret)
     for (struct str key; config_diff_next(diff, &key);) {
         if (parse_extra_key(key, ret)) {
             ret->value = metadata_config_get(diff->after, key);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool extra_diff_next_entry_or_note(struct config_diff *diff, struct extra_entry *ret)
+{
+    for (struct str key; config_diff_next(diff, &key);) {
+        if (parse_extra_key(key, ret) || parse_extra_key(without_note_suffix(key), ret)) {
+            ret->value = metadata_config_get(diff->after, ret->key);
             return true;
         }
     }

@@ -12,6 +12,7 @@
 #define PENSTOCK_BROKER_CORE_METADATA_CONFIGS_EXTRA_CONFIGS_H
 
 #include "broker/core/metadata/configs/config_check.h"
+#include "common/hashmap.h"
 
 #define EXTRA_CONFIGS_MAX     20000 /* of all topics and groups together */
 #define EXTRA_GROUP_BYTES_MAX 255   /* a group with a longer id has no extra settings */
@@ -80,6 +81,9 @@ bool extra_config_next_if(const struct metadata_image *image, bool (*is_wanted)(
                           unsigned *cursor, struct extra_entry *ret);
 /* Likewise for penstock.deliver.to and penstock.copy.of. */
 bool extra_relay_link_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
+/* Likewise for those whose value is a key of `topics`. Each of the others costs only a lookup there. */
+bool extra_relay_link_next_naming(const struct metadata_image *image, const struct hashmap *topics,
+                                  unsigned *cursor, struct extra_entry *ret);
 
 /* ---- notes: what the broker records about a stored extra setting ----
  *
@@ -113,6 +117,8 @@ struct str extra_entry_owner(const struct metadata_image *image, const struct ex
 struct config_diff extra_diff_of(const struct metadata_image *image, const struct metadata_delta *delta);
 /* Skips all but the extra settings. The value of a removed one is null. */
 bool extra_diff_next_entry(struct config_diff *diff, struct extra_entry *ret);
+/* The same, but a changed note counts as a change of its setting, which may then be returned again. */
+bool extra_diff_next_entry_or_note(struct config_diff *diff, struct extra_entry *ret);
 /* Returns true if the delta sets an option of brokers, even to its old value. Extra settings are none. */
 bool delta_sets_broker_options(const struct metadata_image *image, const struct metadata_delta *delta);
 

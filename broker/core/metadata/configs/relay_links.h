@@ -11,6 +11,7 @@ struct relay_link {
     enum link_state state; /* a link that is not allowed moves nothing, so it closes no cycle */
     bool is_in_cycle;      /* set by relay_links_find_cycles */
     bool lacks_room;       /* set by relay_room_decide */
+    bool lacks_tasks;      /* set by the relay's plan, which then starts them */
 
     /* private; the arrays have an element for each direction of a search */
     bool is_followed;
