@@ -1,6 +1,7 @@
 /* Deletes old segments: by time, by size, and below the log start offset. */
 #include "broker/core/log/retention.h"
 
+#include "broker/core/log/busy_logs.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_tier.h"
@@ -384,8 +385,10 @@ static unsigned delete_uploaded_segments(struct log *log, int64_t end)
     pthread_mutex_lock(&log->append_lock);
     end = min_i64(end, min_i64(log->remote.deletable_end, log_offsets(log).recovery_point));
     count = log->config.is_tiered && !log->paused ? log_segment_index(log, end) : 0;
-    if (log->segments[count]->base_offset > log->start_offset)
+    if (log->segments[count]->base_offset > log->start_offset) {
         atomic_store(&log->start_offset, log->segments[count]->base_offset);
+        log_mark_busy(log); /* for the checkpoint */
+    }
     taken = log_take_front(log, count);
     pthread_mutex_unlock(&log->append_lock);
     log_discard_front(log, taken, count);

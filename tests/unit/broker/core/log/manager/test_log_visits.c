@@ -1,7 +1,9 @@
 /* Periodic work, deletions and compaction visit a number of logs that does not depend on the idle ones. */
 #include "broker/core/log/manager/log_visits.h"
 
+#include "broker/core/log/log_fetch.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/log_tier.h"
 #include "broker/core/log/manager/cleaner.h"
 #include "tests/support/log_fixture.h"
 
@@ -250,6 +252,66 @@ static void a_changed_setting_reaches_idle_logs_at_once(void **state)
         assert_int_equal(checkpointed(CHECKPOINT_CLEANER_FILE, "t", i), 2);
 }
 
+static unsigned count_producers(struct log *log)
+{
+    struct log_producer *producers;
+    unsigned count;
+
+    assert_int_equal(log_producers(log, &producers, &count), PST_OK);
+    free(producers);
+    return count;
+}
+
+static void time_limits_apply_to_idle_logs(void **state)
+{
+    enum { RETAINED, TIERED, WITH_TTL, WITH_PRODUCER, ROLLED, COUNT };
+    const int64_t limit_ms = 3600000;
+    struct batch_spec spec = one;
+    struct log_config configs[COUNT];
+
+    (void)state;
+    for (int i = 0; i < COUNT; i++)
+        configs[i] = fixture.config;
+    configs[RETAINED].retention_ms = limit_ms;
+    configs[TIERED].uploads = configs[TIERED].is_tiered = true;
+    configs[TIERED].segment_bytes = 150;
+    configs[TIERED].local_retention_ms = limit_ms;
+    configs[TIERED].local_retention_bytes = -1;
+    configs[WITH_TTL].ttl_ms = limit_ms;
+    configs[WITH_PRODUCER].producer_id_expiration_ms = limit_ms;
+    configs[ROLLED].segment_ms = limit_ms;
+    spec.producer_id = 7;
+    for (int i = 0; i < COUNT; i++) {
+        fixture.log = log_at(i);
+        log_set_config(fixture.log, &configs[i]);
+        log_fixture_append(&fixture, &spec);
+        append_to(log_at(i), 2);
+    }
+    pass_seconds(3 * IDLE_AFTER_TICKS);
+    log_set_tiered_end(log_at(TIERED), 2);
+    log_set_deletable_end(log_at(TIERED), 2);
+    for (int has_passed = 0; has_passed <= 1; has_passed++) {
+        assert_int_equal(manager->busy_logs.count, 0);
+        manual_clock_advance_ms(&fixture.clock, has_passed * limit_ms);
+        manager->work[PERIODIC_RETENTION].next_ms = 0;
+        pass_seconds(1);
+        assert_int_equal(log_offsets(log_at(RETAINED)).local_start, has_passed ? 3 : 0);
+        assert_int_equal(log_offsets(log_at(TIERED)).local_start, has_passed ? 2 : 0);
+        assert_int_equal(log_warm_expiry(log_at(WITH_TTL), 0, 3), has_passed ? 3 : 0);
+        assert_int_equal(count_producers(log_at(WITH_PRODUCER)), has_passed ? 0 : 1);
+    }
+    assert_true(!log_is_busy(log_at(ROLLED)) && log_at(ROLLED)->segment_count == 1);
+    spec = one;
+    spec.timestamp_ms = clock_wall_ms(fixture.env.clock);
+    fixture.log = log_at(ROLLED);
+    log_fixture_append(&fixture, &spec);
+    fixture.log = NULL;
+    assert_int_equal(log_at(ROLLED)->segment_count, 2);
+    pass_seconds(5);
+    assert_int_equal(checkpointed(CHECKPOINT_LOG_START_FILE, "t", RETAINED), 3);
+    assert_int_equal(checkpointed(CHECKPOINT_LOG_START_FILE, "t", TIERED), 2);
+}
+
 /* Otherwise a long back-off, or long rounds, would delay max.compaction.lag.ms many times over. */
 static void a_late_check_of_the_cleaner_visits_more_idle_logs(void **state)
 {
@@ -296,6 +358,7 @@ int main(void)
         TEST(only_a_topic_of_the_same_name_waits_for_the_checkpoints),
         TEST(one_check_of_the_cleaner_serves_many_rounds),
         TEST(a_changed_setting_reaches_idle_logs_at_once),
+        TEST(time_limits_apply_to_idle_logs),
         TEST(a_late_check_of_the_cleaner_visits_more_idle_logs),
         TEST(the_scrub_lists_the_logs_once_for_several_steps),
     };
