@@ -55,8 +55,8 @@ struct key_index_progress {
 struct manifest_state {
     _Atomic bool is_stale; /* the file may lack something */
     bool exists;           /* files_lock */
-    uint32_t crc;          /* of the file; files_lock */
     bool has_bad_summary;  /* the file of summaries has to be written anew; files_lock */
+    uint32_t crc;          /* of the file; files_lock */
     int64_t stopped_end;   /* the log end at the clean stop, by the active segment's summary; 0: unknown */
     int64_t checked_epochs_end; /* the summaries have confirmed the loaded epochs up to this offset */
     bool has_wrong_epochs;      /* the epochs that were loaded disagree with the summaries; constant */
@@ -76,20 +76,21 @@ struct remote_part {
 struct end_state {
     _Atomic bool is_short;
     _Atomic bool awaits_backup;
-    _Atomic int64_t reached_offset; /* 0 unless the log is short */
-    bool is_only_copy;              /* the log has no other replica */
+    bool is_only_copy; /* the log has no other replica */
     bool has_lost_folder;
-    bool is_unknown;           /* when the log was opened, nothing showed how far it had gone */
-    bool has_lost_file;        /* see log_lost_last_file */
-    bool has_all_synced;       /* the log reaches the recovery point of its checkpoint */
-    int32_t leader_epoch;      /* as in struct log_opening */
-    int64_t first_lost_offset; /* this and the next: of the gap that is being written, or 0 */
+    bool is_unknown;                /* when the log was opened, nothing showed how far it had gone */
+    bool has_lost_file;             /* see log_lost_last_file */
+    bool has_all_synced;            /* the log reaches the recovery point of its checkpoint */
+    bool has_left_gap;              /* log_settle_end sets it, so that a second attempt adds no second gap */
+    int32_t leader_epoch;           /* as in struct log_opening */
+    _Atomic int64_t reached_offset; /* 0 unless the log is short */
+    int64_t first_lost_offset;      /* this and the next: of the gap that is being written, or 0 */
     int64_t next_offset;
-    bool has_left_gap;      /* log_settle_end sets it, so that a second attempt adds no second gap */
     struct uuid topic_id;   /* as in struct log_opening */
     int64_t checked_offset; /* the end at the last log_replace_removed_active */
 };
 
+/* A broker may have 100,000 logs, so the small fields stand together and leave no padding. */
 struct log {
     struct log_env env;
     struct log_dir *dir;
@@ -104,25 +105,22 @@ struct log {
     enum log_role role;                      /* append_lock */
     int32_t leader_epoch;                    /* append_lock */
     int64_t unflushed_records;               /* append_lock */
-    bool epochs_unsaved; /* state_lock; the file lacks epochs that the batches above recovery_point have */
     /* append_lock; the end offset at which the files are in the clean-shutdown state, or -1 */
     int64_t closed_end;
     int64_t roll_jitter_ms;          /* append_lock */
     struct window *window;           /* append_lock; NULL: every append is written */
     int64_t window_refused_until_us; /* append_lock */
-    bool window_closing;             /* append_lock; a worker is about to trim the active segment */
     struct zero_credit zero_credit;  /* used by the window jobs */
     struct append_rate rate;         /* append_lock */
     int64_t rate_end_offset;         /* append_lock; the end offset up to which `rate` has counted */
     pthread_mutex_t trim_lock;       /* held while the active segment is trimmed; taken under append_lock */
-    _Atomic bool trimming;           /* set under append_lock and trim_lock */
 
     pthread_mutex_t state_lock;
     struct segment **segments; /* sorted by base offset; the last one is active */
-    unsigned segment_count;
     size_t segment_capacity;
-    struct tail_batch *tail; /* LOG_TAIL_BATCHES entries; NULL while the log is idle */
+    unsigned segment_count;
     unsigned tail_next;
+    struct tail_batch *tail; /* LOG_TAIL_BATCHES entries; NULL while the log is idle */
     struct index_owner indexes;
     /* No abort marker lies in [plain_from, plain_until), so the search for aborted transactions skips
      * these segments. That stays true because markers are only added at the end, and compaction only
@@ -144,11 +142,8 @@ struct log {
     /* Base offset of the oldest segment that was rolled but is not sealed yet, or INT64_MAX. Recovery must
      * begin there, because that file may end in zeros. Written under state_lock. */
     _Atomic int64_t unsealed_from;
-    struct list seals; /* queued seal jobs, in order; state_lock */
-    /* Recovery drops the segments after a gap in the offsets unless the segment before the gap is sealed.  So
-     * after log_roll_at has left a gap, appends are refused until the seal has ended. */
-    _Atomic bool gap_sealing;
-    _Atomic int64_t unsealed_gap_end; /* where that gap ends; 0 once the seal has succeeded */
+    struct list seals;                /* queued seal jobs, in order; state_lock */
+    _Atomic int64_t unsealed_gap_end; /* where the gap of gap_sealing ends; 0 once the seal has succeeded */
     _Atomic int64_t size_bytes;
     _Atomic int64_t ttl_ms;         /* a copy of config.ttl_ms that needs no lock */
     _Atomic int64_t unexpired_from; /* with a TTL: the first record that is young enough; see log_fetch.c */
@@ -158,16 +153,16 @@ struct log {
     _Atomic int64_t kept_end;
     _Atomic int64_t cleaned_offset; /* compacted below this offset; -1: never. Written by compaction */
     _Atomic int64_t cleaning_end;   /* the last compaction has used the records below it to remove others */
-    _Atomic bool holds_history;     /* see log_hold_history */
-    _Atomic bool all_in_sync;       /* see log_set_all_in_sync */
     _Atomic int64_t unflushed_since_ms; /* 0: nothing unsynced */
     /* the active segment's file may be closed; written under append_lock */
     _Atomic bool active_closed;
     _Atomic bool mapped; /* the last batch was copied into the window; written under append_lock */
     _Atomic bool offline;
-    _Atomic bool is_closed;  /* as in `config` */
-    _Atomic bool paused;     /* a move refuses appends for a few milliseconds; written under append_lock */
-    _Atomic bool truncating; /* a truncation refuses appends; written under append_lock */
+    _Atomic bool is_closed;     /* as in `config` */
+    _Atomic bool paused;        /* a move refuses appends for a few milliseconds; written under append_lock */
+    _Atomic bool truncating;    /* a truncation refuses appends; written under append_lock */
+    _Atomic bool holds_history; /* see log_hold_history */
+    _Atomic bool all_in_sync;   /* see log_set_all_in_sync */
     _Atomic unsigned
         truncations;         /* counts truncations and repairs, so that a long reader notices stale data */
     _Atomic bool had_damage; /* some segment was marked as damaged since the log was opened */
@@ -175,26 +170,32 @@ struct log {
     _Atomic bool repaired;           /* a repair has completed since log_take_repaired */
     _Atomic bool deleted;
     _Atomic bool stopping; /* the log is about to be closed or deleted, so long jobs end early */
+    /* Recovery drops the segments after a gap in the offsets unless the segment before the gap is sealed.  So
+     * after log_roll_at has left a gap, appends are refused until the seal has ended. */
+    _Atomic bool gap_sealing;
+    _Atomic bool trimming; /* set under append_lock and trim_lock */
+    _Atomic bool is_busy;
+    bool window_closing; /* append_lock; a worker is about to trim the active segment */
+    bool epochs_unsaved; /* state_lock; the file lacks epochs that the batches above recovery_point have */
+    bool has_leftover_segments; /* the folder has deleted segments below the first one; files_lock */
 
     pthread_mutex_t
         seal_lock; /* held by seals and truncations; never on an event loop; taken before all other locks */
     /* ties the file names to the sealed segments; held across I/O, never on an event loop */
     pthread_mutex_t files_lock;
-    bool has_leftover_segments; /* the folder has deleted segments below the first one; files_lock */
     /* one fdatasync at a time; never on an event loop; only seal_lock comes before it */
     pthread_mutex_t sync_lock;
     pthread_mutex_t flush_lock;
     pthread_cond_t flush_idle;
     struct log_flush_waiter *flush_waiters;
     struct worker_job flush_job;
-    bool flush_busy;
     struct log_flush_waiter tick_waiter;
+    bool flush_busy;
     bool tick_waiting; /* flush_lock; tick_waiter is queued */
     bool dir_dirty;    /* flush_lock; the name of a new file is not durable yet */
     unsigned jobs;     /* flush_lock; unfinished jobs other than the flush */
 
-    struct list busy_link; /* this and the next change under the lock of env.busy_logs */
-    _Atomic bool is_busy;
+    struct list busy_link; /* this and is_busy change under the lock of env.busy_logs */
 
     struct key_index_progress keys;
     struct manifest_state manifest;

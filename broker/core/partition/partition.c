@@ -14,15 +14,11 @@
 struct partition *partition_new(const struct partition_env *env, struct str topic,
                                 const struct uuid *topic_id, int32_t index, struct log *log)
 {
-    struct partition *partition = calloc(1, sizeof *partition);
+    struct partition *partition = calloc(1, sizeof *partition + topic.length + 1);
 
     if (partition == NULL)
         return NULL;
-    partition->topic = str_dup(topic);
-    if (partition->topic == NULL) {
-        free(partition);
-        return NULL;
-    }
+    partition->topic = memcpy(partition + 1, topic.at, topic.length);
     partition->env = env;
     partition->topic_length = topic.length;
     partition->topic_id = *topic_id;
@@ -62,7 +58,6 @@ void partition_unref(struct partition *partition)
     pthread_mutex_destroy(&partition->lock);
     pthread_mutex_destroy(&partition->following);
     pthread_mutex_destroy(&partition->waiters_lock);
-    free(partition->topic);
     free(partition);
 }
 

@@ -47,28 +47,28 @@ enum partition_fault {
 struct partition {
     const struct partition_env *env;
     _Atomic unsigned references;
+    int32_t index;
     char *topic;         /* NUL-terminated; lives as long as the partition */
     size_t topic_length; /* of the name, in bytes */
     struct uuid topic_id;
-    int32_t index;
+    _Atomic uint64_t written_bytes;   /* batch bytes appended since startup */
+    _Atomic uint64_t written_records; /* offsets assigned as the leader since startup */
+    _Atomic uint64_t read_bytes;      /* batch bytes sent to consumers; written by the event loops */
     bool internal;                    /* the topic of a coordinator */
     _Atomic bool deleted;             /* set before the log is deleted */
     _Atomic uint8_t throttled;        /* one bit per enum throttled_side; written by the control thread */
     _Atomic bool has_append_check;    /* see request/hooks.h; written by the control thread */
     _Atomic bool has_hanging_txn;     /* see broker/core/server/txn_watch.h */
-    _Atomic uint64_t written_bytes;   /* batch bytes appended since startup */
-    _Atomic uint64_t written_records; /* offsets assigned as the leader since startup */
-    _Atomic uint64_t read_bytes;      /* batch bytes sent to consumers; written by the event loops */
     _Atomic uint8_t faults;           /* enum partition_fault */
     _Atomic bool is_withdrawn;        /* the controller will not elect it; written by the control thread */
     _Atomic bool lacks_room;          /* the last records from the leader did not fit on the disk */
     bool has_left_isr;                /* as in struct replica_condition; control thread only */
     bool needs_election;              /* it has just become electable again; control thread only */
+    uint8_t verdict;                  /* enum replica_verdict; control thread only */
     /* The election of a partition without a leader. Each of these is a leader epoch, or -1. */
     _Atomic int32_t waiting_epoch;     /* the replica is marked and waits; written by the control thread */
     _Atomic int32_t forced_epoch;      /* an operator has asked not to wait for absent replicas */
-    int32_t verdict_epoch;             /* to which `verdict` applies; both control thread only */
-    uint8_t verdict;                   /* enum replica_verdict */
+    int32_t verdict_epoch;             /* to which `verdict` applies; control thread only */
     struct remote_log *_Atomic remote; /* its objects in the store; NULL without a store */
     const struct remote_source *remote_source; /* reads `remote`, and is set with it */
 

@@ -29,11 +29,11 @@ struct index_entry {
     bool is_awaited; /* a worker has loaded the indexes for a read that has yet to come; state_lock */
 
     /* The rest belongs to the cache. */
+    bool is_sample;
     _Atomic(struct index_owner *) owner;
     struct list link;
     struct list owner_link;
     size_t bytes;
-    bool is_sample;
 };
 
 void index_owner_init(struct index_owner *owner, pthread_mutex_t *files_lock, pthread_mutex_t *state_lock);

@@ -66,25 +66,24 @@ enum timestamp_source {
 
 struct segment {
     _Atomic unsigned references;
+    _Atomic int fd; /* of the .log file, or FILE_CLOSED */
     const struct file_ops *files;
     int64_t base_offset;
-    _Atomic int fd;             /* of the .log file, or FILE_CLOSED */
-    uint64_t file_used;         /* open_files_clock at the last use; state_lock */
-    char *path;                 /* of the .log file */
-    const char *ending;         /* static suffix of all its file names: "", ".cleaned" or ".swap" */
-    _Atomic int64_t size_bytes; /* the published size */
-    _Atomic bool trim_unsynced; /* a power loss may bring back zeros beyond the end */
-    int64_t max_timestamp_ms;   /* stays when the indexes are unloaded; state_lock */
-    enum timestamp_source timestamp_source;
+    uint64_t file_used;           /* open_files_clock at the last use; state_lock */
+    char *path;                   /* of the .log file */
+    const char *ending;           /* static suffix of all its file names: "", ".cleaned" or ".swap" */
+    _Atomic int64_t size_bytes;   /* the published size */
+    int64_t max_timestamp_ms;     /* stays when the indexes are unloaded; state_lock */
     int64_t max_timestamp_offset; /* last offset of the batch with max_timestamp_ms */
     int64_t first_timestamp_ms;   /* of the first batch; -1 if the segment is empty */
     int64_t created_ms;
     int64_t bytes_since_index;
     bool sealed;
-    bool missing;           /* another process has removed the file; state_lock */
-    bool incomplete;        /* the file is missing, or shorter than size_bytes; state_lock */
-    bool replaced;          /* replaced or deleted, so its file names are no longer its own; files_lock */
-    struct segment_end end; /* for the manifest; files_lock */
+    bool missing;    /* another process has removed the file; state_lock */
+    bool incomplete; /* the file is missing, or shorter than size_bytes; state_lock */
+    bool replaced;   /* replaced or deleted, so its file names are no longer its own; files_lock */
+    enum timestamp_source timestamp_source;
+    struct segment_end end;         /* for the manifest; files_lock */
     struct segment_summary summary; /* files_lock */
     _Atomic bool hides_batches;     /* damage has kept the segment from getting a summary */
     bool lacked_index;              /* the offset index was missing when the log was opened */
@@ -93,19 +92,20 @@ struct segment {
     bool indexes_loaded;          /* a sealed segment loads its indexes on first use */
     bool indexes_saved;           /* the index files are current, so the memory may be freed */
     bool has_sample;              /* the indexes are not loaded, but `offsets` has some of their entries */
+    _Atomic bool trim_unsynced;   /* a power loss may bring back zeros beyond the end */
+    bool txns_damaged;            /* `txns` is empty because its file is damaged; log_recover rebuilds it */
     struct index_entry cached;    /* of a sealed segment's saved indexes */
     uint32_t active_index_bytes;  /* what active_index.h has counted */
     uint32_t index_spacing_bytes; /* replaces a lower index.interval.bytes when memory is short */
     struct offset_index_entry *offsets;
     uint32_t offset_count;
+    uint32_t time_count;
     size_t offset_capacity;
     struct time_index_entry *times;
-    uint32_t time_count;
     size_t time_capacity;
     _Atomic(struct txn_index *) txns; /* opened with the segment; replaced under files_lock and state_lock */
     struct txn_index *former_txns;    /* replaced, but holders of a reference may still read it; or NULL */
-    bool txns_damaged;         /* `txns` is empty because its file is damaged; log_recover rebuilds it */
-    unsigned aborted_expected; /* of an incomplete segment: the entries that `txns` should have */
+    unsigned aborted_expected;        /* of an incomplete segment: the entries that `txns` should have */
     struct segment_damage damage;
     struct intact_ranges intact;
 };

@@ -116,22 +116,22 @@ struct end_sample {
 
 struct manager_log {
     struct log *log;
-    bool hidden; /* switching directories, so jobs must skip it; mutex */
     char *topic;
     size_t topic_length;
     int32_t partition;
     unsigned dir;
-    enum log_loss loss; /* as found when the log was opened */
-    unsigned users;     /* jobs that hold this entry; mutex */
-    bool cleaning;      /* being compacted or moved, which exclude each other; mutex */
+    enum log_loss loss;         /* as found when the log was opened */
+    unsigned users;             /* jobs that hold this entry; mutex */
+    bool cleaning;              /* being compacted or moved, which exclude each other; mutex */
+    bool hidden;                /* switching directories, so jobs must skip it; mutex */
+    _Atomic bool future_warned; /* the cleaner has warned of timestamps in the future */
+    bool uncleanable;           /* compaction failed, and a retry would too; mutex */
     /* Index of the move's destination, whose checkpoints also list the log, or -1. Written under
      * mutex. */
     _Atomic int copied_to;
     _Atomic int64_t start_there; /* the destination's checkpoint has at least this log start */
     struct end_sample synced;    /* durable even if the recovery point is lower; files_bound's mutex */
     struct end_sample syncing;   /* becomes `synced` when the running sync ends; same mutex */
-    _Atomic bool future_warned;  /* the cleaner has warned of timestamps in the future */
-    bool uncleanable;            /* compaction failed, and a retry would too; mutex */
     char *compaction_failure;    /* why the last round failed; NULL if it did not; mutex */
     bool failed_when_full;       /* its directory was full then; mutex */
     unsigned failed_rounds;      /* in a row; mutex */

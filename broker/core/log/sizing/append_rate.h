@@ -13,9 +13,9 @@
 /* All zero before the first append. Times are monotonic. */
 struct append_rate {
     bool started;
+    bool sporadic;     /* the last append was the first, or followed a long pause */
     int64_t last_us;   /* time of the last append */
     int64_t gap_us;    /* the longest pause between recent appends */
-    bool sporadic;     /* the last append was the first, or followed a long pause */
     int64_t second_us; /* when the current second began */
     int64_t second_bytes;
     int64_t previous_second_bytes;
