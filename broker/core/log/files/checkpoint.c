@@ -13,12 +13,13 @@
 #include <stdlib.h>
 
 /* A topic name has at most 249 characters, a partition 10, an offset 19, a tag 8. */
-#define LINE_BYTES_MAX   (249u + 1u + 10u + 1u + 19u + 1u + 8u)
-#define FILE_BYTES_MAX   ((size_t)CHECKPOINT_COUNT_MAX * LINE_BYTES_MAX)
-#define CRC_ENTRY_NAME   "#crc32c"
-#define CRC_ENTRY_START  CRC_ENTRY_NAME " 00 "
-#define TAGS_ENTRY_START "#topic-tags="
-#define TAG_DIGITS       8u
+#define NUMBERS_BYTES_MAX (1u + 10u + 1u + 19u + 1u + 8u)
+#define LINE_BYTES_MAX    (249u + NUMBERS_BYTES_MAX)
+#define FILE_BYTES_MAX    ((size_t)CHECKPOINT_COUNT_MAX * LINE_BYTES_MAX)
+#define CRC_ENTRY_NAME    "#crc32c"
+#define CRC_ENTRY_START   CRC_ENTRY_NAME " 00 "
+#define TAGS_ENTRY_START  "#topic-tags="
+#define TAG_DIGITS        8u
 
 struct stored_entry {
     uint32_t topic_at; /* position in `names` */
@@ -356,7 +357,9 @@ enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoin
 {
     struct buf entries, text;
 
+    /* A buffer that grew in steps would leave its earlier blocks in memory. Untouched pages cost nothing. */
     buf_init(&entries, FILE_BYTES_MAX);
+    buf_reserve(&entries, checkpoint->names.length + (size_t)checkpoint->count * NUMBERS_BYTES_MAX);
     for (unsigned i = 0; i < checkpoint->count; i++)
         append_checkpoint_line(&entries, checkpoint, &checkpoint->entries[i]);
     if (checkpoint->has_tags)
@@ -369,7 +372,7 @@ enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoin
         buf_printf(&text, CRC_ENTRY_START "%" PRIu32 "\n", crc32c(0, entries.at, entries.length));
         buf_append_str(&text, buf_view(&entries));
     }
-    buf_free(&entries);
+    text_file_free(&entries);
     return text_file_save(files, dir_path, file_name, &text);
 }
 

@@ -4,7 +4,10 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
+
+#define LARGE_TEXT_BYTES (1u << 20)
 
 enum pst_status text_file_find(const char *dir_path, const char *name)
 {
@@ -35,6 +38,17 @@ enum pst_status text_file_load(const char *dir_path, const char *name, size_t le
     return PST_CORRUPT;
 }
 
+void text_file_free(struct buf *text)
+{
+    if (text->length >= LARGE_TEXT_BYTES) {
+        size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+        size_t skipped = -(uintptr_t)text->at % page_bytes;
+
+        madvise(text->at + skipped, (text->length - skipped) / page_bytes * page_bytes, MADV_DONTNEED);
+    }
+    buf_free(text);
+}
+
 enum pst_status text_file_save(const struct file_ops *files, const char *dir_path, const char *name,
                                struct buf *text)
 {
@@ -48,7 +62,7 @@ enum pst_status text_file_save(const struct file_ops *files, const char *dir_pat
     if (status == PST_OK)
         status = file_replace(files, path, buf_view(text));
     free(path);
-    buf_free(text);
+    text_file_free(text);
     return status;
 }
 

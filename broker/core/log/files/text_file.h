@@ -26,4 +26,8 @@ MUST_CHECK enum pst_status text_file_force(const struct file_ops *files, const c
 MUST_CHECK enum pst_status text_file_remove(const struct file_ops *files, const char *dir_path,
                                             const char *name);
 
+/* Like buf_free, but returns the pages of a large text to the system. Otherwise malloc would keep megabytes
+ * for each thread that has once saved a large checkpoint. */
+void text_file_free(struct buf *text);
+
 #endif

@@ -210,6 +210,29 @@ static void kafkas_own_checkpoints_are_written_back_with_a_crc(void **state)
     temp_dir_remove(dir);
 }
 
+/* The pages of its buffers go back to the system, which must not happen before the file is written. */
+static void a_checkpoint_of_megabytes_loads_again(void **state)
+{
+    const int32_t count = 10000;
+    struct offset_checkpoint *saved = offset_checkpoint_new();
+    struct offset_checkpoint *loaded;
+    char *dir = temp_dir_make();
+    const char *reason;
+    char topic[200];
+
+    (void)state;
+    memset(topic, 't', sizeof topic);
+    for (int32_t i = 0; i < count; i++)
+        assert_int_equal(offset_checkpoint_add(saved, str_of_bytes(topic, sizeof topic), i, i), PST_OK);
+    assert_int_equal(offset_checkpoint_save(saved, &posix_files, dir, "large"), PST_OK);
+    assert_int_equal(offset_checkpoint_load(dir, "large", &loaded, &reason), PST_OK);
+    assert_int_equal(offset_checkpoint_count(loaded), count);
+    assert_int_equal(offset_checkpoint_find(loaded, str_of_bytes(topic, sizeof topic), count - 1), count - 1);
+    offset_checkpoint_free(loaded);
+    offset_checkpoint_free(saved);
+    temp_dir_remove(dir);
+}
+
 static void the_marker_of_a_clean_stop_comes_and_goes(void **state)
 {
     char *dir = temp_dir_make();
@@ -362,6 +385,7 @@ int main(void)
         cmocka_unit_test(no_changed_bit_changes_an_offset),
         cmocka_unit_test(topic_tags_count_only_with_a_crc),
         cmocka_unit_test(a_crc_that_another_program_has_kept_does_not_count),
+        cmocka_unit_test(a_checkpoint_of_megabytes_loads_again),
         cmocka_unit_test(the_marker_of_a_clean_stop_comes_and_goes),
         cmocka_unit_test(partition_metadata_of_another_form_is_refused),
         cmocka_unit_test(partition_metadata_is_kafkas_byte_for_byte),
