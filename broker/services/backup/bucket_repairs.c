@@ -37,8 +37,9 @@ struct damaged_segment {
 
 /* The attempts of one run. */
 struct bucket_supply {
-    struct publisher noted; /* only reads the manifest */
+    struct publisher noted; /* only reads the manifests */
     bool is_loaded;
+    struct bucket_manifest sent[BUCKET_NOTE_RUNS]; /* the last round of each noted run, once it is needed */
     struct entry_reader reader;
     struct log_repair *repair;  /* NULL while a short log is extended */
     struct partition *extended; /* the partition of that log */
@@ -102,17 +103,49 @@ static enum pst_status supply_from_bucket(void *arg, struct log_repair *repair)
 
 /* ---- attempts ---- */
 
-/* Sets supply->reader.entry, which is NULL if the manifest lacks the partition. Returns false if the store
+/* A run may have ended after a round had reached the store, and before it could check that round. Later runs
+ * inherit only the checked one, and repeat its entry for a log that they cannot read. So this replaces
+ * supply->reader.entry with any entry of a noted run that is newer and ends later. Returns false if the store
+ * fails. */
+static bool prefer_unchecked_entry(struct bucket_supply *supply, const struct partition *partition)
+{
+    const struct publisher *noted = &supply->noted;
+
+    for (size_t i = 0; i < BUCKET_NOTE_RUNS; i++) {
+        const struct listed_manifest *round = manifest_index_round_up_to(&noted->index, noted->note.sent[i]);
+        const struct manifest_log *best = supply->reader.entry, *entry;
+        int64_t best_ms = best != NULL && best->has_copy ? best->copy.time_ms : noted->note.checked.time_ms;
+        enum pst_status status = PST_OK;
+
+        if (round == NULL || round->name.time_ms <= best_ms ||
+            run_id_equal(round->name.id, noted->last.name.id))
+            continue;
+        if (supply->sent[i].name.id.run == 0)
+            status = manifest_index_get(&noted->index, round->name.id, &supply->sent[i], &supply->error);
+        if (status != PST_OK)
+            bucket_manifest_free(&supply->sent[i]);
+        if (status != PST_OK && status != PST_NOT_FOUND && status != PST_CORRUPT && status != PST_UNSUPPORTED)
+            return false;
+        entry = bucket_manifest_find(&supply->sent[i], &partition->topic_id, partition->index);
+        if (entry != NULL && (!entry->has_copy || entry->copy.time_ms > best_ms) &&
+            (best == NULL || manifest_log_saved_end(entry) > manifest_log_saved_end(best)))
+            supply->reader.entry = entry;
+    }
+    return true;
+}
+
+/* Sets supply->reader.entry, which is NULL if the manifests lack the partition. Returns false if the store
  * fails. */
 static bool find_supplied_entry(struct bucket_supply *supply, const struct partition *partition)
 {
-    if (!supply->is_loaded && publisher_load(&supply->noted, &supply->error) != PST_OK)
+    if (!supply->is_loaded && (publisher_load(&supply->noted, &supply->error) != PST_OK ||
+                               manifest_index_read(&supply->noted.index, &supply->error) != PST_OK))
         return false;
     supply->is_loaded = true;
     supply->reader.entry = bucket_manifest_find(&supply->noted.last, &partition->topic_id, partition->index);
     supply->reader.prefix = tier_partition_prefix(supply->noted.index.cluster_id, str_of(partition->topic),
                                                   &partition->topic_id, partition->index);
-    return true;
+    return prefer_unchecked_entry(supply, partition);
 }
 
 static void report_repaired(struct bucket_repairs *repairs, const struct bucket_supply *supply,
@@ -293,7 +326,8 @@ void bucket_repairs_run(struct bucket_repairs *repairs, int64_t tick_us)
 {
     const struct backup_settings *settings = repairs->settings;
     struct bucket_supply supply = {.noted = {.index = {.store = tier_store(settings->tier),
-                                                       .cluster_id = tier_cluster_id(settings->tier)},
+                                                       .cluster_id = tier_cluster_id(settings->tier),
+                                                       .skips_replaced = true},
                                              .files = settings->files,
                                              .dir = settings->dir}};
     size_t kept = 0;
@@ -316,6 +350,8 @@ void bucket_repairs_run(struct bucket_repairs *repairs, int64_t tick_us)
         repairs->segments[kept++] = segment;
     }
     repairs->count = kept;
+    for (size_t i = 0; i < BUCKET_NOTE_RUNS; i++)
+        bucket_manifest_free(&supply.sent[i]);
     publisher_free(&supply.noted);
 }
 

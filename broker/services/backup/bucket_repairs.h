@@ -1,5 +1,5 @@
 /* Repairs the broker's damaged segments and short logs (log/lost_end.h) from the bucket. It follows only the
- * manifest that the data directory has noted, so it never sees the records of a clone.
+ * manifests that the data directory has noted, so it never sees the records of a clone.
  *
  * Threads: one at a time; any thread may set `stop`. */
 #ifndef PENSTOCK_BROKER_SERVICES_BACKUP_BUCKET_REPAIRS_H

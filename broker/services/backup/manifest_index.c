@@ -155,6 +155,19 @@ const struct manifest_series *manifest_index_last_of_run(const struct manifest_i
     return series_up_to(index, (struct run_id){run, INT64_MAX});
 }
 
+const struct listed_manifest *manifest_index_round_up_to(const struct manifest_index *index, struct run_id id)
+{
+    const struct manifest_series *series;
+
+    while ((series = series_up_to(index, id)) != NULL) {
+        for (ptrdiff_t i = series->last - series->first; i >= 0 && !series->header.is_empty; i--)
+            if (series->first[i].name.id.number <= id.number)
+                return &series->first[i];
+        id.number = series->base.number - 1;
+    }
+    return NULL;
+}
+
 /* ---- which manifests replace which ---- */
 
 /* A manifest replaces its ancestors. An original that has published since its clone was made is not among

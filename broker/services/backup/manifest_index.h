@@ -58,6 +58,9 @@ MUST_CHECK enum pst_status manifest_index_extend(struct manifest_index *index, i
 const struct listed_manifest *manifest_index_find(const struct manifest_index *index, struct run_id id);
 const struct manifest_series *manifest_index_series_of(const struct manifest_index *index, struct run_id id);
 const struct manifest_series *manifest_index_last_of_run(const struct manifest_index *index, uint64_t run);
+/* Returns the run's last manifest up to this number that is not known to be empty. */
+const struct listed_manifest *manifest_index_round_up_to(const struct manifest_index *index,
+                                                         struct run_id id);
 /* Returns the last series of the run that begins at or before this number, which may be that of a pack. */
 const struct manifest_series *manifest_index_series_before(const struct manifest_index *index,
                                                            struct run_id id);

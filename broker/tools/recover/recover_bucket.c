@@ -4,6 +4,7 @@
 
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/services/backup/bucket_note.h"
+#include "broker/services/backup/entry_reader.h"
 #include "broker/tools/backup/log_download.h"
 #include "common/minmax.h"
 
@@ -21,25 +22,53 @@ struct recover_bucket {
     struct data_dir downloaded;
 };
 
-static bool choose_noted_round(struct recover *recover, const struct data_dir *home, struct run_id *ret)
+static bool choose_noted_round(struct recover *recover, const struct data_dir *home, struct bucket_note *note,
+                               struct run_id *ret)
 {
     const char *head = recover->store.heads;
-    struct bucket_note note;
 
-    if (home == NULL || home->meta_status != PST_OK || bucket_note_load(home->path, &note) != PST_OK ||
-        note.checked.id.run == 0) {
+    if (home == NULL || home->meta_status != PST_OK || bucket_note_load(home->path, note) != PST_OK ||
+        note->sent[0].run == 0) {
         cli_error(&recover->cli,
                   "no file " BUCKET_NOTE_FILE " beside the metadata says which round in the bucket is this "
                   "broker's; name all its data directories. " RESTORE_INSTEAD);
         return false;
     }
-    *ret = note.checked.id;
+    *ret = note->checked.id;
     if (head == NULL || (run_id_parse(str_of(head), ret) &&
-                         run_ids_reach(&(struct run_ids){.at = note.sent, .count = BUCKET_NOTE_RUNS}, *ret)))
+                         run_ids_reach(&(struct run_ids){.at = note->sent, .count = BUCKET_NOTE_RUNS}, *ret)))
         return true;
     cli_error(&recover->cli, "%s is not a round from the last %d starts of %s; " RESTORE_INSTEAD, head,
               BUCKET_NOTE_RUNS, home->path);
     return false;
+}
+
+/* The broker may have been killed after a round had reached the store, and before it could note that round as
+ * checked. Sets *id to the last such round that is intact, if there is one. */
+static bool prefer_unchecked_round(const struct bucket_contents *contents, const struct bucket_note *note,
+                                   struct run_id *id)
+{
+    for (size_t i = 0; i < BUCKET_NOTE_RUNS; i++) {
+        const struct listed_manifest *round = manifest_index_round_up_to(&contents->index, note->sent[i]);
+        bool is_checked_run = note->sent[i].run == note->checked.id.run;
+
+        if (round != NULL && (!is_checked_run || round->name.id.number > note->checked.id.number)) {
+            struct bucket_manifest manifest;
+            struct store_error error;
+            enum pst_status status = manifest_index_get(&contents->index, round->name.id, &manifest, &error);
+
+            bucket_manifest_free(&manifest);
+            if (status == PST_OK)
+                *id = round->name.id;
+            if (!bucket_is_damage(status))
+                return status == PST_OK || bucket_fail(contents, &error);
+        }
+        if (is_checked_run)
+            break;
+    }
+    if (id->run == 0)
+        cli_error(contents->cli, "the bucket has no round of this broker; " RESTORE_INSTEAD);
+    return id->run != 0;
 }
 
 static bool is_topic_of_round(const void *arg, const struct bucket_topic *topic)
@@ -52,22 +81,25 @@ bool recover_open_bucket(struct recover *recover)
 {
     const struct data_dir *home = recover_metadata_dir(&recover->dirs);
     struct recover_bucket *bucket;
+    struct bucket_note note;
     struct run_id id;
 
     recover_close_bucket(recover);
     if (recover->bucket_url == NULL)
         return true;
-    if (!choose_noted_round(recover, home, &id))
+    if (!choose_noted_round(recover, home, &note, &id))
         return false;
     recover->bucket = bucket = calloc(1, sizeof *bucket);
     if (bucket == NULL)
         return recover_check(recover, PST_NOMEM, recover->bucket_url);
-    bucket->head = run_id_text(id);
     bucket->flags = recover->store;
-    bucket->flags.heads = bucket->head.text;
     bucket->flags.cluster_id = home->meta.cluster_id;
     if (bucket_open(&recover->cli, &bucket->flags, recover->bucket_url, &bucket->contents) != CLI_OK ||
-        !bucket_contents_read(&bucket->contents))
+        (recover->store.heads == NULL && !prefer_unchecked_round(&bucket->contents, &note, &id)))
+        return false;
+    bucket->head = run_id_text(id);
+    bucket->flags.heads = bucket->head.text;
+    if (!bucket_contents_read(&bucket->contents))
         return false;
     for (size_t i = 0; i < bucket->contents.round_count; i++)
         if (run_id_equal(bucket->contents.rounds[i].name.id, id))

@@ -1,10 +1,12 @@
 """A log that has lost its end or its folder takes the records from the bucket before it accepts new ones."""
+import contextlib
 import os
 import shutil
 from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
+from tests.harness.crc import crc32c
 from tests.harness.groups import GroupClient
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
@@ -13,6 +15,7 @@ from tests.harness.transactions import Producer, read_committed
 
 AFTER_GAP = 2000000
 KAFKA_STORAGE_ERROR = 56
+NOTE_CHECKED = slice(256, -4)  # what penstock-bucket says about the checked manifest
 SETTINGS = [*KEEP_ROUNDS, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]
 
 
@@ -118,6 +121,46 @@ def test_files_that_are_lost_after_a_kill_leave_a_gap() -> None:
         assert "partition=t-0 first_offset=5 end_offset=-1 cause=end_missing" in broker.text(), steps
         broker.kill()
         assert produce_when_online(broker.start(), "t") == AFTER_GAP + 1, steps
+        broker.kill()
+
+
+def killed_before_the_check(name: str, restarts: bool) -> tuple[BackedUpBroker, list[bytes]]:
+    """The last round has reached the bucket with three new records, but the note still calls an earlier one the last that was checked."""
+    broker = BackedUpBroker(name, SETTINGS).start()
+    note = Path(broker.dir, "penstock-bucket")
+    create(broker.client(), "t")
+    values = broker.fill("t", 5)
+    broker.stop()
+    if not restarts:
+        checked = note.read_bytes()[NOTE_CHECKED]
+        broker.start()
+        wait_for(lambda: note.read_bytes()[NOTE_CHECKED] != checked, "the first round")
+    checked = note.read_bytes()[NOTE_CHECKED]
+    values += (broker.start() if restarts else broker).fill("t", 3)
+    broker.stop()
+    content = note.read_bytes()[:NOTE_CHECKED.start] + checked
+    note.write_bytes(content + crc32c(content).to_bytes(4, "big"))
+    return broker, values
+
+
+def test_a_round_counts_although_a_kill_has_prevented_its_check() -> None:
+    for steps in "start", "recover", "restart recover", "restart round":
+        broker, values = killed_before_the_check("unchecked-" + steps.replace(" ", "-"), "restart" in steps)
+        lose_folder(broker, "t")
+        if "recover" in steps:
+            assert "ends before offset 8" in broker.offline("recover", "--from", broker.url, broker.dir).stdout, steps
+        if "round" in steps:  # a round that precedes the repair repeats the entry of the checked one
+            broker.settings.append("penstock.tier.stop.timeout.ms=500")
+            note, packs = Path(broker.dir, "penstock-bucket"), broker.in_bucket("packs/*")
+            checked = note.read_bytes()[NOTE_CHECKED]
+            with contextlib.ExitStack() as damage:
+                for pack in packs:
+                    damage.enter_context(changed(pack, lambda data: bytes(len(data))))
+                broker.start()
+                wait_for(lambda note=note, checked=checked: note.read_bytes()[NOTE_CHECKED] != checked, "a round")
+                broker.kill()
+        produce_when_online(broker.start(), "t")
+        assert read_committed(broker.client(), "t") == [*values, b"new"], steps
         broker.kill()
 
 
@@ -232,4 +275,4 @@ def test_a_power_loss_needs_no_store() -> None:
 run(test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
-    test_recover_keeps_the_records_that_only_the_bucket_had)
+    test_recover_keeps_the_records_that_only_the_bucket_had, test_a_round_counts_although_a_kill_has_prevented_its_check)
