@@ -71,7 +71,9 @@ def a_job_beyond_the_memory_limit_waits_for_more() -> None:
         give_up(name, batch([b"before"]), packed(1, body), batch([b"after"]))
     for name in bodies:
         wait_for(lambda name=name: is_stuck(name) or stored(name) == 0, "the attempt to copy " + name, 120)
-        assert stored(name + ".dead") == 1 and stored(name) >= 2
+        # The first job is deleted only after its end is stored, so the kill cannot repeat its dead letter.
+        wait_for(lambda name=name: stored(name) <= 2, "the first job to leave " + name, 120)
+        assert (stored(name + ".dead"), stored(name)) == (1, 2)
     assert "more memory" in await_blocked_queue(broker)
     broker.kill()
     limit_memory(1 << 30)

@@ -49,13 +49,14 @@ def a_purge_spares_only_running_jobs_and_dead_letters() -> None:
     running, retrying, dead = worker.take(3)
     worker.settle("release", [retrying])
     worker.settle("reject", [dead])
+    # The purge then stores the end of this job. Otherwise the kill could repeat its dead letter.
+    wait_for(lambda: not any(one["dead_letters_waiting"] for one in broker.get("/groups/mail/delivery")["partitions"]), "the dead letter", 60)
     worker.put({"body": "behind", "key": running["key"]}, {"body": "delayed", "delay_ms": HOUR})
     assert not worker.receive()
     worker.put(*({"body": "ready", "key": str(i)} for i in range(10)))
     assert queues("purge mail") == "purged mail\n"
     worker.put({"body": "next", "key": running["key"]})
     assert not worker.receive(), "the running job still holds its key"
-    wait_for(lambda: not any(one["dead_letters_waiting"] for one in broker.get("/groups/mail/delivery")["partitions"]), "the dead letter", 60)
     worker.settle("extend", [running])  # so its partition's state is stored
     await_counts(broker, "mail", [1, 1, 0, 1])
     broker.restart()
