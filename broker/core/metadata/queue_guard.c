@@ -195,9 +195,10 @@ const char *queue_guard_record_deletion(const struct metadata_image *image, stru
 
     if (which != QUEUE_JOBS && which != QUEUE_DELAYED)
         return NULL;
-    return word_queue_refusal(
-        arena, queue_name_of_topic(topic),
-        "may still need these records, and deletes finished jobs itself. " DELETES_WAITING_JOBS, "purge", "");
+    return word_queue_refusal(arena, queue_name_of_topic(topic),
+                              "may still need these records, and deletes finished jobs itself. If the jobs "
+                              "are finished or purged, try again in a few seconds. " DELETES_WAITING_JOBS,
+                              "purge", "");
 }
 
 const struct metadata_topic *queue_guard_progress(const struct metadata_image *image, struct str group)

@@ -11,17 +11,67 @@
 
 #include <stdlib.h>
 
-#define FIRST_ROUND_MS     30000 /* after the start, at the latest */
-#define FULL_DISK_ROUND_MS 1000
+#define FIRST_ROUND_MS 30000 /* after the start, at the latest */
+#define SHORT_ROUND_MS 1000  /* on a full disk, and between early rounds */
+#define EARLY_ROUNDS   2     /* because step 3 stays one round behind */
 
 /* It passes from a worker to the share thread, and back. */
 struct keeper_round {
     struct shares *shares;
     struct workers *workers;
     struct worker_job job;
+    bool is_early;                      /* it is only for the hurried partitions */
     const struct metadata_image *image; /* has the names of the items */
     struct backlog_call call;           /* each item has a reference to its partition */
 };
+
+/* ---- early rounds ---- */
+
+void queue_keeper_hurry(struct shares *shares, const struct partition *source)
+{
+    const struct partition_key key = {source->topic_id, source->index};
+    struct queue_keeper *keeper;
+
+    if (shares == NULL)
+        return;
+    keeper = &shares->keeper;
+    pthread_mutex_lock(&keeper->lock);
+    if (keeper->hurried == NULL)
+        keeper->hurried = hashmap_new();
+    if (keeper->hurried != NULL && hashmap_put(keeper->hurried, partition_key_bytes(&key), keeper) == PST_OK)
+        keeper->early_rounds = EARLY_ROUNDS;
+    pthread_mutex_unlock(&keeper->lock);
+}
+
+static bool is_hurried(struct queue_keeper *keeper, const struct partition *source)
+{
+    const struct partition_key key = {source->topic_id, source->index};
+    bool is_listed;
+
+    pthread_mutex_lock(&keeper->lock);
+    is_listed = keeper->hurried != NULL && hashmap_get(keeper->hurried, partition_key_bytes(&key)) != NULL;
+    pthread_mutex_unlock(&keeper->lock);
+    return is_listed;
+}
+
+/* No round may be running. Returns false, and forgets the hurried partitions, if no early round is left. */
+static bool take_early_round(struct queue_keeper *keeper)
+{
+    bool is_left;
+
+    pthread_mutex_lock(&keeper->lock);
+    is_left = keeper->early_rounds > 0;
+    if (is_left) {
+        keeper->early_rounds--;
+    } else {
+        hashmap_free(keeper->hurried);
+        keeper->hurried = NULL;
+    }
+    pthread_mutex_unlock(&keeper->lock);
+    return is_left;
+}
+
+/* ---- all steps ---- */
 
 static void end_keeper_round(struct keeper_round *round)
 {
@@ -122,7 +172,7 @@ static void release_finished_in_round(struct worker_job *job)
 {
     struct keeper_round *round = CONTAINER_OF(job, struct keeper_round, job);
     struct queue_keeper *keeper = &round->shares->keeper;
-    struct hashmap *starts = hashmap_new();
+    struct hashmap *starts = round->is_early && keeper->starts != NULL ? keeper->starts : hashmap_new();
 
     for (size_t i = 0; i < round->call.count && starts != NULL; i++) {
         const struct share_backlog *item = &round->call.items[i];
@@ -137,7 +187,8 @@ static void release_finished_in_round(struct worker_job *job)
             hashmap_put(starts, partition_key_bytes(&key), (void *)(uintptr_t)item->stored_start) != PST_OK)
             break;
     }
-    hashmap_free(keeper->starts);
+    if (starts != keeper->starts)
+        hashmap_free(keeper->starts);
     keeper->starts = starts;
     end_keeper_round(round);
 }
@@ -179,7 +230,8 @@ static void list_kept_partitions(struct keeper_round *round, const struct metada
             continue;
         if (!is_in_service)
             partition_keep_from(source, 0);
-        if (!is_in_service || !read_kept_log_config(round, source, &config)) {
+        if (!is_in_service || (round->is_early && !is_hurried(&round->shares->keeper, source)) ||
+            !read_kept_log_config(round, source, &config)) {
             partition_unref(source);
             continue;
         }
@@ -221,6 +273,7 @@ void queue_keeper_tick(struct shares *shares, const struct log_manager *logs, st
 {
     struct keeper_round *round;
     int64_t now_ms, interval_ms;
+    bool is_early;
 
     if (shares == NULL)
         return;
@@ -229,15 +282,21 @@ void queue_keeper_tick(struct shares *shares, const struct log_manager *logs, st
     if (shares->keeper.next_round_ms == 0)
         shares->keeper.next_round_ms = now_ms + min_i64(interval_ms, FIRST_ROUND_MS);
     if (has_full_disk(logs))
-        shares->keeper.next_round_ms = min_i64(shares->keeper.next_round_ms, now_ms + FULL_DISK_ROUND_MS);
-    if (now_ms < shares->keeper.next_round_ms || atomic_load(&shares->keeper.is_busy) ||
+        shares->keeper.next_round_ms = min_i64(shares->keeper.next_round_ms, now_ms + SHORT_ROUND_MS);
+    is_early = now_ms < shares->keeper.next_round_ms;
+    if (atomic_load(&shares->keeper.is_busy) ||
+        (is_early &&
+         (now_ms < shares->keeper.last_round_ms + SHORT_ROUND_MS || !take_early_round(&shares->keeper))) ||
         (round = malloc(sizeof *round)) == NULL)
         return;
     *round = (struct keeper_round){.shares = shares,
                                    .workers = workers,
+                                   .is_early = is_early,
                                    .job.run = begin_keeper_round,
                                    .call.done = continue_keeper_round};
-    shares->keeper.next_round_ms = now_ms + interval_ms;
+    shares->keeper.last_round_ms = now_ms;
+    if (!is_early)
+        shares->keeper.next_round_ms = now_ms + interval_ms;
     atomic_store(&shares->keeper.is_busy, true);
     workers_submit(workers, &round->job);
 }

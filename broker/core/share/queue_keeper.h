@@ -15,11 +15,16 @@
 #define PENSTOCK_BROKER_CORE_SHARE_QUEUE_KEEPER_H
 
 struct log_manager;
+struct partition;
 struct shares;
 struct workers;
 
 /* Begins a round if one is due. `workers` may wait for the disk, and must finish before shares_drain. Accepts
  * NULL for `shares`. Main thread. */
 void queue_keeper_tick(struct shares *shares, const struct log_manager *logs, struct workers *workers);
+
+/* A user waits for the finished jobs of `source` to become deletable. So two early rounds follow, a second
+ * apart, which leave the other partitions alone. Accepts NULL for `shares`. Thread: any. */
+void queue_keeper_hurry(struct shares *shares, const struct partition *source);
 
 #endif

@@ -14,6 +14,7 @@
 #include "common/hashmap.h"
 #include "common/os/completion.h"
 
+#include <pthread.h>
 #include <stdatomic.h>
 
 struct batch_cache;
@@ -39,8 +40,12 @@ struct share_timer {
 /* What queue_keeper.h keeps between its rounds. */
 struct queue_keeper {
     int64_t next_round_ms; /* monotonic; main thread */
+    int64_t last_round_ms; /* likewise */
     _Atomic bool is_busy;
-    struct hashmap *starts; /* of the last round, by struct partition_key; the running round owns it */
+    struct hashmap *starts;  /* of the last round, by struct partition_key; the running round owns it */
+    pthread_mutex_t lock;    /* for the next two */
+    unsigned early_rounds;   /* that have yet to begin */
+    struct hashmap *hurried; /* the partitions of those rounds, by struct partition_key; may be NULL */
 };
 
 struct shares {

@@ -107,6 +107,7 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     list_init(&shares->outgoing);
     list_init(&shares->changed);
     queue_troubles_init(&shares->troubles);
+    pthread_mutex_init(&shares->keeper.lock, NULL);
     shares->reader = BATCH_READER(.reads_headers = true, .shows_expired = true);
     shares->batch_cache = batch_cache_new(shares);
     buf_init(&shares->copies, INT32_MAX);
@@ -268,6 +269,8 @@ void shares_free(struct shares *shares)
         return;
     metadata_release(shares->image);
     hashmap_free(shares->keeper.starts);
+    hashmap_free(shares->keeper.hurried);
+    pthread_mutex_destroy(&shares->keeper.lock);
     hashmap_free(shares->groups);
     batch_cache_free(shares->batch_cache);
     buf_free(&shares->copies);

@@ -2,11 +2,13 @@
 import os
 import shutil
 import subprocess
+import time
 from http.client import HTTPException
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import batch
+from tests.harness.client import Client
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.penstock import BUILD, TMP, Broker, left_out, run, wait_for
 from tests.harness.queue_client import create_queue
@@ -17,6 +19,7 @@ from tests.harness.stores import SLOW_DOWN, S3Mock
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TIERED, TieredBroker, value_at
 
 SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]
+RARE_CHECKS = [*SMALL, "log.retention.check.interval.ms=%d" % HOUR]
 try:
     enter_mount_namespace()
     why_no_mounts = None
@@ -104,30 +107,71 @@ def a_job_in_the_bucket_waits_for_the_end_of_an_outage() -> None:
     store.stop()
 
 
+def deletes_records(broker: Broker, topic: str) -> bool:
+    return subprocess.run([os.path.join(BUILD, "penstock"), "records", "delete", topic, "-p", "0", "-o", "all", "-b",
+                           "127.0.0.1:%d" % broker.port], capture_output=True, timeout=120).returncode == 0
+
+
+def await_deletion(broker: Broker, topic: str) -> None:
+    def is_deleted() -> bool:
+        time.sleep(0.25)  # it takes two seconds, and each command costs CPU time
+        return deletes_records(broker, topic)
+
+    wait_for(is_deleted, "the jobs of %s to be deleted" % topic, 60)
+
+
 def a_queue_that_has_filled_the_disk_can_free_it_at_once() -> None:
     if why_no_mounts:
         left_out(why_no_mounts)
         return
-    Disk("disk", 32)
-    broker = Broker("disk/data", [*SMALL, "log.retention.check.interval.ms=%d" % HOUR], http=True).start()
-    worker = create_queue(broker, "mail")
+    ballast = Path(Disk("disk", 32).path, "ballast")
+    ballast.write_bytes(bytes(1 << 20))
+    broker = Broker("disk/data", RARE_CHECKS, http=True)
+    broker.log = os.path.join(TMP, "disk.log")
+    worker = create_queue(broker.start(), "mail")
     assert alter(broker.client(), TOPIC, "mail", {"segment.bytes": 1 << 20})[0] == 0
 
-    def deletes_records() -> bool:
-        return subprocess.run([os.path.join(BUILD, "penstock"), "records", "delete", "mail", "-p", "0", "-o", "all", "-b",
-                               "127.0.0.1:%d" % broker.port], capture_output=True, timeout=120).returncode == 0
+    def takes_job(client: Client) -> bool:
+        return client.produce("mail", batch([bytes(100000)]))[0] == 0
 
-    client = broker.client()
-    while client.produce("mail", batch([bytes(200000)]))[0] == 0:
-        pass
+    def is_full() -> bool:
+        text = broker.text(broker.log_offset)
+        return text.rfind(" log.dir.full ") > text.rfind(" log.dir.space ")
+
+    # A restart frees a little space, after which the disk may not count as full. The ballast makes that certain.
+    for restarts in (True, False):
+        client = broker.client()
+        wait_for(lambda client=client: not takes_job(client) and is_full(), "a full disk", 120)
+        if restarts:
+            broker.kill()
+            ballast.unlink()
+            broker.start()
+            assert not is_full()
+        assert not deletes_records(broker, "mail"), "the jobs are not finished"
+        broker.cli("queues", "purge", "mail")
+        await_deletion(broker, "mail")
+        wait_for(lambda: worker.try_put({"body": "next"})[1].get("succeeded"), "room", 60)
+        assert worker.finish(1) == ["next"]
+        client = broker.client()
+        for _ in range(30):
+            wait_for(lambda client=client: takes_job(client), "more room than the ballast has left", 60)
+    broker.stop()
+
+
+def a_purge_or_a_refused_deletion_does_not_wait_for_the_next_check() -> None:
+    broker = Broker("early", RARE_CHECKS, http=True).start()
+    for name in ("restarted", "purged", "other"):
+        worker = create_queue(broker, name, finished_retention_ms=0)
+        worker.put({"body": "job"})
+    worker.finish(1)
+    broker.cli("queues", "purge", "restarted")
     broker.restart()
-    assert not deletes_records(), "the jobs are not finished"
-    broker.cli("queues", "purge", "mail")
-    wait_for(deletes_records, "the purged jobs to be deleted", 60)
-    wait_for(lambda: worker.try_put({"body": "next"})[1].get("succeeded"), "room", 60)
-    assert worker.finish(1) == ["next"]
+    await_deletion(broker, "restarted")
+    broker.cli("queues", "purge", "purged")
+    wait_for(lambda: broker.get("/topics/purged")["records_at_most"] == 0, "the purged job to go", 60)
+    assert broker.get("/topics/other")["records_at_most"] == 1, "other queues keep their distance of one check"
     broker.stop()
 
 
 run(a_job_is_deleted_only_after_its_end_is_synced, the_bucket_keeps_unfinished_jobs, a_job_in_the_bucket_waits_for_the_end_of_an_outage,
-    a_queue_that_has_filled_the_disk_can_free_it_at_once)
+    a_queue_that_has_filled_the_disk_can_free_it_at_once, a_purge_or_a_refused_deletion_does_not_wait_for_the_next_check)

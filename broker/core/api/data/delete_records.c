@@ -10,6 +10,7 @@
 #include "broker/core/metadata/queue_guard.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/lookup.h"
+#include "broker/core/share/queue_keeper.h"
 #include "common/minmax.h"
 #include "msg/delete_records.h"
 
@@ -48,6 +49,8 @@ static bool spares_jobs(struct call *call, struct partition *partition, int64_t 
     image = metadata_acquire(call->env->metadata);
     *ret_refusal = str_of(queue_guard_record_deletion(image, partition_topic(partition), call->arena));
     metadata_release(image);
+    if (!str_is_null(*ret_refusal)) /* the jobs may have been finished since the keeper's last rounds */
+        queue_keeper_hurry(call->env->shares, partition);
     return str_is_null(*ret_refusal);
 }
 

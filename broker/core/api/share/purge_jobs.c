@@ -5,6 +5,7 @@
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/share/backlog.h"
+#include "broker/core/share/queue_keeper.h"
 
 #include "msg/delete_records.h"
 
@@ -49,6 +50,8 @@ static void end_job_purge(struct backlog_call *backlogs)
     if (error == KAFKA_NONE && !backlog->has_state &&
         !(partition_offsets(backlog->source, &offsets) && offsets.start == offsets.end))
         error = KAFKA_POLICY_VIOLATION;
+    if (error == KAFKA_NONE)
+        queue_keeper_hurry(purge->call->env->shares, backlog->source);
     partition_unref(backlog->source);
     respond_to_purge(purge->call, error, backlog->purged);
 }
