@@ -302,11 +302,12 @@ static void operate_queue(struct http_call *call, enum acl_operation operation, 
 {
     const struct metadata_image *image =
         api_require(call, operation, resource, call->values[0]) ? api_image(call) : NULL;
-    struct json_reader reader = api_body(call);
+    struct json_reader reader;
     struct str name;
 
-    if (image == NULL || !queue_require_ready(call, image))
+    if (image == NULL || !queue_require_ready(call, image)) /* the response has freed the call */
         return;
+    reader = api_body(call);
     if (reader.at != reader.end) {
         json_enter(&reader, '{');
         while (json_more(&reader, '}') && json_name(&reader, &name))
