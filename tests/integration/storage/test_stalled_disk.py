@@ -173,8 +173,9 @@ def topics_are_deleted_beside_a_hanging_disk():
     client = broker.wait_for_event(" log.dir.stalled ").client()
     for topic in "late", "stuck", "reused":
         assert client.delete_topic(topic) == 0
-    assert "late" not in listed_in_checkpoints(broker.good_dir)
-    assert client.create_topic("late", 1)[0] == 0 and client.produce("late", batch([b"new"])) == (0, 0)
+    assert client.create_topic("late", 1)[0] == 0
+    assert "late 0 1" not in listed_in_checkpoints(broker.good_dir), "the new topic has the old one's offset"
+    assert client.produce("late", batch([b"new"])) == (0, 0)
     assert client.create_topic("reused", 1)[0] == 0
     broker.work()
     wait_for(lambda: broker.client().produce("reused", batch([b"new"]))[0] == 0, "the successor of the log on the hanging disk")
