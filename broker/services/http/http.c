@@ -248,21 +248,6 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
     return PST_OK;
 }
 
-/* libevent changes a connection's events several times for each request. With a list of changes, it tells the
- * kernel only the result of each turn. */
-static struct event_base *new_http_event_base(void)
-{
-    struct event_config *config = event_config_new();
-    struct event_base *base;
-
-    if (config == NULL)
-        return NULL;
-    event_config_set_flag(config, EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
-    base = event_base_new_with_config(config);
-    event_config_free(config);
-    return base;
-}
-
 static enum pst_status prepare_http(struct http_server *server)
 {
     enum pst_status status = mailbox_new(&server->box);
@@ -272,7 +257,7 @@ static enum pst_status prepare_http(struct http_server *server)
         status = http_start_pool(server, (enum http_executor)i);
     if (status != PST_OK)
         return status;
-    server->base = new_http_event_base();
+    server->base = event_base_new();
     server->http = server->base == NULL ? NULL : evhttp_new(server->base);
     if (server->http == NULL)
         return PST_NOMEM;
