@@ -61,6 +61,18 @@ def await_coordinators(client):
         poll(request, lambda response: response["errorCode"] not in COORDINATOR_ERRORS)
 
 
+def await_start_checkpoint(directory):
+    """Both brokers store a log start within a segment only periodically. The first checkpoint may have begun too early."""
+    path = os.path.join(directory, "log-start-offset-checkpoint")
+
+    def written():
+        return os.path.exists(path) and os.stat(path).st_mtime_ns
+
+    for _ in range(2):
+        before = written()
+        poll(written, lambda now, before=before: now != before)
+
+
 class PenstockServer(Broker):
     threads = 16
     share_wait_ms = 10
@@ -68,7 +80,7 @@ class PenstockServer(Broker):
     creates_for_stale_topology = False
 
     def __init__(self):
-        super().__init__("penstock", SETTINGS)
+        super().__init__("penstock", [*SETTINGS, "log.flush.start.offset.checkpoint.interval.ms=200"])
 
     def start(self):
         super().start()
@@ -77,7 +89,11 @@ class PenstockServer(Broker):
         return self
 
     def restart_by(self, how):
-        (self.kill if how == "kill" else self.stop)()
+        if how == "kill":
+            await_start_checkpoint(self.dir)
+            self.kill()
+        else:
+            self.stop()
         self.start()
 
     def await_metadata(self):
@@ -106,18 +122,11 @@ class KafkaServer(Kafka):
     def restart_by(self, how):
         self.client.close()
         if how == "kill":
-            self.await_checkpoint()
+            await_start_checkpoint(self.dirs[0])
             self.stop()
         else:
             self.stop_cleanly()
         self.start()
-
-    def await_checkpoint(self):
-        """Kafka stores the result of DeleteRecords only periodically. The first checkpoint may have begun too early."""
-        path = os.path.join(self.dirs[0], "log-start-offset-checkpoint")
-        for _ in range(2):
-            before = os.stat(path).st_mtime_ns
-            poll(lambda: os.stat(path).st_mtime_ns, lambda now: now != before)
 
     def await_metadata(self):
         """Waits until the logs and coordinators have all earlier changes. Kafka shows a set of changes before it applies them,
