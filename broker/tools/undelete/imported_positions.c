@@ -84,7 +84,7 @@ static pst_err_t commit_imported_group(const struct topic_import *import, struct
                                        struct pst_commit *commits, bool removes_members)
 {
     const struct old_position *first = group->positions[0];
-    struct pst_error error;
+    struct pst_error error = {0};
 
     for (int attempt = 0;; attempt++) {
         pst_err_t code = (first->is_share ? pst_alter_share_group_offsets : pst_alter_group_offsets)(

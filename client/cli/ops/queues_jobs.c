@@ -274,7 +274,7 @@ static int read_chosen_letters(const struct cli *cli, struct letter_position cho
 
 static int redrive_named_queue(struct queues_command *command, bool is_dry_run, bool discards)
 {
-    struct letter_position chosen[REDRIVE_CHOSEN_MAX], after;
+    struct letter_position chosen[REDRIVE_CHOSEN_MAX], after = {0};
     struct redrive_options options = {.topic = str_of(command->cli.argv[1]),
                                       .count_max = command->count,
                                       .rate = command->rate,
