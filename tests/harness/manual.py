@@ -3,7 +3,7 @@ import contextlib, glob, os, re, shlex, signal, socket, struct, subprocess, sys,
 from typing import NamedTuple
 
 from tests import ROOT
-from tests.harness.penstock import BUILD, TMP
+from tests.harness.penstock import BUILD, TMP, write_executable
 
 PROGRAMS = os.path.abspath(BUILD)
 FENCE = re.compile(r"^(?P<indent> *)```(?P<language>\w*)\n(?P<text>.*?)^(?P=indent)```$", re.M | re.S)
@@ -40,11 +40,11 @@ def read(*path):
         return f.read()
 
 
-def write(path, text, mode=0o600):
+def write(path, text):
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "w", encoding="utf-8") as f:
         f.write(text)
-    os.chmod(path, mode)
+    os.chmod(path, 0o600)
 
 
 def pages():
@@ -96,13 +96,13 @@ class Session:
         defaults = os.path.join(self.control, "defaults.properties")
         write(defaults, self.localize("listeners=PLAINTEXT://127.0.0.1:9092\npenstock.http.listener=http://127.0.0.1:9644\n"
                                       "log.dirs=/var/lib/penstock\n"))
-        write(os.path.join(self.control, "bin/penstockd"), '#!/bin/sh\nexec "$PROGRAMS/penstockd" -c "$CONTROL/defaults.properties" "$@"\n', 0o700)
+        write_executable(os.path.join(self.control, "bin/penstockd"), '#!/bin/sh\nexec "$PROGRAMS/penstockd" -c "$CONTROL/defaults.properties" "$@"\n')
         addresses = "".join(rf"/^listeners=/s#://[^,]*:{usual}\b#://127.0.0.1:{free}#g;s#([=,/])[^=,/]*:{usual}\b#\1localhost:{free}#g;"
                             for usual, free in self.ports.items())
-        write(os.path.join(self.control, "bin/penstock"), f"""#!/bin/sh
+        write_executable(os.path.join(self.control, "bin/penstock"), f"""#!/bin/sh
 [ "$1" = certs ] || exec "$PROGRAMS/penstock" "$@"
 "$PROGRAMS/penstock" "$@" && find "$HOME" -type f '(' -name '*.properties' -o -name '*.conf' ')' -exec sed -i -E '{addresses}' {{}} +
-""", 0o700)
+""")
 
     def commands(self, number, block):
         """Returns the shell commands that test a block."""

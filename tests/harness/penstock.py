@@ -32,6 +32,14 @@ def reserve_port():
     return holder
 
 
+def write_executable(path, text):
+    """Writes a script that the test will run, and creates its folder.
+
+    Linux refuses to run a file that is open for writing ("Text file busy"). If this process opened the file, a child that another thread
+    starts at that moment would keep it open for a while. So a process of its own writes the file."""
+    subprocess.run(["sh", "-c", 'mkdir -p "${1%/*}" && cat >"$1" && chmod 755 "$1"', "sh", os.path.abspath(path)], input=text, text=True, check=True)
+
+
 def left_out(reason):
     """Reports that a part of a test cannot run without a tool that `conf/deps.sh --develop` installs. In CI that is a failure."""
     assert os.environ.get("PENSTOCK_STRICT_SKIPS") != "1", reason + "; run conf/deps.sh --develop"

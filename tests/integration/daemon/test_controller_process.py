@@ -13,7 +13,7 @@ import stat
 import subprocess
 
 from tests.harness.batches import batch
-from tests.harness.penstock import BUILD, TMP, Broker, reserve_port, run, wait_for
+from tests.harness.penstock import BUILD, TMP, Broker, reserve_port, run, wait_for, write_executable
 
 SECONDS = 120
 HOME = os.path.join(TMP, "home")
@@ -37,12 +37,9 @@ reserved: list[socket.socket] = []
 
 
 def install_fake_java(home: str, script: str) -> str:
-    os.makedirs(home + "/runtime/bin")
     os.makedirs(home + "/libs")
     open(home + "/libs/kafka_2.13-4.3.1.jar", "w").close()
-    with open(home + "/runtime/bin/java", "w") as f:
-        f.write(script)
-    os.chmod(home + "/runtime/bin/java", 0o755)
+    write_executable(home + "/runtime/bin/java", script)
     return home
 
 
