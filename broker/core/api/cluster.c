@@ -36,8 +36,9 @@ static int16_t find_feature_level(const struct call *call, const struct metadata
 {
     if (!in_cluster(call->env->peers) && str_equal_text(name, "group.version"))
         return METADATA_GROUP_VERSION;
-    if (!in_cluster(call->env->peers) && str_equal_text(name, "share.version"))
-        return METADATA_SHARE_VERSION;
+    if (!in_cluster(call->env->peers) && str_equal_text(name, "share.version") &&
+        metadata_feature_level(image, name) == 0)
+        return 1;
     if (!in_cluster(call->env->peers) && str_equal_text(name, "streams.version"))
         return 1;
     return metadata_feature_level(image, name);

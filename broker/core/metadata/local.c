@@ -293,7 +293,7 @@ static const struct {
     {"group.version", 0, 1},
     {"transaction.version", 0, 2},
     {"eligible.leader.replicas.version", 0, 1},
-    {"share.version", 0, 1},
+    {"share.version", 0, METADATA_SHARE_VERSION},
     {"streams.version", 0, 1},
 };
 #define SUPPORTED_FEATURES (sizeof supported_features / sizeof supported_features[0])

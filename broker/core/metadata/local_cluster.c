@@ -23,7 +23,7 @@ static const struct served_feature {
     /* Penstock does not depend on these, but clients set all features of a release together */
     {KRAFT_VERSION, 0, 1},
     {"eligible.leader.replicas.version", 0, 1},
-    {"share.version", 0, 1},
+    {"share.version", 0, METADATA_SHARE_VERSION},
     {"streams.version", 0, 1},
 };
 

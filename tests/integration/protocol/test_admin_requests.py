@@ -27,6 +27,17 @@ def a_release_is_finalized_as_a_whole():
     broker.restart()
 
 
+def share_version_rises_to_2_only_on_request():
+    def level():
+        found = ask(broker.client(), "ApiVersions", 4, {"clientSoftwareName": "test", "clientSoftwareVersion": "1"})
+        return {one["name"]: one["maxVersionLevel"] for one in found["finalizedFeatures"]}["share.version"]
+
+    assert level() == 1
+    assert features(broker.client(), ("metadata.version", 33), ("share.version", 2))["errorCode"] == NONE
+    broker.restart()
+    assert level() == 2
+
+
 def a_group_named_twice_is_deleted_and_reported_once():
     client = broker.client()
     assert client.create_topic("t")[0] == 0
@@ -84,6 +95,7 @@ def a_topic_with_many_partitions_is_created_while_others_are_served():
 
 
 broker = Broker().start()
-run(a_release_is_finalized_as_a_whole, a_group_named_twice_is_deleted_and_reported_once, share_group_configs_are_stored,
+run(a_release_is_finalized_as_a_whole, share_version_rises_to_2_only_on_request,
+    a_group_named_twice_is_deleted_and_reported_once, share_group_configs_are_stored,
     many_topics_are_created_while_others_are_served, a_topic_with_many_partitions_is_created_while_others_are_served)
 broker.stop()

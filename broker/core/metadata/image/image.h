@@ -27,8 +27,9 @@ struct metadata_image;
 
 /* The consumer protocol of KIP-848. */
 #define METADATA_GROUP_VERSION       1
-/* Share groups (KIP-932). */
-#define METADATA_SHARE_VERSION       1
+/* Level 1 has share groups (KIP-932). Level 2 turns dead letters on in Kafka's brokers (KIP-1191), but
+ * Penstock has them at level 1 too. */
+#define METADATA_SHARE_VERSION       2
 /* KIP-890: Produce adds partitions to a transaction, and every commit or abort bumps the epoch. */
 #define METADATA_TRANSACTION_VERSION 2
 

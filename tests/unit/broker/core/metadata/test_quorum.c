@@ -352,11 +352,11 @@ static void a_rejected_registration_explains_the_fix(void **state)
 {
     struct fixture *f = *state;
 
-    controller_add_feature(&f->controller, "share.version", 2);
+    controller_add_feature(&f->controller, "share.version", 3);
     controller_add_feature(&f->controller, "streams.version", 1);
     controller_refuse(&f->controller, KAFKA_UNSUPPORTED_VERSION);
     assert_int_equal(join(f), KAFKA_UNSUPPORTED_VERSION);
-    assert_non_null(strstr(f->text, "downgrade --feature share.version=1"));
+    assert_non_null(strstr(f->text, "downgrade --feature share.version=2"));
 }
 
 static void metadata_transactions_are_seen_whole_or_not_at_all(void **state)
