@@ -1,9 +1,10 @@
-message StreamsGroupDescribeRequest request 89 0 flexible 0+ {
+message StreamsGroupDescribeRequest request 89 0-1 flexible 0+ {
     GroupIds []string 0+
     IncludeAuthorizedOperations bool 0+
+    IncludeTopologyDescription bool 1+ default false
 }
 
-message StreamsGroupDescribeResponse response 89 0 flexible 0+ {
+message StreamsGroupDescribeResponse response 89 0-1 flexible 0+ {
     ThrottleTimeMs int32 0+
     Groups []DescribedGroup 0+ {
         ErrorCode int16 0+
@@ -40,6 +41,9 @@ message StreamsGroupDescribeResponse response 89 0 flexible 0+ {
             IsClassic bool 0+
         }
         AuthorizedOperations int32 0+ default -2147483648
+        TopologyDescription TopologyDescription 1+ null 1+ default null
+        TopologyDescriptionStatus int8 1+ default 0
+        AssignorName string 1+ null 1+ default null ignorable
     }
     struct Endpoint 0+ {
         Host string 0+
@@ -68,5 +72,25 @@ message StreamsGroupDescribeResponse response 89 0 flexible 0+ {
         Partitions int32 0+
         ReplicationFactor int16 0+
         TopicConfigs []KeyValue 0+
+    }
+    struct TopologyDescription 1+ {
+        Subtopologies []TopologyDescriptionSubtopology 1+
+        GlobalStores []TopologyDescriptionGlobalStore 1+
+    }
+    struct TopologyDescriptionSubtopology 1+ {
+        SubtopologyId string 1+
+        Nodes []TopologyDescriptionNode 1+
+    }
+    struct TopologyDescriptionNode 1+ {
+        Name string 1+
+        NodeType int8 1+
+        SourceTopics []string 1+
+        SinkTopic string 1+ null 1+ default null
+        Stores []string 1+
+        Successors []string 1+
+    }
+    struct TopologyDescriptionGlobalStore 1+ {
+        Source TopologyDescriptionNode 1+
+        Processor TopologyDescriptionNode 1+
     }
 }

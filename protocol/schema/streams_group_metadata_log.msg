@@ -7,6 +7,8 @@ message StreamsGroupMetadataValue value 17 0 flexible 0+ {
     MetadataHash int64 0+
     ValidatedTopologyEpoch int32 0+ tag 0 default -1
     LastAssignmentConfigs []LastAssignmentConfig 0+ null 0+ tag 1
+    StoredDescriptionTopologyEpoch int32 0+ tag 2 default -1
+    FailedDescriptionTopologyEpoch int32 0+ tag 3 default -1
     struct LastAssignmentConfig 0+ {
         Key string 0+
         Value string 0+

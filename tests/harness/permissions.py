@@ -441,6 +441,7 @@ row("StreamsGroupHeartbeat", "READ Group h, DESCRIBE Topic t, DESCRIBE Topic u, 
     streams_join("h", subtopology("0", ["t"], ["u"], ["new"], ["none"]), memberEpoch=3), "a topology")
 row("StreamsGroupHeartbeat", "READ Group h", streams_join("h", subtopology("0", ["t", "__consumer_offsets"])), "an internal topic")
 row("StreamsGroupDescribe", "DESCRIBE Group streams-g, DESCRIBE Topic t, DESCRIBE Topic u, DESCRIBE Group none", describe_streams_group)
+row("StreamsGroupTopologyDescriptionUpdate", "READ Group h", {"groupId": "h", "memberId": MEMBER, "topologyDescription": {}})
 
 # ---- transactions ----
 

@@ -21,6 +21,8 @@ void streams_write_group(struct shard *shard, const struct streams_group *stream
     struct streams_group_metadata_value value = {.epoch = streams->epochs.group,
                                                  .metadata_hash = (int64_t)streams->epochs.metadata_hash,
                                                  .validated_topology_epoch = streams->validated_epoch,
+                                                 .stored_description_topology_epoch = -1,
+                                                 .failed_description_topology_epoch = -1,
                                                  .last_assignment_configs = &config,
                                                  .last_assignment_configs_count =
                                                      streams->standby_replicas >= 0};
