@@ -1,4 +1,6 @@
 /* Describes and changes the configs of topics, brokers and other resources. */
+#include "client/admin/admin_configs.h"
+
 #include "client/core/call.h"
 #include "client/core/result.h"
 #include "msg/describe_configs.h"
@@ -111,10 +113,10 @@ static bool take_resource(struct arena *arena, struct pst_resource_configs *to,
 }
 
 /* Requests all resources that the given broker must handle, and fills in their results. */
-static pst_err_t describe_broker_configs(struct pst_client *client, struct describe_configs_request *request,
-                                         int32_t broker_id, struct pst_resource_configs *items,
-                                         const int32_t *broker_ids, size_t count, struct arena *arena,
-                                         int64_t deadline_us, struct pst_error *error)
+static pst_err_t describe_broker_configs(struct pst_client *client, const struct config_query *query,
+                                         struct describe_configs_request *request, int32_t broker_id,
+                                         struct pst_resource_configs *items, const int32_t *broker_ids,
+                                         struct arena *arena, int64_t deadline_us, struct pst_error *error)
 {
     struct reply reply;
     struct client_call call = {.api_key = API_DESCRIBE_CONFIGS,
@@ -124,6 +126,7 @@ static pst_err_t describe_broker_configs(struct pst_client *client, struct descr
                                .request = request,
                                .response_schema = &describe_configs_response_schema,
                                .deadline_us = deadline_us};
+    size_t count = query->count;
     pst_err_t code;
 
     request->resources_count = 0;
@@ -136,7 +139,8 @@ static pst_err_t describe_broker_configs(struct pst_client *client, struct descr
         message_init(&describe_configs_request_resource_schema, resource);
         resource->resource_type = (int8_t)items[i].type;
         resource->resource_name = str_of(items[i].name);
-        resource->configuration_keys_count = -1; /* a null array requests all keys */
+        resource->configuration_keys = query->keys;
+        resource->configuration_keys_count = query->keys == NULL ? -1 : query->key_count;
     }
     target_config_call(&call, broker_id, CALL_ANY);
     code = call_send(client, &call, &reply, error);
@@ -157,10 +161,11 @@ static bool is_repeated_broker(const int32_t *broker_ids, size_t index)
     return false;
 }
 
-pst_err_t pst_describe_configs(struct pst_client *client, const struct pst_resource *resources, size_t count,
-                               bool with_synonyms, bool with_docs, int64_t timeout_ms,
-                               const struct pst_configs **ret, struct pst_error *error)
+pst_err_t admin_query_configs(struct pst_client *client, const struct config_query *query, int64_t timeout_ms,
+                              const struct pst_configs **ret, struct pst_error *error)
 {
+    const struct pst_resource *resources = query->resources;
+    size_t count = query->count;
     struct describe_configs_request request;
     struct pst_resource_configs *items = NULL;
     struct pst_configs *result;
@@ -182,18 +187,20 @@ pst_err_t pst_describe_configs(struct pst_client *client, const struct pst_resou
         pst_result_free(result);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
-    request.include_synonyms = with_synonyms;
-    request.include_documentation = with_docs;
+    request.include_synonyms = query->with_synonyms;
+    request.include_documentation = query->with_docs;
     deadline_us = call_deadline_us(client, timeout_ms);
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) {
         items[i].type = resources[i].type;
         items[i].name = arena_str_dup(arena, str_of(resources[i].name));
         if (items[i].name == NULL || !parse_config_broker(items[i].type, items[i].name, &broker_ids[i]))
             code = error_set(error, PST_ERR_INVALID_ARGUMENT, "resource %zu has no valid name", i);
+        else if (broker_ids[i] < 0)
+            broker_ids[i] = query->broker;
     }
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++)
         if (!is_repeated_broker(broker_ids, i))
-            code = describe_broker_configs(client, &request, broker_ids[i], items, broker_ids, count, arena,
+            code = describe_broker_configs(client, query, &request, broker_ids[i], items, broker_ids, arena,
                                            deadline_us, error);
     if (code != PST_ERR_NONE) {
         pst_result_free(result);
@@ -203,6 +210,19 @@ pst_err_t pst_describe_configs(struct pst_client *client, const struct pst_resou
     result->count = count;
     *ret = result;
     return PST_ERR_NONE;
+}
+
+pst_err_t pst_describe_configs(struct pst_client *client, const struct pst_resource *resources, size_t count,
+                               bool with_synonyms, bool with_docs, int64_t timeout_ms,
+                               const struct pst_configs **ret, struct pst_error *error)
+{
+    const struct config_query query = {.resources = resources,
+                                       .count = count,
+                                       .broker = -1,
+                                       .with_synonyms = with_synonyms,
+                                       .with_docs = with_docs};
+
+    return admin_query_configs(client, &query, timeout_ms, ret, error);
 }
 
 /* ---- change ---- */

@@ -1,5 +1,6 @@
 #include "client/cli/cluster/cluster_status.h"
 
+#include "client/cli/cluster/broker_comparison.h"
 #include "client/cli/cluster/broker_health.h"
 #include "client/cli/cluster/cluster_losses.h"
 #include "client/cli/core/json_line.h"
@@ -12,6 +13,7 @@
 
 #define MIN_IN_SYNC   "min.insync.replicas"
 #define QUORUM_MS     10000 /* long enough for several elections */
+#define SETTINGS_MS   5000  /* for each request to a broker */
 #define NAMED_MAX     10u   /* partitions listed per kind of problem in text output */
 #define CONFIG_TOPICS 1000u /* topics per DescribeConfigs request */
 
@@ -35,6 +37,11 @@ struct broker_summary {
     uint64_t replicas;
 };
 
+struct differing_broker {
+    int32_t id;
+    struct broker_difference difference;
+};
+
 struct cluster_state {
     struct cli *cli;
     const struct pst_cluster *cluster;
@@ -48,6 +55,9 @@ struct cluster_state {
     uint64_t counts[PROBLEM_COUNT];
     struct health_report report;
     struct brokers_health health;
+    struct differing_broker *differing;
+    size_t differing_count;
+    struct broker_difference unchecked; /* the first comparison of settings that could not be made */
 };
 
 /* ---- counting ---- */
@@ -209,6 +219,71 @@ static enum problem problem_of(const struct cluster_state *status, size_t topic,
     while (problem < REASSIGNED && problems[problem].check != check)
         problem++;
     return problem == REASSIGNED && moved == NULL ? PROBLEM_COUNT : problem;
+}
+
+/* ---- the brokers' settings ---- */
+
+/* Returns whether the difference is harmful.  A broker is listed once for each setting. */
+static bool keep_difference(struct cluster_state *status, int32_t id,
+                            const struct broker_difference *difference)
+{
+    if (difference->kind == DIFFERENCE_UNKNOWN && status->unchecked.kind == DIFFERENCE_NONE)
+        status->unchecked = *difference;
+    if (difference->kind != DIFFERENCE_HARMFUL)
+        return false;
+    for (size_t i = 0; i < status->differing_count; i++)
+        if (status->differing[i].id == id &&
+            strcmp(status->differing[i].difference.setting, difference->setting) == 0)
+            return true;
+    status->differing[status->differing_count++] = (struct differing_broker){id, *difference};
+    return true;
+}
+
+/* Keeps at most two differences. */
+static void compare_broker_pair(struct cluster_state *status, struct broker_comparison *comparison,
+                                int32_t from, int32_t to)
+{
+    struct broker_difference difference;
+
+    compare_broker_access(comparison, ANY_TOPIC, from, to, &difference);
+    if (difference.kind == DIFFERENCE_SILENT) {
+        status->report.is_incomplete = true;
+        return;
+    }
+    keep_difference(status, to, &difference);
+    for (size_t i = 0; i < status->topics->count; i++) {
+        compare_broker_cleanup(comparison, i, from, to, &difference);
+        if (keep_difference(status, to, &difference))
+            return;
+    }
+}
+
+/* Compares the first broker that responds with each other one, in both directions.  Returns false if memory
+ * runs out. */
+static bool compare_all_brokers(struct cluster_state *status)
+{
+    const struct broker_answer *first = NULL;
+    struct broker_comparison *comparison;
+
+    status->differing = calloc(4 * status->health.count + 1, sizeof *status->differing);
+    if (status->differing == NULL)
+        return false;
+    comparison = broker_comparison_new(status->cli, status->cluster, status->topics, SETTINGS_MS);
+    for (size_t i = 0; i < status->health.count; i++) {
+        const struct broker_answer *answer = &status->health.answers[i];
+
+        if (answer->is_silent)
+            continue;
+        if (first == NULL) {
+            first = answer;
+            continue;
+        }
+        compare_broker_pair(status, comparison, first->broker, answer->broker);
+        compare_broker_pair(status, comparison, answer->broker, first->broker);
+    }
+    broker_comparison_free(comparison);
+    status->report.is_incomplete |= status->unchecked.kind != DIFFERENCE_NONE;
+    return true;
 }
 
 /* ---- printing ---- */
@@ -467,6 +542,14 @@ static void print_node_problems(const struct cluster_state *status)
     }
 }
 
+static void print_differing_brokers(const struct cluster_state *status)
+{
+    for (size_t i = 0; i < status->differing_count; i++)
+        print_problem_detail(status->cli, status->differing[i].id, "SETTINGS DIFFER",
+                             &(struct pst_store_problem){.check = "settings_differ",
+                                                         .detail = status->differing[i].difference.text});
+}
+
 static void print_damaged_json(const struct replica_problem *replica)
 {
     struct buf *json = json_line_begin();
@@ -510,6 +593,7 @@ static void print_health_verdict(const struct cluster_state *status)
                                            [HEALTH_LEVEL_DEGRADED] = "not all is well",
                                            [HEALTH_LEVEL_BAD] = "not all is well"};
     const struct health_report *report = &status->report;
+    enum health_level level = health_report_level(report);
     char text[HEALTH_TEXT_BYTES];
 
     for (enum health_check check = 0; check < CHECK_COUNT; check++) {
@@ -518,13 +602,19 @@ static void print_health_verdict(const struct cluster_state *status)
         health_report_describe(report, check, text);
         printf("%s: %s\n", health_check_level(check) == HEALTH_LEVEL_BAD ? "problem" : "warning", text);
     }
+    if (status->differing_count > 0) {
+        puts("warning: the brokers' settings differ, so a failover or a move can delete or expose records");
+        level = level > HEALTH_LEVEL_AT_RISK ? level : HEALTH_LEVEL_AT_RISK;
+    }
+    if (status->unchecked.kind != DIFFERENCE_NONE)
+        cli_printf(stdout, "not checked: %s\n", status->unchecked.text);
     if (!status->health.is_complete)
         puts("not checked: the disks or replicas of a broker that did not respond, refused (DESCRIBE on the "
              "cluster), or is Apache Kafka or an earlier release");
     if (status->quorum == NULL && report->counts[CHECK_NO_CONTROLLER] == 0)
         puts("not checked: the controllers");
-    printf("%s: %zu topics, %" PRIu64 " partitions\n", verdicts[health_report_level(report)],
-           status->topics->count, status->partitions);
+    printf("%s: %zu topics, %" PRIu64 " partitions\n", verdicts[level], status->topics->count,
+           status->partitions);
 }
 
 static int print_cluster_status(struct cluster_state *status)
@@ -537,6 +627,7 @@ static int print_cluster_status(struct cluster_state *status)
     print_controllers(status);
     print_broker_summaries(status);
     print_node_problems(status);
+    print_differing_brokers(status);
     brokers_health_each_disk(&status->health, print_disk_problem, cli);
     print_damaged_replicas(status);
     cluster_print_losses(cli, &status->health);
@@ -577,7 +668,8 @@ int cluster_status(struct cli *cli)
         pst_describe_topics(cli->client, NULL, 0, CLI_TIMEOUT_MS, &status.topics, &error) != 0) {
         cli_report_error(cli, "status", &error);
     } else if (!count_brokers(&status) ||
-               !brokers_health_read(cli, status.cluster, &status.report, &status.health)) {
+               !brokers_health_read(cli, status.cluster, &status.report, &status.health) ||
+               !compare_all_brokers(&status)) {
         cli_error(cli, "out of memory");
     } else if (find_minimums(&status)) {
         /* This comes last: without a quorum, it holds up all later requests on its connection. */
@@ -589,6 +681,7 @@ int cluster_status(struct cli *cli)
     pst_result_free(status.quorum);
     pst_result_free(status.topics);
     pst_result_free(status.cluster);
+    free(status.differing);
     free(status.brokers);
     free(status.minimum);
     return code;

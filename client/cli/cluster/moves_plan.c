@@ -1,5 +1,6 @@
 #include "client/cli/cluster/moves_plan.h"
 
+#include "client/cli/cluster/broker_comparison.h"
 #include "client/cli/cluster/placement.h"
 #include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
@@ -8,8 +9,11 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <unistd.h>
 
-#define LISTED_MAX 50 /* partitions in a text preview */
+#define LISTED_MAX          50 /* partitions in a text preview */
+#define COMPARISONS_MAX     4
+#define COMPARISON_PAUSE_US 400000
 
 /* The brokers that are online or have replicas, sorted by id. */
 struct broker_index {
@@ -249,6 +253,69 @@ static bool is_plan_safe(const struct layout *layout)
     return true;
 }
 
+/* Returns whether the plan gives this wanted replica more say over the records than it has now: it is new,
+ * or it becomes the preferred leader, or it may take over from a leader that leaves. */
+static bool gains_from_move(const struct layout_row *row, size_t index)
+{
+    int32_t id = row->wanted.at[index];
+
+    return id != row->info->leader &&
+           (broker_ids_has(row->adding, id) || (index == 0 && id != row->info->replicas[0]) ||
+            !broker_ids_has(row->wanted, row->info->leader));
+}
+
+/* Compares with the leader, because the leader's settings decide what consumers can read today.  Sets *ret
+ * to the first difference that stops the moves, or else to the first one that is unknown. */
+static void compare_move_targets(const struct layout *layout, struct broker_comparison *comparison,
+                                 compare_brokers_fn compare, struct broker_difference *ret)
+{
+    struct broker_difference difference;
+
+    ret->kind = DIFFERENCE_NONE;
+    for (const struct layout_row *row = layout->rows; row < layout->rows + layout->row_count; row++) {
+        for (size_t i = 0; i < row->wanted.count && ret->kind <= DIFFERENCE_UNKNOWN; i++) {
+            if (!gains_from_move(row, i))
+                continue;
+            compare(comparison, row->topic_index, row->info->leader, row->wanted.at[i], &difference);
+            if (difference.kind > ret->kind)
+                *ret = difference;
+        }
+    }
+}
+
+/* Returns false if the difference stops the moves.  What the user cannot find out causes only a warning. */
+static bool report_move_difference(const struct cli *cli, const struct broker_difference *difference)
+{
+    if (difference->kind != DIFFERENCE_NONE)
+        cli_error(cli, "%s: %s",
+                  difference->kind == DIFFERENCE_UNKNOWN ? "warning: not checked" : "nothing is moved",
+                  difference->text);
+    return difference->kind <= DIFFERENCE_UNKNOWN;
+}
+
+/* Brokers learn of a new topic or setting at slightly different times, so such a difference counts only if it
+ * lasts. */
+static bool keeps_records_and_access(const struct layout *layout)
+{
+    struct broker_difference access, cleanup;
+    bool keeps_access;
+
+    for (int attempt = 1;; attempt++) {
+        struct broker_comparison *comparison =
+            broker_comparison_new(layout->cli, layout->cluster, layout->topics, CLI_TIMEOUT_MS);
+
+        compare_move_targets(layout, comparison, compare_broker_access, &access);
+        compare_move_targets(layout, comparison, compare_broker_cleanup, &cleanup);
+        broker_comparison_free(comparison);
+        if (access.kind > DIFFERENCE_UNKNOWN || cleanup.kind <= DIFFERENCE_UNKNOWN ||
+            attempt == COMPARISONS_MAX)
+            break;
+        usleep(COMPARISON_PAUSE_US);
+    }
+    keeps_access = report_move_difference(layout->cli, &access);
+    return access.kind != DIFFERENCE_SILENT && report_move_difference(layout->cli, &cleanup) && keeps_access;
+}
+
 bool moves_plan(struct layout *layout, const struct move_goal *goal)
 {
     if (layout->moving->count > 0) {
@@ -265,7 +332,8 @@ bool moves_plan(struct layout *layout, const struct move_goal *goal)
     for (size_t i = 0; goal->exactly.count > 0 && i < layout->row_count; i++)
         if (layout->rows[i].is_selected)
             want_replicas(layout, &layout->rows[i], goal->exactly);
-    return (goal->exactly.count > 0 || run_placement(layout, goal)) && is_plan_safe(layout);
+    return (goal->exactly.count > 0 || run_placement(layout, goal)) && is_plan_safe(layout) &&
+           keeps_records_and_access(layout);
 }
 
 /* ---- the preview ---- */

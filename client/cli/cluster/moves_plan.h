@@ -15,7 +15,8 @@ struct move_goal {
 };
 
 /* Sets `wanted` and `adding` of the selected rows that change.  The layout needs LAYOUT_MOVES and
- * LAYOUT_SIZES. Returns false after printing why there is no safe plan. */
+ * LAYOUT_SIZES. Returns false after printing why there is no safe plan. A plan is not safe if a broker would
+ * delete or expose the records that it gets. */
 bool moves_plan(struct layout *layout, const struct move_goal *goal);
 /* Prints the partitions that change and the effect on each broker.  Returns false after printing an error if
  * a broker lacks the disk space. */

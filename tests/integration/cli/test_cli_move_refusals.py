@@ -1,4 +1,4 @@
-"""Plans that penstock partitions refuses. A mock of two brokers reports a nearly full disk and thousands of partitions."""
+"""Plans that penstock partitions refuses. A mock of two brokers reports a nearly full disk, thousands of partitions and differing settings."""
 import os
 import socketserver
 import struct
@@ -9,9 +9,12 @@ from tests.harness.messages import MESSAGES, decode, encode
 from tests.harness.penstock import BUILD, run
 
 VERSIONS = {"ApiVersions": 3, "Metadata": 9, "DescribeCluster": 0, "DescribeLogDirs": 4, "DescribeConfigs": 4, "ListPartitionReassignments": 0,
-            "IncrementalAlterConfigs": 1, "AlterPartitionReassignments": 0}  # all have flexible headers
+            "IncrementalAlterConfigs": 1, "AlterPartitionReassignments": 0, "DescribeAcls": 2}  # all have flexible headers
 NAMES = {int(MESSAGES[name + "Request"].key): name for name in VERSIONS}
 LISTS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
+CLEANUP = {"cleanup.policy": "delete", "retention.ms": "1000", "retention.bytes": "-1", "min.compaction.lag.ms": "10", "delete.retention.ms": "10"}
+AUTHORIZER, ALLOW = {"authorizer.class.name": "StandardAuthorizer"}, "allow.everyone.if.no.acl.found"
+TOPIC, BROKER = 2, 4
 
 
 class Cluster:
@@ -19,13 +22,22 @@ class Cluster:
 
     def __init__(self, partitions: int, partition_bytes: int, free_bytes: list[int], settings: dict[str, str] | None = None) -> None:
         self.partitions, self.partition_bytes, self.free_bytes = range(partitions), partition_bytes, free_bytes
-        self.settings = {"min.insync.replicas": "1", **(settings or {})}
+        self.settings = {"min.insync.replicas": "1", **CLEANUP, **(settings or {})}
+        self.own: dict[int, dict] = {1: {}, 2: {}}  # what one broker reports differently; None is a hidden value
+        self.errors: dict[tuple[int, int], int] = {}  # of DescribeConfigs, by broker and resource type
+        self.topic, self.replicas, self.acls = "t", [1], []
         self.moves, self.set_names = 0, set()
+
+    def describe(self, node_id: int, resource: dict) -> dict:
+        code = self.errors.get((node_id, resource["resourceType"]), 0)
+        settings = {} if code else {**self.settings, **self.own[node_id]}
+        return {"resourceType": resource["resourceType"], "resourceName": resource["resourceName"], "errorCode": code,
+                "configs": [{"name": key, "value": value} for key, value in settings.items()]}
 
     def log_dirs(self, node_id: int) -> list[dict]:
         if node_id == 2:
             return [{"logDir": "/%d" % i, "usableBytes": free} for i, free in enumerate(self.free_bytes)]
-        return [{"logDir": "/0", "usableBytes": 0, "topics": [{"name": "t", "partitions": [
+        return [{"logDir": "/0", "usableBytes": 0, "topics": [{"name": self.topic, "partitions": [
             {"partitionIndex": i, "partitionSize": self.partition_bytes} for i in self.partitions]}]}]
 
     def respond(self, node_id: int, name: str, request: dict) -> dict:
@@ -37,13 +49,14 @@ class Cluster:
         if name == "DescribeCluster":
             return {"clusterId": "mock", "controllerId": 1, "brokers": brokers("brokerId")}
         if name == "Metadata":
-            return {"controllerId": 1, "brokers": brokers("nodeId"), "topics": [] if request["topics"] == [] else [{"name": "t", "partitions": [
-                {"partitionIndex": i, "leaderId": 1, "replicaNodes": [1], "isrNodes": [1]} for i in self.partitions]}]}
+            return {"controllerId": 1, "brokers": brokers("nodeId"), "topics": [] if request["topics"] == [] else [{"name": self.topic, "partitions": [
+                {"partitionIndex": i, "leaderId": 1, "replicaNodes": self.replicas, "isrNodes": self.replicas} for i in self.partitions]}]}
         if name == "DescribeLogDirs":
             return {"results": self.log_dirs(node_id)}
         if name == "DescribeConfigs":
-            return {"results": [{"resourceType": one["resourceType"], "resourceName": one["resourceName"], "configs": [
-                {"name": key, "value": value} for key, value in self.settings.items()]} for one in request["resources"]]}
+            return {"results": [self.describe(node_id, one) for one in request["resources"]]}
+        if name == "DescribeAcls":
+            return {"resources": self.acls}
         if name == "IncrementalAlterConfigs":
             self.set_names |= {config["name"] for one in request["resources"] for config in one["configs"] if config["configOperation"] == 0}
             return {"responses": [{"resourceType": one["resourceType"], "resourceName": one["resourceName"]} for one in request["resources"]]}
@@ -64,12 +77,16 @@ class Connection(socketserver.StreamRequestHandler):
             self.wfile.write(struct.pack(">i", len(body)) + body)
 
 
-def move(cluster: Cluster, *flags: str) -> str:
-    """Returns standard error."""
+def penstock(cluster: Cluster, *words: str) -> subprocess.CompletedProcess:
     for server in servers:
         server.cluster = cluster
-    result = subprocess.run([os.path.join(BUILD, "penstock"), "partitions", "move", "t", "--replicas", "2", "--execute", *flags,
-                             "-b", "127.0.0.1:%d" % servers[0].server_address[1]], capture_output=True, text=True, timeout=300)
+    return subprocess.run([os.path.join(BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % servers[0].server_address[1]],
+                          capture_output=True, text=True, timeout=300)
+
+
+def move(cluster: Cluster, *flags: str) -> str:
+    """Returns standard error."""
+    result = penstock(cluster, "partitions", "move", cluster.topic, "--replicas", "2", "--execute", *flags)
     assert result.returncode == 1, result
     return result.stderr
 
@@ -90,8 +107,100 @@ def a_throttle_that_cannot_list_the_replicas_moves_nothing() -> None:
     assert listed.set_names == {"leader.replication.throttled.rate", "follower.replication.throttled.rate"}
 
 
+def differing(source: dict, target: dict) -> Cluster:
+    cluster = Cluster(2, 1, [10 ** 9])
+    cluster.own = {1: source, 2: target}
+    return cluster
+
+
+def assert_refused(cluster: Cluster, words: str) -> None:
+    errors = move(cluster, "--throttle", "1MB")
+    assert "nothing is moved: " in errors and words in errors and not cluster.moves and not cluster.set_names, (cluster.own, errors)
+
+
+def assert_moved(cluster: Cluster, unchecked: str = "") -> None:
+    errors = move(cluster)
+    assert cluster.moves and unchecked in errors and ("not checked" in errors) == bool(unchecked), (cluster.own, errors)
+
+
+def a_broker_that_would_delete_receives_nothing() -> None:
+    compact = {"cleanup.policy": "compact"}
+    for source, target, words in (
+            ({}, {"retention.ms": "999"}, "retention.ms is 999 instead of 1000"),
+            ({}, {"retention.bytes": "5"}, "retention.bytes is 5 instead of -1"),
+            (compact, {}, "cleanup.policy includes delete"),
+            ({}, {"cleanup.policy": "delete,compact"}, "cleanup.policy includes compact"),
+            (compact, {**compact, "min.compaction.lag.ms": "0"}, "min.compaction.lag.ms is 0"),
+            (compact, {**compact, "delete.retention.ms": "0"}, "delete.retention.ms is 0")):
+        assert_refused(differing(source, target), "broker 2 would delete records of t that broker 1 keeps, because its " + words)
+    offsets = differing({"offsets.retention.minutes": "9"}, {"offsets.retention.minutes": "8"})
+    offsets.topic = "__consumer_offsets"
+    assert_refused(offsets, "would delete committed offsets")
+
+
+def a_difference_that_deletes_nothing_stops_no_move() -> None:
+    compact = {"cleanup.policy": "compact"}
+    for source, target in (({}, {"retention.ms": "1001"}), ({}, {"retention.ms": "-1"}), ({"retention.bytes": "5"}, {}),
+                           (compact, {**compact, "retention.ms": "1"}), ({}, {"delete.retention.ms": "0"}), ({}, {"cleanup.policy": ""}),
+                           (compact, {"retention.ms": "-1"}), ({"offsets.retention.minutes": "9"}, {"offsets.retention.minutes": "8"})):
+        assert_moved(differing(source, target))
+
+
+def a_broker_that_would_expose_receives_nothing() -> None:
+    allowed, denied, hidden = ({**AUTHORIZER, ALLOW: value} for value in ("true", "false", None))
+    assert_refused(differing(AUTHORIZER, {"authorizer.class.name": ""}), "broker 2 would open t to every client")
+    for source, target in (AUTHORIZER, allowed), (denied, allowed), (AUTHORIZER, hidden):
+        assert_refused(differing(source, target), ALLOW)
+    for source, target in ({}, AUTHORIZER), (AUTHORIZER, denied), (allowed, allowed), (allowed, hidden), (hidden, AUTHORIZER):
+        assert_moved(differing(source, target))
+    assert_moved(differing(hidden, hidden), "hide its value")
+    assert_moved(differing({"authorizer.class.name": "Other"}, AUTHORIZER), "different authorizers")
+    protected = differing(AUTHORIZER, allowed)
+    protected.acls = [{"resourceType": 2, "resourceName": "t", "patternType": 3,
+                       "acls": [{"principal": "User:a", "host": "*", "operation": 3, "permissionType": 3}]}]
+    assert_moved(protected)
+
+
+def settings_that_cannot_be_read() -> None:
+    def failing(errors: dict[tuple[int, int], int], target: dict = AUTHORIZER) -> Cluster:
+        cluster = differing(AUTHORIZER, target)
+        cluster.errors = errors
+        return cluster
+
+    assert_moved(failing({(1, BROKER): 31, (2, BROKER): 31}), "DESCRIBE_CONFIGS on the cluster")
+    assert_moved(failing({(1, TOPIC): 29, (2, TOPIC): 29}), "DESCRIBE_CONFIGS on the topic")
+    assert_refused(failing({(1, BROKER): 31}, {}), "would open t")  # only a broker with an authorizer refuses
+    assert_refused(failing({(1, BROKER): 31, (2, BROKER): 31}, {"retention.ms": "1"}), "would delete")
+    assert_refused(failing({(2, BROKER): -1}), "broker 2 does not describe its settings")
+    assert_refused(failing({(2, TOPIC): 3}), "broker 2 does not know the topic t")
+
+
+def every_command_that_moves_replicas_compares() -> None:
+    for replicas, words in (([1], "cluster drain 1"), ([1], "partitions rebalance"), ([1], "partitions replicate t -r 2"),
+                            ([1], "partitions move t --to 2"), ([1, 2], "partitions move t --replicas 2,1")):
+        cluster = differing(AUTHORIZER, {})
+        cluster.replicas = replicas
+        result = penstock(cluster, *words.split(), "--execute")
+        assert result.returncode == 1 and "would open t" in result.stderr and not cluster.moves and not cluster.set_names, result
+    cluster = differing(AUTHORIZER, {})
+    cluster.replicas = [1, 2]
+    assert penstock(cluster, "partitions", "move", "t", "--replicas", "1").returncode == 0  # the way off the open broker
+
+
+def the_status_names_the_broker_that_differs() -> None:
+    result = penstock(differing({"retention.ms": "5", **AUTHORIZER}, {}), "cluster", "status")
+    lines = [line.split(" because")[0] for line in result.stdout.splitlines() if "SETTINGS DIFFER" in line]
+    assert lines == ["broker 2  SETTINGS DIFFER  broker 2 would open the topics to every client,",
+                     "broker 1  SETTINGS DIFFER  broker 1 would delete records of t that broker 2 keeps,"], result
+    assert result.returncode == 0 and "working, with a warning" in result.stdout, result
+    assert '{"node":2,"state":"settings_differ"' in penstock(differing({}, {"retention.ms": "5"}), "cluster", "status", "-J").stdout
+    assert "differ" not in penstock(differing(AUTHORIZER, AUTHORIZER), "cluster", "status").stdout.lower()
+
+
 servers = [socketserver.ThreadingTCPServer(("127.0.0.1", 0), Connection) for _ in range(2)]
 for number, started in enumerate(servers, 1):
     started.node_id, started.daemon_threads = number, True
     threading.Thread(target=started.serve_forever, daemon=True).start()
-run(a_broker_without_room_receives_nothing, a_throttle_that_cannot_list_the_replicas_moves_nothing)
+run(a_broker_without_room_receives_nothing, a_throttle_that_cannot_list_the_replicas_moves_nothing, a_broker_that_would_delete_receives_nothing,
+    a_difference_that_deletes_nothing_stops_no_move, a_broker_that_would_expose_receives_nothing, settings_that_cannot_be_read,
+    every_command_that_moves_replicas_compares, the_status_names_the_broker_that_differs)

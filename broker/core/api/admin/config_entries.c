@@ -228,11 +228,13 @@ static void hide_value(config_entry *entry)
         entry->synonyms[i].value = str_null();
 }
 
-/* `key` is the option's key, or its listener-specific form. */
+/* `key` is the option's key, or its listener-specific form. Kafka hides all settings of its authorizer. A
+ * switch is no secret, and the commands that move replicas compare it between brokers. */
 static bool is_value_hidden(const struct config_sources *sources, const struct option_row *row,
                             const char *key)
 {
-    return (row->flags & PLUGIN) != 0 || options_is_hidden(sources->call->env->options, row, key) ||
+    return ((row->flags & PLUGIN) != 0 && row->type != OPTION_TYPE_BOOL) ||
+           options_is_hidden(sources->call->env->options, row, key) ||
            options_is_hidden(sources->call->env->file_options, row, key);
 }
 
