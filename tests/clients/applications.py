@@ -1,7 +1,7 @@
 """Runs Kafka Streams and Kafka Connect against the daemon, and starts and kills their processes. See README.md."""
 import json, os, signal, subprocess, tempfile, time, urllib.request
 
-from tests.clients.install import INSTALL, Failure, java, java_client, tail
+from tests.clients.install import INSTALL, Failure, java, tail
 from tests.clients.kafka import free_ports
 from tests.harness import penstock
 from tests.harness.penstock import wait_for
@@ -60,7 +60,7 @@ class Counting(Processes):
         return self.suite.output([os.path.join(penstock.BUILD, "penstock"), *words, "-b", self.servers], stdin).decode()
 
     def add_instance(self, *settings):
-        return self.start(java_client("Counts", self.servers, tempfile.mkdtemp(dir=self.suite.scratch), *self.settings, *settings))
+        return self.start(java("Counts", self.servers, tempfile.mkdtemp(dir=self.suite.scratch), *self.settings, *settings))
 
     def send(self):
         for partition in range(self.PARTITIONS):

@@ -42,7 +42,7 @@ def responses(suite):
 
 # ---- Kafka's own tools ----
 
-TOOLS = {"topics": "org.apache.kafka.tools.TopicCommand", "configs": "kafka.admin.ConfigCommand",
+TOOLS = {"topics": "org.apache.kafka.tools.TopicCommand", "configs": "org.apache.kafka.tools.ConfigCommand",
          "log-dirs": "org.apache.kafka.tools.LogDirsCommand", "elections": "org.apache.kafka.tools.LeaderElectionCommand",
          "quorum": "org.apache.kafka.tools.MetadataQuorumCommand", "features": "org.apache.kafka.tools.FeatureCommand",
          "reassign": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",

@@ -1,12 +1,12 @@
 """Runs the programs of broker/docs/connect.md, each on a broker of its own. Only the broker's port is changed."""
 import os, pathlib, subprocess
 
-from tests.clients.install import CACHE, HERE, INSTALL, QUICK_JVM, Failure, java_client, python, tail
+from tests.clients.install import CACHE, HERE, INSTALL, QUICK_JVM, Failure, java, python, tail
 from tests.harness import manual, penstock
 
 
 def java_program(_suite, save):
-    return java_client(save("class Hello", "Hello.java"))
+    return java(save("class Hello", "Hello.java"))
 
 
 def spring_program(suite, save):
@@ -32,8 +32,8 @@ def node_program(suite, save):
 
 
 def streams_program(suite, save):
-    java, *arguments = java_client(save("class Count", "Count.java"))
-    return [java, "-Djava.io.tmpdir=" + suite.scratch, *arguments]
+    program, *arguments = java(save("class Count", "Count.java"))
+    return [program, "-Djava.io.tmpdir=" + suite.scratch, *arguments]
 
 
 def prints_its_record(suite, client, prepare, greetings="", expected="hello"):

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 from tests.clients.applications import Counting, Processes
-from tests.clients.install import CACHE, INSTALL, Failure, go, java_client, need, node
+from tests.clients.install import CACHE, INSTALL, Failure, go, java, need, node
 from tests.clients.kafka import Kafka
 from tests.clients.members import SETTINGS, penstock_member
 from tests.harness import penstock
@@ -23,7 +23,7 @@ QUIET_FETCHES = 3
 MEMBERS = {
     "penstock": (None, penstock_member),
     "librdkafka": ("librdkafka", lambda *words: [os.path.join(CACHE, "librdkafka-member"), *words]),
-    "java": ("java", lambda *words: java_client("Member", *words)),
+    "java": ("java", lambda *words: java("Member", *words)),
     "franz-go": ("go", lambda *words: go("franz-go", "member", *words)),
     "sarama": ("go", lambda *words: go("sarama", "member", *words)),
     "kafkajs": ("node", lambda *words: node("kafkajs_member.js", *words)),

@@ -6,6 +6,17 @@ import fcntl, hashlib, os, re, shutil, signal, subprocess, sys, threading
 HERE = os.path.dirname(os.path.abspath(__file__))
 CACHE = os.path.join(os.path.dirname(os.path.dirname(HERE)), "build", "clients")
 INSTALL_SECONDS = 1800  # building librdkafka beside other steps takes over five minutes
+JARS = os.path.join(os.path.dirname(os.path.dirname(HERE)), "conf", "controller", "jars.txt")
+
+
+def kafka_version_in(jars: str) -> str:
+    with open(jars) as f:
+        return re.search(r":kafka_2\.13:(\S+)", f.read())[1]
+
+
+# The tests and the benchmarks run the release of Apache Kafka whose controller Penstock bundles.
+KAFKA_VERSION = kafka_version_in(JARS)
+JAVA_FOLDER = os.path.join(CACHE, "java-" + KAFKA_VERSION)
 
 
 class Skip(Exception):
@@ -142,15 +153,13 @@ def install_java():
     version = subprocess.run(["javac", "-version"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True).stdout
     if int(re.search(r"\d+", version).group()) < 17:
         raise Skip("Apache Kafka 4 needs a JDK 17, not " + version.strip())
-    folder = os.path.join(CACHE, "java")
-    libs, newest = os.path.join(folder, "libs"), os.path.join(folder, "newest")
+    libs = os.path.join(JAVA_FOLDER, "libs")
     programs = ["java/%s.java" % name for name in ("RoundTrip", "Member", "Copier", "Tools", "Counts", "Members", "Console", "Secured")]
-    maven = ["mvn", "-B", "-q", "-f", os.path.join(HERE, "java", "pom.xml")]
-    installed("java", ["java/pom.xml"] + programs, [
-        (["rm", "-rf", libs, newest], None),
-        (maven + ["dependency:copy-dependencies", "-DoutputDirectory=" + libs], None),
-        (maven + ["dependency:copy", "-DoutputDirectory=" + newest], None)],
-        (["javac", "-cp", "%s/*:%s/*" % (newest, libs), "-d", folder] + [os.path.join(HERE, name) for name in programs], None))
+    installed(os.path.basename(JAVA_FOLDER), ["java/pom.xml"] + programs, [
+        (["rm", "-rf", libs], None),
+        (["mvn", "-B", "-q", "-f", os.path.join(HERE, "java", "pom.xml"), "-Dkafka.version=" + KAFKA_VERSION,
+          "dependency:copy-dependencies", "-DoutputDirectory=" + libs], None)],
+        (["javac", "-proc:none", "-cp", libs + "/*", "-d", JAVA_FOLDER] + [os.path.join(HERE, name) for name in programs], None))
 
 
 def need_go(module):
@@ -251,9 +260,11 @@ def install_tiered_plugin():
     """Kafka's LocalTieredStorage is in the tests' jar of its storage module."""
     need("mvn")
     folder = os.path.join(CACHE, "tiered-plugin")
-    installed("tiered-plugin", [], [
-        (["mvn", "-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy", "-Dartifact=org.apache.kafka:kafka-storage:4.3.1:jar:test",
-          "-DoutputDirectory=" + os.path.join(folder, "libs")], folder)])
+    libs = os.path.join(folder, "libs")
+    installed("tiered-plugin", [JARS], [
+        (["rm", "-rf", libs], None),
+        (["mvn", "-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy",
+          "-Dartifact=org.apache.kafka:kafka-storage:%s:jar:test" % KAFKA_VERSION, "-DoutputDirectory=" + libs], folder)])
 
 
 INSTALL = {name: Once(step) for name, step in (
@@ -269,16 +280,10 @@ SERVER_JVM = ("-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
 
 
 def java(main, *arguments, options=QUICK_JVM, before=""):
-    """Returns a java command with Apache Kafka 4.3.1 and its tools on the class path. `before` is prepended to the class path."""
-    folder = os.path.join(CACHE, "java")
+    """Returns a java command with Apache Kafka, its clients and its tools on the class path. `before` is prepended to the class path."""
     return ["java", *options,
             "-Dlog4j2.configurationFile=" + os.path.join(HERE, "java", "log4j2.properties"),
-            "-cp", before + folder + ":" + folder + "/libs/*", main, *arguments]
-
-
-def java_client(main, *arguments):
-    """Returns a java command that uses the newest kafka-clients."""
-    return java(main, *arguments, before=os.path.join(CACHE, "java", "newest") + "/*:")
+            "-cp", before + JAVA_FOLDER + ":" + JAVA_FOLDER + "/libs/*", main, *arguments]
 
 
 def go(client, *arguments):

@@ -1,7 +1,7 @@
 """Group members join, leave and are killed while messages are produced. See README.md."""
 import json, os, signal, subprocess, threading, time
 
-from tests.clients.install import CACHE, INSTALL, Failure, go, java_client, node, python
+from tests.clients.install import CACHE, INSTALL, Failure, go, java, node, python
 from tests.harness import penstock
 from tests.harness.batches import batch
 from tests.harness.client import Closed
@@ -268,7 +268,7 @@ def mixture(suite):
     INSTALL["java"]()
     INSTALL["python"]()
     suite.test("a group changes its protocol and back, member by member", from_classic_to_consumer_and_back, suite,
-               lambda *a: java_client("Member", *a), lambda *a: python("member_confluent.py", *a))
+               lambda *a: java("Member", *a), lambda *a: python("member_confluent.py", *a))
 
 
 def group_of(install, program, protocols=("classic",), static=()):
@@ -304,7 +304,7 @@ SUITES = {
     "groups-kafka-python": group_of("python", lambda *a: python("member_kafka_python.py", *a), ("classic", "cooperative"),
                                     ("classic",)),
     "groups-aiokafka": group_of("python", lambda *a: python("member_aiokafka.py", *a), static=("classic",)),
-    "groups-java": group_of("java", lambda *a: java_client("Member", *a), ALL, BOTH),
+    "groups-java": group_of("java", lambda *a: java("Member", *a), ALL, BOTH),
     "groups-franz-go": group_of("go", lambda *a: go("franz-go", "member", *a), ALL, BOTH),
     "groups-sarama": group_of("go", lambda *a: go("sarama", "member", *a), static=("classic",)),
     "groups-kafka-go": group_of("go", lambda *a: go("kafka-go", "member", *a)),

@@ -2,7 +2,7 @@
 command line)."""
 import json, os, shutil, signal, subprocess, time
 
-from tests.clients.install import INSTALL, Failure, Skip, java_client
+from tests.clients.install import INSTALL, Failure, Skip, java
 from tests.harness import penstock
 
 PARTITIONS, RECORDS = 7, 2000
@@ -45,7 +45,7 @@ class MixedGroup:
 
     def join_java(self):
         pairs = ["%s=%s" % (key, STRATEGIES.get(value, value)) for key, value in self.settings.items()]
-        return self.join(lambda path: java_client("Member", self.address, self.name, self.name, path, self.protocol, "-", *pairs),
+        return self.join(lambda path: java("Member", self.address, self.name, self.name, path, self.protocol, "-", *pairs),
                          True)
 
     def join_kcat(self):

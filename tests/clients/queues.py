@@ -9,7 +9,7 @@ from typing import Any
 
 from tests import ROOT
 from tests.clients import own_settings
-from tests.clients.install import INSTALL, Failure, go, java, java_client, need, python, tail
+from tests.clients.install import INSTALL, Failure, go, java, need, python, tail
 from tests.clients.kafka import Kafka
 from tests.harness import manual, penstock
 from tests.harness.batches import GZIP, Sent, batch, batch_of
@@ -60,7 +60,7 @@ def java_modes(queues: Queues) -> None:
     for name in cases:
         queues.create(name)
     queues.cli("configs set -G read_committed share.isolation.level=read_committed")
-    printed = queues.suite.output(java_client(os.path.join(HERE, "java", "Sharer.java"), queues.address)).decode()
+    printed = queues.suite.output(java(os.path.join(HERE, "java", "Sharer.java"), queues.address)).decode()
     assert sorted(printed.split()) == cases, printed
     lags = {name: queues.lag(name) for name in cases}
     assert lags.pop("read_committed") in (0, 1) and set(lags.values()) == {0}, lags  # the last marker may be left
@@ -100,7 +100,7 @@ def workers_of_the_guide(queues: Queues) -> dict[str, list[str]]:
     need(compiler[0])
     queues.suite.run([*compiler, "-Wall", "-Wextra", "-Werror", "-I", os.path.join(ROOT, "client/include"), paths["c"], "-o", "worker",
                       "-L", penstock.BUILD, "-Wl,-rpath," + penstock.BUILD, "-lpenstock"])
-    return {"java": java_client(paths["java"], queues.address), "python": python(paths["python"], queues.address),
+    return {"java": java(paths["java"], queues.address), "python": python(paths["python"], queues.address),
             "c": [os.path.join(queues.suite.scratch, "worker"), queues.address]}
 
 

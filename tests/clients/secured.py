@@ -2,7 +2,7 @@
 import base64, concurrent.futures, json, os, re, shlex, subprocess, sys, time
 
 from tests import ROOT
-from tests.clients.install import INSTALL, Failure, command, go, java, java_client, need, node, python, tail
+from tests.clients.install import INSTALL, Failure, command, go, java, need, node, python, tail
 from tests.harness import penstock
 
 PASSWORD = "changeit"  # for all users and all key stores
@@ -16,7 +16,7 @@ CLIENTS = {  # name: (installer, program, supported SASL mechanisms)
     "kafka-python": ("python", lambda *arguments: python("secured_kafka_python.py", *arguments), MECHANISMS),
     "confluent-kafka": ("python", lambda *arguments: python("secured_confluent.py", *arguments), MECHANISMS),
     "aiokafka": ("python", lambda *arguments: python("secured_aiokafka.py", *arguments), MECHANISMS),
-    "Java": ("java", lambda *arguments: java_client("Secured", *arguments), MECHANISMS),
+    "Java": ("java", lambda *arguments: java("Secured", *arguments), MECHANISMS),
     "franz-go": ("go", lambda *arguments: go("secured", "franz-go", *arguments), MECHANISMS),
     "sarama": ("go", lambda *arguments: go("secured", "sarama", *arguments), MECHANISMS),
     "kafka-go": ("go", lambda *arguments: go("secured", "kafka-go", *arguments), MECHANISMS[:3]),
@@ -85,7 +85,7 @@ def settings(certificates):
 def tool_calls():
     """Yields (user, tool class, arguments, expected exit status, pattern that the output must match).
     TopicCommand's status is not checked, because it mistakes the exit of another tool in the same JVM for an error."""
-    configs, acls, topics = "kafka.admin.ConfigCommand", "org.apache.kafka.tools.AclCommand", "org.apache.kafka.tools.TopicCommand"
+    configs, acls, topics = "org.apache.kafka.tools.ConfigCommand", "org.apache.kafka.tools.AclCommand", "org.apache.kafka.tools.TopicCommand"
     for user in USERS:
         for mechanism in ("SCRAM-SHA-256", "SCRAM-SHA-512"):  # Kafka accepts only one mechanism per user in a request
             yield "admin", configs, ["--alter", "--entity-type", "users", "--entity-name", user, "--add-config",

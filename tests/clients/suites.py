@@ -7,7 +7,7 @@ from tests.clients import applications, cleaners, comparisons, decoders, exactly
 from tests.clients import gaps, streams_groups
 from tests.clients.connect_guide import connect_guide
 from tests.clients.generated_clients import generated_python, generated_typescript
-from tests.clients.install import INSTALL, Failure, Skip, command, go, java, java_client, librdkafka, need, node, python, tail
+from tests.clients.install import INSTALL, Failure, Skip, command, go, java, librdkafka, need, node, python, tail
 from tests.clients.kafka import Kafka
 from tests.clients.kerberos import kerberos
 from tests.clients.librdkafka_tests import librdkafka_tests
@@ -347,7 +347,7 @@ def kafka_tools(suite):
     server = ["--bootstrap-server", address(broker)]
     tool = lambda name, *arguments: suite.output(java(name, *arguments)).decode()
     topics = lambda *arguments: tool("org.apache.kafka.tools.TopicCommand", *server, *arguments)
-    configs = lambda *arguments: tool("kafka.admin.ConfigCommand", *server, "--entity-type", "topics", "--entity-name",
+    configs = lambda *arguments: tool("org.apache.kafka.tools.ConfigCommand", *server, "--entity-type", "topics", "--entity-name",
                                       "tools", *arguments)
     dump = lambda *arguments: tool("org.apache.kafka.tools.DumpLogSegments", *arguments)
     file = lambda name: os.path.join(broker.dir, "tools-0", "0" * 20 + name)
@@ -473,7 +473,7 @@ def resets(suite):
 
     def with_java():
         INSTALL["java"]()
-        idempotent(suite, "java", lambda *arguments: java_client("RoundTrip", *arguments))
+        idempotent(suite, "java", lambda *arguments: java("RoundTrip", *arguments))
 
     suite.test("librdkafka, not idempotent, sends twice", with_librdkafka, duplicates_without)
     suite.test("librdkafka, idempotent, sends each once and in order", with_librdkafka, idempotent)
@@ -536,7 +536,7 @@ SUITES = {
     "confluent-kafka": round_trip(lambda *arguments: python("client_confluent.py", *arguments), "python"),
     "kafka-python": round_trip(lambda *arguments: python("client_kafka_python.py", *arguments), "python", False),
     "aiokafka": round_trip(lambda *arguments: python("client_aiokafka.py", *arguments), "python", False),
-    "java": round_trip(lambda *arguments: java_client("RoundTrip", *arguments), "java"),
+    "java": round_trip(lambda *arguments: java("RoundTrip", *arguments), "java"),
     "kafka-tools": kafka_tools,
     "franz-go": round_trip(lambda *arguments: go("franz-go", *arguments), "go"),
     "sarama": round_trip(lambda *arguments: go("sarama", *arguments), "go"),

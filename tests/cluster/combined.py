@@ -1,4 +1,5 @@
 """A test cluster of combined nodes: each is one penstockd with process.roles=broker,controller, which runs its own controller."""
+import fcntl
 import os
 import re
 import signal
@@ -6,7 +7,7 @@ import subprocess
 from collections.abc import Iterable
 
 from tests import ROOT
-from tests.clients.install import Skip
+from tests.clients.install import JARS, KAFKA_VERSION, Skip, kafka_version_in
 from tests.cluster import nodes
 from tests.cluster.nodes import CLUSTER_ID, TOPICS, eventually, free_ports
 from tests.cluster.routes import Routes
@@ -18,13 +19,24 @@ HOME = os.path.join(ROOT, "build", "controller")
 QUORUM = {"topics": [{"topicName": "__cluster_metadata", "partitions": [{"partitionIndex": 0}]}]}
 
 
-def controller_settings() -> list[str]:
-    """Fetches the jars if they are missing. All nodes share one class archive."""
-    if not os.path.isdir(os.path.join(HOME, "libs")):
-        done = subprocess.run(["make", "-s", "-C", ROOT, "controller"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        if done.returncode:
-            raise Skip("make controller has failed: " + done.stdout[-500:])
-    return ["penstock.controller.dir=" + HOME, "penstock.controller.cache.dir=" + os.path.join(ROOT, "build", "controller-cache")]
+def controller_settings(program: str = "penstockd") -> list[str]:
+    """Fetches the jars if they are missing. All nodes with the same jars share one class archive.
+
+    If `program` is the path of an earlier commit's daemon, it gets the jars that its own source tree pins."""
+    jars = os.path.normpath(os.path.join(program, "../../../conf/controller/jars.txt"))
+    if not os.path.isabs(program) or not os.path.exists(jars):
+        jars = JARS
+    version = kafka_version_in(jars)
+    home = HOME if version == KAFKA_VERSION else HOME + "-" + version
+    os.makedirs(home, exist_ok=True)
+    with open(JARS) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # another test may be fetching them
+        if not os.path.exists(os.path.join(home, "libs", "kafka_2.13-%s.jar" % version)):
+            done = subprocess.run([os.path.join(os.path.dirname(JARS), "fetch.sh"), os.path.join(home, "libs"), jars],
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+            if done.returncode:
+                raise Skip("the controller's jars could not be fetched: " + done.stdout[-500:])
+    return ["penstock.controller.dir=" + home, "penstock.controller.cache.dir=" + home + "-cache"]
 
 
 def parent_of(pid: int) -> int | None:
@@ -67,9 +79,14 @@ class CombinedNode(penstock.Broker):
         listeners += ["CONTROLLER://127.0.0.1:%d" % cluster.ports[node_id]] if "controller" in roles else []
         super().__init__("n%d" % node_id, [
             "process.roles=" + roles, "node.id=%d" % node_id, "controller.quorum.voters=" + cluster.voters(), "penstock.cluster.id=" + CLUSTER_ID,
-            "listeners=" + ",".join(listeners), "penstock.http.listener=", *controller_settings(), *("%s=%s" % pair for pair in TOPICS.items()),
-            *settings])
+            "listeners=" + ",".join(listeners), "penstock.http.listener=", *("%s=%s" % pair for pair in TOPICS.items()), *settings])
         self.port, self.node_id = port, node_id
+
+    def command(self, port: int = 0) -> list[str]:
+        """The jars change with the program, as in an upgrade. The node's own settings take precedence."""
+        own = {line.partition("=")[0] for line in self.settings}
+        added = [line for line in controller_settings(self.program) if line.partition("=")[0] not in own]
+        return [*super().command(port), *(word for line in added for word in ("--set", line))]
 
     def start(self, port: int = 0) -> "CombinedNode":
         return self.launch().wait_until_ready()

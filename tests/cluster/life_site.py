@@ -49,7 +49,7 @@ class Node(penstock.Broker):
 
     def command(self, port: int = 0) -> list[str]:
         settings = [*HASTE, "log.dirs=" + self.disks[0], "penstock.http.listener=" + self.site.http_url(self.node_id),
-                    *(combined.controller_settings() if self.site.is_combined else [])]
+                    *(combined.controller_settings(self.daemon()) if self.site.is_combined else [])]
         return [self.daemon(), "-c", self.file, *(word for line in settings for word in ("--set", line))]
 
     def launch(self, port: int = 0, **options: object) -> "Node":

@@ -14,7 +14,7 @@ def folders(node: int) -> list[str]:
 
 
 def configure(node: int, change: str, *flags: str) -> str:
-    return cluster.tool("kafka.admin.ConfigCommand", "--bootstrap-server", cluster.bootstrap(), "--entity-type", "brokers", "--entity-name",
+    return cluster.tool("org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", cluster.bootstrap(), "--entity-type", "brokers", "--entity-name",
                         str(node), "--alter", change, *flags)
 
 

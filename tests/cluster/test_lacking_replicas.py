@@ -104,6 +104,6 @@ with Cluster() as cluster:
     routes = Routes(cluster)
     routes.create_topic("t", 2, 1, {"min.insync.replicas": "1"})
     group, txn, classic, modern = keys(GROUP, "g"), keys(TXN, "x"), keys(GROUP, "c"), keys(GROUP, "m")
-    cluster.tool("kafka.admin.ConfigCommand", "--bootstrap-server", cluster.bootstrap(), "--topic", "__consumer_offsets", "--alter",
+    cluster.tool("org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", cluster.bootstrap(), "--topic", "__consumer_offsets", "--alter",
                  "--add-config", "min.insync.replicas=2")
     run(changes_are_refused_at_once)

@@ -1,7 +1,7 @@
 // Prints what Apache Kafka makes of random Streams topologies, as lines of "topology|topics|outcome". The notation is that of
 // tests/support/topologies.h, and the unit test test_topology compares Penstock with the lines.
 //
-//   java -cp 'build/clients/java/libs/*' tests/oracle/StreamsTopologies.java 300 | gzip -9n >tests/vectors/streams-topologies.txt.gz
+//   java -cp 'build/clients/java-VERSION/libs/*' tests/oracle/StreamsTopologies.java 300 | gzip -9n >tests/vectors/streams-topologies.txt.gz
 import java.util.*;
 import java.util.stream.Collectors;
 import org.apache.kafka.common.Uuid;

@@ -12,24 +12,37 @@
 
 #define ARENA_BYTES      (64u << 20)
 #define RECORD_BYTES_MAX (1u << 20)
-#define METADATA_VERSION 30 /* 4.3-IV0, the release of the jars that `make controller` fetches */
 
-/* Kafka 4.3's default levels. kraft.version is not among them: the snapshot with the voters sets it. */
-static const struct served_level first_levels[] = {
-    {"metadata.version", 0, METADATA_VERSION},
-    {"eligible.leader.replicas.version", 0, 1},
-    {"group.version", 0, 1},
-    {"share.version", 0, 1},
-    {"streams.version", 0, 1},
-    {"transaction.version", 0, 2},
+struct first_level {
+    const char *name;
+    int16_t level;
+    unsigned since; /* the first release of Kafka that formats with it; 0 for any */
+};
+
+/* Kafka's default levels. A controller ends at a level that it does not know, and its jars may be older than
+ * penstockd. kraft.version is not among them: the snapshot with the voters sets it. */
+static const struct first_level first_levels[] = {
+    {"metadata.version", 30, 0},
+    {"metadata.version", 33, KAFKA_RELEASE(4, 4)},
+    {"eligible.leader.replicas.version", 1, 0},
+    {"group.version", 1, 0},
+    {"share.version", 1, 0},
+    {"share.version", 2, KAFKA_RELEASE(4, 4)},
+    {"streams.version", 1, 0},
+    {"transaction.version", 2, 0},
+};
+
+struct first_records {
+    const struct broker_options *options;
+    unsigned release;
 };
 
 /* A broker cannot register in a cluster with a feature that it does not support. */
-static bool is_level_served(const struct served_level *wanted)
+static bool is_level_served(const struct first_level *wanted)
 {
     for (unsigned i = 0; i < served_level_count; i++) {
         if (strcmp(served_levels[i].name, wanted->name) == 0)
-            return served_levels[i].max >= wanted->max;
+            return served_levels[i].max >= wanted->level;
     }
     return false;
 }
@@ -65,14 +78,15 @@ static enum pst_status add_first_credential(struct image_change *change, const s
 
 static enum pst_status add_first_records(struct image_change *change, const void *arg)
 {
-    const struct broker_options *options = arg;
+    const struct first_records *first = arg;
     struct arena *arena = arena_new(ARENA_BYTES);
     struct jaas_module users;
-    enum pst_status status = initial_users_parse(options, arena, &users);
+    enum pst_status status = initial_users_parse(first->options, arena, &users);
 
     for (size_t i = 0; i < sizeof first_levels / sizeof first_levels[0] && status == PST_OK; i++) {
-        if (is_level_served(&first_levels[i]))
-            status = change_set_feature(change, str_of(first_levels[i].name), first_levels[i].max);
+        /* a later row of the same feature replaces the level */
+        if (first_levels[i].since <= first->release && is_level_served(&first_levels[i]))
+            status = change_set_feature(change, str_of(first_levels[i].name), first_levels[i].level);
     }
     for (size_t i = 0; status == PST_OK && i < users.option_count; i++) {
         status = add_first_credential(change, &users.options[i], SCRAM_SHA_256);
@@ -83,9 +97,11 @@ static enum pst_status add_first_records(struct image_change *change, const void
     return status;
 }
 
-enum pst_status format_bootstrap(const struct broker_options *options, struct buf *out)
+enum pst_status format_bootstrap(const struct broker_options *options, unsigned release, struct buf *out)
 {
-    return metadata_export_new(NULL, add_first_records, options, str_null(), out);
+    struct first_records first = {options, release};
+
+    return metadata_export_new(NULL, add_first_records, &first, str_null(), out);
 }
 
 enum pst_status format_voters(const struct metadata_image *image, const struct first_voter *voters,

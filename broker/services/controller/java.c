@@ -32,6 +32,7 @@ struct java {
     char program[PATH_MAX];
     struct buf class_path; /* NUL-terminated */
     uint32_t build;        /* a checksum of the names, sizes and times of the program and the jars */
+    unsigned release;      /* of the jars */
     const char *dir;       /* of the running controller */
     const char *cache_dir; /* NULL before the first controller starts */
     bool uses_archive;     /* the running controller does */
@@ -58,6 +59,19 @@ static int is_jar_file(const struct dirent *entry)
     return fnmatch("*.jar", entry->d_name, FNM_PERIOD) == 0;
 }
 
+/* The server's jar has a name such as kafka_2.13-4.4.0.jar. Returns 0 for another form. */
+static unsigned release_of_server_jar(const char *name)
+{
+    const char *version = strchr(name, '-');
+    unsigned long major;
+    char *end;
+
+    if (version == NULL)
+        return 0;
+    major = strtoul(version + 1, &end, 10);
+    return *end == '.' ? (unsigned)KAFKA_RELEASE(major, strtoul(end + 1, NULL, 10)) : 0;
+}
+
 /* Returns whether HOME/libs has Kafka's server. */
 static bool read_class_path(struct java *java, const char *home)
 {
@@ -73,8 +87,10 @@ static bool read_class_path(struct java *java, const char *home)
         snprintf(path, sizeof path, "%s/libs/%s", home, jars[i]->d_name);
         buf_printf(&java->class_path, "%s%s", i == 0 ? "" : ":", path);
         note_build_file(java, path);
-        if (fnmatch("kafka_*", jars[i]->d_name, 0) == 0)
+        if (fnmatch("kafka_*", jars[i]->d_name, 0) == 0) {
             found = true;
+            java->release = release_of_server_jar(jars[i]->d_name);
+        }
         free(jars[i]);
     }
     free(jars);
@@ -156,6 +172,11 @@ enum pst_status java_find(const struct broker_options *options, struct java **re
         crc32c(java->build, options->controller_java_options, strlen(options->controller_java_options));
     *ret = java;
     return PST_OK;
+}
+
+unsigned java_kafka_release(const struct java *java)
+{
+    return java->release;
 }
 
 /* ---- command lines ---- */

@@ -12,6 +12,9 @@
 
 #include <sys/types.h>
 
+/* A release of Apache Kafka as a number that grows with each one. */
+#define KAFKA_RELEASE(major, minor) ((major)*1000u + (minor))
+
 struct java;
 
 /* `options` is borrowed. Fails with PST_NOMEM, or with PST_NOT_FOUND and a `reason` that says what to
@@ -20,6 +23,8 @@ MUST_CHECK enum pst_status java_find(const struct broker_options *options, struc
                                      struct buf *reason);
 /* Ends the work on an archive. Accepts NULL. */
 void java_free(struct java *java);
+/* Returns the KAFKA_RELEASE of the jars, or 0 if their names do not tell it. */
+unsigned java_kafka_release(const struct java *java);
 
 /* Starts the controller that has the directory `dir` and the file `settings`. It begins each message with
  * `prefix`, which has no quotes. Returns as child_start does. */

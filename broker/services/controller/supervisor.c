@@ -433,7 +433,7 @@ static enum pst_status write_controller_files(const struct supervisor *superviso
 
     buf_init(&content, FILE_BYTES_MAX);
     if (status == PST_OK && storage->past != NODE_VOTER) {
-        status = format_bootstrap(&supervisor->options, &content);
+        status = format_bootstrap(&supervisor->options, java_kafka_release(supervisor->java), &content);
         if (status == PST_OK)
             status = controller_storage_put(storage, BOOTSTRAP_FILE, buf_view(&content));
     }

@@ -36,9 +36,9 @@ started: list["Node"] = []
 reserved: list[socket.socket] = []
 
 
-def install_fake_java(home: str, script: str) -> str:
+def install_fake_java(home: str, script: str, release: str = "4.4.0") -> str:
     os.makedirs(home + "/libs")
-    open(home + "/libs/kafka_2.13-4.3.1.jar", "w").close()
+    open(home + "/libs/kafka_2.13-%s.jar" % release, "w").close()
     write_executable(home + "/runtime/bin/java", script)
     return home
 
@@ -339,6 +339,17 @@ def settings_reach_the_controller_in_a_private_file() -> None:
     node.kill()
 
 
+def a_cluster_begins_with_the_levels_that_its_controller_knows() -> None:
+    for release, levels in ("4.3.1", [30, 1]), ("4.4.0", [33, 2]), ("4.10.0", [33, 2]), ("unknown", [30, 1]):
+        home = install_fake_java(os.path.join(TMP, "kafka-" + release), JAVA, release)
+        node = Node(1, reserve_ports(1), "penstock.controller.dir=" + home).launch()
+        node.pid()
+        with open(os.path.join(node.home, "bootstrap.checkpoint"), "rb") as f:
+            records = re.findall(rb"(?:metadata|share)\.version(..)", f.read(), re.S)  # a FeatureLevelRecord has the name, then the level
+        assert [int.from_bytes(level, "big") for level in records] == levels, (release, records)
+        node.kill()
+
+
 def the_controller_gets_only_stores_that_it_can_read() -> None:
     ports, tls = reserve_ports(1), "listener.security.protocol.map=CONTROLLER:SSL"
 
@@ -456,6 +467,7 @@ try:
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
         a_start_waits_for_the_port_of_a_dying_controller, a_start_waits_for_the_lock_of_a_dying_controller,
         settings_reach_the_controller_in_a_private_file, the_controller_restarts_for_a_renewed_certificate_and_not_for_a_bad_one,
+        a_cluster_begins_with_the_levels_that_its_controller_knows,
         the_controller_gets_only_stores_that_it_can_read, mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
 finally:
     kill_all()

@@ -272,7 +272,7 @@ static void make_survivor(struct node *node, struct metadata_source *ret)
     make_node(node);
     assert_true(open_node(node, INT_MAX));
     buf_init(&snapshot, 1u << 20);
-    assert_int_equal(format_bootstrap(&node->options, &snapshot), PST_OK);
+    assert_int_equal(format_bootstrap(&node->options, KAFKA_RELEASE(4, 4), &snapshot), PST_OK);
     file_put(path_in(node->dir, "controller/__cluster_metadata-0/00000000000000000005-0000000001.checkpoint"),
              snapshot.at, snapshot.length);
     buf_free(&snapshot);
