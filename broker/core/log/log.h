@@ -64,10 +64,11 @@ struct log_config {
     int64_t segment_index_bytes;
     int64_t index_interval_bytes;
     int64_t max_message_bytes;
-    int64_t retention_ms;    /* -1: unlimited */
-    int64_t retention_bytes; /* -1: unlimited */
-    int64_t flush_messages;  /* the append that brings the unsynced records to this count waits for a flush */
-    int64_t flush_ms;        /* INT64_MAX: no flush by time */
+    int64_t max_decompressed_bytes; /* of one record in a compressed batch; 0: no limit */
+    int64_t retention_ms;           /* -1: unlimited */
+    int64_t retention_bytes;        /* -1: unlimited */
+    int64_t flush_messages; /* the append that brings the unsynced records to this count waits for a flush */
+    int64_t flush_ms;       /* INT64_MAX: no flush by time */
     int64_t file_delete_delay_ms;
     int64_t producer_id_expiration_ms;
     int64_t timestamp_before_max_ms;
@@ -98,6 +99,8 @@ struct log_config {
     /* Tiered storage. The first two are false on a broker without a store. */
     bool uploads;                  /* sealed segments go to the store, for tiering or as a backup */
     bool is_tiered;                /* remote.storage.enable: local retention applies to uploaded segments */
+    int64_t copy_lag_ms;           /* remote.copy.lag.ms; 0: segments do not wait; negative: no limit */
+    int64_t copy_lag_bytes;        /* remote.copy.lag.bytes, likewise */
     bool copy_disabled;            /* remote.log.copy.disable */
     bool deletes_on_disable;       /* remote.log.delete.on.disable */
     bool may_be_restored;          /* it may have a remote part, even without `uploads` */

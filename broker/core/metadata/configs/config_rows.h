@@ -63,7 +63,9 @@ struct config_row {
     const char *words;      /* separated by ", " */
     const char *min_option; /* broker options that hold the limits of a number */
     const char *max_option;
-    bool is_hidden; /* responses list it only while it is set */
+    bool is_hidden;     /* responses list it only while it is set */
+    bool has_no_effect; /* it is only stored and shown */
+    bool is_in_kafka;   /* an extra setting that Kafka knows since 4.4 (config_home.h) */
 };
 
 extern const struct config_row config_rows[CONFIG_COUNT];

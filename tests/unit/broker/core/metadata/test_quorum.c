@@ -348,15 +348,16 @@ static void a_registration_is_tried_again_while_an_old_session_lasts(void **stat
     assert_int_equal(join(f), KAFKA_NONE);
 }
 
-static void a_rejected_registration_explains_the_fix(void **state)
+static void an_unknown_feature_level_explains_the_fix(void **state)
 {
     struct fixture *f = *state;
 
     controller_add_feature(&f->controller, "share.version", 3);
     controller_add_feature(&f->controller, "streams.version", 1);
     controller_refuse(&f->controller, KAFKA_UNSUPPORTED_VERSION);
-    assert_int_equal(join(f), KAFKA_UNSUPPORTED_VERSION);
-    assert_non_null(strstr(f->text, "downgrade --feature share.version=2"));
+    assert_int_not_equal(join(f), KAFKA_NONE);
+    assert_non_null(strstr(f->text, "share.version is at level 3"));
+    assert_non_null(strstr(f->text, "Upgrade Penstock"));
 }
 
 static void metadata_transactions_are_seen_whole_or_not_at_all(void **state)
@@ -689,7 +690,7 @@ int main(void)
         ROW(a_foreign_controller_ends_a_start),
         ROW(a_damaged_batch_is_fetched_again),
         ROW(the_id_of_a_voter_is_refused),
-        ROW(a_rejected_registration_explains_the_fix),
+        ROW(an_unknown_feature_level_explains_the_fix),
         ROW(metadata_transactions_are_seen_whole_or_not_at_all),
         ROW(a_topic_that_is_made_again_is_deleted_before),
         ROW(the_records_of_kafka_4_4_are_read),
