@@ -14,6 +14,7 @@
 #include "broker/core/reconfig/option_rules.h"
 #include "broker/core/reconfig/stored_settings.h"
 #include "broker/core/sasl/logins.h"
+#include "broker/core/server/drain_end.h"
 #include "broker/core/server/leader_epochs.h"
 #include "broker/core/server/log_ends.h"
 #include "broker/core/service/missing_services.h"
@@ -227,6 +228,7 @@ struct metadata_start {
     struct metadata_registration registration;
     struct metadata_endpoint endpoints[LISTENERS_MAX];
     struct uuid directories[LOG_DIRS_MAX];
+    struct drain_end drain_end;
     struct completion ended;
     enum pst_status status;
 };
@@ -320,6 +322,11 @@ static enum pst_status begin_replication(struct broker *broker)
     return status == PST_OK ? follow_metadata(broker, cluster_follow, &broker->cluster) : status;
 }
 
+static void drain_ended(struct worker_job *job)
+{
+    epochs_settled(CONTAINER_OF(job, struct metadata_start, job));
+}
+
 static void replicas_reported(void *arg, const char *error);
 
 /* The registration has ended the eligibility of all replicas, so some need a mark now. */
@@ -364,7 +371,8 @@ static void replicas_reported(void *arg, const char *error)
         return;
     }
     start->broker->has_unreported_loss = false;
-    epochs_settled(start);
+    start->job.run = drain_ended;
+    drain_end_start(&start->drain_end, &start->broker->api, &start->job);
 }
 
 static enum pst_status check_stored_settings(const struct broker *broker, struct buf *messages)

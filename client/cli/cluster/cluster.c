@@ -20,7 +20,7 @@ static const char usage[] =
     "       penstock cluster quorum [-J]\n"
     "       penstock cluster add-voter ID HOST:PORT\n"
     "       penstock cluster remove-voter ID\n"
-    "       penstock cluster drain ID...\n"
+    "       penstock cluster drain [--undo] ID...\n"
     "       penstock cluster remove ID\n"
     "       penstock cluster defaults [KEY=VALUE]...\n"
     "       penstock cluster upgrade\n"
@@ -44,6 +44,9 @@ static const char usage[] =
     "and the other features to the highest levels that all nodes support, after which older releases cannot "
     "join.\n"
     "\n"
+    "A drained broker gets no new partitions until drain --undo, or until a Penstock broker starts with its "
+    "id.\n"
+    "\n"
     "promote prepares the data directory of a stopped standalone broker to found a cluster, with all its\n"
     "topics, users and settings, and prints the next steps.\n"
     "\n"
@@ -62,6 +65,7 @@ static const char examples[] =
     "  penstock cluster losses\n"
     "  penstock cluster quorum\n"
     "  penstock cluster drain 4 --throttle 50MB --execute\n"
+    "  penstock cluster drain 4 --undo --execute\n"
     "  penstock cluster defaults log.retention.ms=30d --execute\n"
     "  penstock cluster promote -n /var/lib/penstock --nodes kafka-1,kafka-2,kafka-3\n"
     "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n";
@@ -170,6 +174,7 @@ struct cluster_command {
     int64_t throttle_bytes;
     bool execute;
     bool alone;
+    bool undo;
 };
 
 static const struct cli_flag flags[] = {
@@ -177,6 +182,8 @@ static const struct cli_flag flags[] = {
      "add-voter,remove-voter,drain,remove,defaults,upgrade", "carry out the plan"},
     {0, "throttle", "SIZE", CLI_SIZE(struct cluster_command, throttle_bytes, 1000, INT64_MAX), "drain",
      "the most that a broker copies per second, such as 50MB"},
+    {0, "undo", NULL, CLI_SWITCH(struct cluster_command, undo), "drain",
+     "let the brokers get new partitions again; moves nothing"},
     {0, "dismiss", "DIGEST", CLI_TEXT(struct cluster_command, dismissed_digest), "losses",
      "dismiss the losses that were listed with this digest"},
     {0, "directory-id", "UUID", CLI_TEXT(struct cluster_command, directory_id), "add-voter",
@@ -237,7 +244,7 @@ static int run_drain(void *arg)
 {
     struct cluster_command *command = arg;
 
-    return cluster_drain(&command->cli, command->throttle_bytes, command->execute);
+    return cluster_drain(&command->cli, command->throttle_bytes, command->undo, command->execute);
 }
 
 static int run_remove_node(void *arg)

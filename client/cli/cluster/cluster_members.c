@@ -1,5 +1,6 @@
 #include "client/cli/cluster/cluster_members.h"
 
+#include "client/cli/cluster/cordon.h"
 #include "client/cli/cluster/moves.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -295,7 +296,19 @@ int cluster_remove_voter(struct cli *cli, bool execute)
 
 /* ---- brokers ---- */
 
-int cluster_drain(struct cli *cli, int64_t throttle_bytes, bool execute)
+static int undo_drain(struct cli *cli, struct broker_ids ids, bool execute)
+{
+    struct layout layout = {0};
+    bool is_done =
+        cli_connect(cli) && layout_load(&layout, cli, NULL, 0, 0) && uncordon_brokers(&layout, ids, execute);
+
+    if (is_done)
+        (void)cli_executes(cli, execute);
+    layout_free(&layout);
+    return is_done ? CLI_OK : CLI_FAILED;
+}
+
+int cluster_drain(struct cli *cli, int64_t throttle_bytes, bool undoes, bool execute)
 {
     const struct move_request request = {.cli = cli, .execute = execute, .throttle_bytes = throttle_bytes};
     int32_t ids[DRAINED_MAX];
@@ -306,7 +319,7 @@ int cluster_drain(struct cli *cli, int64_t throttle_bytes, bool execute)
     for (int i = 1; i < cli->argc; i++)
         if (!read_node_id(cli, cli->argv[i], &ids[goal.leaving.count++]))
             return CLI_USAGE;
-    return moves_run(&request, &goal);
+    return undoes ? undo_drain(cli, goal.leaving, execute) : moves_run(&request, &goal);
 }
 
 /* Returns false after printing an error. */

@@ -156,6 +156,13 @@ static int raise_feature(const struct cli *cli, const struct pst_feature *featur
     return feature->level;
 }
 
+/* Returns NULL unless something holds the feature back.  A level that the active controller does not know is
+ * no obstacle: the feature then has the highest level that this cluster can have. */
+static const char *feature_obstacle(const struct pst_error *refusal)
+{
+    return refusal->code == 0 || strstr(refusal->text, "Local controller ") != NULL ? NULL : refusal->text;
+}
+
 /* `reason` is NULL unless the controllers refuse every higher level. */
 static void print_feature_level(const struct cli *cli, const struct pst_feature *feature, int level,
                                 const char *reason)
@@ -199,7 +206,7 @@ static int upgrade_features(const struct cli *cli, const struct pst_feature *fea
             if (level < 0)
                 return CLI_FAILED;
             print_feature_level(cli, &features[i], level,
-                                level == features[i].level && refusal.code != 0 ? refusal.text : NULL);
+                                level == features[i].level ? feature_obstacle(&refusal) : NULL);
             is_raised |= level > features[i].level;
         }
     }

@@ -1,5 +1,6 @@
 #include "client/cli/cluster/moves.h"
 
+#include "client/cli/cluster/cordon.h"
 #include "client/cli/cluster/leaderless.h"
 #include "client/cli/cluster/moves_throttle.h"
 #include "client/cli/core/json_line.h"
@@ -408,30 +409,69 @@ static int end_move_command(struct layout *layout, bool is_done)
     return is_done ? CLI_OK : CLI_FAILED;
 }
 
+/* Plans the moves of the selected rows and prints them.  Afterwards, the rows that need a move or an election
+ * are selected.  Returns false after printing an error. */
+static bool show_plan(struct layout *layout, const struct move_goal *goal, bool *ret_has_work)
+{
+    *ret_has_work = false;
+    if (!moves_plan(layout, goal) || !moves_preview(layout))
+        return false;
+    for (size_t i = 0; i < layout->row_count; i++) {
+        struct layout_row *row = &layout->rows[i];
+
+        if (row->wanted.count == 0 && goal->rebalances && needs_election(row, false))
+            print_planned_election(layout->cli, row);
+        else
+            row->is_selected = row->wanted.count > 0;
+        *ret_has_work |= row->is_selected;
+    }
+    return true;
+}
+
+/* Moves the partitions that were created on the leaving brokers after `old` was loaded. */
+static bool drain_new_partitions(const struct layout *old, const struct move_request *request,
+                                 const struct move_goal *goal)
+{
+    struct layout now;
+    bool is_done = layout_load(&now, old->cli, NULL, 0, LAYOUT_MOVES | LAYOUT_SIZES), has_work = false;
+
+    for (size_t i = 0; i < now.row_count; i++) {
+        struct layout_row *row = &now.rows[i];
+
+        if (layout_find(old, row->topic, row->info->partition) != NULL)
+            continue;
+        for (size_t k = 0; k < goal->leaving.count; k++)
+            row->is_selected |= broker_ids_has(layout_replicas(row), goal->leaving.at[k]);
+        has_work |= row->is_selected;
+    }
+    if (is_done && has_work)
+        is_done = show_plan(&now, goal, &has_work) && execute_plan(&now, request->throttle_bytes);
+    layout_free(&now);
+    return is_done;
+}
+
 int moves_run(const struct move_request *request, const struct move_goal *goal)
 {
     struct cli *cli = request->cli;
     struct layout layout = {0};
-    bool has_work = false;
+    struct broker_ids cordoned;
+    bool has_work, is_done;
 
     if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES | LAYOUT_SIZES) ||
-        !layout_select(&layout, request->words, request->word_count) || !moves_plan(&layout, goal) ||
-        !moves_preview(&layout))
+        !layout_select(&layout, request->words, request->word_count) || !show_plan(&layout, goal, &has_work))
         return end_move_command(&layout, false);
-    for (size_t i = 0; i < layout.row_count; i++) {
-        struct layout_row *row = &layout.rows[i];
-
-        if (row->wanted.count == 0 && goal->rebalances && needs_election(row, false))
-            print_planned_election(cli, row);
-        else
-            row->is_selected = row->wanted.count > 0;
-        has_work |= row->is_selected;
-    }
-    if (!has_work) /* an earlier run may have ended before it removed its throttle */
-        return end_move_command(&layout,
-                                !request->execute || moves_throttle_remove(&layout, THROTTLE_LISTED));
-    return end_move_command(&layout, !cli_executes(cli, request->execute) ||
-                                         execute_plan(&layout, request->throttle_bytes));
+    if (has_work ? !cli_executes(cli, request->execute) : !request->execute)
+        return end_move_command(&layout, true);
+    cordoned = cordon_brokers(&layout, goal->leaving);
+    if (has_work)
+        is_done = execute_plan(&layout, request->throttle_bytes);
+    else /* an earlier run may have ended before it removed its throttle */
+        is_done = moves_throttle_remove(&layout, THROTTLE_LISTED);
+    if (is_done && goal->leaving.count > 0)
+        is_done = drain_new_partitions(&layout, request, goal);
+    if (stop_signal != 0 && !is_done)
+        (void)uncordon_brokers(&layout, cordoned, true);
+    return end_move_command(&layout, is_done);
 }
 
 static void print_moving_row(const struct cli *cli, const struct layout_row *row)

@@ -1,6 +1,7 @@
 #include "client/cli/cluster/moves_plan.h"
 
 #include "client/cli/cluster/broker_comparison.h"
+#include "client/cli/cluster/cordon.h"
 #include "client/cli/cluster/placement.h"
 #include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
@@ -72,21 +73,6 @@ static bool is_leaving_broker(const struct move_goal *goal, int32_t id)
     return broker_ids_has(goal->leaving, id) || (goal->only.count > 0 && !broker_ids_has(goal->only, id));
 }
 
-/* Returns whether the broker has reported log directories, and none that takes new replicas. */
-static bool is_cordoned_broker(const struct layout *layout, int32_t id)
-{
-    bool has_dirs = false;
-
-    for (size_t i = 0; layout->dirs != NULL && i < layout->dirs->count; i++) {
-        if (layout->dirs->dirs[i].broker != id)
-            continue;
-        if (layout->dirs->dirs[i].code == 0 && !layout->dirs->cordoned[i])
-            return false;
-        has_dirs = true;
-    }
-    return has_dirs;
-}
-
 /* Brokers without a rack share one, as in Kafka. */
 static struct placement_broker *describe_plan_brokers(const struct layout *layout,
                                                       const struct broker_index *index,
@@ -101,9 +87,9 @@ static struct placement_broker *describe_plan_brokers(const struct layout *layou
         racks[i] = str_of(info == NULL ? NULL : info->rack);
         while (!str_equal(racks[brokers[i].rack], racks[i]))
             brokers[i].rack++;
-        brokers[i].role = is_leaving_broker(goal, index->ids[i])                 ? PLACEMENT_LEAVING
-                          : info == NULL || is_cordoned_broker(layout, info->id) ? PLACEMENT_CORDONED
-                                                                                 : PLACEMENT_OPEN;
+        brokers[i].role = is_leaving_broker(goal, index->ids[i])                       ? PLACEMENT_LEAVING
+                          : info == NULL || is_cordoned_broker(layout->dirs, info->id) ? PLACEMENT_CORDONED
+                                                                                       : PLACEMENT_OPEN;
     }
     return brokers;
 }
@@ -146,6 +132,17 @@ static void want_replicas(const struct layout *layout, struct layout_row *row, s
             adding[row->adding.count++] = wanted.at[i];
 }
 
+/* Controllers of Kafka 4.4 refuse a move that keeps a replica on a cordoned broker. */
+static bool has_cordoned_replica(const struct layout *layout, const struct broker_index *index,
+                                 const struct placement *plan, const struct placement_partition *partition)
+{
+    for (uint32_t i = 0; i < partition->before_count; i++)
+        if (plan->brokers[partition->before[i]].role == PLACEMENT_CORDONED &&
+            layout_broker(layout, index->ids[partition->before[i]]) != NULL)
+            return true;
+    return false;
+}
+
 static bool run_placement(struct layout *layout, const struct move_goal *goal)
 {
     struct placement plan = {.partitions = layout_array(layout, layout->row_count, sizeof *plan.partitions),
@@ -160,8 +157,11 @@ static bool run_placement(struct layout *layout, const struct move_goal *goal)
         return false;
     plan.brokers = describe_plan_brokers(layout, &index, goal);
     plan.broker_count = index.count;
-    for (size_t i = 0; i < layout->row_count; i++)
+    for (size_t i = 0; i < layout->row_count; i++) {
         plan.partitions[i] = describe_plan_partition(layout, &index, goal, &layout->rows[i]);
+        plan.partitions[i].is_fixed |=
+            goal->rebalances && has_cordoned_replica(layout, &index, &plan, &plan.partitions[i]);
+    }
     result = placement_plan(&plan, &failed);
     if (result == PLACEMENT_NO_MEMORY)
         cli_error(layout->cli, "out of memory");
@@ -316,6 +316,22 @@ static bool keeps_records_and_access(const struct layout *layout)
     return access.kind != DIFFERENCE_SILENT && report_move_difference(layout->cli, &cleanup) && keeps_access;
 }
 
+static void note_cordoned_brokers(const struct layout *layout, const struct move_goal *goal)
+{
+    for (size_t i = 0; i < layout->cluster->broker_count; i++) {
+        int32_t id = layout->cluster->brokers[i].id;
+        bool is_wanted =
+            goal->exactly.count > 0 ? broker_ids_has(goal->exactly, id) : !is_leaving_broker(goal, id);
+
+        if (is_wanted && is_cordoned_broker(layout->dirs, id))
+            cli_error(
+                layout->cli,
+                "note: broker %d has no directory for new replicas; if you have drained or cordoned it, "
+                "`penstock cluster drain %d --undo --execute` ends that",
+                id, id);
+    }
+}
+
 bool moves_plan(struct layout *layout, const struct move_goal *goal)
 {
     if (layout->moving->count > 0) {
@@ -329,6 +345,7 @@ bool moves_plan(struct layout *layout, const struct move_goal *goal)
         return false;
     if (!are_brokers_online(layout, goal->only) || !are_brokers_online(layout, goal->exactly))
         return false;
+    note_cordoned_brokers(layout, goal);
     for (size_t i = 0; goal->exactly.count > 0 && i < layout->row_count; i++)
         if (layout->rows[i].is_selected)
             want_replicas(layout, &layout->rows[i], goal->exactly);

@@ -1,0 +1,143 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
+"""penstock cluster drain with real brokers: it refuses a broker whose settings differ, and keeps new partitions off the drained one."""
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+from tests.cluster.nodes import Cluster, eventually
+from tests.harness.messages import ask
+from tests.harness.penstock import BUILD, run
+
+SECONDS = 300
+AUTHORIZER = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
+
+
+def start(*words: str) -> subprocess.Popen:
+    return subprocess.Popen([os.path.join(BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % cluster.brokers[1].port], text=True,
+                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+
+def penstock(*words: str, text: str = "", status: int = 0) -> str:
+    process = start(*words)
+    out, _ = process.communicate(text, timeout=SECONDS)
+    assert process.returncode == status, (words, process.returncode, out)
+    return out
+
+
+def holders(topic: str) -> set[int]:
+    return {node for part in json.loads(penstock("topics", "describe", topic, "-J"))["partitions"] for node in part["replicas"]}
+
+
+def restart_second(*settings: str) -> None:
+    second = cluster.brokers[2]
+    if second.process:
+        second.stop()
+    second.settings = [*base_settings, *settings]
+    second.start()
+    eventually(lambda: "broker 2" in penstock("cluster", "describe"), SECONDS)
+
+
+def cordon_settings() -> list[str]:
+    lines = penstock("configs", "describe", "-n", "2").splitlines()
+    return [line.split("=")[0] for line in lines if line.startswith(("cordoned.log.dirs", "penstock.drained")) and "dynamic" in line]
+
+
+def can_place_two_replicas() -> bool:
+    """Asks the controllers, which learn of a cordon from the broker's heartbeat."""
+    request = {"timeoutMs": 30000, "validateOnly": True, "topics": [{"name": "probe", "numPartitions": 1, "replicationFactor": 2}]}
+    code = ask(cluster.brokers[1].client(), "CreateTopics", 2, request)["topics"][0]["errorCode"]
+    assert code in (0, 38), code
+    return code == 0
+
+
+def a_broker_with_other_settings_gets_nothing() -> None:
+    penstock("topics", "create", "old", "-p", "2", "-r", "1")
+    penstock("topics", "create", "own", "-p", "2", "-r", "1", "-c", "retention.ms=90d")
+    restart_second("log.retention.minutes=129599")
+    refusal = penstock("cluster", "drain", "1", "--execute", status=1)
+    assert "retention.ms is 7775940000 instead of 7776000000" in refusal and "open old to every client" in refusal, refusal
+    assert penstock("cluster", "status").count("broker 2  SETTINGS DIFFER") == 2
+    restart_second("log.retention.minutes=129599", *AUTHORIZER, "allow.everyone.if.no.acl.found=true")
+    assert "would open own to every user" in penstock("partitions", "move", "own", "--to", "2", status=1)
+    restart_second("log.retention.minutes=129599", *AUTHORIZER, "allow.everyone.if.no.acl.found=false")
+    assert "not checked" not in penstock("partitions", "move", "own", "--to", "2", "--execute")
+    assert holders("old") == {1}
+
+
+def a_default_that_the_broker_has_taken_over_counts() -> None:
+    restart_second(*AUTHORIZER)
+    eventually(lambda: "SETTINGS DIFFER" not in penstock("cluster", "status"), SECONDS)
+    penstock("partitions", "move", "old:0", "--to", "2", "--execute")
+
+
+def a_drained_broker_gets_no_new_partitions() -> None:
+    assert "Nothing was changed" in penstock("cluster", "drain", "2") and not cordon_settings()
+    assert "broker 2 gets no new partitions" in penstock("cluster", "drain", "2", "--execute")
+    eventually(lambda: not can_place_two_replicas(), SECONDS)
+    penstock("topics", "create", "later", "-p", "6", "-r", "1")
+    eventually(lambda: holders("later") == {1}, SECONDS)
+    plan = penstock("partitions", "rebalance")
+    assert "no replica needs to move" in plan and "drain 2 --undo" in plan, plan
+
+
+def the_drain_can_be_undone() -> None:
+    assert "Nothing was changed" in penstock("cluster", "drain", "2", "--undo") and len(cordon_settings()) == 2
+    penstock("cluster", "drain", "2", "--undo", "--execute")
+    assert not cordon_settings()
+    eventually(can_place_two_replicas, SECONDS)
+    assert "not online" in penstock("cluster", "drain", "9", "--undo", "--execute", status=1)
+
+
+def drain_restart_and_rebalance_uses_the_broker_again() -> None:
+    penstock("cluster", "drain", "2", "--execute")
+    restart_second(*AUTHORIZER)
+    assert not cordon_settings()
+    eventually(can_place_two_replicas, SECONDS)
+    penstock("partitions", "rebalance", "--execute")
+    eventually(lambda: holders("later") == {1, 2}, SECONDS)
+
+
+def a_cancelled_drain_leaves_no_cordon() -> None:
+    penstock("topics", "create", "big", "-p", "1", "-r", "1")
+    eventually(lambda: penstock("partitions", "move", "big", "--replicas", "2", "--execute"), SECONDS)
+    penstock("produce", "-t", "big", text=("x" * 1000 + "\n") * 6000)
+    drain = start("cluster", "drain", "2", "--throttle", "1kB", "--execute")
+    eventually(lambda: "big 0" in penstock("partitions", "status"), SECONDS)
+    drain.send_signal(signal.SIGINT)
+    out, _ = drain.communicate(timeout=SECONDS)
+    assert "gets new partitions again" in out and not cordon_settings(), out
+    eventually(can_place_two_replicas, SECONDS)
+
+
+def a_later_broker_with_the_same_id_is_not_cordoned() -> None:
+    penstock("cluster", "drain", "2", "--execute")
+    cluster.brokers[2].stop()
+    eventually(lambda: penstock("cluster", "remove", "2", "--execute"), SECONDS)
+    shutil.rmtree(cluster.brokers[2].dir)
+    cluster.brokers[2].start()
+    eventually(can_place_two_replicas, SECONDS)
+
+
+def the_operators_cordon_survives_a_drain_and_a_restart() -> None:
+    penstock("configs", "set", "-n", "2", "cordoned.log.dirs=*")
+    eventually(lambda: not can_place_two_replicas(), SECONDS)
+    penstock("cluster", "drain", "2", "--execute")
+    restart_second(*AUTHORIZER)
+    assert cordon_settings() == ["cordoned.log.dirs"] and not can_place_two_replicas()
+
+
+def an_upgrade_to_the_controllers_highest_levels_prints_no_refusal() -> None:
+    penstock("cluster", "upgrade", "--execute")
+    eventually(lambda: "->" not in penstock("cluster", "upgrade"), SECONDS)
+    assert "refuse" not in penstock("cluster", "upgrade", "--execute")
+
+
+with Cluster() as cluster:
+    cluster.add(1, ["log.retention.hours=2160", "replica.fetch.max.bytes=65536", *AUTHORIZER]).start()
+    base_settings = list(cluster.add(2).settings)
+    run(a_broker_with_other_settings_gets_nothing, a_default_that_the_broker_has_taken_over_counts, a_drained_broker_gets_no_new_partitions,
+        the_drain_can_be_undone, drain_restart_and_rebalance_uses_the_broker_again, a_cancelled_drain_leaves_no_cordon,
+        a_later_broker_with_the_same_id_is_not_cordoned, the_operators_cordon_survives_a_drain_and_a_restart,
+        an_upgrade_to_the_controllers_highest_levels_prints_no_refusal)
