@@ -2,6 +2,7 @@
 import java.lang.management.ManagementFactory;
 import java.util.*;
 import java.util.stream.IntStream;
+import org.apache.kafka.coordinator.group.api.streams.assignor.*;
 import org.apache.kafka.coordinator.group.streams.assignor.*;
 
 public class AssignTasks {
@@ -34,13 +35,13 @@ public class AssignTasks {
 
     static void timeOneGroup() {
         var topology = new Topology(IntStream.range(0, readNumber()).mapToObj(String::valueOf).sorted().toList(), readNumber());
-        var settings = Map.of("num.standby.replicas", input.next());
+        var settings = AssignmentConfigsImpl.DEFAULT.withNumStandbyReplicas(readNumber());
         long durationNs = readNumber() * 1_000_000L;
-        var members = new LinkedHashMap<String, AssignmentMemberSpec>();
+        var members = new LinkedHashMap<String, MemberMetadataAndStateImpl>();
         for (int i = readNumber(); i > 0; i--) {
             String id = input.next(), process = input.next();
-            members.put(id, new AssignmentMemberSpec(Optional.empty(), Optional.empty(), readTasks(), readTasks(), Map.of(), process,
-                                                     Map.of(), Map.of(), Map.of()));
+            members.put(id, new MemberMetadataAndStateImpl(Optional.empty(), Optional.empty(), process, Map.of(), readTasks(), readTasks(),
+                                                           Map.of(), Map.of(), Map.of()));
         }
         var group = new GroupSpecImpl(new HashMap<>(members), settings);
         var assignor = new StickyTaskAssignor();
