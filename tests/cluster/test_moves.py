@@ -168,7 +168,7 @@ def features_are_raised_and_defaults_are_set() -> None:
         return next(row["level"] for row in objects("cluster", "upgrade") if row["feature"] == "metadata.version")
     assert level() == level() == 27
     penstock("cluster", "upgrade", "--execute")
-    eventually(lambda: level() == 30, SECONDS)
+    eventually(lambda: level() == 33, SECONDS)
     assert "-> 2592000000" in penstock("cluster", "defaults", "log.retention.ms=30d")
     assert "log.retention.ms" not in penstock("cluster", "defaults")
     penstock("cluster", "defaults", "log.retention.ms=30d", "--execute")

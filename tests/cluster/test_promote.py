@@ -56,7 +56,7 @@ def everything_is_there() -> None:
 
 
 def features_can_rise() -> None:
-    assert "21 -> 30" in command(cluster.brokers[1], "cluster", "upgrade", "--execute")
+    assert "21 -> 33" in command(cluster.brokers[1], "cluster", "upgrade", "--execute")
     eventually(lambda: len(cluster.brokers[1].client().read_all("orders")) == len(RECORDS) + 1)
     cluster.brokers[1].stop()
     cluster.brokers[1].start()
