@@ -38,7 +38,7 @@ static void note_uncordoned(struct peer_request *request, link_err_t error, cons
     workers_submit(end->api->control, end->next);
 }
 
-static void add_removal(struct drain_end *end, const char *key)
+static void remove_drain_setting(struct drain_end *end, const char *key)
 {
     end->changes[end->resource.configs_count++] = (struct incremental_alter_configs_request_alterable_config){
         str_of(key), METADATA_CONFIG_DELETE, str_null()};
@@ -55,9 +55,9 @@ void drain_end_start(struct drain_end *end, const struct api_env *api, struct wo
         METADATA_RESOURCE_BROKER, str_of(end->node_name), end->changes, 0};
     own = metadata_configs_find(image, METADATA_RESOURCE_BROKER, end->resource.resource_name);
     if (!str_is_null(metadata_config_get(own, STR_LITERAL(DRAINED_KEY)))) {
-        add_removal(end, DRAINED_KEY);
+        remove_drain_setting(end, DRAINED_KEY);
         if (str_equal_text(metadata_config_get(own, STR_LITERAL(CORDON_KEY)), CORDON_ALL))
-            add_removal(end, CORDON_KEY);
+            remove_drain_setting(end, CORDON_KEY);
     }
     metadata_release(image);
     if (end->resource.configs_count == 0) {
