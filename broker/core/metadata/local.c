@@ -370,20 +370,25 @@ static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
         bool vacant = p->leader == METADATA_NO_LEADER &&
                       (metadata_ids_have(p->isr, p->isr_count, us) ||
                        (p->isr_count == 0 && metadata_ids_have(p->eligible, p->eligible_count, us)));
+        /* Kafka's controller logs an error for a replica that is in both the ISR and the ELR. */
+        bool ends_elr = (vacant || p->leader == us) && p->eligible_count + p->last_eligible_count > 0;
         int32_t isr[] = {us};
 
-        if (!ours && !vacant)
+        if (!ours && !vacant && !ends_elr)
             continue;
         message_init(&partition_change_record_schema, &record);
         record.topic_id = topic->id;
         record.partition_id = i;
-        record.leader = us;
+        if (ours || vacant)
+            record.leader = us;
+        if (ends_elr)
+            record.eligible_leader_replicas_count = record.last_known_elr_count = 0;
         if (p->isr_count == 0) {
             record.isr = isr;
             record.isr_count = 1;
         }
         local_write_add(election->write, RECORD_PARTITION_CHANGE,
-                        local_partition_version(local_write_image(election->write), false),
+                        local_partition_version(local_write_image(election->write), ends_elr),
                         &partition_change_record_schema, &record);
     }
     return election->write->status == PST_OK;

@@ -2,6 +2,8 @@
 #include "broker/core/metadata/metadata.h"
 
 #include "broker/core/metadata/image/synced_end.h"
+#include "broker/core/metadata/local.h"
+#include "msg/partition_change_record.h"
 #include "protocol/error_codes.h"
 #include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
@@ -499,6 +501,47 @@ static void each_start_begins_an_epoch_and_an_unclean_one_moves_leader_epochs(vo
     }
 }
 
+/* Kafka's clean stop leaves a partition without a leader, and its replica in the ELR. Earlier releases then
+ * elected it, and left it in the ELR. */
+static void a_replica_that_leads_leaves_the_elr(void **state)
+{
+    struct fixture *f = *state;
+    int32_t us[] = {NODE_ID};
+    const struct metadata_image *image;
+    struct local_write write;
+
+    assert_int_equal(create(f, "t", 2), KAFKA_NONE);
+    local_write_begin(f->md, &write);
+    for (int32_t i = 0; i < 2; i++) {
+        struct partition_change_record record;
+
+        message_init(&partition_change_record_schema, &record);
+        record.topic_id = metadata_topic_find(local_write_image(&write), STR_LITERAL("t"))->id;
+        record.partition_id = i;
+        record.leader = i == 0 ? METADATA_NO_LEADER : NODE_ID;
+        record.isr = record.eligible_leader_replicas = record.last_known_elr = us;
+        record.isr_count = i;
+        record.eligible_leader_replicas_count = record.last_known_elr_count = 1;
+        local_write_add(&write, RECORD_PARTITION_CHANGE,
+                        local_partition_version(local_write_image(&write), true),
+                        &partition_change_record_schema, &record);
+    }
+    assert_int_equal(local_write_end(&write, false, metadata_op_new()), KAFKA_NONE);
+    reopen(f);
+    register_us(f, false);
+    reopen(f);
+    image = metadata_acquire(f->md);
+    for (int32_t i = 0; i < 2; i++) {
+        const struct metadata_partition *partition =
+            metadata_topic_find(image, STR_LITERAL("t"))->partitions[i];
+
+        assert_int_equal(partition->leader, NODE_ID);
+        assert_int_equal(partition->isr_count, 1);
+        assert_int_equal(partition->eligible_count + partition->last_eligible_count, 0);
+    }
+    metadata_release(image);
+}
+
 static void leader_epochs_rise_and_never_fall(void **state)
 {
     static const int32_t wanted[] = {5, 3, 6};
@@ -851,6 +894,7 @@ int main(void)
         ROW(producer_ids_are_never_given_twice),
         ROW(producer_ids_skip_the_logs_and_what_a_backup_may_lack),
         ROW(each_start_begins_an_epoch_and_an_unclean_one_moves_leader_epochs),
+        ROW(a_replica_that_leads_leaves_the_elr),
         ROW(leader_epochs_rise_and_never_fall),
         ROW(subscribers_see_exactly_what_changed),
         ROW(held_images_do_not_change),
