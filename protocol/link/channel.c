@@ -12,8 +12,10 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 
-#define STAGING_BYTES  (64u * 1024u)
-#define READS_PER_TURN 16 /* one peer must not starve the others */
+#define STAGING_BYTES    (64u * 1024u)
+#define NO_RESPONSE_TEXT "no response in time"
+#define UNRESOLVED_TEXT  "its name is not resolved yet " RESOLVER_LOOKUP_TEXT
+#define READS_PER_TURN   16 /* one peer must not starve the others */
 
 static void channel_receive(struct channel *channel);
 static void on_channel_timer(struct timer *timer);
@@ -276,7 +278,7 @@ static bool has_buffered(const struct channel *channel)
 
 static const char *describe_delay(enum channel_state state)
 {
-    return state == CHANNEL_RESOLVING        ? "its name is not resolved yet"
+    return state == CHANNEL_RESOLVING        ? UNRESOLVED_TEXT
            : state == CHANNEL_CONNECTING     ? "connecting took too long"
            : state == CHANNEL_TLS_HANDSHAKE  ? "accepts the connection but does not finish the TLS handshake"
            : state == CHANNEL_AUTHENTICATING ? "authentication took too long"
@@ -290,16 +292,17 @@ static void on_channel_timer(struct timer *timer)
     bool setting_up = channel->state > CHANNEL_DOWN && channel->state < CHANNEL_UP;
     bool stuck;
 
-    exchanges_expire(&channel->waiting, now_us, false);
-    stuck = exchanges_expire(&channel->sending, now_us, true);
-    stuck |= exchanges_expire(&channel->awaiting, now_us, true);
+    exchanges_expire(&channel->waiting, now_us, false,
+                     channel->is_unresolved ? UNRESOLVED_TEXT : NO_RESPONSE_TEXT);
+    stuck = exchanges_expire(&channel->sending, now_us, true, NO_RESPONSE_TEXT);
+    stuck |= exchanges_expire(&channel->awaiting, now_us, true, NO_RESPONSE_TEXT);
     if (setting_up && (stuck || now_us >= channel->setup_by_us))
         channel_down(channel, LINK_ERR_TRANSPORT, describe_delay(channel->state));
     else if (channel->state == CHANNEL_CONNECTING && now_us >= channel->connect_by_us)
         channel_connect_expired(channel);
     else if (stuck)
         channel_down(channel, LINK_ERR_TIMED_OUT,
-                     settings_of(channel)->no_hints ? "no response in time"
+                     settings_of(channel)->no_hints ? NO_RESPONSE_TEXT
                                                     : "no response within request.timeout.ms");
     else if (now_us >= idle_close_us(channel))
         channel_down(channel, LINK_ERR_CLOSED, "idle");

@@ -44,8 +44,9 @@ struct channel {
     struct addrinfo *addresses;
     struct addrinfo *next_address;
     struct tls_handshake *handshake; /* in progress */
-    unsigned failures;               /* consecutive */
-    int64_t not_before_us;           /* the end of the backoff */
+    bool is_unresolved;    /* the latest attempt has no address: its lookup is running, or has failed */
+    unsigned failures;     /* consecutive */
+    int64_t not_before_us; /* the end of the backoff */
     int64_t setup_from_us;
     int64_t setup_by_us;
     int64_t connect_by_us; /* in CHANNEL_CONNECTING; INT64_MAX for never */

@@ -360,15 +360,20 @@ static void on_resolved(struct resolution *resolution)
 {
     struct channel *channel = resolution->user;
     int error = resolution->gai_error;
+    char why[LINK_ERROR_TEXT_BYTES];
 
+    channel->is_unresolved = error != 0;
     channel->resolution = NULL;
     channel_drop_addresses(channel);
     channel->addresses = channel->next_address = resolution->addresses;
     resolution->addresses = NULL;
-    if (channel->state == CHANNEL_RESOLVING && error == 0)
+    if (channel->state == CHANNEL_RESOLVING && error == 0) {
         connect_next(channel, ENOENT);
-    else if (channel->state == CHANNEL_RESOLVING)
-        channel_down(channel, LINK_ERR_TRANSPORT, gai_strerror(error));
+    } else if (channel->state == CHANNEL_RESOLVING) {
+        snprintf(why, sizeof why, "its name cannot be resolved " RESOLVER_LOOKUP_TEXT ": %s",
+                 gai_strerror(error));
+        channel_down(channel, LINK_ERR_TRANSPORT, why);
+    }
     channel_set_timer(channel);
 }
 
@@ -391,6 +396,7 @@ void channel_open(struct channel *channel)
     channel_wake_at(channel, channel->setup_by_us);
     if (channel->addresses == NULL && resolver_numeric(channel->host, channel->port, &channel->addresses))
         channel->next_address = channel->addresses;
+    channel->is_unresolved = channel->addresses == NULL;
     if (channel->addresses != NULL)
         connect_next(channel, ENOENT);
     else if (channel->resolution == NULL &&

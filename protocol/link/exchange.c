@@ -96,9 +96,9 @@ static struct exchange *find_late(const struct list *list, int64_t now_us)
     return NULL;
 }
 
-bool exchanges_expire(struct list *list, int64_t now_us, bool sent)
+bool exchanges_expire(struct list *list, int64_t now_us, bool sent, const char *text)
 {
-    static const struct exchange_result result = {.code = LINK_ERR_TIMED_OUT, .text = "no response in time"};
+    const struct exchange_result result = {.code = LINK_ERR_TIMED_OUT, .text = text};
     struct exchange *late;
 
     LIST_FOR_EACH (link, list)

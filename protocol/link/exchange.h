@@ -81,9 +81,9 @@ void exchange_postpone(struct exchange *exchange, int64_t by_us);
 void exchanges_postpone(struct list *list, int64_t by_us);
 /* Lowers *due_us to the earliest deadline in the list. */
 void exchanges_find_earliest(const struct list *list, int64_t *due_us);
-/* Fails the exchanges whose deadline has passed.  Returns true if a sent request has waited so long for
- * its response that the connection must be closed. */
-bool exchanges_expire(struct list *list, int64_t now_us, bool sent);
+/* Fails the exchanges whose deadline has passed, with this text.  Returns true if a sent request has waited
+ * so long for its response that the connection must be closed. */
+bool exchanges_expire(struct list *list, int64_t now_us, bool sent, const char *text);
 
 /* Encodes `head`.  The version and the correlation id must be set. */
 MUST_CHECK enum pst_status exchange_encode(struct exchange *exchange, const char *client_id);

@@ -9,6 +9,9 @@
 #include <netdb.h>
 #include <stdint.h>
 
+/* The text of every error that comes from a slow or failed lookup contains these words. */
+#define RESOLVER_LOOKUP_TEXT "(DNS lookup)"
+
 struct resolution {
     struct blocking_task task;
     char *host;

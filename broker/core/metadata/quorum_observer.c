@@ -4,6 +4,7 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/link/resolver.h"
 
 #include "msg/describe_quorum.h"
 #include "msg/fetch_snapshot.h"
@@ -110,6 +111,17 @@ static const struct controller_address *next_controller(struct observer *observe
     return next;
 }
 
+static const char *no_controller_help(const struct observer *observer, const char *why)
+{
+    if (strstr(why, RESOLVER_LOOKUP_TEXT) != NULL)
+        return " help=\"check this machine's DNS, and the controllers' names in its settings\"";
+    if (!options_run_controller(observer->settings.options))
+        return "";
+    return " help=\"start a majority of the controllers; if a majority have lost their logs, see penstock "
+           "cluster "
+           "recover-quorum --help\"";
+}
+
 static void try_next_controller(struct observer *observer, const char *why)
 {
     const struct controller_address *next = next_controller(observer);
@@ -122,10 +134,7 @@ static void try_next_controller(struct observer *observer, const char *why)
         observer->warned_us = now_us;
         LOG_WARN("metadata.no_controller", "seconds=%" PRId64 " last=%s:%u reason=\"%s\"%s",
                  (now_us - observer->silent_since_us) / 1000000, observer->host, observer->port, why,
-                 options_run_controller(observer->settings.options)
-                     ? " help=\"start a majority of the controllers; if a majority have lost their logs, see "
-                       "penstock cluster recover-quorum --help\""
-                     : "");
+                 no_controller_help(observer, why));
     }
     aim_observer(observer, next->host, next->port);
     fetch_metadata_later(observer);

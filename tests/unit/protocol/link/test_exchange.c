@@ -56,7 +56,7 @@ static void assert_ended_once(void)
 static void a_late_request_ends_once_whatever_its_owner_does(void **state)
 {
     (void)state;
-    assert_false(exchanges_expire(&waiting, 15, false));
+    assert_false(exchanges_expire(&waiting, 15, false, "late"));
     assert_ended_once();
 }
 
