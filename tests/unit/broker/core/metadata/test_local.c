@@ -526,7 +526,7 @@ static void a_replica_that_leads_leaves_the_elr(void **state)
                         local_partition_version(local_write_image(&write), true),
                         &partition_change_record_schema, &record);
     }
-    assert_int_equal(local_write_end(&write, false, metadata_op_new()), KAFKA_NONE);
+    assert_int_equal(local_write_end(&write, false, &(struct metadata_op){0}), KAFKA_NONE);
     reopen(f);
     register_us(f, false);
     reopen(f);
