@@ -436,7 +436,11 @@ static pst_err_t error_of_deletion(const void *message, int16_t version)
 
 static struct str refusal_of_group_deletion(const struct delete_groups_response *response)
 {
-    return response->results_count == 1 ? str_items(response->results[0].refusal) : str_null();
+    const struct delete_groups_response_deletable_group_result *result = response->results;
+
+    if (response->results_count != 1)
+        return str_null();
+    return str_items(str_is_null(result->refusal) ? result->error_message : result->refusal);
 }
 
 pst_err_t pst_delete_groups(struct pst_client *client, struct pst_group_removal *groups, size_t count,
@@ -454,7 +458,7 @@ pst_err_t pst_delete_groups(struct pst_client *client, struct pst_group_removal 
         struct str name = str_of(groups[i].group_id);
         struct delete_groups_request request;
         struct coordinator_call call = {.call = {.api_key = API_DELETE_GROUPS,
-                                                 .version_max = 2,
+                                                 .version_max = 3,
                                                  .request_schema = &delete_groups_request_schema,
                                                  .request = &request,
                                                  .response_schema = &delete_groups_response_schema},

@@ -1,9 +1,11 @@
-message ApiVersionsRequest request 18 0-4 flexible 3+ {
+message ApiVersionsRequest request 18 0-5 flexible 3+ {
     ClientSoftwareName string 3+ ignorable
     ClientSoftwareVersion string 3+ ignorable
+    ClusterId string 5+ null 5+ default null ignorable
+    NodeId int32 5+ default -1 ignorable
 }
 
-message ApiVersionsResponse response 18 0-4 flexible 3+ {
+message ApiVersionsResponse response 18 0-5 flexible 3+ {
     ErrorCode int16 0+
     ApiKeys []ApiVersion 0+ {
         ApiKey int16 0+

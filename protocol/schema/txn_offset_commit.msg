@@ -1,13 +1,14 @@
-message TxnOffsetCommitRequest request 28 0-5 flexible 3+ {
+message TxnOffsetCommitRequest request 28 0-6 flexible 3+ {
     TransactionalId string 0+
     GroupId string 0+
     ProducerId int64 0+
     ProducerEpoch int16 0+
-    GenerationId int32 3+ default -1
+    GenerationId int32 3+ default -1 # or the member epoch; Kafka 4.4 calls it GenerationIdOrMemberEpoch
     MemberId string 3+
     GroupInstanceId string 3+ null 3+ default null
     Topics []TxnOffsetCommitRequestTopic 0+ {
-        Name string 0+
+        Name string 0-5 ignorable
+        TopicId uuid 6+ ignorable
         Partitions []TxnOffsetCommitRequestPartition 0+ {
             PartitionIndex int32 0+
             CommittedOffset int64 0+
@@ -17,10 +18,11 @@ message TxnOffsetCommitRequest request 28 0-5 flexible 3+ {
     }
 }
 
-message TxnOffsetCommitResponse response 28 0-5 flexible 3+ {
+message TxnOffsetCommitResponse response 28 0-6 flexible 3+ {
     ThrottleTimeMs int32 0+
     Topics []TxnOffsetCommitResponseTopic 0+ {
-        Name string 0+
+        Name string 0-5 ignorable
+        TopicId uuid 6+ ignorable
         Partitions []TxnOffsetCommitResponsePartition 0+ {
             PartitionIndex int32 0+
             ErrorCode int16 0+

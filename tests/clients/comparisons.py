@@ -3,15 +3,24 @@ import concurrent.futures, gzip, json, os, re, subprocess, sys, tempfile
 
 from tests.clients.install import INSTALL, Failure, java
 from tests.clients.kafka import Kafka
-from tests.harness import penstock, permissions, recorded_requests, served_versions
+from tests.harness import kafka_release, penstock, permissions, recorded_requests
 
 VECTORS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../vectors")
 RECORD = os.path.join(VECTORS, "answers.json.gz")
+# Penstock always keeps the topology descriptions of streams groups. Kafka needs a plug-in for that.
+STORED_TOPOLOGIES = "group.streams.topology.description.plugin.class=org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin"
 
 
 def differ(what, lines):
     if lines:
         raise Failure("%d %s: %s" % (len(lines), what, " | ".join(lines[:20])))
+
+
+def facts_of(kafka):
+    """Returns the facts of kafka_release.py for a running Kafka. Its classes give those that no request lists."""
+    program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "java/Settings.java")
+    lines = subprocess.run(java(program), stdout=subprocess.PIPE, text=True, timeout=120, check=True).stdout.splitlines()
+    return kafka_release.served_facts(kafka.port) | dict(line.split("\t") for line in lines)
 
 
 def responses(suite):
@@ -28,10 +37,13 @@ def responses(suite):
             record = json.load(f)
         differ("responses differ from the recording", recorded_requests.changes(record, found["Kafka"]))
 
+    def recorded_release():
+        differ("facts differ from the recording", list(kafka_release.differences(kafka_release.recorded(), facts_of(kafka))))
+
     try:
         if suite.test("Apache Kafka responds", collect, "Kafka", kafka):
             suite.test("the recording is up to date", recorded)
-            suite.test("the recorded versions are up to date", served_versions.assert_advertises, kafka.port, served_versions.recorded())
+            suite.test("the recorded release is up to date", recorded_release)
             if suite.test("Penstock responds", collect, "Penstock", broker):
                 suite.test("the responses match Apache Kafka's",
                            lambda: differ("differences", recorded_requests.compare(found["Kafka"], found["Penstock"])))
@@ -217,15 +229,15 @@ def write_record(name, found):
 
 
 def record():
-    """Records Kafka's responses in tests/vectors again: python3 -m tests.clients.comparisons FOLDER"""
+    """Records Kafka's responses, and the facts of its release, in tests/vectors again: python3 -m tests.clients.comparisons FOLDER"""
     INSTALL["java"]()
     kafka = Kafka(os.path.join(sys.argv[1], "answers")).start()
     try:
-        served_versions.record(kafka.port)
         write_record("answers.json.gz", recorded_requests.responses(kafka.port))
+        kafka_release.record(facts_of(kafka))
     finally:
         kafka.stop()
-    guarded = Kafka(os.path.join(sys.argv[1], "permissions"), permissions.SETTINGS).start()
+    guarded = Kafka(os.path.join(sys.argv[1], "permissions"), [*permissions.SETTINGS, STORED_TOPOLOGIES]).start()
     try:
         write_record("permissions.json.gz", permissions.responses([guarded.port, guarded.controller]))
     finally:

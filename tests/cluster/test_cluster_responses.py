@@ -7,9 +7,9 @@ import json
 import os
 
 from tests.cluster.nodes import Cluster
+from tests.harness.kafka_release import assert_listed, compared_with_cluster
 from tests.harness.penstock import run
 from tests.harness.recorded_requests import KNOWN_DIFFERENCES, compare, responses
-from tests.harness.served_versions import assert_advertises, expected_of_penstock
 
 RECORD = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../vectors/answers.json.gz")
 ONE_REPLICA = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
@@ -31,7 +31,7 @@ def responses_match_apache_kafka() -> None:
 
 
 def the_versions_are_those_of_kafka() -> None:
-    assert_advertises(broker.port, expected_of_penstock(in_cluster=True))
+    assert_listed(compared_with_cluster(broker.port), in_cluster=True)
 
 
 with Cluster() as cluster:

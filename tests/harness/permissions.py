@@ -224,6 +224,7 @@ row("DescribeQuorum", "DESCRIBE Cluster", {"topics": [{"topicName": "__cluster_m
 row("UpdateFeatures", "ALTER Cluster", {"timeoutMs": 30000, "featureUpdates": [{"feature": "no.such", "maxVersionLevel": 1, "upgradeType": 1}],
                                         "validateOnly": 1}, least=1)
 row("UnregisterBroker", "ALTER Cluster", {"brokerId": 77})
+row("UnregisterController", "ALTER Cluster", {"controllerId": 77})
 row("FindCoordinator", "DESCRIBE Group g", {"key": "g"}, "a group", most=3)
 row("FindCoordinator", "DESCRIBE TransactionalId x", {"key": "x", "keyType": 1}, "a transactional id", 1, 3)
 row("FindCoordinator", "DESCRIBE Group g, DESCRIBE Group h", {"coordinatorKeys": ["g", "h"]}, "groups", least=4)
@@ -459,7 +460,9 @@ row("AddPartitionsToTxn", "WRITE TransactionalId x, WRITE Topic t, WRITE Topic n
 row("AddOffsetsToTxn", "WRITE TransactionalId x, READ Group g", producer(lambda p: p.who(groupId="g")))
 row("EndTxn", "WRITE TransactionalId x", producer(lambda p: p.who(committed=0)), most=4)
 row("TxnOffsetCommit", "WRITE TransactionalId x, READ Group g, READ Topic t, READ Topic u, READ Topic none", producer(
-    lambda p: p.who(groupId="g", topics=parts("t", "u", "none", partitionIndex=0, committedOffset=5))))
+    lambda p: p.who(groupId="g", topics=parts("t", "u", "none", partitionIndex=0, committedOffset=5))), most=5)
+row("TxnOffsetCommit", "WRITE TransactionalId x, READ Group g, READ Topic t, READ Topic u", producer(lambda p: p.who(groupId="g", topics=[
+    dict(p.k.named(name), partitions=[{"partitionIndex": 0, "committedOffset": 5}]) for name in ("t", "none", "u")])), least=6)
 marker = {"markers": [{"producerId": 5, "producerEpoch": 0, "topics": [{"name": "none", "partitionIndexes": [0, 1]}]}]}
 row("WriteTxnMarkers", "CLUSTER_ACTION Cluster", marker)
 row("WriteTxnMarkers", "ALTER Cluster", marker, "an administrator")

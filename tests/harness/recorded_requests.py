@@ -8,7 +8,7 @@ from tests.harness.batches import batch, record, varint
 from tests.harness.client import Client, Closed
 from tests.harness.messages import MESSAGES, ask
 from tests.harness.penstock import wait_for
-from tests.harness.txn_requests import transactions
+from tests.harness.txn_requests import offsets_of_a_member, transactions
 
 API_KEYS = {message.name[:-len("Request")]: int(message.key) for message in MESSAGES.values()
             if message.kind == "request"}
@@ -147,6 +147,13 @@ def api_versions(k):
         for v in k.versions("ApiVersions", 3):
             response = k.call("ApiVersions", v, {"clientSoftwareName": name, "clientSoftwareVersion": version})
             k.note("ApiVersions %d: client %s %s" % (v, name, version), response["errorCode"])
+    here = k.call("DescribeCluster", 0, {})["clusterId"]
+    for cluster, node in ((here, 1), (here, 2), (here, -2), (here, -1), (None, 1), (UNKNOWN_ID, 1), ("", 1)):
+        for name in ("good", "a b"):
+            for v in k.versions("ApiVersions", 5):
+                response = k.call("ApiVersions", v, {"clientSoftwareName": name, "clientSoftwareVersion": "1", "clusterId": cluster, "nodeId": node})
+                k.note("ApiVersions %d: client %s expects node %d of %s" % (v, name, node, cluster and k.plain(cluster)),
+                       [response["errorCode"], bool(response["apiKeys"])])
 
 
 def metadata(k):
@@ -562,6 +569,9 @@ def quorum(k):
             k.note("DescribeQuorum %d: %s-%d" % (version, topic, partition), k.plain(response))
     k.all("nothing", "DescribeQuorum", {"topics": []})
     k.all("a broker that is not there", "UnregisterBroker", {"brokerId": 7})
+    k.all("a controller that is not there", "UnregisterController", {"controllerId": 7})
+    k.all("the active controller", "UnregisterController", {"controllerId": k.call("DescribeQuorum", 0, {"topics": [
+        {"topicName": "__cluster_metadata", "partitions": [{}]}]})["topics"][0]["partitions"][0]["leaderId"]})
     for features in ([("metadata.version", 99)], [("metadata.version", 8)], [("metadata.version", 8, 2)],
                      [("metadata.version", 8, 3)], [("metadata.version", 0, 2)], [("no.such", 1)], [("no.such", 0)], [],
                      [("metadata.version", 30, 9)], [("metadata.version", -1)], [("metadata.version", 30), ("x", 1)]):
@@ -569,8 +579,6 @@ def quorum(k):
             response = k.call("UpdateFeatures", version, {"timeoutMs": 9000, "validateOnly": 1, "featureUpdates": [
                 dict(zip(("feature", "maxVersionLevel", "upgradeType"), feature)) for feature in features]})
             response["errorMessage"] = re.sub(r"from \d+ to", "from <level> to", response["errorMessage"] or "")
-            # the responses were recorded from Kafka 4.3, whose metadata.version ends at 30
-            response["errorMessage"] = response["errorMessage"].replace("versions 7-33", "versions 7-30")
             k.note("UpdateFeatures %d: %s" % (version, features), response)
     k.all("not only checked", "UpdateFeatures", {"timeoutMs": 9000, "featureUpdates": [
         {"feature": "metadata.version", "maxVersionLevel": 30}]})
@@ -930,6 +938,7 @@ def group_offsets(k):
     k.all("groups", "DescribeGroups", {"groups": ["og", "none"]}, 0, 2)
     k.all("groups", "ConsumerGroupDescribe", {"groupIds": ["og", "none", ""], "includeAuthorizedOperations": 1})
     k.one("groups", "DeleteGroups", 2, {"groupsNames": ["og", "none", ""]})
+    k.all("no such groups", "DeleteGroups", {"groupsNames": ["og", "none", ""]}, 3)
     k.one("groups again", "DeleteGroups", 0, {"groupsNames": ["og"]})
     offsets_of_a_recreated_topic(k)
 
@@ -1076,6 +1085,7 @@ def consumer_group(k):
 
     wait_for(has_all, "the assignment", 60)
     describe("with a member")
+    offsets_of_a_member(k, "cg", member, epoch[0])
     k.all("with a member", "DeleteGroups", {"groupsNames": ["cg"]})
     beat(-1)
     describe("without")

@@ -135,18 +135,21 @@ def offsets(k):
     part = lambda index, offset=5, metadata="": {"partitionIndex": index, "committedOffset": offset,
                                                  "committedMetadata": metadata}
     commit = lambda p, *parts, **more: p.who(**dict({"groupId": "tg", "topics": [
-        {"name": "txn", "partitions": list(parts)}]}, **more))
+        dict(k.named("txn"), partitions=list(parts))]}, **more))
+    some = lambda *names: {"topics": [dict(k.named(name), partitions=[part(0)]) for name in names]}
     for title, added, parts, more in (
             ("not added", False, [part(0)], {}), ("added", True, [part(0), part(1, 7, "words")], {}),
             ("an unknown partition", True, [part(0), part(7)], {}), ("only unknown ones", True, [part(7), part(-1)], {}),
-            ("an unknown topic", True, [], {"topics": [{"name": "txn-none", "partitions": [part(0)]}]}),
+            ("an unknown topic", True, [], some("txn-none")), ("an unknown topic and another", True, [], some("txn-none", "txn")),
+            ("a topic without a name or an id", True, [], {"topics": [{"partitions": [part(0)]}]}),
+            ("a generation of an unknown group", False, [part(0)], {"groupId": "tg-none", "generationId": 3}),
             ("no partition", True, [], {}), ("no group", True, [part(0)], {"groupId": ""}),
             ("long metadata", True, [part(0, 1, "x" * 4097), part(1)], {}),
             ("an older epoch", True, [part(0)], {"producerEpoch": 0}), ("a newer epoch", True, [part(0)], {"producerEpoch": 9}),
             ("another producer", True, [part(0)], {"producerId": 99999}),
             ("an unknown id", True, [part(0)], {"transactionalId": "nobody"}),
             ("a generation", True, [part(0)], {"generationId": 3}), ("a member", True, [part(0)], {"memberId": "m"})):
-        for v, name in each(k, title, "TxnOffsetCommit", 3 if "generation" in title or "member" in title else 0, 5):
+        for v, name in each(k, title, "TxnOffsetCommit", 3 if "generation" in title or "member" in title else 0):
             Producer(k, name)
             p = Producer(k, name)
             if added:
@@ -155,7 +158,7 @@ def offsets(k):
             if added:
                 p.end(title != "added")
     p = Producer(k, "unstable")
-    k.call("TxnOffsetCommit", 5, commit(p, part(0, 77)))
+    k.call("TxnOffsetCommit", k.versions("TxnOffsetCommit")[-1], commit(p, part(0, 77)))
     asked = {"groupId": "tg", "topics": [{"name": "txn", "partitionIndexes": [0, 1]}]}
     groups = [dict(asked, topics=[dict(k.named("txn"), partitionIndexes=[0, 1])])]
     for stable in (0, 1):
@@ -165,6 +168,17 @@ def offsets(k):
     p.end()
     k.all("committed", "OffsetFetch", dict(asked, requireStable=1), 7, 7)
     k.all("committed", "OffsetFetch", {"requireStable": 1, "groups": groups}, 8)
+
+
+def offsets_of_a_member(k, group, member, epoch):
+    """The member uses the consumer protocol, and reads the topic that has the group's name. Nothing is committed."""
+    k.call("FindCoordinator", 4, {"keyType": 1, "coordinatorKeys": ["t"]})
+    for title, sender, sent in (("its epoch", member, epoch), ("a later epoch", member, epoch + 1), ("another member", "other", epoch)):
+        for v, name in each(k, title, "TxnOffsetCommit", 5):
+            p = Producer(k, name, True)
+            k.one(title, "TxnOffsetCommit", v, p.who(groupId=group, memberId=sender, generationId=sent, topics=[
+                dict(k.named(group), partitions=[{"partitionIndex": 0, "committedOffset": 1}])]))
+            p.end(False)
 
 
 def ending(k):

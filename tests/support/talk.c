@@ -92,7 +92,7 @@ static bool check_response(struct talk *talk, const uint8_t *bytes, size_t lengt
     api = api_find(exchange->key);
     BUG_ON(api == NULL);
     version = exchange->version;
-    if (exchange->key == API_API_VERSIONS && (version < 0 || version > 4))
+    if (exchange->key == API_API_VERSIONS && (version < 0 || version > 5))
         version = 0; /* an unsupported version gets a v0 response */
     BUG_ON(response_header_decode(exchange->key, version, &reader, &correlation_id) != PST_OK);
     message = arena_alloc(arena, message_struct_size(api->response));

@@ -1,6 +1,7 @@
 /* ApiVersions: reports the dispatch table to clients. */
 #include "broker/core/api/dispatch.h"
 #include "broker/core/api/sasl.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/forward.h"
 #include "broker/core/request/handlers.h"
@@ -25,6 +26,24 @@ static bool is_software_name(struct str name)
             return false;
     }
     return true;
+}
+
+/* From version 5 on, a client may name the cluster and the node that it expects at this address (KIP-1242).
+ * It must name both or neither. */
+static enum kafka_error check_versions_request(const struct call *call)
+{
+    const struct api_versions_request *request = call->request;
+    bool names_cluster = !str_is_null(request->cluster_id);
+
+    if (call->version >= 3 && (!is_software_name(request->client_software_name) ||
+                               !is_software_name(request->client_software_version)))
+        return KAFKA_INVALID_REQUEST;
+    if (names_cluster != (request->node_id != -1))
+        return KAFKA_INVALID_REQUEST;
+    if (names_cluster && (request->node_id != call->env->node_id ||
+                          !str_equal_text(request->cluster_id, metadata_cluster_id(call->env->metadata))))
+        return KAFKA_REBOOTSTRAP_REQUIRED;
+    return KAFKA_NONE;
 }
 
 /* Returns false if no version of the API can be served in this cluster. */
@@ -59,12 +78,12 @@ static void respond_versions(struct call *call, enum kafka_error error, const st
 void api_handle_api_versions(struct call *call)
 {
     const struct api_versions_request *request = call->request;
+    enum kafka_error error = check_versions_request(call);
     const struct api_row *rows;
     unsigned count;
 
-    if (call->version >= 3 && (!is_software_name(request->client_software_name) ||
-                               !is_software_name(request->client_software_version))) {
-        respond_versions(call, KAFKA_INVALID_REQUEST, NULL, 0);
+    if (error != KAFKA_NONE) {
+        respond_versions(call, error, NULL, 0);
         return;
     }
     rows = dispatch_rows(&count);

@@ -48,7 +48,7 @@ static const struct api_row rows[] = {
     {API_LIST_GROUPS, 0, 5, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_GROUP, api_handle_list_groups,
      .instead = ACL_DESCRIBE},
     {API_SASL_HANDSHAKE, 0, 1, API_ON_LOOP, 0, ACL_NOTHING, ACL_CLUSTER, api_handle_sasl_handshake},
-    {API_API_VERSIONS, 0, 4, API_ON_LOOP, 0, ACL_NOTHING, ACL_CLUSTER, api_handle_api_versions},
+    {API_API_VERSIONS, 0, 5, API_ON_LOOP, 0, ACL_NOTHING, ACL_CLUSTER, api_handle_api_versions},
     {API_CREATE_TOPICS, 0, 7, API_ON_CONTROL, API_FORWARDED, ACL_CREATE, ACL_TOPIC, api_handle_create_topics,
      .instead = ACL_CREATE},
     {API_DELETE_TOPICS, 0, 6, API_ON_CONTROL, API_FORWARDED, ACL_DELETE, ACL_TOPIC, api_handle_delete_topics,
@@ -63,7 +63,7 @@ static const struct api_row rows[] = {
     {API_END_TXN, 0, 5, API_ON_LOOP, 0, ACL_WRITE, ACL_TXN_ID, api_handle_end_txn},
     {API_WRITE_TXN_MARKERS, 1, 2, API_ON_WORKER, 0, ACL_CLUSTER_ACTION, ACL_CLUSTER,
      api_handle_write_txn_markers, .instead = ACL_ALTER},
-    {API_TXN_OFFSET_COMMIT, 0, 5, API_ON_LOOP, 0, ACL_WRITE, ACL_TXN_ID, api_handle_txn_offset_commit},
+    {API_TXN_OFFSET_COMMIT, 0, 6, API_ON_LOOP, 0, ACL_WRITE, ACL_TXN_ID, api_handle_txn_offset_commit},
     {API_DESCRIBE_ACLS, 0, 3, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_CLUSTER, api_handle_describe_acls},
     {API_CREATE_ACLS, 0, 3, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, api_handle_create_acls},
     {API_DELETE_ACLS, 0, 3, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, api_handle_delete_acls},
@@ -77,7 +77,7 @@ static const struct api_row rows[] = {
     {API_SASL_AUTHENTICATE, 0, 2, API_ON_LOOP, 0, ACL_NOTHING, ACL_CLUSTER, api_handle_sasl_authenticate},
     {API_CREATE_PARTITIONS, 0, 3, API_ON_CONTROL, API_FORWARDED, ACL_ALTER, ACL_TOPIC,
      api_handle_create_partitions},
-    {API_DELETE_GROUPS, 0, 2, API_ON_LOOP, 0, ACL_DELETE, ACL_GROUP, api_handle_delete_groups},
+    {API_DELETE_GROUPS, 0, 3, API_ON_LOOP, 0, ACL_DELETE, ACL_GROUP, api_handle_delete_groups},
     {API_ELECT_LEADERS, 0, 2, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, api_handle_elect_leaders},
     {API_INCREMENTAL_ALTER_CONFIGS, 0, 1, API_ON_CONTROL, API_CHECKED, ACL_ALTER_CONFIGS, ACL_TOPIC,
      api_handle_alter_configs},
@@ -141,6 +141,8 @@ static const struct api_row rows[] = {
      api_handle_alter_share_group_offsets},
     {API_DELETE_SHARE_GROUP_OFFSETS, 0, 0, API_ON_LOOP, 0, ACL_DELETE, ACL_GROUP,
      api_handle_delete_share_group_offsets},
+    {API_UNREGISTER_CONTROLLER, 0, 0, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER,
+     api_handle_unregister_controller},
 };
 
 bool dispatch_is_served(const struct api_row *row, const struct api_env *env)

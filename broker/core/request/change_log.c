@@ -21,6 +21,7 @@
 #include "msg/elect_leaders.h"
 #include "msg/remove_raft_voter.h"
 #include "msg/unregister_broker.h"
+#include "msg/unregister_controller.h"
 #include "msg/update_features.h"
 
 #include <stdio.h>
@@ -449,6 +450,11 @@ void change_log_response(const struct call *call, const void *response)
         log_node(call, "cluster.broker.unregistered",
                  ((const struct unregister_broker_request *)call->request)->broker_id,
                  ((const struct unregister_broker_response *)response)->error_code);
+        break;
+    case API_UNREGISTER_CONTROLLER:
+        log_node(call, "cluster.controller.unregistered",
+                 ((const struct unregister_controller_request *)call->request)->controller_id,
+                 ((const struct unregister_controller_response *)response)->error_code);
         break;
     case API_ADD_RAFT_VOTER:
         log_node(call, "cluster.voter.added",

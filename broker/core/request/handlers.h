@@ -68,6 +68,7 @@ void api_handle_share_group_state(struct call *call); /* the five requests to a 
 void api_handle_sync_group(struct call *call);
 void api_handle_txn_offset_commit(struct call *call);
 void api_handle_unregister_broker(struct call *call);
+void api_handle_unregister_controller(struct call *call);
 void api_handle_update_features(struct call *call);
 void api_handle_write_txn_markers(struct call *call);
 

@@ -151,3 +151,15 @@ enum kafka_error call_topic_by_id(const struct call *call, const struct metadata
         *ret = topic;
     return error;
 }
+
+struct str name_of_topic_id(const struct metadata_image *image, const struct uuid *id)
+{
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, id);
+
+    return topic == NULL ? str_null() : metadata_topic_name(topic);
+}
+
+enum kafka_error error_of_removed_topic(struct str name)
+{
+    return str_is_null(name) ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}

@@ -213,6 +213,7 @@ static bool refuse_txn_offsets(struct call *call, enum kafka_error error, void *
         struct txn_offset_commit_response_topic *result = &response->topics[i];
 
         result->name = topic->name;
+        result->topic_id = topic->topic_id;
         if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partitions_count))
             return false;
         for (int32_t k = 0; k < topic->partitions_count; k++)

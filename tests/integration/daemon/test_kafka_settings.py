@@ -1,17 +1,19 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Every broker setting of Kafka 4.3 and every variable of its images is obeyed, reported once, or refused.
+"""Every broker setting of the recorded Kafka and every variable of its images is obeyed, reported once, or refused.
 
 The tables in broker/docs/kafka-settings.md are built from the daemon's message for each name; --write updates them."""
 import glob, os, re, struct, subprocess, sys
 
 from tests.harness.admin import BROKER
 from tests.harness.batches import batch, raw_batches
+from tests.harness.kafka_release import MISSING, daemon, listed_differences, messages_about_unobeyed, names_of, recorded
 from tests.harness.messages import encode
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 
 PAGE = "broker/docs/kafka-settings.md"
-with open("tests/vectors/broker-settings.txt") as f:
-    KAFKA_4 = [line.strip() for line in f if not line.startswith("#")]
+RECORDED = names_of(recorded(), "broker setting")
+MISSING_KEYS = names_of({name: pair for name, pair in listed_differences(in_cluster=False).items() if pair[1] == MISSING}, "broker setting")
+KAFKA_4 = [key for key in RECORDED if key not in MISSING_KEYS]
 OTHERS = """
 advertised.host.name advertised.port auto.include.jmx.reporter broker.id.generation.enable control.plane.listener.name
 controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms host.name inter.broker.protocol.version
@@ -44,15 +46,6 @@ alter.config.policy.class.name client.quota.callback.class create.topic.policy.c
 principal.builder.class sasl.oauthbearer.jwt.validator.class ssl.engine.factory.class""".split()
 
 
-def daemon(*arguments, **variables):
-    return subprocess.run([os.path.join(BUILD, "penstockd"), *arguments], capture_output=True, text=True, timeout=60,
-                          env={**{k: v for k, v in os.environ.items() if k.endswith("SAN_OPTIONS")}, **variables})
-
-
-OPTIONS = dict(re.findall(r"^# ?([a-z0-9.]+)=(.*)$", daemon("--sample-config").stdout, re.M))
-OPTIONS.update({"broker.id": "1", "log.dir": "/data", "config.providers": ""})
-
-
 def verdict(name, lines):
     """Returns (level, reason) of the only message about a name that is not obeyed."""
     assert len(lines) == 1, "%s is reported %d times: %s" % (name, len(lines), lines)
@@ -62,13 +55,7 @@ def verdict(name, lines):
 
 
 def verdicts_of_settings(keys):
-    path = os.path.join(TMP, "all.properties")
-    with open(path, "w") as f:
-        f.writelines("%s=%s\n" % (key, OPTIONS.get(key, "other")) for key in keys)
-    said = daemon("--check-config", "-c", path).stderr.splitlines()
-    about = {key: [line for line in said if "%s:%d: " % (path, i + 1) in line] for i, key in enumerate(keys)}
-    return {key: verdict(key, lines) for key, lines in about.items()
-            if key not in OPTIONS or any(" has no effect: " in line for line in lines)}
+    return {key: verdict(key, lines) for key, lines in messages_about_unobeyed(keys).items()}
 
 
 def verdicts_of_variables(names):
@@ -102,8 +89,8 @@ def obeyed_variables_are_known():
 def every_name_has_the_verdict_that_the_manual_gives():
     verdicts = verdicts_of_settings(KAFKA_4)
     obeyed = [key for key in KAFKA_4 if key not in verdicts]
-    parts = {"obeyed": "Penstock supports %d of the %d broker settings of Kafka 4.3:\n\n%s\n"
-                       % (len(obeyed), len(KAFKA_4), ",\n".join("`%s`" % key for key in obeyed)),
+    parts = {"obeyed": "Penstock supports %d of the %d broker settings of Kafka %s:\n\n%s\n"
+                       % (len(obeyed), len(RECORDED), recorded()["release"], ",\n".join("`%s`" % key for key in obeyed)),
              "kafka": table(verdicts),
              "others": table(verdicts_of_settings(OTHERS)),
              "variables": table(verdicts_of_variables(OTHER_VARIABLES))}

@@ -1,5 +1,5 @@
-/* DescribeQuorum, UpdateFeatures and UnregisterBroker on a standalone broker, which acts as its own KRaft
- * controller. */
+/* DescribeQuorum, UpdateFeatures, UnregisterBroker and UnregisterController on a standalone broker, which
+ * acts as its own KRaft controller. */
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
@@ -8,6 +8,7 @@
 
 #include "msg/describe_quorum.h"
 #include "msg/unregister_broker.h"
+#include "msg/unregister_controller.h"
 #include "msg/update_features.h"
 
 /* ---- DescribeQuorum ---- */
@@ -187,4 +188,23 @@ void api_handle_unregister_broker(struct call *call)
     unregistration->op.done = respond_unregister_broker;
     unregistration->call = call;
     metadata_unregister_broker(call->env->metadata, request->broker_id, call->arena, &unregistration->op);
+}
+
+/* ---- UnregisterController ---- */
+
+/* A standalone broker is the only controller, so it refuses every id, with the errors that Kafka uses. */
+void api_handle_unregister_controller(struct call *call)
+{
+    const struct unregister_controller_request *request = call->request;
+
+    CALL_RESPONSE(unregister_controller_response, response);
+    if (request->controller_id == call->env->node_id) {
+        response.error_code = KAFKA_INVALID_REQUEST;
+        response.error_message = STR_LITERAL("Controller cannot unregister itself while it is active.");
+    } else {
+        response.error_code = KAFKA_CONTROLLER_ID_NOT_REGISTERED;
+        response.error_message = str_of(arena_printf(
+            call->arena, "Controller ID %d is not currently registered.", request->controller_id));
+    }
+    call_respond(call, &response);
 }

@@ -144,11 +144,14 @@ static void delete_share_groups(struct groups_deletion *deletion)
 static void share_group_deleted(struct share_change_run *run, enum kafka_error error)
 {
     struct groups_deletion *deletion = CONTAINER_OF(run, struct groups_deletion, run);
+    struct delete_groups_response_deletable_group_result *result =
+        &deletion->response.results[deletion->index++];
 
-    if (error == KAFKA_POLICY_VIOLATION)
-        deletion->response.results[deletion->index].refusal =
-            str_of(queue_guard_progress_refusal(run->change.group_id, run->arena));
-    deletion->response.results[deletion->index++].error_code = error;
+    result->error_code = error;
+    if (error == KAFKA_POLICY_VIOLATION) {
+        result->error_message = str_of(queue_guard_progress_refusal(run->change.group_id, run->arena));
+        result->refusal = result->error_message; /* each version has only one of the two fields */
+    }
     delete_share_groups(deletion);
 }
 

@@ -17,20 +17,6 @@
 
 #define VERSION_OF_TOPIC_IDS 10 /* of OffsetCommit and OffsetFetch */
 
-/* Returns a name that lives as long as the image, or null for an unknown id. */
-static struct str name_of_offset_topic(const struct metadata_image *image, const struct uuid *id)
-{
-    const struct metadata_topic *topic = metadata_topic_find_by_id(image, id);
-
-    return topic == NULL ? str_null() : metadata_topic_name(topic);
-}
-
-/* Returns the error of a topic that call_sort_topics has not allowed. */
-static enum kafka_error error_of_removed_topic(struct str name)
-{
-    return str_is_null(name) ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_TOPIC_AUTHORIZATION_FAILED;
-}
-
 /* ---- OffsetCommit ---- */
 
 /* Adds the request's next topic, with the error on each partition. Returns false if memory runs out. */
@@ -137,7 +123,7 @@ static bool name_commit_topics(struct call *call)
     if (image == NULL)
         return false;
     for (int32_t i = 0; i < request->topics_count; i++)
-        request->topics[i].name = name_of_offset_topic(image, &request->topics[i].topic_id);
+        request->topics[i].name = name_of_topic_id(image, &request->topics[i].topic_id);
     return true;
 }
 
@@ -428,7 +414,7 @@ static bool name_wanted_topics(struct call *call, wanted_group *groups, int32_t 
         return false;
     for (int32_t i = 0; i < count; i++)
         for (int32_t k = 0; k < groups[i].topics_count; k++)
-            groups[i].topics[k].name = name_of_offset_topic(image, &groups[i].topics[k].topic_id);
+            groups[i].topics[k].name = name_of_topic_id(image, &groups[i].topics[k].topic_id);
     return true;
 }
 

@@ -25,6 +25,7 @@
 #define VERSION_OF_LOADING   2 /* older clients fail on COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296) */
 #define VERSION_OF_ABORTABLE 4
 #define VERSION_OF_ADDING    5 /* from this version on, the broker adds the partition */
+#define VERSION_OF_TOPIC_IDS 6 /* its clients also understand the errors of OffsetCommit 9 (KIP-1319) */
 
 typedef struct txn_offset_commit_response_topic topic_result;
 
@@ -63,6 +64,7 @@ static bool fill_response(const struct txn_commit *commit, enum kafka_error erro
             continue;
         ret->topics_count++;
         topic->name = request->topics[i].name;
+        topic->topic_id = request->topics[i].topic_id;
         if (!MESSAGE_ARRAY(call->arena, topic->partitions, count))
             return false;
         for (int32_t k = 0; k < count; k++) {
@@ -70,7 +72,7 @@ static bool fill_response(const struct txn_commit *commit, enum kafka_error erro
 
             topic->partitions[k].partition_index = index;
             if (i >= commit->allowed)
-                topic->partitions[k].error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+                topic->partitions[k].error_code = error_of_removed_topic(topic->name);
             else if (metadata_has_partition(image, topic->name, index))
                 topic->partitions[k].error_code = error;
             else
@@ -87,7 +89,7 @@ static void refuse_txn_commit(const struct txn_commit *commit, enum kafka_error 
 
     if (error == KAFKA_PRODUCER_FENCED)
         error = KAFKA_INVALID_PRODUCER_EPOCH;
-    if (error == KAFKA_STALE_MEMBER_EPOCH)
+    if (error == KAFKA_STALE_MEMBER_EPOCH && call->version < VERSION_OF_TOPIC_IDS)
         error = KAFKA_ILLEGAL_GENERATION;
     if (error == KAFKA_NETWORK_EXCEPTION) /* spares the client a FindCoordinator request */
         error = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
@@ -132,7 +134,7 @@ static void commit_sent(struct shard_request *request, enum kafka_error error)
 }
 
 /* Converts the request to the OffsetCommit form that the group coordinator takes, without the unauthorized
- * topics. */
+ * topics and the unknown topic ids. */
 static bool translate(struct txn_commit *commit)
 {
     struct call *call = commit->call;
@@ -150,6 +152,7 @@ static bool translate(struct txn_commit *commit)
         int32_t count = from->topics[i].partitions_count;
 
         to->topics[i].name = from->topics[i].name;
+        to->topics[i].topic_id = from->topics[i].topic_id;
         if (!MESSAGE_ARRAY(call->arena, to->topics[i].partitions, count))
             return false;
         for (int32_t k = 0; k < count; k++) {
@@ -292,6 +295,8 @@ void api_handle_txn_offset_commit(struct call *call)
         refuse_request(call, refusal);
         return;
     }
+    for (int32_t i = 0; call->version >= VERSION_OF_TOPIC_IDS && i < request->topics_count; i++)
+        request->topics[i].name = name_of_topic_id(image, &request->topics[i].topic_id);
     commit->allowed =
         call_sort_topics(call, ACL_READ, request->topics, request->topics_count, sizeof *request->topics);
     commit->partition = coordinator_partition_of(call->env->groups, request->group_id);

@@ -193,8 +193,8 @@ static enum kafka_error find_committing_group(struct shard *shard, const struct 
         error = (*ret)->protocol->check_commit(shard, *ret, &caller);
         return error != KAFKA_NONE ? error : check_partitions(shard, *ret, &caller, commit);
     }
-    if (caller.generation >= 0)
-        return version >= 9 ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_ILLEGAL_GENERATION;
+    if (caller.generation >= 0) /* TxnOffsetCommit 6 and OffsetCommit 9 introduced the more exact error */
+        return version >= (transactional ? 6 : 9) ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_ILLEGAL_GENERATION;
     *ret = group_get(shard, commit->group_id); /* a group that only commits offsets */
     return *ret == NULL ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_NONE;
 }
