@@ -6,8 +6,8 @@
 
 #include "msg/streams_group_describe.h"
 
-/* Tests each topic of the topology in a StreamsGroupHeartbeat request or in a described group. Returns false
- * at the first one that is not accepted. */
+/* Tests each topic of the topology in a StreamsGroupHeartbeat request, or of the topology of a described
+ * group. Returns false at the first one that is not accepted. */
 bool streams_topics_accepted(const struct message_schema *schema, const void *message,
                              bool (*accepts)(void *arg, struct str topic), void *arg);
 

@@ -7,7 +7,7 @@ from contextlib import closing, contextmanager
 
 from tests.clients import comparisons
 from tests.clients.applications import SECONDS, Counting
-from tests.clients.install import HERE, INSTALL
+from tests.clients.install import HERE, INSTALL, java
 from tests.clients.kafka import Kafka
 from tests.cluster.combined import CombinedCluster, signal_node, wait_for_replicas
 from tests.cluster.nodes import eventually, free_ports
@@ -21,7 +21,7 @@ from tests.harness.recorded_requests import differences
 from tests.harness.streams_protocol import NO_DELAYS, Member, StreamsClient, internal_topic, key_values, settle, subtopology, task_set, topology
 from tests.harness.teams import SECURITY, grant
 
-GROUP_ID_NOT_FOUND, STALE_MEMBER_EPOCH = 69, 113
+GROUP_ID_NOT_FOUND, UNRELEASED_INSTANCE_ID, STALE_MEMBER_EPOCH = 69, 111, 113
 NEW_PROTOCOL = "group.protocol=streams"
 CHANGELOG, REPARTITION = "counts-counts-changelog", "counts-digits-repartition"
 SETTINGS = ["group.streams.num.standby.replicas=1", "group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500",
@@ -82,9 +82,41 @@ def count_on_one_node(suite):
     broker.stop()
 
 
+def restart_static_instance(suite):
+    def members():
+        return {one["instanceId"]: one for one in describe()["members"]}
+
+    def describe():
+        return client.streams_describe("counts", 1, includeTopologyDescription=1)
+
+    def tasks(found):
+        return {instance: task_set(one["assignment"]["activeTasks"]) for instance, one in found.items()}
+
+    broker = suite.broker("static", [*SETTINGS, *NO_TIMERS]).start()
+    client = StreamsClient(broker.port, SECONDS)
+    client.find_coordinator("counts")
+    with Counting(suite, "127.0.0.1:%d" % broker.port, "exactly_once_v2", [NEW_PROTOCOL]) as counting:
+        first, _ = counting.add_instance("group.instance.id=one"), counting.add_instance("group.instance.id=two")
+        await_stable(counting, describe, 2)
+        counting.send_and_wait("counts of two static instances")
+        before = members()
+        counting.end(first, signal.SIGTERM)
+        assert members()["one-1"]["memberEpoch"] == -2 and tasks(members()) == tasks(before), members()
+        counting.add_instance("group.instance.id=one")
+        counting.send_and_wait("counts after one has restarted")
+        await_stable(counting, describe, 2)
+        assert members()["one-1"]["memberId"] != before["one-1"]["memberId"] and tasks(members()) == tasks(before), members()
+        counting.wait_for(lambda: describe()["topologyDescription"], "the description of the topology")
+        printed = suite.output(java("org.apache.kafka.tools.streams.StreamsGroupCommand", "--bootstrap-server", counting.servers,
+                                    "--describe", "--group", "counts", "--topology")).decode()
+        assert all(words in printed for words in ("(topics: [numbers])", "(stores: [counts])", "(topic: counts)")), printed
+    broker.stop()
+
+
 def single_node(suite):
     INSTALL["java"]()
     suite.test("exact counts with standbys and ACLs, while an instance is killed", count_on_one_node, suite)
+    suite.test("a static instance restarts with its tasks, and Kafka's tool prints the topology", restart_static_instance, suite)
 
 
 # ---- a cluster ----
@@ -131,7 +163,7 @@ def count_in_cluster(suite, nodes):
         node.start()
 
     with Counting(suite, nodes.bootstrap(), "exactly_once_v2", as_alice(nodes.brokers[1])) as counting:
-        first, _ = counting.add_instance(), counting.add_instance("num.stream.threads=2")
+        first, _ = counting.add_instance(), counting.add_instance("num.stream.threads=2", "group.instance.id=static")
         permit_internal_topics(counting, routes.to(1), describe)
         await_stable(counting, describe, 3)
         counting.send_and_wait("the first counts")
@@ -154,12 +186,12 @@ def cluster(suite):
 
 # ---- groups in every state ----
 
-def new_member(client, group, name, source="two"):
+def new_member(client, group, name, source="two", **more):
     """Kafka refuses a member with an endpoint while the source is missing."""
     repartition, changelog = group + "-by-repartition", internal_topic(group + "-sum-changelog", configs={"cleanup.policy": "compact"})
     parts = subtopology("0", [source], sinks=[repartition]), subtopology("1", [], [changelog], repartitions=[repartition], copartitioned=[([], [0])])
     return Member(client, group, name, topology(*parts, epoch=2), rebalanceTimeoutMs=3600000, rackId="east",
-                  userEndpoint={"host": name, "port": 40000} if source == "two" else None, clientTags=key_values({"zone": name}))
+                  userEndpoint={"host": name, "port": 40000} if source == "two" else None, clientTags=key_values({"zone": name}), **more)
 
 
 def commit(member, epoch=None):
@@ -219,6 +251,11 @@ def is_unconfigured(path, before, after):
     return ".topology." in path and path.endswith(".partitions") and 0 in (before, after)
 
 
+def is_not_stored(path, before, after):
+    """Neither broker writes the offsets that members report to its log."""
+    return ".taskOffsets" in path or ".taskEndOffsets" in path
+
+
 class StoredGroups:
     """One broker leaves these groups behind, and their members continue with the other broker."""
 
@@ -234,6 +271,11 @@ class StoredGroups:
         assert self.alone.beat(rackId="west")["memberEpoch"] > self.tasks_epoch
         self.waiting = new_member(client, prefix + "waiting", "first", prefix + "late")
         self.waiting.beat()
+        self.static = [new_member(client, prefix + "static", name, instanceId=name) for name in ("first", "second")]
+        settle(*self.static)
+        assert self.static[0].stop()["errorCode"] == 0
+        assert new_member(client, prefix + "static", "replaced", instanceId="first", processId="process-first").beat()["errorCode"] == 0
+        assert self.static[1].stop()["errorCode"] == 0
         for name in "empty", "deleted", "deleted-later":
             working_member(client, prefix + name).leave()
         assert client.delete_group(prefix + "deleted") == 0
@@ -245,6 +287,9 @@ class StoredGroups:
             epoch, response = member.epoch, member.beat()
             assert (response["errorCode"], response["memberEpoch"], response["activeTasks"]) == (0, epoch, None), (member.group, epoch, response)
         assert (commit(self.alone, self.tasks_epoch), commit(self.alone, self.tasks_epoch - 1)) == (0, STALE_MEMBER_EPOCH)
+        assert new_member(client, self.prefix + "static", "third", instanceId="first").beat()["errorCode"] == UNRELEASED_INSTANCE_ID
+        successor = new_member(client, self.prefix + "static", "successor", instanceId="second")
+        assert successor.beat()["errorCode"] == 0 and successor.active == self.static[1].active
         settle(*self.moving)
         assert [len(member.active) for member in self.moving] == [2, 2]
         admin.create(client, self.prefix + "late")
@@ -270,7 +315,7 @@ def interchange(suite):
         end()
         with closing(StreamsClient(successor.start().port, SECONDS)) as client:
             client.streams_describe("counts")  # waits until the groups are loaded
-            changed = [found for found in differences(before, all_groups(client)) if not is_unconfigured(*found)]
+            changed = [found for found in differences(before, all_groups(client)) if not is_unconfigured(*found) and not is_not_stored(*found)]
             assert not changed, changed
             groups.carry_on(client)
             counting.send_and_wait("counts with the other broker")

@@ -6,6 +6,7 @@ from tests.harness.messages import ask
 from tests.harness.penstock import wait_for
 
 STALE_TOPOLOGY, MISSING_SOURCE_TOPICS, INCORRECTLY_PARTITIONED, MISSING_INTERNAL_TOPICS, SHUTDOWN_APPLICATION, ASSIGNMENT_DELAYED = range(6)
+MISSING_CLIENT_TAGS = 6
 ROLES = ("activeTasks", "standbyTasks", "warmupTasks")
 NO_DELAYS = ["group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0"]
 
@@ -47,14 +48,14 @@ def statuses(response):
 
 
 class StreamsClient(ConsumerClient):
-    def streams_beat(self, group, member, epoch, **fields):
+    def streams_beat(self, group, member, epoch, version=0, **fields):
         request = dict(groupId=group, memberId=member, memberEpoch=epoch) | fields
-        return self.group_call("StreamsGroupHeartbeat", 0, request, lambda response: (response["errorCode"], response))[1]
+        return self.group_call("StreamsGroupHeartbeat", version, request, lambda response: (response["errorCode"], response))[1]
 
-    def streams_describe(self, group, **fields):
+    def streams_describe(self, group, version=0, **fields):
         """Returns the one described group, with its members in the order of their ids."""
         def described():
-            found, = ask(self, "StreamsGroupDescribe", 0, dict(groupIds=[group], **fields))["groups"]
+            found, = ask(self, "StreamsGroupDescribe", version, dict(groupIds=[group], **fields))["groups"]
             found["members"].sort(key=lambda member: member["memberId"])
             return found["errorCode"], found
         return self.when_loaded(described)[1]
@@ -72,7 +73,8 @@ class Member:
     def beat(self, **more):
         if self.epoch == 0:
             self.active, self.standby, more = set(), set(), self.joining | more
-        owned = dict(activeTasks=task_list(self.active), standbyTasks=task_list(self.standby), warmupTasks=[])
+        owned = dict(activeTasks=task_list(self.active), standbyTasks=task_list(self.standby), warmupTasks=[],
+                     instanceId=self.joining.get("instanceId"))
         response = self.client.streams_beat(self.group, self.id, self.epoch, **owned | more)
         if response["errorCode"] == 0:
             self.epoch, self.status = response["memberEpoch"], statuses(response)
@@ -83,6 +85,10 @@ class Member:
     def leave(self, **more):
         self.epoch, self.active, self.standby = 0, set(), set()
         return self.client.streams_beat(self.group, self.id, -1, **more)
+
+    def stop(self):
+        """Leaves as a static member does for a restart."""
+        return self.client.streams_beat(self.group, self.id, -2, instanceId=self.joining["instanceId"])
 
 
 def settle(*members):

@@ -78,6 +78,7 @@ heartbeat_request *stream_request(const struct stream_thread *thread)
     message_init(&streams_group_heartbeat_request_schema, &request);
     request.group_id = STR_LITERAL("g");
     request.member_id = str_of(thread->id);
+    request.instance_id = str_of(thread->instance);
     request.member_epoch = thread->epoch;
     request.endpoint_information_epoch = thread->endpoint_epoch;
     request.active_tasks = tasks_of_mask(thread->active, &active);
@@ -146,8 +147,8 @@ static void obey_streams_response(struct stream_thread *thread, const heartbeat_
 enum kafka_error stream_send(struct stream_thread *thread, const heartbeat_request *request)
 {
     const struct metadata_image *image = thread->fixture->shard->image;
-    struct fixture_call *call =
-        fixture_run(thread->fixture, streams_heartbeat, request, 0, &streams_group_heartbeat_response_schema);
+    struct fixture_call *call = fixture_run(thread->fixture, streams_heartbeat, request, thread->version,
+                                            &streams_group_heartbeat_response_schema);
     const heartbeat_response *response = call->response;
     enum kafka_error error = call->error;
 
@@ -157,8 +158,7 @@ enum kafka_error stream_send(struct stream_thread *thread, const heartbeat_reque
         error = response->error_code;
     if (error == KAFKA_NONE && !thread->is_deaf)
         obey_streams_response(thread, response);
-    if (request->member_epoch == -1 || error == KAFKA_UNKNOWN_MEMBER_ID ||
-        error == KAFKA_FENCED_MEMBER_EPOCH) {
+    if (request->member_epoch < 0 || error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_FENCED_MEMBER_EPOCH) {
         thread->epoch = 0;
         thread->active = thread->standby = 0;
     }
@@ -174,6 +174,12 @@ enum kafka_error stream_beat(struct stream_thread *thread)
 enum kafka_error stream_leave(struct stream_thread *thread)
 {
     thread->epoch = -1;
+    return stream_beat(thread);
+}
+
+enum kafka_error stream_stop(struct stream_thread *thread)
+{
+    thread->epoch = -2;
     return stream_beat(thread);
 }
 

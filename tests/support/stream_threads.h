@@ -17,10 +17,12 @@ void stream_fixture_init(struct group_fixture *fixture);
 struct stream_thread {
     struct group_fixture *fixture;
     const char *id;
-    const char *process; /* NULL: its id */
-    uint16_t port;       /* of its endpoint; 0: none */
-    bool holds_on;       /* keeps the tasks that it has */
-    bool is_deaf;        /* its responses are lost */
+    const char *instance; /* NULL: it is not static */
+    int16_t version;      /* of its heartbeats */
+    const char *process;  /* NULL: its id */
+    uint16_t port;        /* of its endpoint; 0: none */
+    bool holds_on;        /* keeps the tasks that it has */
+    bool is_deaf;         /* its responses are lost */
 
     int32_t epoch;
     int32_t endpoint_epoch;
@@ -41,6 +43,7 @@ enum kafka_error stream_send(struct stream_thread *thread,
                              const struct streams_group_heartbeat_request *request);
 enum kafka_error stream_beat(struct stream_thread *thread);
 enum kafka_error stream_leave(struct stream_thread *thread);
+enum kafka_error stream_stop(struct stream_thread *thread); /* leaves for a restart */
 /* Sends heartbeats for all threads in turn until a round writes nothing. */
 void streams_settle(struct stream_thread *threads, size_t count);
 

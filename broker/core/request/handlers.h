@@ -15,6 +15,7 @@ void api_handle_api_versions(struct call *call);
 void api_handle_consumer_group_describe(struct call *call);
 void api_handle_streams_group_heartbeat(struct call *call);
 void api_handle_streams_group_describe(struct call *call);
+void api_handle_streams_group_topology_description_update(struct call *call);
 void api_handle_consumer_group_heartbeat(struct call *call);
 void api_handle_create_acls(struct call *call);
 void api_handle_create_partitions(struct call *call);

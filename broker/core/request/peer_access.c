@@ -214,8 +214,8 @@ bool may_see_streams_group(const struct api_env *api, const struct principal *us
 {
     const struct peer_access access = {.api = api, .user = user};
 
-    return api->authorizer == NULL ||
-           streams_topics_accepted(&streams_group_describe_response_described_group_schema, group,
+    return api->authorizer == NULL || group->topology == NULL ||
+           streams_topics_accepted(&streams_group_describe_response_topology_schema, group->topology,
                                    has_permission_on, &(struct permission){&access, ACL_DESCRIBE, ACL_TOPIC});
 }
 
@@ -228,6 +228,7 @@ static void refuse_hidden_streams_groups(const struct peer_access *access,
         response->groups[i].error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
         response->groups[i].members_count = 0;
         response->groups[i].topology = NULL;
+        response->groups[i].topology_description = NULL;
     }
 }
 

@@ -1,4 +1,5 @@
-/* StreamsGroupHeartbeat, StreamsGroupDescribe: groups that use the streams protocol (KIP-1071). */
+/* StreamsGroupHeartbeat, StreamsGroupTopologyDescriptionUpdate, StreamsGroupDescribe: groups that use the
+ * streams protocol (KIP-1071). */
 #include "broker/core/api/group/group_feature.h"
 #include "broker/core/api/group/streams_creation.h"
 #include "broker/core/group/streams/streams.h"
@@ -9,6 +10,7 @@
 #include "protocol/groups/streams_tasks.h"
 
 #include "msg/streams_group_describe.h"
+#include "msg/streams_group_topology_description_update.h"
 
 #define STATUS_STALE_TOPOLOGY 0
 
@@ -153,6 +155,26 @@ void api_handle_streams_group_heartbeat(struct call *call)
         send_streams_heartbeat(call);
 }
 
+/* ---- StreamsGroupTopologyDescriptionUpdate ---- */
+
+static void refuse_topology_description(struct call *call, enum kafka_error error)
+{
+    CALL_RESPONSE(streams_group_topology_description_update_response, response);
+    response.error_code = error;
+    call_respond(call, &response);
+}
+
+void api_handle_streams_group_topology_description_update(struct call *call)
+{
+    const struct streams_group_topology_description_update_request *request = call->request;
+    enum kafka_error error = call_check_feature(call, STREAMS_FEATURE);
+
+    if (error == KAFKA_NONE)
+        group_call(call, request->group_id, streams_update_description, refuse_topology_description);
+    else
+        refuse_topology_description(call, error);
+}
+
 /* ---- StreamsGroupDescribe ---- */
 
 typedef struct streams_group_describe_response_described_group described_streams_group;
@@ -171,7 +193,8 @@ static void streams_describe_prepare(struct call_series *series)
 {
     const struct streams_group_describe_request *request = series->call->request;
 
-    series->request.run = streams_describe;
+    series->request.run =
+        request->include_topology_description ? streams_describe_with_description : streams_describe;
     series->request.body = &request->group_ids[series->index];
     series->id = request->group_ids[series->index];
 }

@@ -49,6 +49,10 @@ enum pst_status member_details_update(member_details *details,
                                       const struct streams_group_heartbeat_request *heartbeat,
                                       struct arena *arena)
 {
+    if (heartbeat->member_epoch == 0)
+        details->user_endpoint = NULL;
+    if (!str_is_null(heartbeat->instance_id))
+        details->instance_id = heartbeat->instance_id;
     if (!str_is_null(heartbeat->rack_id))
         details->rack_id = heartbeat->rack_id;
     if (!str_is_null(heartbeat->process_id))
@@ -67,9 +71,11 @@ enum pst_status member_details_update(member_details *details,
     return heartbeat->client_tags_count < 0 ? PST_OK : update_member_tags(details, heartbeat, arena);
 }
 
-static bool member_endpoints_equal(const member_endpoint *a, const member_endpoint *b)
+bool member_details_equal_endpoints(const member_details *a, const member_details *b)
 {
-    return a == b || (a != NULL && b != NULL && a->port == b->port && str_equal(a->host, b->host));
+    const member_endpoint *x = a->user_endpoint, *y = b->user_endpoint;
+
+    return x == y || (x != NULL && y != NULL && x->port == y->port && str_equal(x->host, y->host));
 }
 
 static bool member_tags_equal(const member_tag *a, const member_tag *b, int32_t count)
@@ -80,15 +86,25 @@ static bool member_tags_equal(const member_tag *a, const member_tag *b, int32_t 
     return true;
 }
 
+bool member_details_assign_alike(const member_details *a, const member_details *b)
+{
+    return str_equal(a->process_id, b->process_id) && str_equal(a->rack_id, b->rack_id) &&
+           a->topology_epoch == b->topology_epoch && a->client_tags_count == b->client_tags_count &&
+           member_tags_equal(a->client_tags, b->client_tags, a->client_tags_count);
+}
+
 bool member_details_equal(const member_details *a, const member_details *b)
 {
-    return str_equal(a->instance_id, b->instance_id) && str_equal(a->rack_id, b->rack_id) &&
-           str_equal(a->client_id, b->client_id) && str_equal(a->client_host, b->client_host) &&
-           str_equal(a->process_id, b->process_id) && a->rebalance_timeout_ms == b->rebalance_timeout_ms &&
-           a->topology_epoch == b->topology_epoch &&
-           member_endpoints_equal(a->user_endpoint, b->user_endpoint) &&
-           a->client_tags_count == b->client_tags_count &&
-           member_tags_equal(a->client_tags, b->client_tags, a->client_tags_count);
+    return member_details_assign_alike(a, b) && member_details_equal_endpoints(a, b) &&
+           str_equal(a->instance_id, b->instance_id) && str_equal(a->client_id, b->client_id) &&
+           str_equal(a->client_host, b->client_host) && a->rebalance_timeout_ms == b->rebalance_timeout_ms;
+}
+
+bool member_details_have_tag(const member_details *details, struct str key)
+{
+    return details->client_tags_count > 0 &&
+           bsearch(&(member_tag){.key = key}, details->client_tags, (size_t)details->client_tags_count,
+                   sizeof(member_tag), compare_member_tags) != NULL;
 }
 
 size_t member_details_bytes(const member_details *details)
@@ -137,5 +153,6 @@ member_details *member_details_copy(const member_details *details)
         move_into_block(&block->tags[i].key, &end);
         move_into_block(&block->tags[i].value, &end);
     }
+    qsort(block->tags, (size_t)details->client_tags_count, sizeof *block->tags, compare_member_tags);
     return &block->details;
 }

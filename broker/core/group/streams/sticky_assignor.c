@@ -37,9 +37,17 @@ struct former_standby {
     struct former_standby *next;
 };
 
+/* A thread that reports an offset for a task. */
+struct state_copy {
+    struct stream_thread *thread;
+    int64_t offset;
+    struct state_copy *next;
+};
+
 struct placed_task {
     struct stream_thread *former_owner;
     struct former_standby *former_standbys;
+    struct state_copy *state_copies;
     struct stream_thread **holders; /* the owner, then the standbys */
     uint32_t holder_count;
     uint32_t copies; /* the holders that it needs in the end */
@@ -181,6 +189,26 @@ static bool note_former_tasks(struct sticky_plan *plan, struct stream_thread *th
     return true;
 }
 
+static bool note_state_copies(struct sticky_plan *plan, struct stream_thread *thread)
+{
+    const struct task_offsets *offsets = &thread->member->offsets;
+    struct state_copy *links = arena_array(plan->arena, (size_t)offsets->count, sizeof *links);
+
+    if (links == NULL)
+        return false;
+    for (int32_t i = 0; i < offsets->count; i++) {
+        const task_offset *one = &offsets->items[i];
+        struct placed_task *task =
+            find_placed_task(plan, &(struct streams_task){one->subtopology_id, one->partition, 0});
+
+        if (task != NULL) {
+            links[i] = (struct state_copy){thread, one->offset, task->state_copies};
+            task->state_copies = &links[i];
+        }
+    }
+    return true;
+}
+
 /* ---- keeping tasks where their state is ---- */
 
 static bool needs_holder(const struct sticky_plan *plan, const struct placed_task *task)
@@ -205,11 +233,17 @@ static void add_task_holder(struct placed_task *task, struct stream_thread *thre
     thread->process->marked = task;
 }
 
+static bool may_take_within_quota(const struct sticky_plan *plan, const struct placed_task *task,
+                                  const struct stream_thread *thread)
+{
+    return thread->process->marked != task && thread->load < plan->quota + (plan->extras > 0);
+}
+
 /* `thread` may be NULL. */
 static void offer_within_quota(struct sticky_plan *plan, struct placed_task *task,
                                struct stream_thread *thread)
 {
-    if (thread == NULL || thread->process->marked == task || thread->load >= plan->quota + (plan->extras > 0))
+    if (thread == NULL || !may_take_within_quota(plan, task, thread))
         return;
     plan->extras -= thread->load == plan->quota;
     add_task_holder(task, thread);
@@ -244,6 +278,25 @@ static void keep_tasks_with(struct sticky_plan *plan, uint32_t holders,
             mark_holders(task);
             offer_within_quota(plan, task, candidate(task));
         }
+    }
+}
+
+/* Offers each task that still needs a holder to the thread that has the least to restore. */
+static void keep_tasks_with_their_state(struct sticky_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->task_count; i++) {
+        struct placed_task *task = &plan->tasks[plan->by_partition[i]];
+        const struct state_copy *best = NULL;
+
+        if (!needs_holder(plan, task))
+            continue;
+        mark_holders(task);
+        for (const struct state_copy *copy = task->state_copies; copy != NULL; copy = copy->next)
+            if (may_take_within_quota(plan, task, copy->thread) &&
+                (best == NULL || copy->offset > best->offset))
+                best = copy;
+        if (best != NULL)
+            offer_within_quota(plan, task, best->thread);
     }
 }
 
@@ -330,6 +383,8 @@ static void run_placing_round(struct sticky_plan *plan, size_t total)
     /* One copy of each task at a time: a new process cannot take over two standbys of the same task. */
     for (uint32_t holders = 1; holders <= (plan->places_standbys ? plan->standbys : 1); holders++)
         keep_tasks_with(plan, holders, least_loaded_former_standby);
+    for (uint32_t copy = 0; copy < (plan->places_standbys ? plan->standbys : 1); copy++)
+        keep_tasks_with_their_state(plan);
     for (uint32_t i = 0; i < plan->thread_count; i++)
         queue_stream_thread(plan, &plan->threads[i]);
     for (uint32_t i = 0; i < plan->process_count; i++)
@@ -389,7 +444,7 @@ enum pst_status sticky_assign(const struct topology *topology, struct sticky_mem
         !order_tasks_by_partition(&plan))
         return PST_FULL;
     for (uint32_t i = 0; i < member_count; i++)
-        if (!note_former_tasks(&plan, &plan.threads[i]))
+        if (!note_former_tasks(&plan, &plan.threads[i]) || !note_state_copies(&plan, &plan.threads[i]))
             return PST_FULL;
     run_placing_round(&plan, plan.task_count);
     if (plan.copies > plan.task_count) {

@@ -54,6 +54,14 @@ static bool is_streams_group_subscribed(const struct group *group, struct str to
     return !is_streams_group_empty(group) && subtopology_reading(group->streams, topic) != NULL;
 }
 
+const struct metadata_configs *streams_own_settings(const struct shard *shard,
+                                                    const struct streams_group *streams)
+{
+    return shard->image == NULL
+               ? NULL
+               : metadata_configs_find(shard->image, METADATA_RESOURCE_GROUP, group_id(streams->group));
+}
+
 int32_t streams_setting(const struct shard *shard, const struct streams_group *streams, enum config_id which)
 {
     return group_config_get(which, group_id(streams->group), shard->image, shard->env->options);
@@ -122,6 +130,12 @@ void streams_expel(struct shard *shard, struct streams_member *member)
     streams_member_remove(shard, member);
     group_next_epoch(streams->group, &streams->epochs);
     streams_write_group(shard, streams);
+    if (streams->member_count > 0)
+        return;
+    /* An empty group needs no assignment, so its next member does not wait for the assignment interval. */
+    streams->epochs.assignment = streams->epochs.group;
+    streams->epochs.assignment_ms = 0;
+    streams_write_assignment(shard, streams);
 }
 
 static void streams_session_expired(struct shard *shard, struct shard_timer *timer)
@@ -215,7 +229,7 @@ static void streams_group_loaded(struct shard *shard, struct group *group)
         streams->target_task_count += member_tasks_count(&member->target);
         member->needs_endpoints = true;
         streams_start_session(shard, member);
-        if (member->state == STREAMS_UNREVOKED)
+        if (member->state == STREAMS_UNREVOKED && member->epoch != STREAMS_EPOCH_LEFT_STATIC)
             shard_timer_start(shard, &member->rebalance, member->details->rebalance_timeout_ms);
     }
 }

@@ -25,8 +25,13 @@ struct streams_heartbeat_result {
 /* Body: struct streams_group_heartbeat_request. Responds with a struct streams_heartbeat_result, also for
  * errors that the request causes. */
 void streams_heartbeat(struct shard *shard, struct shard_request *request);
-/* Body: the group's id, a struct str. Responds with a streams_group_describe_response_described_group. */
+/* Body: the group's id, a struct str. Responds with a streams_group_describe_response_described_group. The
+ * second function adds the topology's description, or fails with TOPIC_AUTHORIZATION_FAILED if the principal
+ * may not see the topics that only the description names. */
 void streams_describe(struct shard *shard, struct shard_request *request);
+void streams_describe_with_description(struct shard *shard, struct shard_request *request);
+/* Serves StreamsGroupTopologyDescriptionUpdate. */
+void streams_update_description(struct shard *shard, struct shard_request *request);
 
 /* Replays a RECORD_STREAMS_* record. `key` is positioned after the record type. */
 MUST_CHECK enum pst_status streams_replay(struct shard *shard, enum group_record type,

@@ -2,6 +2,31 @@
 #include "broker/core/group/streams/sticky_assignor.h"
 #include "broker/core/group/streams/streams_internal.h"
 
+/* Returns true if the tags have changed. They are kept in the form that Kafka writes to the group's record.
+ */
+static bool update_required_tags(struct shard *shard, struct streams_group *streams)
+{
+    struct str own =
+        config_own_value(GROUP_STREAMS_RACK_AWARE_ASSIGNMENT_TAGS, streams_own_settings(shard, streams));
+    struct str list =
+        str_is_null(own) ? str_of(shard->env->options->group_streams_rack_aware_assignment_tags) : own;
+    struct str tag, joined = str_null();
+    char *text = list.length == 0 ? NULL : arena_alloc(shard->scratch, list.length);
+
+    while (text != NULL && str_next_item(&list, &tag)) {
+        if (tag.length == 0)
+            continue;
+        if (joined.length > 0)
+            text[joined.length++] = ',';
+        memcpy(text + joined.length, tag.at, tag.length);
+        joined = (struct str){text, joined.length + tag.length};
+    }
+    if (str_equal(joined, streams->required_tags))
+        return false;
+    streams_group_set_text(shard, streams, &streams->required_tags, joined);
+    return true;
+}
+
 void streams_update_epoch(struct shard *shard, struct streams_group *streams, bool changed)
 {
     const struct topology *topology = streams->topology;
@@ -11,6 +36,7 @@ void streams_update_epoch(struct shard *shard, struct streams_group *streams, bo
     streams_group_configure(shard, streams);
     validated_epoch = topology->status == TOPOLOGY_READY ? topology->record.epoch : -1;
     changed |= validated_epoch != streams->validated_epoch || standby_replicas != streams->standby_replicas;
+    changed |= update_required_tags(shard, streams);
     streams->validated_epoch = validated_epoch;
     streams->standby_replicas = standby_replicas;
     if (group_bump_epoch(shard, streams->group, &streams->epochs, topology->topics_hash, changed))
@@ -52,7 +78,8 @@ static const struct sticky_member *compute_task_targets(const struct streams_gro
         members[count++] = (struct sticky_member){.id = member->id,
                                                   .process_id = member->details->process_id,
                                                   .previous_active = member->target.of[TASK_ACTIVE],
-                                                  .previous_standby = member->target.of[TASK_STANDBY]};
+                                                  .previous_standby = member->target.of[TASK_STANDBY],
+                                                  .offsets = member->offsets[OFFSETS_APPLIED]};
     }
     return sticky_assign(streams->topology, members, count, streams->standby_replicas, arena) == PST_OK
                ? members

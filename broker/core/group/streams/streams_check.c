@@ -13,7 +13,7 @@ static const char *validate_streams_join(const struct streams_group_heartbeat_re
 {
     if (body->rebalance_timeout_ms == -1)
         return "a joining member must provide a rebalance timeout";
-    if (body->active_tasks_count != 0 || body->standby_tasks_count != 0)
+    if (body->active_tasks_count != 0 || body->standby_tasks_count != 0 || body->warmup_tasks_count > 0)
         return "a joining member must send empty lists of tasks";
     return body->topology == NULL ? "a joining member must provide its topology" : NULL;
 }
@@ -22,16 +22,13 @@ static const char *validate_streams_heartbeat(const struct streams_group_heartbe
 {
     bool has_tasks = body->active_tasks_count >= 0;
 
-    if (!str_is_null(body->instance_id))
-        return "streams groups have no static members: remove group.instance.id, or set "
-               "group.protocol=classic";
-    if (body->task_offsets_count >= 0 || body->task_end_offsets_count >= 0 || body->warmup_tasks_count > 0)
-        return "streams groups have no task offsets and no warm-up tasks";
     if (group_id_is_blank(body->member_id) || group_id_is_blank(body->group_id) ||
-        group_id_is_blank(body->rack_id))
-        return "member, group and rack ids must not be empty";
-    if (body->member_epoch < STREAMS_EPOCH_LEFT)
-        return "the member epoch is below -1";
+        group_id_is_blank(body->instance_id) || group_id_is_blank(body->rack_id))
+        return "member, group, instance and rack ids must not be empty";
+    if (body->member_epoch < STREAMS_EPOCH_LEFT_STATIC)
+        return "the member epoch is below -2";
+    if (body->member_epoch == STREAMS_EPOCH_LEFT_STATIC && str_is_null(body->instance_id))
+        return "member epoch -2 needs an instance id";
     if (has_tasks != (body->standby_tasks_count >= 0) || has_tasks != (body->warmup_tasks_count >= 0))
         return "a member must send all three lists of tasks, or none";
     if (body->member_epoch == STREAMS_EPOCH_JOIN)
@@ -76,7 +73,49 @@ static enum kafka_error read_reported_tasks(struct checked_heartbeat *heartbeat)
     return KAFKA_NONE;
 }
 
+static enum kafka_error read_reported_offsets(struct checked_heartbeat *heartbeat)
+{
+    const struct streams_group_heartbeat_request *body = heartbeat->body;
+    struct arena *arena = heartbeat->shard->scratch;
+    enum pst_status status;
+
+    if (body->task_offsets_count > TOPOLOGY_TASKS_MAX || body->task_end_offsets_count > TOPOLOGY_TASKS_MAX)
+        return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST,
+                               "the member reports offsets of more tasks than a topology may have");
+    status = task_offsets_of_request(body->task_offsets, body->task_offsets_count, arena,
+                                     &heartbeat->offsets[OFFSETS_APPLIED]);
+    if (status == PST_OK)
+        status = task_offsets_of_request(body->task_end_offsets, body->task_end_offsets_count, arena,
+                                         &heartbeat->offsets[OFFSETS_END]);
+    if (status == PST_INVALID)
+        return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST,
+                               "the member reports two offsets for one task");
+    return status == PST_OK ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE;
+}
+
 /* ---- a joining member ---- */
+
+/* The member that has the instance id may join again, because the response to its join may have been lost. */
+static enum kafka_error check_static_join(struct checked_heartbeat *heartbeat)
+{
+    struct streams_member *holder =
+        streams_member_find_static(heartbeat->streams, heartbeat->body->instance_id);
+
+    if (holder == NULL)
+        return KAFKA_NONE;
+    heartbeat->takes_over = holder->epoch == STREAMS_EPOCH_LEFT_STATIC;
+    if (holder == heartbeat->member)
+        return KAFKA_NONE;
+    if (!heartbeat->takes_over)
+        return heartbeat_error(
+            heartbeat, KAFKA_UNRELEASED_INSTANCE_ID,
+            "another member has this group.instance.id: stop it, or wait until its session has timed out");
+    if (heartbeat->member != NULL)
+        return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST,
+                               "the member id and the instance id belong to different members");
+    heartbeat->member = holder;
+    return KAFKA_NONE;
+}
 
 static enum kafka_error check_new_streams_group(struct checked_heartbeat *heartbeat)
 {
@@ -105,6 +144,9 @@ static enum kafka_error check_streams_join(struct checked_heartbeat *heartbeat)
         return error;
     if (streams == NULL)
         return check_new_streams_group(heartbeat);
+    error = str_is_null(heartbeat->body->instance_id) ? KAFKA_NONE : check_static_join(heartbeat);
+    if (error != KAFKA_NONE)
+        return error;
     if (heartbeat->member == NULL &&
         streams->member_count >= OPTION_NOW(heartbeat->shard->env->options, group_streams_max_size))
         return heartbeat_error(heartbeat, KAFKA_GROUP_MAX_SIZE_REACHED,
@@ -131,6 +173,7 @@ static bool is_streams_epoch_valid(const struct checked_heartbeat *heartbeat)
     if (epoch >= member->epoch)
         return epoch == member->epoch;
     return epoch == member->previous_epoch && owned != NULL &&
+           count_sent_tasks(heartbeat->body->warmup_tasks, heartbeat->body->warmup_tasks_count) == 0 &&
            task_set_within(&owned->of[TASK_ACTIVE], &member->assigned.of[TASK_ACTIVE]) &&
            task_set_within(&owned->of[TASK_STANDBY], &member->assigned.of[TASK_STANDBY]);
 }
@@ -141,9 +184,13 @@ static enum kafka_error check_streams_member(struct checked_heartbeat *heartbeat
 
     if (heartbeat->streams == NULL)
         return heartbeat_error(heartbeat, KAFKA_GROUP_ID_NOT_FOUND, "there is no such streams group");
+    if (!str_is_null(heartbeat->body->instance_id))
+        heartbeat->member = streams_member_find_static(heartbeat->streams, heartbeat->body->instance_id);
     if (heartbeat->member == NULL)
         return KAFKA_UNKNOWN_MEMBER_ID;
-    if (heartbeat->body->member_epoch == STREAMS_EPOCH_LEFT)
+    if (!str_equal(heartbeat->member->id, heartbeat->body->member_id))
+        return KAFKA_FENCED_INSTANCE_ID;
+    if (heartbeat_leaves(heartbeat->body))
         return KAFKA_NONE;
     error = read_reported_tasks(heartbeat);
     /* A fenced member joins again, and so brings a missing topology. */
@@ -183,7 +230,8 @@ static enum kafka_error check_against_topology(struct checked_heartbeat *heartbe
         return heartbeat_error(heartbeat, KAFKA_STREAMS_INVALID_TOPOLOGY, topology->detail);
     if (topology->status == TOPOLOGY_READY &&
         (!topology_has_tasks(topology, body->active_tasks, body->active_tasks_count) ||
-         !topology_has_tasks(topology, body->standby_tasks, body->standby_tasks_count)))
+         !topology_has_tasks(topology, body->standby_tasks, body->standby_tasks_count) ||
+         !topology_has_tasks(topology, body->warmup_tasks, body->warmup_tasks_count)))
         return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST,
                                "the member reports a task that the topology does not have");
     return KAFKA_NONE;
@@ -203,7 +251,7 @@ static enum kafka_error check_member_details(struct checked_heartbeat *heartbeat
     status = member_details_update(details, heartbeat->body, heartbeat->shard->scratch);
     if (status == PST_INVALID)
         return heartbeat_error(heartbeat, KAFKA_INVALID_REQUEST, "two client tags have the same key");
-    if (status == PST_OK && member_details_equal(details, before))
+    if (status == PST_OK && !heartbeat->takes_over && member_details_equal(details, before))
         return KAFKA_NONE;
     heartbeat->details_changed = true;
     bytes = member_details_bytes(details);
@@ -231,8 +279,10 @@ enum kafka_error streams_check_heartbeat(struct checked_heartbeat *heartbeat)
         heartbeat->member = streams_member_find(heartbeat->streams, body->member_id);
     error = body->member_epoch == STREAMS_EPOCH_JOIN ? check_streams_join(heartbeat)
                                                      : check_streams_member(heartbeat);
-    if (error != KAFKA_NONE || body->member_epoch == STREAMS_EPOCH_LEFT)
+    if (error != KAFKA_NONE || heartbeat_leaves(body))
         return error;
     error = check_against_topology(heartbeat);
+    if (error == KAFKA_NONE)
+        error = read_reported_offsets(heartbeat);
     return error != KAFKA_NONE ? error : check_member_details(heartbeat);
 }

@@ -17,10 +17,17 @@ struct checked_heartbeat {
     struct topology *topology;     /* of a joining member; the caller frees it, also after an error */
     member_details details;        /* what the member's will be */
     bool details_changed;
+    bool takes_over; /* `member` has left for a restart, and the sender is its successor */
     struct member_tasks owned;
+    struct task_offsets offsets[OFFSETS_KINDS]; /* NULL items: not reported */
 };
 
 enum kafka_error streams_check_heartbeat(struct checked_heartbeat *heartbeat);
+
+static inline bool heartbeat_leaves(const struct streams_group_heartbeat_request *body)
+{
+    return body->member_epoch < STREAMS_EPOCH_JOIN;
+}
 
 /* Returns the tasks that the member reports, or NULL if it reports nothing. */
 static inline const struct member_tasks *reported_tasks(const struct checked_heartbeat *heartbeat)

@@ -1,4 +1,5 @@
 /* Views of a group: StreamsGroupDescribe, the partitions behind each endpoint, and those for monitoring. */
+#include "broker/core/group/streams/sticky_assignor.h"
 #include "broker/core/group/streams/streams_internal.h"
 #include "broker/core/metadata/image/image.h"
 
@@ -30,7 +31,11 @@ static bool describe_streams_member(const struct streams_member *member, struct 
                               .client_host = details->client_host,
                               .topology_epoch = details->topology_epoch,
                               .process_id = details->process_id,
-                              .client_tags_count = details->client_tags_count};
+                              .client_tags_count = details->client_tags_count,
+                              .task_offsets = member->offsets[OFFSETS_APPLIED].items,
+                              .task_offsets_count = member->offsets[OFFSETS_APPLIED].count,
+                              .task_end_offsets = member->offsets[OFFSETS_END].items,
+                              .task_end_offsets_count = member->offsets[OFFSETS_END].count};
     ret->client_tags = arena_array(arena, (size_t)details->client_tags_count, sizeof *ret->client_tags);
     if (ret->client_tags == NULL)
         return false;
@@ -53,6 +58,7 @@ static bool describe_streams_state(const struct streams_group *streams, struct a
                                    described_group *ret)
 {
     ret->group_state = str_of(streams_protocol.state(streams->group));
+    ret->assignor_name = STR_LITERAL(STICKY_ASSIGNOR_NAME);
     ret->group_epoch = streams->epochs.group;
     ret->assignment_epoch = streams->epochs.assignment;
     /* Kafka's admin client fails on a null topology. */
@@ -67,7 +73,8 @@ static bool describe_streams_state(const struct streams_group *streams, struct a
     return true;
 }
 
-void streams_describe(struct shard *shard, struct shard_request *request)
+static void respond_with_streams_group(struct shard *shard, struct shard_request *request,
+                                       bool adds_description)
 {
     const struct str *id = request->body;
     struct streams_group *streams = streams_group_find(shard, *id);
@@ -86,10 +93,22 @@ void streams_describe(struct shard *shard, struct shard_request *request)
         return;
     }
     streams_group_configure(shard, streams);
-    if (describe_streams_state(streams, request->arena, &response))
-        shard_respond(shard, request, &response);
-    else
+    if (!describe_streams_state(streams, request->arena, &response))
         shard_refuse(shard, request, KAFKA_UNKNOWN_SERVER_ERROR);
+    else if (adds_description && !streams_add_description(request, streams, &response))
+        shard_refuse(shard, request, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    else
+        shard_respond(shard, request, &response);
+}
+
+void streams_describe(struct shard *shard, struct shard_request *request)
+{
+    respond_with_streams_group(shard, request, false);
+}
+
+void streams_describe_with_description(struct shard *shard, struct shard_request *request)
+{
+    respond_with_streams_group(shard, request, true);
 }
 
 /* ---- the partitions that tasks read ---- */

@@ -84,7 +84,18 @@ static void count_member_bytes(struct streams_member *member)
 
     count_streams_bytes(member->streams, &member->counted_bytes,
                         sizeof *member + 2 * member->id.length + member_details_bytes(member->details) +
-                            tasks);
+                            member->details->instance_id.length + tasks +
+                            task_offsets_bytes(&member->offsets[OFFSETS_APPLIED]) +
+                            task_offsets_bytes(&member->offsets[OFFSETS_END]));
+}
+
+static void count_group_bytes(struct streams_group *streams)
+{
+    size_t bytes = streams->description.length + streams->required_tags.length;
+
+    if (streams->topology != NULL)
+        bytes += sizeof *streams + streams->group->id_length + arena_used_bytes(streams->topology->memory);
+    count_streams_bytes(streams, &streams->counted_bytes, bytes);
 }
 
 /* ---- the holders of each task ----
@@ -180,6 +191,20 @@ struct streams_member *streams_member_find(const struct streams_group *streams, 
     return hashmap_get(streams->by_id, id);
 }
 
+struct streams_member *streams_member_find_static(const struct streams_group *streams, struct str instance_id)
+{
+    return hashmap_get(streams->by_instance, instance_id);
+}
+
+/* During a replay, the successor's record may have come before the member's tombstone. */
+static void release_instance_id(const struct streams_member *member)
+{
+    struct str instance_id = member->details->instance_id;
+
+    if (!str_is_null(instance_id) && streams_member_find_static(member->streams, instance_id) == member)
+        hashmap_remove(member->streams->by_instance, instance_id);
+}
+
 static void free_streams_member(struct streams_member *member)
 {
     if (member == NULL)
@@ -189,6 +214,8 @@ static void free_streams_member(struct streams_member *member)
     free_member_tasks(&member->assigned);
     free_member_tasks(&member->revoking);
     free_member_tasks(&member->target);
+    free(member->offsets[OFFSETS_APPLIED].items);
+    free(member->offsets[OFFSETS_END].items);
     free(member);
 }
 
@@ -218,6 +245,7 @@ void streams_member_remove(struct shard *shard, struct streams_member *member)
     shard_timer_stop(shard, &member->session);
     shard_timer_stop(shard, &member->rebalance);
     unindex_held_tasks(member);
+    release_instance_id(member);
     hashmap_remove(streams->by_id, member->id);
     list_remove(&member->link);
     count_streams_bytes(streams, &member->counted_bytes, 0);
@@ -226,6 +254,15 @@ void streams_member_remove(struct shard *shard, struct streams_member *member)
         return;
     drop_task_holders(streams);
     store_member_text(shard, &streams->shutdown_by, str_null());
+}
+
+void streams_member_rename(struct shard *shard, struct streams_member *member, struct str id)
+{
+    hashmap_remove(member->streams->by_id, member->id);
+    store_member_text(shard, &member->id, id);
+    if (hashmap_put(member->streams->by_id, member->id, member) != PST_OK)
+        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
+    count_member_bytes(member);
 }
 
 void streams_member_set_details(struct shard *shard, struct streams_member *member,
@@ -237,8 +274,22 @@ void streams_member_set_details(struct shard *shard, struct streams_member *memb
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
+    release_instance_id(member);
     free(member->details);
     member->details = copy;
+    if (!str_is_null(copy->instance_id) &&
+        hashmap_put(member->streams->by_instance, copy->instance_id, member) != PST_OK)
+        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
+    count_member_bytes(member);
+}
+
+void streams_member_set_offsets(struct streams_member *member, enum offsets_kind kind,
+                                const struct task_offsets *offsets)
+{
+    struct task_offsets copy = task_offsets_copy(offsets);
+
+    free(member->offsets[kind].items);
+    member->offsets[kind] = copy;
     count_member_bytes(member);
 }
 
@@ -275,10 +326,14 @@ void streams_group_set_topology(struct streams_group *streams, struct topology *
     topology_free(streams->topology);
     streams->topology = topology;
     streams->epochs.hashed_offset = -1;
-    count_streams_bytes(streams, &streams->counted_bytes,
-                        topology == NULL ? 0
-                                         : sizeof *streams + streams->group->id_length +
-                                               arena_used_bytes(topology->memory));
+    count_group_bytes(streams);
+}
+
+void streams_group_set_text(struct shard *shard, struct streams_group *streams, struct str *field,
+                            struct str value)
+{
+    store_member_text(shard, field, value);
+    count_group_bytes(streams);
 }
 
 void streams_group_configure(const struct shard *shard, struct streams_group *streams)
@@ -299,15 +354,19 @@ void streams_group_configure(const struct shard *shard, struct streams_group *st
 struct streams_group *streams_group_new(struct shard *shard, struct group *group)
 {
     struct streams_group *streams = calloc(1, sizeof *streams);
+    struct hashmap *by_id = hashmap_new(), *by_instance = hashmap_new();
 
-    if (streams != NULL)
-        streams->by_id = hashmap_new();
-    if (streams == NULL || streams->by_id == NULL) {
+    if (streams == NULL || by_id == NULL || by_instance == NULL) {
+        hashmap_free(by_id);
+        hashmap_free(by_instance);
         free(streams);
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
         return NULL;
     }
     streams->group = group;
+    streams->by_id = by_id;
+    streams->by_instance = by_instance;
+    streams->plugin_stored_epoch = streams->plugin_failed_epoch = -1;
     streams->epochs.group = streams->epochs.assignment = STREAMS_EPOCH_FIRST;
     streams->validated_epoch = streams->standby_replicas = -1;
     list_init(&streams->members);
@@ -319,8 +378,11 @@ void streams_group_free(struct shard *shard, struct streams_group *streams)
     shard_timer_stop(shard, &streams->initial_delay);
     LIST_FOR_EACH (link, &streams->members)
         streams_member_remove(shard, STREAMS_MEMBER(link));
+    streams_group_set_text(shard, streams, &streams->description, str_null());
+    streams_group_set_text(shard, streams, &streams->required_tags, str_null());
     streams_group_set_topology(streams, NULL);
     streams_charge_end(&streams->charge);
     hashmap_free(streams->by_id);
+    hashmap_free(streams->by_instance);
     free(streams);
 }

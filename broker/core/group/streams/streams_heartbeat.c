@@ -1,6 +1,7 @@
 /* StreamsGroupHeartbeat: members join, report their tasks, get new ones, and leave. */
 #include "broker/core/group/streams/streams_check.h"
 #include "broker/core/security/audit.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include "msg/create_topics.h"
@@ -9,7 +10,11 @@
 #define STATUS_STALE_TOPOLOGY       0
 #define STATUS_SHUTDOWN_APPLICATION 4
 #define STATUS_ASSIGNMENT_DELAYED   5
-#define STATUSES_MAX                4
+#define STATUS_MISSING_CLIENT_TAGS  6
+#define STATUSES_MAX                5
+
+#define VERSION_OF_KAFKA_4_4        1 /* adds STATUS_MISSING_CLIENT_TAGS, and asks for the topology's description \
+                                       */
 
 #define SHOWN_ID_BYTES_MAX          255
 
@@ -21,6 +26,24 @@ static void add_streams_status(heartbeat_response *response, int code, const cha
 {
     response->status[response->status_count].status_code = (int8_t)code;
     response->status[response->status_count++].status_detail = str_of(detail == NULL ? "" : detail);
+}
+
+static void add_status_of_tags(const struct checked_heartbeat *heartbeat, heartbeat_response *response)
+{
+    struct str tag;
+
+    for (struct str list = str_items(heartbeat->streams->required_tags); str_next_item(&list, &tag);) {
+        if (member_details_have_tag(heartbeat->member->details, tag))
+            continue;
+        tag.length = min_size(tag.length, SHOWN_ID_BYTES_MAX);
+        add_streams_status(
+            response, STATUS_MISSING_CLIENT_TAGS,
+            arena_printf(
+                heartbeat->shard->scratch,
+                "the group has streams.rack.aware.assignment.tags, so set client.tag.%.*s in the application",
+                STR_FORMAT(tag)));
+        return;
+    }
 }
 
 static void add_streams_statuses(const struct checked_heartbeat *heartbeat, const char *delay,
@@ -43,6 +66,8 @@ static void add_streams_statuses(const struct checked_heartbeat *heartbeat, cons
             response, STATUS_SHUTDOWN_APPLICATION,
             arena_printf(arena, "member %.*s has failed, and has asked the whole application to shut down",
                          SHOWN_ID_BYTES_MAX, heartbeat->streams->shutdown_by.at));
+    if (heartbeat->request->version >= VERSION_OF_KAFKA_4_4)
+        add_status_of_tags(heartbeat, response);
 }
 
 /* A member that reports other tasks than its assignment may have missed the response that had them. */
@@ -92,6 +117,14 @@ static int32_t streams_heartbeat_interval_ms(const struct shard *shard, const st
     return interval_ms < session_ms ? interval_ms : session_ms / 3;
 }
 
+/* Every member is asked, because a new version of an application may have other processors in the same
+ * subtopologies. */
+static bool wants_description(const struct checked_heartbeat *heartbeat)
+{
+    return heartbeat->request->version >= VERSION_OF_KAFKA_4_4 && !heartbeat->member->has_described &&
+           heartbeat->member->details->topology_epoch == heartbeat->streams->topology->record.epoch;
+}
+
 /* `delay` is the result of streams_assign. */
 static void respond_to_streams_member(const struct checked_heartbeat *heartbeat, const char *delay,
                                       bool has_new_tasks)
@@ -105,6 +138,12 @@ static void respond_to_streams_member(const struct checked_heartbeat *heartbeat,
     response->member_id = heartbeat->member->id;
     response->member_epoch = heartbeat->member->epoch;
     response->heartbeat_interval_ms = streams_heartbeat_interval_ms(shard, heartbeat->streams);
+    response->task_offset_interval_ms =
+        streams_setting(shard, heartbeat->streams, GROUP_STREAMS_TASK_OFFSET_INTERVAL_MS);
+    response->acceptable_recovery_lag =
+        config_number(GROUP_STREAMS_ACCEPTABLE_RECOVERY_LAG, streams_own_settings(shard, heartbeat->streams),
+                      shard->env->options);
+    response->topology_description_required = wants_description(heartbeat);
     response->status = statuses;
     response->status_count = 0;
     add_streams_statuses(heartbeat, delay, response);
@@ -128,7 +167,26 @@ static void refuse_streams_member(const struct checked_heartbeat *heartbeat, enu
 
 /* ---- changes ---- */
 
-/* The request holds until the group is empty. */
+/* The offsets are only hints. If the memory has no room for them, the member has none. */
+static void note_task_offsets(const struct checked_heartbeat *heartbeat)
+{
+    struct streams_member *member = heartbeat->member;
+
+    for (enum offsets_kind kind = 0; kind < OFFSETS_KINDS; kind++) {
+        struct task_offsets sent = heartbeat->offsets[kind];
+        int64_t growth;
+
+        if (sent.items == NULL)
+            continue;
+        growth = (int64_t)task_offsets_bytes(&sent) - (int64_t)task_offsets_bytes(&member->offsets[kind]);
+        if (growth > 0 && !streams_memory_allows(&member->streams->charge, heartbeat->request->principal,
+                                                 STREAMS_NEW_GROUP, growth))
+            sent.count = 0;
+        streams_member_set_offsets(member, kind, &sent);
+    }
+}
+
+/* The request holds until the group is empty, or has only members that have left for a restart. */
 static void note_shutdown_request(const struct checked_heartbeat *heartbeat)
 {
     struct streams_group *streams = heartbeat->streams;
@@ -172,9 +230,32 @@ static bool admit_streams_member(struct checked_heartbeat *heartbeat)
     delay_ms = streams_setting(shard, streams, GROUP_STREAMS_INITIAL_REBALANCE_DELAY_MS);
     if (streams->member_count == 0 && delay_ms > 0 && !shard_timer_is_running(&streams->initial_delay))
         shard_timer_start(shard, &streams->initial_delay, delay_ms);
+    if (!str_is_null(streams->shutdown_by) && !streams_has_running_member(streams))
+        store_member_text(shard, &streams->shutdown_by, str_null());
     heartbeat->streams = streams;
-    heartbeat->member = streams_member_get(shard, streams, heartbeat->body->member_id);
-    return heartbeat->member != NULL;
+    if (heartbeat->member == NULL)
+        heartbeat->member = streams_member_get(shard, streams, heartbeat->body->member_id);
+    if (heartbeat->member == NULL)
+        return false;
+    heartbeat->member->has_described = false;
+    return true;
+}
+
+/* Returns true if the change needs a new group epoch. A static member may come back from another address
+ * without one. */
+static bool store_member_details(const struct checked_heartbeat *heartbeat)
+{
+    struct streams_member *member = heartbeat->member;
+    bool needs_epoch = str_is_null(heartbeat->body->instance_id) ||
+                       !member_details_assign_alike(member->details, &heartbeat->details);
+
+    if (heartbeat->takes_over) {
+        streams_take_over(heartbeat->shard, member, heartbeat->body->member_id, &heartbeat->details);
+    } else {
+        streams_member_set_details(heartbeat->shard, member, &heartbeat->details);
+        streams_write_member(heartbeat->shard, member);
+    }
+    return needs_epoch;
 }
 
 /* As in Kafka, the heartbeat that creates a group leaves its endpoint epoch at 0. */
@@ -193,7 +274,7 @@ static void serve_streams_member(struct checked_heartbeat *heartbeat)
     struct shard *shard = heartbeat->shard;
     bool joins = heartbeat->body->member_epoch == STREAMS_EPOCH_JOIN;
     bool is_new_group = heartbeat->streams == NULL;
-    bool has_new_tasks;
+    bool has_new_tasks, has_new_endpoint;
     const char *delay;
 
     if (joins && !admit_streams_member(heartbeat)) {
@@ -201,28 +282,30 @@ static void serve_streams_member(struct checked_heartbeat *heartbeat)
         return;
     }
     streams_charge_adopt(&heartbeat->streams->charge, heartbeat->request->principal);
-    if (heartbeat->details_changed) {
-        streams_member_set_details(shard, heartbeat->member, &heartbeat->details);
-        streams_write_member(shard, heartbeat->member);
-    }
-    streams_update_epoch(shard, heartbeat->streams, heartbeat->details_changed);
+    has_new_endpoint = !member_details_equal_endpoints(heartbeat->member->details, &heartbeat->details);
+    streams_update_epoch(shard, heartbeat->streams,
+                         heartbeat->details_changed && store_member_details(heartbeat));
+    note_task_offsets(heartbeat);
     delay = streams_assign(shard, heartbeat->streams);
-    has_new_tasks = streams_reconcile(shard, heartbeat->member, reported_tasks(heartbeat)) || joins;
-    if (has_new_tasks && heartbeat->member->details->user_endpoint != NULL)
+    has_new_tasks = streams_reconcile(shard, heartbeat->member, reported_tasks(heartbeat));
+    if (has_new_endpoint || (has_new_tasks && heartbeat->member->details->user_endpoint != NULL))
         note_endpoint_change(heartbeat->member, is_new_group);
     streams_start_session(shard, heartbeat->member);
     note_shutdown_request(heartbeat);
-    respond_to_streams_member(heartbeat, delay, has_new_tasks);
+    respond_to_streams_member(heartbeat, delay, has_new_tasks || joins);
 }
 
 static void leave_streams_group(const struct checked_heartbeat *heartbeat)
 {
     struct streams_heartbeat_result result = {0};
 
-    streams_expel(heartbeat->shard, heartbeat->member);
+    if (heartbeat->body->member_epoch == STREAMS_EPOCH_LEFT_STATIC)
+        streams_leave_for_restart(heartbeat->shard, heartbeat->member);
+    else
+        streams_expel(heartbeat->shard, heartbeat->member);
     message_init(&streams_group_heartbeat_response_schema, &result.response);
     result.response.member_id = heartbeat->body->member_id;
-    result.response.member_epoch = STREAMS_EPOCH_LEFT;
+    result.response.member_epoch = heartbeat->body->member_epoch;
     shard_respond(heartbeat->shard, heartbeat->request, &result);
 }
 
@@ -232,8 +315,10 @@ static void keep_streams_member(const struct checked_heartbeat *heartbeat)
 {
     struct streams_member *member = heartbeat->member;
 
-    if (member != NULL)
+    if (member != NULL) {
         streams_start_session(heartbeat->shard, member);
+        note_task_offsets(heartbeat);
+    }
     note_shutdown_request(heartbeat);
     if (member != NULL && heartbeat->body->member_epoch > 0 && !heartbeat->details_changed &&
         member->state != STREAMS_UNREVOKED)
@@ -245,7 +330,7 @@ static void keep_streams_member(const struct checked_heartbeat *heartbeat)
 void streams_heartbeat(struct shard *shard, struct shard_request *request)
 {
     struct checked_heartbeat heartbeat = {.shard = shard, .request = request, .body = request->body};
-    bool leaves = heartbeat.body->member_epoch == STREAMS_EPOCH_LEFT;
+    bool leaves = heartbeat_leaves(heartbeat.body);
     enum kafka_error error = streams_check_heartbeat(&heartbeat);
 
     if (leaves) /* even if the failed member has been fenced already */

@@ -17,6 +17,9 @@ struct streams_group *streams_group_find(const struct shard *shard, struct str i
 /* Returns the group as a streams group, creating it or removing the members of another protocol. Writes
  * nothing. Returns NULL if the shard has failed. */
 struct streams_group *streams_group_get(struct shard *shard, struct str id);
+/* Returns NULL if the group has no settings of its own. */
+const struct metadata_configs *streams_own_settings(const struct shard *shard,
+                                                    const struct streams_group *streams);
 int32_t streams_setting(const struct shard *shard, const struct streams_group *streams, enum config_id which);
 /* Returns the member, adding it without a session if it is new, or NULL if the shard has failed. */
 struct streams_member *streams_member_get(struct shard *shard, struct streams_group *streams, struct str id);
@@ -24,9 +27,27 @@ void streams_start_session(struct shard *shard, struct streams_member *member);
 /* Removes the member and its records, and bumps the group epoch. */
 void streams_expel(struct shard *shard, struct streams_member *member);
 
+/* ---- streams_static.c ---- */
+
+/* Keeps the member and its assigned tasks for a successor, without a new group epoch. */
+void streams_leave_for_restart(struct shard *shard, struct streams_member *member);
+/* Turns a member that has left for a restart into its successor, which has this id and these details. */
+void streams_take_over(struct shard *shard, struct streams_member *member, struct str id,
+                       const member_details *details);
+/* Returns false if all members have left for a restart. */
+bool streams_has_running_member(const struct streams_group *streams);
+
+/* ---- streams_description.c ---- */
+
+/* Adds the topology's description and its status, in the request's arena. Returns false if the request's
+ * principal may not see it. */
+MUST_CHECK bool streams_add_description(const struct shard_request *request,
+                                        const struct streams_group *streams,
+                                        struct streams_group_describe_response_described_group *to);
+
 /* ---- streams_assign.c; the group must have a topology ---- */
 
-/* Bumps the group epoch if `changed` is true, or the topics or the number of standbys have changed. */
+/* Bumps the group epoch if `changed` is true, or the topics or the assignor's settings have changed. */
 void streams_update_epoch(struct shard *shard, struct streams_group *streams, bool changed);
 /* Computes the target assignment if it is behind the group epoch. Returns NULL, or a static text that says
  * why the assignment is delayed. */

@@ -10,25 +10,27 @@
 #include <stdio.h>
 
 #define STANDBY_REPLICAS_KEY "num.standby.replicas"
+#define REQUIRED_TAGS_KEY    "rack.aware.assignment.tags"
 
 /* ---- writing ---- */
 
 void streams_write_group(struct shard *shard, const struct streams_group *streams)
 {
     char number[sizeof "-2147483648"];
-    struct streams_group_metadata_value_last_assignment_config config = {
-        .key = STR_LITERAL(STANDBY_REPLICAS_KEY)};
-    struct streams_group_metadata_value value = {.epoch = streams->epochs.group,
-                                                 .metadata_hash = (int64_t)streams->epochs.metadata_hash,
-                                                 .validated_topology_epoch = streams->validated_epoch,
-                                                 .stored_description_topology_epoch = -1,
-                                                 .failed_description_topology_epoch = -1,
-                                                 .last_assignment_configs = &config,
-                                                 .last_assignment_configs_count =
-                                                     streams->standby_replicas >= 0};
+    struct streams_group_metadata_value_last_assignment_config configs[] = {
+        {.key = STR_LITERAL(STANDBY_REPLICAS_KEY)}, {STR_LITERAL(REQUIRED_TAGS_KEY), streams->required_tags}};
+    struct streams_group_metadata_value value = {
+        .epoch = streams->epochs.group,
+        .metadata_hash = (int64_t)streams->epochs.metadata_hash,
+        .validated_topology_epoch = streams->validated_epoch,
+        .last_assignment_configs = configs,
+        .stored_description_topology_epoch = streams->plugin_stored_epoch,
+        .failed_description_topology_epoch = streams->plugin_failed_epoch};
 
     snprintf(number, sizeof number, "%d", streams->standby_replicas);
-    config.value = str_of(number);
+    configs[0].value = str_of(number);
+    if (streams->standby_replicas >= 0)
+        value.last_assignment_configs_count = str_is_null(streams->required_tags) ? 1 : 2;
     group_write_record(shard, streams->group, RECORD_STREAMS_GROUP, &streams_group_metadata_value_schema,
                        &value);
 }
@@ -122,20 +124,27 @@ static const struct message_schema *const streams_value_schemas[] = {
     [RECORD_STREAMS_TOPOLOGY] = &streams_group_topology_value_schema,
 };
 
+/* Returns a null string if the record lacks the key. */
+static struct str stored_assignment_config(const struct streams_group_metadata_value *value, const char *key)
+{
+    for (int32_t i = 0; i < value->last_assignment_configs_count; i++)
+        if (str_equal_text(value->last_assignment_configs[i].key, key))
+            return value->last_assignment_configs[i].value;
+    return str_null();
+}
+
 static int32_t stored_standby_replicas(const struct streams_group_metadata_value *value)
 {
+    struct str text = stored_assignment_config(value, STANDBY_REPLICAS_KEY);
     int64_t number;
 
-    for (int32_t i = 0; i < value->last_assignment_configs_count; i++)
-        if (str_equal_text(value->last_assignment_configs[i].key, STANDBY_REPLICAS_KEY) &&
-            str_parse_i64(value->last_assignment_configs[i].value, &number) && number >= 0 &&
-            number <= INT32_MAX)
-            return (int32_t)number;
-    return -1;
+    return !str_is_null(text) && str_parse_i64(text, &number) && number >= 0 && number <= INT32_MAX
+               ? (int32_t)number
+               : -1;
 }
 
 /* The functions for values return false if memory runs out. */
-static bool replay_streams_group(struct streams_group *streams, enum group_record type,
+static bool replay_streams_group(struct shard *shard, struct streams_group *streams, enum group_record type,
                                  const union streams_value *value)
 {
     if (type == RECORD_STREAMS_TOPOLOGY) {
@@ -152,6 +161,10 @@ static bool replay_streams_group(struct streams_group *streams, enum group_recor
     streams->epochs.metadata_hash = (uint64_t)value->group.metadata_hash;
     streams->validated_epoch = value->group.validated_topology_epoch;
     streams->standby_replicas = stored_standby_replicas(&value->group);
+    streams_group_set_text(shard, streams, &streams->required_tags,
+                           stored_assignment_config(&value->group, REQUIRED_TAGS_KEY));
+    streams->plugin_stored_epoch = value->group.stored_description_topology_epoch;
+    streams->plugin_failed_epoch = value->group.failed_description_topology_epoch;
     return true;
 }
 
@@ -205,7 +218,7 @@ static bool replay_streams_value(struct shard *shard, enum group_record type,
     if (streams == NULL)
         return false;
     if (str_is_null(key->member_id))
-        return replay_streams_group(streams, type, value);
+        return replay_streams_group(shard, streams, type, value);
     member = streams_member_get(shard, streams, key->member_id);
     return member != NULL && replay_streams_member(shard, member, type, value);
 }

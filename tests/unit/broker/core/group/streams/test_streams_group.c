@@ -113,6 +113,10 @@ static void both_delays_defer_the_assignment(void **state)
     assert_beat(a);
     assert_int_equal(a->statuses, 0);
     assert_int_equal(a->active, ALL_TASKS);
+    fixture.options.group_streams_initial_rebalance_delay_ms = 0;
+    assert_int_equal(stream_leave(a), KAFKA_NONE);
+    assert_beat(b); /* the interval does not hold for a group that was empty */
+    assert_int_equal(b->active, ALL_TASKS);
 }
 
 static void tasks_follow_the_topics(void **state)
@@ -285,14 +289,14 @@ static void invalid_heartbeats_change_nothing(void **state)
 {
     (void)state;
     assert_refused(a, member_id = str_of(" "), KAFKA_INVALID_REQUEST);
-    assert_refused(a, instance_id = str_of("i"), KAFKA_INVALID_REQUEST);
+    assert_refused(a, instance_id = str_of(" "), KAFKA_INVALID_REQUEST);
     assert_refused(a, member_epoch = -2, KAFKA_INVALID_REQUEST);
     assert_refused(a, member_epoch = 1, KAFKA_INVALID_REQUEST);
     assert_refused(a, topology = NULL, KAFKA_INVALID_REQUEST);
     assert_refused(a, rebalance_timeout_ms = -1, KAFKA_INVALID_REQUEST);
     assert_refused(a, active_tasks_count = 1, KAFKA_INVALID_REQUEST);
     assert_refused(a, warmup_tasks_count = -1, KAFKA_INVALID_REQUEST);
-    assert_refused(a, task_offsets_count = 0, KAFKA_INVALID_REQUEST);
+    assert_refused(a, member_epoch = -3, KAFKA_INVALID_REQUEST);
     assert_int_equal(stream_leave(a), KAFKA_GROUP_ID_NOT_FOUND);
     assert_state("Dead");
     assert_beat(a);

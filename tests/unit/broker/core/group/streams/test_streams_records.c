@@ -245,6 +245,22 @@ static void a_value_of_a_newer_version_is_skipped(void **state)
     assert_state("Dead");
 }
 
+static void the_notes_of_kafkas_plugin_are_written_back(void **state)
+{
+    struct streams_group *streams;
+
+    (void)state;
+    assert_beat(a);
+    streams = streams_group_find(fixture.shard, str_of("g"));
+    streams->plugin_stored_epoch = 1;
+    streams->plugin_failed_epoch = 0;
+    assert_beat(b);
+    restart_with_topics(&fixture);
+    streams = streams_group_find(fixture.shard, str_of("g"));
+    assert_int_equal(streams->plugin_stored_epoch, 1);
+    assert_int_equal(streams->plugin_failed_epoch, 0);
+}
+
 static void a_group_recovers_from_a_missing_record(void **state)
 {
     static const int types[] = {RECORD_STREAMS_GROUP, RECORD_STREAMS_MEMBER, RECORD_STREAMS_TARGET,
@@ -287,6 +303,13 @@ static void assert_one_owner(void)
     }
 }
 
+/* One of the static threads comes back with another member id, and the other with the same. */
+static void restart_static_thread(struct stream_thread *thread)
+{
+    if (stream_stop(thread) == KAFKA_NONE)
+        thread->id = strcmp(thread->id, "d") == 0 ? "D" : strcmp(thread->id, "D") == 0 ? "d" : thread->id;
+}
+
 static void take_random_step(int32_t *partitions)
 {
     struct stream_thread *thread = &threads[below(5)];
@@ -307,6 +330,8 @@ static void take_random_step(int32_t *partitions)
         if (below(2) == 0)
             stream_beat(thread); /* while the group is not ready */
         topic_set(&fixture, "log", *partitions);
+    } else if (choice < 32 && thread->instance != NULL) {
+        restart_static_thread(thread);
     } else {
         thread->holds_on = below(5) == 0;
         thread->is_deaf = below(10) == 0;
@@ -329,6 +354,7 @@ static void run_history(void)
     for (size_t i = 0; i < 5; i++) {
         threads[i].process = processes[i];
         threads[i].port = (uint16_t)i;
+        threads[i].instance = i < 3 ? NULL : threads[i].id;
     }
     for (int step = 0; step < 300; step++) {
         take_random_step(&partitions);
@@ -370,6 +396,7 @@ int main(void)
         TEST(consumer_groups_and_streams_groups_are_not_converted),
         TEST(records_that_an_older_release_left_behind_block_nothing),
         TEST(a_value_of_a_newer_version_is_skipped),
+        TEST(the_notes_of_kafkas_plugin_are_written_back),
         TEST(a_group_recovers_from_a_missing_record),
         TEST(no_history_gives_a_task_two_owners),
     };
