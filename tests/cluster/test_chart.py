@@ -157,31 +157,32 @@ def an_upgrade_cannot_leave_the_volumes_behind():
     render(PLAIN + "fullnameOverride=kafka", *UPGRADE)
 
 
-def a_dependency_has_its_own_names_unless_it_has_data():
+def the_values_name_a_dependency_unless_it_has_data():
     def service(values, *flags):
         objects = parse_objects(render("penstock.secured=false," + values, *flags, chart=PARENT))
         name = min(name for kind, name in objects if kind == "Service")
         return name, objects["Service", name]["spec"]["selector"]
 
     own, plain = ("kafka-penstock", {"app.kubernetes.io/name": "penstock", "app.kubernetes.io/instance": "kafka"}), ("kafka", {"app": "kafka"})
-    assert service("") == plain
-    namesake = parent_of(CHART, Path(TMP, "namesake"))
-    (namesake / "Chart.yaml").write_text((PARENT / "Chart.yaml").read_text().replace("name: app", "name: kafka"))
-    assert ("StatefulSet", "kafka") in parse_objects(render("penstock.secured=false", chart=namesake))
-    (namesake / "templates").mkdir()
-    (namesake / "templates/_helpers.tpl").write_text('{{ define "kafka.fullname" }}{{ .Values.fullnameOverride | default .Release.Name }}{{ end }}')
-    assert "set penstock.useReleaseName=true" in template("penstock.secured=false", chart=namesake).stderr
-    assert service("penstock.useReleaseName=false", "--is-upgrade") == own
-    assert service("penstock.useReleaseName=true") == service("", "--is-upgrade") == plain
+    def claim(name, labels):
+        return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-%s-0" % name, "labels": labels}}
+
     api.objects = []
-    assert service("", *UPGRADE) == own, "an upgrade adds the dependency"
-    for flags, (name, _) in (ONLINE, own), ((), plain):
+    for values, wanted in ("", plain), ("penstock.nameOverride=penstock", own), ("penstock.useReleaseName=false", own):
+        assert service(values) == service(values, *ONLINE) == service(values, *UPGRADE) == wanted, values
+    install(PARENT, "penstock.secured=false,penstock.useReleaseName=false")  # as `helm install` of 0.5.0 did by default
+    assert service("", *UPGRADE) == service("penstock.nameOverride=penstock", *UPGRADE) == own
+    for flags, (name, _) in (UPGRADE, own), ((), plain):
         guard = parse_objects(render("penstock.secured=false", *flags, chart=PARENT))["ConfigMap", "kafka-penstock-installed-name"]
         assert guard["immutable"] and guard["data"] == {"name": name}, "a move from Helm to Argo CD would rename the volumes"
-    api.objects = [{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-kafka-0", "labels": {"app": "kafka"}}}]
-    assert service("", *ONLINE) == plain, "the release is installed again"
-    api.objects.append({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "kafka"}})
-    assert service("", *UPGRADE) == own, "the claim is the application's"
+    api.objects = [claim(*own), claim(*plain)]
+    assert service("", *ONLINE) == own, "the release is installed again"
+    api.objects = [claim(*plain)]
+    assert service("", *ONLINE) == service("penstock.useReleaseName=false", *ONLINE) == plain, "the release is installed again"
+    for version, kind in ("apps/v1", "StatefulSet"), ("v1", "Service"):
+        api.objects = [{"apiVersion": version, "kind": kind, "metadata": {"name": "kafka"}}]
+        assert "set penstock.nameOverride" in template("penstock.secured=false", *UPGRADE, chart=PARENT).stderr, "the name is the application's"
+        assert service("penstock.nameOverride=penstock", *UPGRADE) == own
 
 
 try:
@@ -195,4 +196,4 @@ PARENT = parent_of(CHART, Path(TMP, "parent"))
 run(the_plain_manifests_are_current, the_chart_names_this_releases_images, own_secrets_make_the_output_reproducible,
     the_certificate_names_every_load_balancer, the_operator_gets_every_rule, the_pods_can_use_an_existing_service_account, mistakes_are_explained,
     the_usual_values_reach_the_objects, a_list_or_a_map_may_be_left_empty, an_upgrade_keeps_the_names_the_claims_and_the_secrets,
-    an_upgrade_cannot_leave_the_volumes_behind, a_dependency_has_its_own_names_unless_it_has_data, the_schema_and_the_broker_know_the_same_fields)
+    an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, the_schema_and_the_broker_know_the_same_fields)

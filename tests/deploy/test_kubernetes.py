@@ -174,7 +174,8 @@ def an_upgrade_from_the_first_chart_keeps_the_data():
     for release, before, after, values, name in (
             ("alone", old, CHART, "replicas=1", "alone"),
             ("part", parent_of(old, host.work / "old-parent"), parent, "penstock.replicas=1", "part"),
-            ("new", parent, parent, "penstock.replicas=1,penstock.storage.enabled=false,penstock.serviceAccount.create=true", "new-penstock")):
+            ("new", parent, parent, "penstock.nameOverride=penstock,penstock.replicas=1,penstock.storage.enabled=false,"
+             "penstock.serviceAccount.create=true", "new-penstock")):
         install(release, before, values, name)
         shell("helm upgrade %s %s -n old --reuse-values; kubectl -n old rollout status statefulset/%s" % (release, after, name))
         read = in_pod(name + "-0", "consume orders -o beginning -e")

@@ -1,10 +1,10 @@
 # broker/docs/kubernetes.md is the guide. `make conf` turns the comments in this file into broker/docs/chart-values.md.
 
-# The name of the objects. The default is RELEASE, or RELEASE-penstock in a dependency. It cannot change after the installation.
+# The name of the objects. The default is RELEASE. It cannot change after the installation.
 fullnameOverride: ""
-# Names the objects RELEASE-NAME.
+# Names the objects RELEASE-NAME. Set it in a dependency, so that the names differ from those of your own chart.
 nameOverride: ""
-# Names a dependency's objects RELEASE, as the chart once did. With auto, the chart looks into the cluster; `helm template` and Argo CD cannot, and keep that name.
+# With true, the objects are named RELEASE in spite of nameOverride. With false, a dependency's are named RELEASE-penstock, or RELEASE-ALIAS.
 useReleaseName: auto
 # Labels for all objects and pods.
 commonLabels: {}

@@ -38,8 +38,15 @@ DEPENDENCY = {
     "a dependency": ("app", "kafka", ""),
     "a dependency of helm create's chart": ("shop", "prod", ""),
     "a dependency whose parent has fullnameOverride": ("shop", "shop", "fullnameOverride=shop-web"),
+    "a dependency with its parent's name": ("shop", "shop", ""),
 }
-RIGHT = {"a dependency whose parent has fullnameOverride": {"status": 0, "objects": {"StatefulSet shop": {}}}}
+DEPENDENCY_NOT_IN_OLDER_RELEASE = {
+    "a dependency with nameOverride": ("shop", "shop", "penstock.nameOverride=penstock"),
+    "a dependency without the release's name": ("shop", "shop", "penstock.useReleaseName=false"),
+    "a dependency with the release's name": ("shop", "shop", "fullnameOverride=shop-web,penstock.useReleaseName=true"),
+}
+RIGHT = {case: {"status": 0, "objects": {"StatefulSet shop": {}}}
+         for case in ("a dependency whose parent has fullnameOverride", "a dependency with its parent's name")}
 
 
 def chart_of(release):
@@ -90,8 +97,9 @@ def run_cases(release):
     version = "|".join(map(re.escape, re.findall(r'(?m)^(?:version|appVersion): "?([\d.]+)', Path(chart, "Chart.yaml").read_text())))
     parents = parents_of(chart, home_of(release))
     cases = ALONE if release == OLDER_RELEASE else ALONE | NOT_IN_OLDER_RELEASE
+    dependencies = DEPENDENCY if release == OLDER_RELEASE else DEPENDENCY | DEPENDENCY_NOT_IN_OLDER_RELEASE
     return {case: render(chart, "kafka", values, version) for case, values in cases.items()} | {
-        case: render(parents[parent], name, "penstock." + PLAIN + values, version) for case, (parent, name, values) in DEPENDENCY.items()}
+        case: render(parents[parent], name, "penstock." + PLAIN + values, version) for case, (parent, name, values) in dependencies.items()}
 
 
 try:

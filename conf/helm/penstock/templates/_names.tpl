@@ -35,16 +35,15 @@
 }
 {{- end }}
 
-{{- /* A release of this chart alone has the release's name and the selector `app`. A dependency has Helm's usual name and selector,
-unless it was installed with the former: the claims have that name, and a StatefulSet's selector cannot change. */}}
+{{- /* By default, the objects have the release's name and the selector `app`. An override gives them Helm's usual name and selector.
+The values alone decide that, unless the release already has data: its claims have the old name, and a selector cannot change. */}}
 {{- define "penstock.chooseNames" }}
 {{- $release := .Release.Name }}
 {{- $chart := include "penstock.name" . }}
 {{- $override := .Values.fullnameOverride }}
 {{- $usual := $override | default (contains $chart $release | ternary $release (print $release "-" $chart)) }}
-{{- $visible := lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
 {{- $_ := set . "Installed" dict }}
-{{- range $visible.items }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
 {{- $notes := .metadata.annotations | default dict }}
 {{- $isOurs := and (hasKey $notes "penstock/fixed-values") (has (get $notes "penstock/chart") (list "" $.Chart.Name)) }}
 {{- if and $isOurs (eq (get $notes "meta.helm.sh/release-name") $release) }}
@@ -59,12 +58,11 @@ unless it was installed with the former: the claims have that name, and a Statef
 {{- else if .Installed }}
 {{- $isPlain = and (hasKey .Installed.spec.selector.matchLabels "app") (or $override (not .Values.nameOverride)) }}
 {{- else if not (or $override .Values.nameOverride) }}
-{{- $isDependency := contains "/charts/" .Template.BasePath }}
-{{- $isUnknown := and $isDependency (not $visible) (ne $choice "false") }}
-{{- if and $isUnknown (not .Release.IsUpgrade) (include "penstock.parentHasReleaseName" .) }}
-{{- fail (printf "the parent chart may name its objects after the release too, and without access to the cluster, this chart cannot tell which volumes hold your data; set %s.useReleaseName=true if its StatefulSet is named %s and has the selector app, or %s.useReleaseName=false otherwise, as in a new installation" .Chart.Name $release .Chart.Name) }}
+{{- if not (contains "/charts/" .Template.BasePath) }}
+{{- $isPlain = true }}
+{{- else if not (include "penstock.hasLeftClaim" (list .Release $usual "app.kubernetes.io/instance")) }}
+{{- $isPlain = or (ne $choice "false") (include "penstock.hasLeftClaim" (list .Release $release "app")) }}
 {{- end }}
-{{- $isPlain = or (not $isDependency) $isUnknown (include "penstock.hasPlainClaim" (list .Release $usual)) }}
 {{- end }}
 {{- if $isPlain }}
 {{- $_ = set . "FullName" ($override | default $release) }}
@@ -75,24 +73,13 @@ unless it was installed with the former: the claims have that name, and a Statef
 {{- end }}
 {{- end }}
 
-{{- /* Is empty unless the parent has the name helper of `helm create`, and that gives the release's name by default. The parent's values
-are not visible here. An empty definition replaces no template, so it only keeps `include` from failing. */}}
-{{- define "penstock.parentHasReleaseName" }}
-{{- $parent := splitList "/" .Template.BasePath | first }}
-{{- if contains $parent .Release.Name }}
-{{- $helper := print $parent ".fullname" }}
-{{- $context := dict "Release" .Release "Template" .Template "Chart" (dict "Name" $parent) "Values" (pick .Values "global") }}
-{{- if tpl (printf "{{ define %q }}{{ end }}{{ include %q . }}" $helper $helper) $context | trim | eq .Release.Name }}true{{ end }}
-{{- end }}
-{{- end }}
-
-{{- /* Takes the release and its usual name. Is empty unless `helm uninstall` has left a claim only under the release's name. */}}
-{{- define "penstock.hasPlainClaim" }}
+{{- /* Takes the release, the name of a StatefulSet, and the label of its selector that has the release's name. Is empty unless
+`helm uninstall` has removed that StatefulSet and left its claim. */}}
+{{- define "penstock.hasLeftClaim" }}
 {{- $release := first . }}
-{{- $claim := lookup "v1" "PersistentVolumeClaim" $release.Namespace (printf "data-%s-0" $release.Name) }}
-{{- if eq (dig "metadata" "labels" "app" "" $claim) $release.Name }}
-{{- $owner := lookup "apps/v1" "StatefulSet" $release.Namespace $release.Name }}
-{{- if not (or $owner (lookup "v1" "PersistentVolumeClaim" $release.Namespace (printf "data-%s-0" (last .)))) }}true{{ end }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" $release.Namespace (printf "data-%s-0" (index . 1)) }}
+{{- if eq (dig "metadata" "labels" (last .) "" $claim) $release.Name }}
+{{- if not (lookup "apps/v1" "StatefulSet" $release.Namespace (index . 1)) }}true{{ end }}
 {{- end }}
 {{- end }}
 

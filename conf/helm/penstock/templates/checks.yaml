@@ -8,6 +8,14 @@
 {{- fail (printf "the release's data belongs to the StatefulSet %s, whose name and selector cannot change; undo your change of fullnameOverride, nameOverride or useReleaseName" .metadata.name) }}
 {{- end }}
 {{- end }}
+{{- if and (contains "/charts/" .Template.BasePath) (not .Installed) (eq $name .Release.Name) }}
+{{- $owner := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $service := lookup "v1" "Service" .Release.Namespace $name }}
+{{- $isTaken := or $owner (and $service (ne (toJson (dig "spec" "selector" dict $service)) (toJson .Selector))) }}
+{{- if and $isTaken (not (dig "metadata" "annotations" "penstock/fixed-values" "" $owner)) }}
+{{- fail (printf "another Service or StatefulSet is already named %s; set %s.nameOverride=penstock" $name .Chart.Name) }}
+{{- end }}
+{{- end }}
 {{- $plainTag := `:(latest|shell|[0-9]+\.[0-9]+\.[0-9]+(-shell)?)$` }}
 {{- $installedImage := (dig "spec" "template" "spec" "containers" (list dict) .Installed | first).image | default "" }}
 {{- if and (include "penstock.isCluster" .) (regexMatch $plainTag (include "penstock.image" .)) (not (or .Values.image.hasController (regexMatch $plainTag $installedImage))) }}

@@ -1,6 +1,6 @@
 {{- $name := include "penstock.fullname" . }}
 {{- if contains "/charts/" .Template.BasePath }}
-# A dependency's default name depends on whether Helm can look into the cluster, and pods with another name get empty volumes.
+# Only Helm can look into the cluster to find the installed name, and pods with another name get empty volumes.
 # Kubernetes refuses to change this object, and Argo CD applies it first. If that happens, set useReleaseName to get the installed name.
 apiVersion: v1
 kind: ConfigMap
