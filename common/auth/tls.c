@@ -389,29 +389,6 @@ X509 *tls_context_certificate(const struct tls_context *context)
     return SSL_CTX_get0_certificate(context->ssl);
 }
 
-enum pst_status tls_context_trusts(const struct tls_context *context, const struct tls_context *other,
-                                   struct buf *reason)
-{
-    static const struct tls_side side = {.server = false};
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
-    struct stack_st_X509 *chain = NULL;
-    enum pst_status status = PST_NOMEM;
-
-    SSL_CTX_get0_chain_certs(other->ssl, &chain);
-    if (check != NULL && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context->ssl),
-                                             SSL_CTX_get0_certificate(other->ssl), chain) == 1) {
-        /* a revoked certificate must be replaceable */
-        X509_VERIFY_PARAM_clear_flags(X509_STORE_CTX_get0_param(check),
-                                      X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
-        status = X509_verify_cert(check) == 1 ? PST_OK : PST_DENIED;
-        if (status != PST_OK)
-            tls_explain_refusal(&side, check, reason);
-    }
-    X509_STORE_CTX_free(check);
-    ERR_clear_error();
-    return status;
-}
-
 SSL *tls_context_session(struct tls_context *context)
 {
     SSL *ssl = SSL_new(context->ssl);

@@ -62,10 +62,36 @@ struct tls_expiry tls_context_expiry(const struct tls_context *context);
  * long as the context. */
 struct x509_st *tls_context_certificate(const struct tls_context *context);
 
-/* Checks whether the context's trust store accepts the certificate of `other`, ignoring CRLs. Returns
- * PST_DENIED with a `reason` if not, or PST_NOMEM. Blocks for a few milliseconds. */
-MUST_CHECK enum pst_status tls_context_trusts(const struct tls_context *context,
-                                              const struct tls_context *other, struct buf *reason);
+/* Returns the latest notBefore in the chain of the first key, in seconds since 1970, or 0 without a key. */
+int64_t tls_context_valid_from_s(const struct tls_context *context);
+/* Returns true if a server has asked a connection of this context for its certificate. */
+bool tls_context_was_asked_for_certificate(const struct tls_context *context);
+
+/* The reasons for which a peer refuses a certificate. */
+enum tls_aspect {
+    TLS_ASPECT_DATES, /* of the certificate itself */
+    TLS_ASPECT_CHAIN, /* leads to a trusted CA, is within its dates, and has strong keys and signatures */
+    TLS_ASPECT_PURPOSE,
+    TLS_ASPECT_SIGNING, /* the key usage digitalSignature, which only Java requires */
+    TLS_ASPECT_HOST,
+    TLS_ASPECT_REVOCATION,
+    TLS_ASPECT_COUNT
+};
+
+/* The side of a connection that judges a certificate. */
+struct tls_peer {
+    const struct tls_context *trust; /* has the peer's trust store and CRLs */
+    bool has_system_trust;           /* the system's CAs replace those */
+    bool is_server;
+    bool is_java;
+    bool ignores_time;
+    const char *host; /* that a client verifies, or NULL */
+};
+
+/* Checks one aspect of the context's certificate. With several keys, one of them must pass. Returns
+ * PST_DENIED with a `reason`, or PST_NOMEM. Blocks for a few milliseconds. */
+MUST_CHECK enum pst_status tls_peer_accepts(const struct tls_peer *peer, const struct tls_context *context,
+                                            enum tls_aspect aspect, struct buf *reason);
 
 /* Returns a server session (OpenSSL's SSL) for code that does not use struct transport, or NULL if out of
  * memory. The caller frees it. */

@@ -14,6 +14,7 @@ struct tls_context {
     BIO_METHOD *socket; /* the socket I/O of the context's connections */
     bool server;
     bool any_host;
+    _Atomic bool was_asked_for_certificate;
     struct tls_items keys; /* owned */
     struct tls_expiry expiry;
 };

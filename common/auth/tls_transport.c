@@ -86,10 +86,12 @@ void tls_on_message(int sent, int version, int type, const void *bytes, size_t l
 
     (void)version;
     (void)arg;
-    (void)bytes;
-    (void)length;
-    if (!sent && stream != NULL && stream->established && type == SSL3_RT_HANDSHAKE)
+    if (sent || stream == NULL || type != SSL3_RT_HANDSHAKE)
+        return;
+    if (stream->established)
         stream->late_messages++;
+    else if (!stream->side.server && length > 0 && *(const uint8_t *)bytes == SSL3_MT_CERTIFICATE_REQUEST)
+        stream->context->was_asked_for_certificate = true;
 }
 
 static void stream_fail(struct tls_stream *stream, int error)

@@ -10,6 +10,7 @@
 #include "broker/core/reconfig/user_files.h"
 #include "broker/core/sasl/logins.h"
 #include "broker/core/security/certificates.h"
+#include "broker/core/security/node_certificate.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -291,7 +292,7 @@ enum pst_status options_check_certificates(const struct broker_options *options,
     if (status == PST_OK)
         status = certificates_check_expiry(certificates, messages);
     certificates_free(certificates);
-    return status;
+    return status == PST_OK && with_peers ? node_certificates_check(options, messages) : status;
 }
 
 static enum pst_status check_keytabs(const struct broker_options *options,

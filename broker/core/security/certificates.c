@@ -4,6 +4,7 @@
 #include "broker/core/options/listener_options.h"
 #include "broker/core/options/listener_tls.h"
 #include "broker/core/security/certificate_compat.h"
+#include "broker/core/security/node_certificate.h"
 #include "broker/core/security/principal_rules.h"
 #include "common/auth/tls_name.h"
 #include "common/bug.h"
@@ -26,12 +27,14 @@ struct tls_endpoint {
     struct listener_address address;
     bool outgoing;
     bool between_brokers;
-    struct principal_rules *rules; /* listeners only */
-    struct listener_tls in_use;    /* the source of `context`; lock: reloading */
-    struct listener_tls last_seen; /* what the watch polls, even after a refusal; lock: reloading */
-    struct tls_context *context;   /* NULL without TLS; written under both locks */
-    _Atomic bool was_used;         /* some peer has seen the certificate */
-    int64_t warned_us;             /* lock: reloading */
+    struct principal_rules *rules;   /* listeners only */
+    struct listener_tls in_use;      /* the source of `context`; lock: reloading */
+    struct listener_tls last_seen;   /* what the watch polls, even after a refusal; lock: reloading */
+    struct tls_context *context;     /* NULL without TLS; written under both locks */
+    _Atomic bool was_used;           /* some peer has seen the certificate */
+    struct node_certificate_use use; /* lock: reloading */
+    int64_t retry_at_s;              /* when a refused certificate becomes valid, or 0; lock: reloading */
+    int64_t warned_us;               /* lock: reloading */
 };
 
 struct certificates {
@@ -99,12 +102,23 @@ static void log_certificate(const struct tls_endpoint *endpoint, bool only_warni
 
 /* ---- startup ---- */
 
+/* The options of a broker need not say that the controllers ask for its certificate, but its connections
+ * know. The result shares its strings with the endpoint. */
+static struct node_certificate_use use_of_endpoint(const struct tls_endpoint *endpoint)
+{
+    struct node_certificate_use use = endpoint->use;
+
+    use.as_client |= endpoint->context != NULL && tls_context_was_asked_for_certificate(endpoint->context);
+    return use;
+}
+
 /* Takes ownership of the context. The caller holds `reloading`, or has not shared `certificates` yet. */
 static void set_context(struct certificates *certificates, struct tls_endpoint *endpoint,
                         struct tls_context *context)
 {
     struct tls_context *old = endpoint->context;
 
+    endpoint->use = use_of_endpoint(endpoint);
     pthread_mutex_lock(&certificates->current);
     endpoint->context = context;
     pthread_mutex_unlock(&certificates->current);
@@ -136,6 +150,8 @@ static enum pst_status start_endpoint(struct certificates *certificates, const s
         return PST_OK;
     buf_init(&reason, REASON_BYTES_MAX);
     status = endpoint->outgoing ? PST_OK : read_rules(options, endpoint, &reason);
+    if (status == PST_OK)
+        status = node_certificate_use_read(options, &endpoint->address, &endpoint->use, &reason);
     if (status == PST_OK)
         status =
             listener_tls_read(options, &endpoint->address, !endpoint->outgoing, &endpoint->in_use, &reason);
@@ -211,6 +227,7 @@ void certificates_free(struct certificates *certificates)
         listener_tls_free(&endpoint->in_use);
         listener_tls_free(&endpoint->last_seen);
         principal_rules_free(endpoint->rules);
+        node_certificate_use_free(&endpoint->use);
         tls_context_unref(endpoint->context);
     }
     pthread_mutex_destroy(&certificates->reloading);
@@ -297,47 +314,57 @@ enum pst_status certificates_check_expiry(struct certificates *certificates, str
 static enum pst_status check_trust(const struct tls_context *old, const struct tls_context *fresh,
                                    struct buf *reason)
 {
-    enum pst_status status = tls_context_trusts(old, fresh, reason);
+    enum pst_status status =
+        tls_peer_accepts(&(struct tls_peer){.trust = old}, fresh, TLS_ASPECT_CHAIN, reason);
 
     if (status == PST_OK && days_until(tls_context_expiry(old).certificate_s) >= 0)
-        status = tls_context_trusts(fresh, old, reason);
+        status = tls_peer_accepts(&(struct tls_peer){.trust = fresh}, old, TLS_ASPECT_CHAIN, reason);
     if (status == PST_DENIED)
         buf_append_text(reason, " (other brokers use this listener: the old trust store must accept the new "
                                 "certificate, and the new trust store the old one)");
     return status;
 }
 
-/* Builds the context for `next`, and checks that it may replace the current one. The caller holds
- * `reloading`. */
+/* The caller holds `reloading`. */
+static enum pst_status check_replacement(const struct tls_endpoint *endpoint, const struct listener_tls *next,
+                                         const struct tls_context *fresh, struct buf *reason)
+{
+    const struct node_certificate_use use = use_of_endpoint(endpoint);
+    const X509 *old = tls_context_certificate(endpoint->context);
+    enum pst_status status = PST_OK;
+
+    if (old == NULL)
+        return PST_OK;
+    if (endpoint->was_used && tls_context_certificate(fresh) == NULL) {
+        buf_append_text(reason, "a key store cannot be removed while the broker runs; restart it");
+        return PST_INVALID;
+    }
+    if (endpoint->was_used)
+        status = certificate_compat_check(old, tls_context_certificate(fresh), next->any_subject,
+                                          next->any_hosts, reason);
+    if (status == PST_OK && endpoint->was_used && endpoint->between_brokers &&
+        tls_store_is_set(&endpoint->in_use.settings.trust))
+        status = check_trust(endpoint->context, fresh, reason);
+    if (status == PST_OK)
+        status = node_certificate_check_renewal(&use, endpoint->context, fresh,
+                                                endpoint->was_used && use.to_controllers, reason);
+    return status;
+}
+
+/* Builds the context for `next`, and checks that it may replace the current one. The caller frees *ret after
+ * a refusal too, and holds `reloading`. */
 static enum pst_status make_replacement_context(const struct tls_endpoint *endpoint,
                                                 const struct listener_tls *next, struct tls_context **ret,
                                                 struct buf *reason)
 {
-    const X509 *old = tls_context_certificate(endpoint->context);
-    bool had_trust = tls_store_is_set(&endpoint->in_use.settings.trust);
     enum pst_status status;
 
-    if (!had_trust && tls_store_is_set(&next->settings.trust)) {
+    if (!tls_store_is_set(&endpoint->in_use.settings.trust) && tls_store_is_set(&next->settings.trust)) {
         buf_append_text(reason, "a trust store cannot be added while the broker runs; restart it");
         return PST_INVALID;
     }
     status = tls_context_new(&next->settings, ret, reason);
-    if (status != PST_OK || !endpoint->was_used || old == NULL)
-        return status;
-    if (tls_context_certificate(*ret) == NULL) {
-        buf_append_text(reason, "a key store cannot be removed while the broker runs; restart it");
-        status = PST_INVALID;
-    } else {
-        status = certificate_compat_check(old, tls_context_certificate(*ret), next->any_subject,
-                                          next->any_hosts, reason);
-    }
-    if (status == PST_OK && had_trust && endpoint->between_brokers)
-        status = check_trust(endpoint->context, *ret, reason);
-    if (status != PST_OK) {
-        tls_context_unref(*ret);
-        *ret = NULL;
-    }
-    return status;
+    return status == PST_OK ? check_replacement(endpoint, next, *ret, reason) : status;
 }
 
 static void log_refused_reload(const struct tls_endpoint *endpoint, enum pst_status status,
@@ -381,10 +408,12 @@ static void reload_trust_only(struct certificates *certificates, struct tls_endp
 }
 
 /* Updates the context to match `next`, and takes ownership of `next`. After a refusal the old key stays in
- * use, and the watch retries only when something changes again. The caller holds `reloading`. */
+ * use, and the watch retries only when something changes again or the certificate becomes valid. The caller
+ * holds `reloading`. */
 static void reload_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint,
                             struct listener_tls *next, bool retry)
 {
+    int64_t now_s = clock_wall_ms(&real_clock) / 1000;
     struct listener_tls copy = {0};
     struct tls_context *fresh = NULL;
     enum pst_status status;
@@ -393,7 +422,9 @@ static void reload_endpoint(struct certificates *certificates, struct tls_endpoi
     buf_init(&reason, REASON_BYTES_MAX);
     status = listener_tls_scan(next, &reason);
     if (!listener_tls_same(next, &endpoint->in_use) &&
-        (retry || !listener_tls_same(next, &endpoint->last_seen))) {
+        (retry || (endpoint->retry_at_s != 0 && now_s > endpoint->retry_at_s) ||
+         !listener_tls_same(next, &endpoint->last_seen))) {
+        endpoint->retry_at_s = 0;
         if (status == PST_OK)
             status = listener_tls_copy(next, &copy);
         if (status == PST_OK)
@@ -404,6 +435,9 @@ static void reload_endpoint(struct certificates *certificates, struct tls_endpoi
             endpoint->in_use = copy;
             log_certificate(endpoint, false);
         } else {
+            if (fresh != NULL && tls_context_valid_from_s(fresh) >= now_s)
+                endpoint->retry_at_s = tls_context_valid_from_s(fresh);
+            tls_context_unref(fresh);
             listener_tls_free(&copy);
             log_refused_reload(endpoint, status, &reason);
             reload_trust_only(certificates, endpoint, next);

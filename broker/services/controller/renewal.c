@@ -18,8 +18,11 @@ static enum pst_status open_renewal_listener(struct renewal_listener *listener,
         listener_tls_read(options, &listener->address, true, &listener->last_seen, messages);
     struct buf ignored; /* the controller reports the stores that it cannot start with */
 
+    if (status == PST_OK)
+        status = node_certificate_use_read(options, &listener->address, &listener->use, messages);
     if (status != PST_OK)
         return status;
+    listener->use.as_server = true; /* also on a further listener, which the controllers do not call */
     buf_init(&ignored, REASON_BYTES_MAX);
     if (listener_tls_scan(&listener->last_seen, &ignored) != PST_OK ||
         tls_context_new(&listener->last_seen.settings, &listener->accepted, &ignored) != PST_OK)
@@ -53,6 +56,7 @@ void renewal_close(struct renewal *renewal)
     for (unsigned i = 0; i < renewal->count; i++) {
         listener_tls_free(&renewal->at[i].last_seen);
         tls_context_unref(renewal->at[i].accepted);
+        node_certificate_use_free(&renewal->at[i].use);
     }
     renewal->count = 0;
 }
@@ -62,6 +66,7 @@ static enum pst_status check_renewed_certificate(const struct renewal_listener *
                                                  const struct tls_context *fresh, struct buf *reason)
 {
     const struct listener_tls *next = &listener->last_seen;
+    enum pst_status status;
 
     if (tls_context_expiry(fresh).certificate_s < clock_wall_ms(&real_clock) / 1000) {
         buf_append_text(reason, "a certificate in the key store has expired");
@@ -69,15 +74,13 @@ static enum pst_status check_renewed_certificate(const struct renewal_listener *
     }
     if (listener->accepted == NULL)
         return PST_OK;
-    if (tls_context_trusts(listener->accepted, listener->accepted, reason) == PST_OK &&
-        tls_context_trusts(fresh, fresh, reason) != PST_OK) {
-        buf_append_text(reason, " (the listener's trust store must accept the new certificate)");
-        return PST_INVALID;
-    }
-    buf_reset(reason);
-    return certificate_compat_check(tls_context_certificate(listener->accepted),
-                                    tls_context_certificate(fresh), next->any_subject, next->any_hosts,
-                                    reason);
+    status =
+        certificate_compat_check(tls_context_certificate(listener->accepted), tls_context_certificate(fresh),
+                                 next->any_subject, next->any_hosts, reason);
+    if (status != PST_OK)
+        return status;
+    return node_certificate_check_renewal(&listener->use, listener->accepted, fresh, listener->use.in_quorum,
+                                          reason);
 }
 
 /* Leaves the options unchanged if Kafka could not read the stores. */
@@ -102,6 +105,7 @@ static enum pst_status store_renewed_options(const struct renewal_listener *list
 static enum pst_status accept_renewal(struct renewal_listener *listener, struct broker_options *options,
                                       struct buf *reason)
 {
+    int64_t now_s = clock_wall_ms(&real_clock) / 1000;
     struct tls_context *fresh = NULL;
     enum pst_status status = tls_context_new(&listener->last_seen.settings, &fresh, reason);
 
@@ -111,6 +115,8 @@ static enum pst_status accept_renewal(struct renewal_listener *listener, struct 
     if (status == PST_OK)
         status = store_renewed_options(listener, options, reason);
     if (status != PST_OK) {
+        if (tls_context_valid_from_s(fresh) >= now_s)
+            listener->retry_at_s = tls_context_valid_from_s(fresh);
         tls_context_unref(fresh);
         return status;
     }
@@ -129,11 +135,13 @@ static bool poll_renewal_listener(struct renewal_listener *listener, struct brok
     if (listener_tls_copy(&listener->last_seen, &next) != PST_OK)
         return false;
     status = listener_tls_scan(&next, reason);
-    has_changed = !listener_tls_same(&next, &listener->last_seen);
+    has_changed = !listener_tls_same(&next, &listener->last_seen) ||
+                  (listener->retry_at_s != 0 && clock_wall_ms(&real_clock) / 1000 > listener->retry_at_s);
     listener_tls_free(&listener->last_seen);
     listener->last_seen = next;
     if (!has_changed)
         return false;
+    listener->retry_at_s = 0;
     if (status == PST_OK)
         status = accept_renewal(listener, options, reason);
     listener->is_refused = status != PST_OK;

@@ -4,7 +4,7 @@
 #define PENSTOCK_BROKER_SERVICES_CONTROLLER_RENEWAL_H
 
 #include "broker/core/options/cluster_options.h"
-#include "broker/core/options/listener_tls.h"
+#include "broker/core/security/node_certificate.h"
 
 #define RENEWAL_TURN_MS   60000 /* from one node's restart to the next one's */
 #define RENEWAL_WINDOW_MS 6000  /* a restart begins only in this first part of a turn */
@@ -13,7 +13,9 @@ struct renewal_listener {
     struct listener_address address;
     struct listener_tls last_seen; /* accepted or refused */
     struct tls_context *accepted;  /* NULL if the stores could not be read at the start */
+    struct node_certificate_use use;
     bool is_refused;
+    int64_t retry_at_s; /* when a refused certificate becomes valid, or 0 */
 };
 
 struct renewal { /* begins zeroed; all fields are private */

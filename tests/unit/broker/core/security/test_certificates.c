@@ -9,6 +9,7 @@
 
 #include <fcntl.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -41,12 +42,15 @@ static void set_option(struct broker_options *options, const char *key, const ch
 }
 
 /* Writes a PEM key store with a certificate from the fixture's CA. */
-static const char *put_store(const struct fixture *f, const char *file, const char *name, const char *hosts)
+static const char *put_store_of(const struct fixture *f, const char *file, struct certificate_spec spec)
 {
-    struct certificate_spec spec = {.signer = &f->ca, .name = name, .hosts = hosts};
-    struct made_certificate made = make_certificate(&spec);
-    char *key = pem_of_key(&made), *certificate = pem_of_certificate(&made), *all = NULL;
+    struct made_certificate made;
+    char *key, *certificate, *all = NULL;
 
+    spec.signer = &f->ca;
+    made = make_certificate(&spec);
+    key = pem_of_key(&made);
+    certificate = pem_of_certificate(&made);
     assert_true(asprintf(&all, "%s%s", key, certificate) > 0);
     file_put(path_in(f->dir, file), all, strlen(all));
     free(all);
@@ -54,6 +58,11 @@ static const char *put_store(const struct fixture *f, const char *file, const ch
     free(certificate);
     drop_certificate(&made);
     return path_in(f->dir, file);
+}
+
+static const char *put_store(const struct fixture *f, const char *file, const char *name, const char *hosts)
+{
+    return put_store_of(f, file, (struct certificate_spec){.name = name, .hosts = hosts});
 }
 
 static int set_up(void **state)
@@ -282,6 +291,24 @@ static void a_changed_file_is_noticed(void **state)
     assert_true(serial_of(f, SECURE) != before);
 }
 
+static void restart_in_cluster(struct fixture *f, const char *inter_broker)
+{
+    struct buf messages;
+
+    certificates_free(f->certificates);
+    set_option(&f->options, "process.roles", "broker");
+    set_option(&f->options, "controller.quorum.voters", "9@a:9");
+    set_option(&f->options, "controller.listener.names", "CONTROLLER");
+    set_option(&f->options, "listener.name.controller.ssl.client.auth", "none");
+    set_option(&f->options, "listeners", "PLAIN://a:1,SECURE://a:2");
+    set_option(&f->options, "listener.security.protocol.map", "PLAIN:PLAINTEXT,SECURE:SSL,CONTROLLER:SSL");
+    set_option(&f->options, "inter.broker.listener.name", inter_broker);
+    buf_init(&messages, 4096);
+    assert_int_equal(certificates_new(&f->options, &f->listeners, &f->certificates, &messages), PST_OK);
+    assert_int_equal(certificates_add_peers(f->certificates, &f->options, &messages), PST_OK);
+    buf_free(&messages);
+}
+
 /* Between brokers, old and new stores must trust each other. */
 static void brokers_must_go_on_trusting_each_other(void **state)
 {
@@ -289,14 +316,8 @@ static void brokers_must_go_on_trusting_each_other(void **state)
     struct made_certificate old_ca = f->ca,
                             new_ca = make_certificate(&(struct certificate_spec){.name = "New CA"});
     char *ca = pem_of_certificate(&new_ca), *old = pem_of_certificate(&old_ca), *both = NULL;
-    struct buf messages;
 
-    certificates_free(f->certificates);
-    set_option(&f->options, "inter.broker.listener.name", "SECURE");
-    set_option(&f->options, "process.roles", "broker");
-    set_option(&f->options, "controller.quorum.voters", "9@127.0.0.1:9");
-    buf_init(&messages, 4096);
-    assert_int_equal(certificates_new(&f->options, &f->listeners, &f->certificates, &messages), PST_OK);
+    restart_in_cluster(f, "SECURE");
     serial_of(f, SECURE);
 
     f->ca = new_ca;
@@ -311,10 +332,59 @@ static void brokers_must_go_on_trusting_each_other(void **state)
     expect_consent(f, &f->options);
 
     drop_certificate(&new_ca);
-    buf_free(&messages);
     free(ca);
     free(old);
     free(both);
+}
+
+static void put_server_only_store(const struct fixture *f)
+{
+    put_store_of(f, "common.pem",
+                 (struct certificate_spec){.name = "broker", .hosts = "DNS:a,DNS:b", .usage = "serverAuth"});
+}
+
+static void only_a_certificate_that_brokers_present_needs_client_auth(void **state)
+{
+    struct fixture *f = *state;
+
+    serial_of(f, SECURE);
+    put_server_only_store(f);
+    expect_consent(f, &f->options);
+
+    put_store(f, "common.pem", "broker", "DNS:a,DNS:b");
+    restart_in_cluster(f, "SECURE");
+    put_server_only_store(f);
+    expect_refusal(f, &f->options, "does not allow clientAuth");
+
+    restart_in_cluster(f, "SECURE"); /* the other brokers evidently tolerate it */
+    put_server_only_store(f);
+    expect_consent(f, &f->options);
+}
+
+static void a_broker_learns_that_the_controllers_ask_for_its_certificate(void **state)
+{
+    struct fixture *f = *state;
+    struct transport client, server;
+    enum transport_wait wait;
+    struct buf reason;
+    int fds[2];
+
+    restart_in_cluster(f, "PLAIN");
+    put_server_only_store(f);
+    expect_consent(f, &f->options);
+
+    buf_init(&reason, 4096);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+    client = transport_tls(certificates_context(f->certificates, CERTIFICATES_TO_CONTROLLERS), fds[0], "a");
+    server = transport_tls(certificates_context(f->certificates, SECURE), fds[1], NULL);
+    for (int round = 0; transport_handshake(&client, &wait, &reason) != 0; round++) {
+        assert_true(round < 10);
+        (void)transport_handshake(&server, &wait, &reason);
+    }
+    transport_close(&client);
+    transport_close(&server);
+    buf_free(&reason);
+    expect_refusal(f, &f->options, "listener CONTROLLER: the key usage");
 }
 
 int main(void)
@@ -328,8 +398,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(before_the_first_client_any_certificate_will_do, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_changed_file_is_noticed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(brokers_must_go_on_trusting_each_other, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_a_certificate_that_brokers_present_needs_client_auth, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_broker_learns_that_the_controllers_ask_for_its_certificate, set_up,
+                                        tear_down),
     };
 
+    signal(SIGPIPE, SIG_IGN);
     logger_set_level_of(0, LOGGER_ERROR - 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
