@@ -8,6 +8,7 @@ import sys
 
 from tests.cluster import combined, nodes
 from tests.cluster.nodes import eventually, free_ports
+from tests.cluster.routes import Routes
 from tests.harness.client import kafka_responds
 from tests.harness.penstock import BUILD, TMP, run
 
@@ -56,6 +57,45 @@ def a_node_is_replaced_at_another_address() -> None:
         assert [row["node"] for row in objects(port, "cluster", "quorum") if row["role"] != "observer"] == [1, 3]
 
 
+def a_returning_machine_does_not_push_out_its_successor() -> None:
+    def has_voter(node: combined.CombinedNode) -> None:
+        combined.wait_for_whole_quorum(routes, [one, two, node])
+
+    with combined.CombinedCluster() as cluster:
+        one, two, old = cluster.brokers.values()
+        routes = Routes(cluster)
+        has_voter(old)
+        old.kill()
+        (cluster.ports[3],) = free_ports(1)
+        new = cluster.brokers[3] = combined.CombinedNode(cluster, 3)
+        new.dir, new.log = new.dir + "-new", new.log + "-new"
+        has_voter(new.start())
+
+        starts = old.text().count(" controller.started ")
+        old.launch()
+        eventually(lambda: " controller.replaced " in old.text(), SECONDS)
+        new.stop()
+        has_voter(new.start())
+        assert old.is_alive() and old.text().count(" controller.started ") == starts and old.text().count(" cluster.registered ") == 1
+
+        # After a power cut, the old machine cannot ask a leader, and has to start its controller.
+        for node in old, new, one, two:
+            node.kill()
+        old.launch()
+        eventually(lambda: old.text().count(" controller.started ") > starts, SECONDS)
+        one.launch()
+        two.launch()
+        eventually(lambda: not old.is_alive(), SECONDS, "the old machine to stop")
+        assert " controller.replaced " in old.text().rpartition(" controller.started ")[2]
+        listed = eventually(lambda: combined.describe_quorum(routes), SECONDS)["currentVoters"]
+        assert combined.directory_id(new.dir) in [voter["replicaDirectoryId"] for voter in listed]
+
+        old.launch()
+        eventually(lambda: penstock(one.port, "cluster", "remove-voter", "3", "--execute"), SECONDS)
+        cluster.brokers[3] = old.wait_until_ready()
+        has_voter(old)
+
+
 class DynamicCluster(nodes.Cluster):
     """Two external controllers, of which only the first is a voter."""
 
@@ -90,5 +130,6 @@ def external_voters_are_added_and_removed() -> None:
         penstock(port, "topics", "create", "orders")
 
 
-run(*(test for test in (a_node_is_replaced_at_another_address, external_voters_are_added_and_removed)
+run(*(test for test in (a_node_is_replaced_at_another_address, a_returning_machine_does_not_push_out_its_successor,
+                        external_voters_are_added_and_removed)
       if all(word in test.__name__ for word in sys.argv[1:])))

@@ -11,6 +11,8 @@
 #include "protocol/link/reactor.h"
 
 struct certificates;
+struct controller_address;
+struct describe_quorum_response_partition_data;
 struct peer_connection;
 struct peers;
 
@@ -146,5 +148,12 @@ void peers_limit_versions(struct peers *peers, int16_t api_key, int16_t *low, in
  * PST_INVALID if the list of controllers is invalid or node.id belongs to a controller. */
 MUST_CHECK enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char *ret,
                                               size_t ret_size, struct buf *messages);
+
+/* Called on the peers thread. `quorum` is valid only during the call. */
+typedef void (*quorum_reader)(void *arg, const struct describe_quorum_response_partition_data *quorum);
+/* Asks the controller at `address`, and then its leader, to describe the quorum. Returns true if it belongs
+ * to that cluster and `reader` was called. Blocks for a few seconds at most, and logs nothing. */
+bool peers_find_quorum(struct peers *peers, const struct controller_address *address, const char *cluster_id,
+                       quorum_reader reader, void *arg);
 
 #endif

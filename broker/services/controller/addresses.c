@@ -57,6 +57,21 @@ static enum pst_status find_voters_in_batch(void *arg, const struct raft_batch *
     return status == PST_EOF ? PST_OK : status;
 }
 
+enum pst_status stored_voter_directory(const struct raft_batch_place *place, int32_t node_id,
+                                       struct uuid *ret)
+{
+    struct stored_voters stored = {.place = place};
+    enum pst_status status =
+        place->path[0] == '\0' ? PST_OK : raft_log_read_batch(place, find_voters_in_batch, &stored);
+
+    for (int32_t i = 0; status == PST_OK && i < stored.record.voters_count; i++) {
+        if (stored.record.voters[i].voter_id == node_id)
+            *ret = stored.record.voters[i].voter_directory_id;
+    }
+    arena_free(stored.arena);
+    return status;
+}
+
 /* ---- comparing ---- */
 
 /* An empty `host` stands for this machine's name, and matches any. */

@@ -327,8 +327,11 @@ static void follow_raft_segment(const struct file_ops *files, struct batch_file 
     file->position = position;
     if (read_next_batch(file) != PST_OK) /* a new leader may have had the log truncated */
         position = 0;
-    for (file->position = position; read_next_batch(file) == PST_OK; position = file->position)
+    cursor->voters_changes += position == 0;
+    for (file->position = position; read_next_batch(file) == PST_OK; position = file->position) {
         end = end_of_raft_batch(&file->batch);
+        cursor->voters_changes += may_have_voters(&file->batch);
+    }
     if (position > 0 && files->fdatasync(file->fd) != 0)
         return;
     memcpy(cursor->segment, file->path, sizeof cursor->segment);

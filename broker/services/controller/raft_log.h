@@ -57,6 +57,9 @@ struct raft_log_cursor {
     int64_t size_bytes;     /* of that file */
     int64_t position;       /* after its last intact batch */
     struct snapshot_id end; /* after that batch, which is synced */
+    /* Grows whenever the voters may have changed: by a record, a truncation, or a snapshot and its new
+     * segment. */
+    unsigned voters_changes;
 };
 
 /* Moves the cursor over what has been appended. After an error the cursor stays behind. */

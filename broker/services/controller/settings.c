@@ -154,8 +154,7 @@ static void put_quorum_properties(struct settings_writer *writer,
         append_host_and_port(&writer->value, controllers->at[i].host, controllers->at[i].port);
     }
     put_collected_property(writer, STR_LITERAL("controller.quorum.bootstrap.servers"));
-    buf_printf(writer->out,
-               "controller.quorum.auto.join.enable=true\nbroker.session.timeout.ms=%" PRId64 "\n",
+    buf_printf(writer->out, "broker.session.timeout.ms=%" PRId64 "\n",
                controller_session_timeout_ms(writer->options));
     /* The longest that Kafka allows. A controller drops a heartbeat that has been queued for half of it. */
     buf_printf(writer->out, "broker.heartbeat.interval.ms=%" PRId64 "\n",
@@ -286,7 +285,7 @@ static void put_tiering_properties(const struct broker_options *options, struct 
 }
 
 enum pst_status controller_settings_write(const struct broker_options *options, const char *dir,
-                                          struct buf *out)
+                                          bool may_join, struct buf *out)
 {
     struct settings_writer writer = {.options = options, .out = out};
     struct controller_addresses controllers;
@@ -303,6 +302,7 @@ enum pst_status controller_settings_write(const struct broker_options *options, 
     put_property(&writer, "log.dirs", dir);
     put_property(&writer, "metadata.log.dir", dir);
     put_quorum_properties(&writer, &controllers, &listeners);
+    put_property(&writer, "controller.quorum.auto.join.enable", may_join ? "true" : "false");
     put_shared_options(&writer, &listeners.bound);
     put_tiering_properties(options, out);
     for (const struct listener_address *listener = listeners.bound.at;

@@ -4,10 +4,11 @@
 
 #include "broker/core/options/options.h"
 
-/* Appends the file, which contains secrets, for a controller that keeps its data in `dir`. The options must
- * have passed options_check. Reads the TLS stores, to learn their format. Fails with PST_INVALID, PST_FULL or
- * PST_NOMEM. */
+/* Appends the file, which contains secrets, for a controller that keeps its data in `dir`. With `may_join`,
+ * the controller makes itself a voter, in place of any other with its node id. The options must have passed
+ * options_check. Reads the TLS stores, to learn their format. Fails with PST_INVALID, PST_FULL or PST_NOMEM.
+ */
 MUST_CHECK enum pst_status controller_settings_write(const struct broker_options *options, const char *dir,
-                                                     struct buf *out);
+                                                     bool may_join, struct buf *out);
 
 #endif

@@ -12,6 +12,7 @@
 #include "broker/services/controller/renewal.h"
 #include "broker/services/controller/settings.h"
 #include "broker/services/controller/space.h"
+#include "broker/services/controller/succession.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/thread.h"
@@ -52,12 +53,13 @@ struct supervisor {
     int listen_fd; /* the controller's port, until the controller needs it; else -1 */
     int stop_fd;
     bool has_quorum; /* with this identity, the node has founded a quorum or has found one to join */
+    struct succession succession;
     struct renewal renewal;
     int64_t poll_stores_at_us;
     int64_t
         outdated_since_us; /* when the running controller's stores were first replaced; 0: they were not */
     bool has_unwritten_settings;
-    bool is_restarting; /* the controller was asked to stop, so that it loads new stores */
+    bool is_restarting; /* the controller was asked to stop, so that it loads new stores or settings */
     unsigned missing_ticks;
     pthread_t thread;
 };
@@ -125,7 +127,8 @@ static enum pst_status write_controller_settings(const struct supervisor *superv
 
     buf_init(&content, FILE_BYTES_MAX);
     snprintf(path, sizeof path, "%s/" SETTINGS_FILE, storage->dir);
-    status = controller_settings_write(&supervisor->options, storage->dir, &content);
+    status = controller_settings_write(&supervisor->options, storage->dir, supervisor->succession.may_join,
+                                       &content);
     if (status == PST_OK &&
         (file_read_all(path, FILE_BYTES_MAX, &old, &length) != PST_OK ||
          !str_equal(str_of_bytes(old, length), buf_view(&content)) || chmod(path, 0600) != 0))
@@ -219,6 +222,11 @@ static int supervise_controller(struct supervisor *supervisor, pid_t pid, int ou
             archive_at_us = now_us + ARCHIVE_US;
         if (now_us >= maintain_at_us) {
             maintain_controller_storage(supervisor);
+            if (succession_is_outdated(&supervisor->succession, &supervisor->storage)) {
+                LOG_WARN("controller.killed", "reason=\"the quorum no longer has this voter\"");
+                supervisor->is_restarting = true;
+                break;
+            }
             if (now_us >= archive_at_us)
                 java_make_archive(supervisor->java);
             maintain_at_us = now_us + TICK_US;
@@ -352,6 +360,16 @@ static enum pst_status await_founding(struct supervisor *supervisor)
     return status;
 }
 
+static enum pst_status await_own_place(struct supervisor *supervisor)
+{
+    enum pst_status status;
+
+    release_controller_port(supervisor);
+    status = succession_await(&supervisor->succession, &supervisor->storage, &supervisor->options,
+                              options_run_broker(&supervisor->options), supervisor->stop_fd);
+    return status == PST_OK ? write_controller_settings(supervisor) : status;
+}
+
 /* Returns whether the controller may start now. */
 static bool prepare_controller(struct supervisor *supervisor)
 {
@@ -364,6 +382,7 @@ static bool prepare_controller(struct supervisor *supervisor)
         {resume_as_voter, "its log cannot be set aside for a new quorum"},
         {await_founding, "it can neither found nor join a quorum"},
         {await_controller_room, "its directory cannot be written to"}, /* much time may have passed */
+        {await_own_place, "its settings cannot be written"},
     };
 
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
@@ -379,7 +398,6 @@ static bool prepare_controller(struct supervisor *supervisor)
         if (status != PST_OK)
             return false;
     }
-    release_controller_port(supervisor);
     return !supervisor_is_stopped(supervisor, 0);
 }
 
@@ -431,6 +449,9 @@ static enum pst_status write_controller_files(const struct supervisor *superviso
     enum pst_status status = write_controller_settings(supervisor);
     struct buf content;
 
+    if (status == PST_NOSPACE &&
+        storage->past == NODE_VOTER) /* await_own_place writes them when there is room */
+        status = PST_OK;
     buf_init(&content, FILE_BYTES_MAX);
     if (status == PST_OK && storage->past != NODE_VOTER) {
         status = format_bootstrap(&supervisor->options, java_kafka_release(supervisor->java), &content);
@@ -478,6 +499,9 @@ enum pst_status supervisor_start(const struct broker_options *options, const cha
         status =
             controller_storage_open(&supervisor->storage, &posix_files, options,
                                     options->log_dirs[0] != '\0' ? options->log_dirs : default_dir, messages);
+    if (status == PST_OK) /* the broker must not register in place of another machine's either */
+        status = succession_await(&supervisor->succession, &supervisor->storage, &supervisor->options, false,
+                                  supervisor->stop_fd);
     if (status == PST_OK)
         status = reserve_controller_port(supervisor, messages);
     if (status == PST_OK && controller_space_make_room(&posix_files, supervisor->storage.dir) != PST_OK)

@@ -8,10 +8,10 @@
 
 struct supervisor;
 
-/* Checks Java, the directory and the port, writes the controller's files and starts the thread. Waits neither
- * for the other nodes nor for the controller. The options must have passed options_check; they are copied.
- * `default_dir` applies if log.dirs is empty. Call it before the broker starts. `messages` explains a
- * failure. */
+/* Checks Java, the directory and the port, writes the controller's files and starts the thread. Waits only
+ * while another machine has this node's place in the quorum. The options must have passed options_check; they
+ * are copied. `default_dir` applies if log.dirs is empty. Call it before the broker starts. `messages`
+ * explains a failure. */
 MUST_CHECK enum pst_status supervisor_start(const struct broker_options *options, const char *default_dir,
                                             struct supervisor **ret, struct buf *messages);
 /* Stops the controller, and kills it if that takes too long. Accepts NULL. */
