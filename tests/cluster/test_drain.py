@@ -128,6 +128,19 @@ def the_operators_cordon_survives_a_drain_and_a_restart() -> None:
     assert cordon_settings() == ["cordoned.log.dirs"] and not can_place_two_replicas()
 
 
+def kafkas_brokers_are_compared_and_cordoned_too() -> None:
+    cluster.add_apache(3, ["log.retention.hours=2161"])
+    eventually(lambda: "broker 3" in penstock("cluster", "describe"), SECONDS)
+    refusal = penstock("partitions", "move", "old", "--to", "3", status=1)
+    assert "broker 3 would open old to every client" in refusal and "would delete" not in refusal, refusal
+    penstock("configs", "set", "-n", "3", "log.retention.ms=1d")
+    eventually(lambda: "retention.ms is 86400000 instead of 7776000000" in penstock("cluster", "status"), SECONDS)
+    assert "broker 3 gets no new partitions" in penstock("cluster", "drain", "3", "--execute")
+    eventually(lambda: not can_place_two_replicas(), SECONDS)
+    penstock("cluster", "drain", "3", "--undo", "--execute")
+    eventually(can_place_two_replicas, SECONDS)
+
+
 def an_upgrade_to_the_controllers_highest_levels_prints_no_refusal() -> None:
     penstock("cluster", "upgrade", "--execute")
     eventually(lambda: "->" not in penstock("cluster", "upgrade"), SECONDS)
@@ -140,4 +153,4 @@ with Cluster() as cluster:
     run(a_broker_with_other_settings_gets_nothing, a_default_that_the_broker_has_taken_over_counts, a_drained_broker_gets_no_new_partitions,
         the_drain_can_be_undone, drain_restart_and_rebalance_uses_the_broker_again, a_cancelled_drain_leaves_no_cordon,
         a_later_broker_with_the_same_id_is_not_cordoned, the_operators_cordon_survives_a_drain_and_a_restart,
-        an_upgrade_to_the_controllers_highest_levels_prints_no_refusal)
+        kafkas_brokers_are_compared_and_cordoned_too, an_upgrade_to_the_controllers_highest_levels_prints_no_refusal)

@@ -247,7 +247,7 @@ static void compare_broker_pair(struct cluster_state *status, struct broker_comp
 
     compare_broker_access(comparison, ANY_TOPIC, from, to, &difference);
     if (difference.kind == DIFFERENCE_SILENT) {
-        status->report.is_incomplete = true;
+        status->unchecked = difference;
         return;
     }
     keep_difference(status, to, &difference);

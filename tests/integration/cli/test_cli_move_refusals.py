@@ -8,7 +8,7 @@ import threading
 from tests.harness.messages import MESSAGES, decode, encode
 from tests.harness.penstock import BUILD, run
 
-VERSIONS = {"ApiVersions": 3, "Metadata": 9, "DescribeCluster": 0, "DescribeLogDirs": 4, "DescribeConfigs": 4, "ListPartitionReassignments": 0,
+VERSIONS = {"ApiVersions": 3, "Metadata": 9, "DescribeCluster": 0, "DescribeLogDirs": 5, "DescribeConfigs": 4, "ListPartitionReassignments": 0,
             "IncrementalAlterConfigs": 1, "AlterPartitionReassignments": 0, "DescribeAcls": 2}  # all have flexible headers
 NAMES = {int(MESSAGES[name + "Request"].key): name for name in VERSIONS}
 LISTS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
@@ -64,6 +64,34 @@ class Cluster:
             self.moves += 1
             return {"errorCode": 31}
         return {}
+
+
+class DrainedCluster(Cluster):
+    """Moves complete at once. A second partition lands on broker 1 just before its cordon takes effect."""
+
+    def __init__(self, refusal: int = 0) -> None:
+        super().__init__(1, 1, [10 ** 9])
+        self.refusal, self.holders, self.changes = refusal, [1], []
+
+    def log_dirs(self, node_id: int) -> list[dict]:
+        return [{"logDir": "/0", "usableBytes": 10 ** 9, "isCordoned": node_id == 1 and "cordoned.log.dirs=*" in self.changes}]
+
+    def respond(self, node_id: int, name: str, request: dict) -> dict:
+        response = super().respond(node_id, name, request)
+        if name == "Metadata" and response["topics"]:
+            response["topics"][0]["partitions"] = [
+                {"partitionIndex": i, "leaderId": holder, "replicaNodes": [holder], "isrNodes": [holder]} for i, holder in enumerate(self.holders)]
+        if name == "IncrementalAlterConfigs":
+            response["responses"][0]["errorCode"] = self.refusal
+            self.holders.append(1)
+            self.changes += ["%(name)s=%(value)s" % config for config in request["resources"][0]["configs"] if not self.refusal]
+        if name == "AlterPartitionReassignments":
+            moved = request["topics"][0]["partitions"]
+            for one in moved:
+                (self.holders[one["partitionIndex"]],) = one["replicas"]
+                self.changes.append("move %d" % one["partitionIndex"])
+            return {"responses": [{"name": "t", "partitions": [{"partitionIndex": one["partitionIndex"]} for one in moved]}]}
+        return response
 
 
 class Connection(socketserver.StreamRequestHandler):
@@ -197,10 +225,25 @@ def the_status_names_the_broker_that_differs() -> None:
     assert "differ" not in penstock(differing(AUTHORIZER, AUTHORIZER), "cluster", "status").stdout.lower()
 
 
+def a_drain_cordons_first_and_moves_what_came_meanwhile() -> None:
+    cluster = DrainedCluster()
+    assert penstock(cluster, "cluster", "drain", "1").returncode == 0 and not cluster.changes
+    result = penstock(cluster, "cluster", "drain", "1", "--execute")
+    assert result.returncode == 0 and cluster.changes == ["cordoned.log.dirs=*", "penstock.drained=true", "move 0", "move 1"], result
+    assert "drain 1 --undo" in penstock(cluster, "partitions", "rebalance", "--execute").stderr and cluster.holders == [2, 2]
+
+
+def a_user_who_may_not_cordon_can_still_drain() -> None:
+    cluster = DrainedCluster(refusal=31)
+    result = penstock(cluster, "cluster", "drain", "1", "--execute")
+    assert result.returncode == 0 and "may still get new partitions" in result.stderr and cluster.holders == [2, 2], result
+
+
 servers = [socketserver.ThreadingTCPServer(("127.0.0.1", 0), Connection) for _ in range(2)]
 for number, started in enumerate(servers, 1):
     started.node_id, started.daemon_threads = number, True
     threading.Thread(target=started.serve_forever, daemon=True).start()
 run(a_broker_without_room_receives_nothing, a_throttle_that_cannot_list_the_replicas_moves_nothing, a_broker_that_would_delete_receives_nothing,
     a_difference_that_deletes_nothing_stops_no_move, a_broker_that_would_expose_receives_nothing, settings_that_cannot_be_read,
-    every_command_that_moves_replicas_compares, the_status_names_the_broker_that_differs)
+    every_command_that_moves_replicas_compares, the_status_names_the_broker_that_differs, a_drain_cordons_first_and_moves_what_came_meanwhile,
+    a_user_who_may_not_cordon_can_still_drain)
