@@ -67,6 +67,13 @@ def blocks(page):
             notes = {}
 
 
+def check_output(where, expected, printed):
+    """Each expected line must occur in what a block has printed. In such a line, `...` matches anything."""
+    for line in expected.splitlines():
+        pattern = ".*".join(re.escape(part.strip()) for part in " ".join(line.split()).split("..."))
+        assert re.search(pattern, re.sub(r"[ \t]+", " ", printed)), "%s: the output lacks %r:\n%s" % (where, line, printed)
+
+
 class Session:
     """Runs the blocks of one page in one shell, in an empty directory and on free ports.
 
@@ -169,9 +176,8 @@ class Session:
         for number, block in enumerate(self.blocks):
             if block.language in ("sh", "properties", "c"):
                 printed = self.output(number)
-            for line in self.localize(block.text).splitlines() if "output" in block.notes else ():
-                pattern = ".*".join(re.escape(part.strip()) for part in " ".join(line.split()).split("..."))
-                assert re.search(pattern, re.sub(r"[ \t]+", " ", printed)), "%s: the output lacks %r:\n%s" % (block.where, line, printed)
+            if "output" in block.notes:
+                check_output(block.where, self.localize(block.text), printed)
 
     def run(self, seconds=120, **variables):
         """Raises AssertionError for the first block that fails. No process of the page survives."""
