@@ -1,7 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Brokers join a controller of each supported Kafka release, formatted as external-controllers.md says, and refuse unsupported ones at once.
 
-Arguments choose among the cases, such as 4.4.0 or 3.8.1."""
+Arguments choose among the cases, such as 4.4.0, 3.8.1 or jars."""
 import contextlib
 import os
 import re
@@ -10,12 +10,15 @@ import sys
 from collections.abc import Iterator
 
 from tests.clients.kafka import START_SECONDS, free_ports
+from tests.cluster.combined import CombinedCluster, controller_settings, write
 from tests.cluster.nodes import CLUSTER_ID, Broker, eventually
 from tests.cluster.releases import format_flags, java_of
+from tests.cluster.routes import Routes
 from tests.harness.batches import batch
 from tests.harness.client import kafka_responds
 from tests.harness.messages import ask
 from tests.harness.penstock import TMP, wait_for
+from tests.harness.releases import PREVIOUS_RELEASE, build_commit
 
 # release: the metadata.version that it formats with
 SUPPORTED = {"3.9.1": 21, "4.0.0": 25, "4.1.0": 27, "4.2.0": 29, "4.3.1": 30, "4.4.0": 33}
@@ -73,6 +76,11 @@ def partition(broker: Broker) -> dict:
     return parts[0]
 
 
+def finalized_levels(broker: Broker) -> dict[str, int]:
+    features = ask(broker.client(), "ApiVersions", 4, {"clientSoftwareName": "test", "clientSoftwareVersion": "1"})
+    return {feature["name"]: feature["maxVersionLevel"] for feature in features["finalizedFeatures"]}
+
+
 def is_joined(release: str) -> None:
     """Registration, heartbeats, forwarding, producer ids, replication, a change of leader and AlterPartition."""
     with running(release, release, ["--standalone", *format_flags(release)]) as controller:
@@ -80,8 +88,7 @@ def is_joined(release: str) -> None:
         try:
             for broker in brokers.values():
                 broker.start()
-            features = ask(brokers[1].client(), "ApiVersions", 4, {"clientSoftwareName": "test", "clientSoftwareVersion": "1"})
-            levels = {feature["name"]: feature["maxVersionLevel"] for feature in features["finalizedFeatures"]}
+            levels = finalized_levels(brokers[1])
             assert levels["metadata.version"] == SUPPORTED[release], levels
             assert brokers[1].client().create_topic("t", 1, [], 2)[0] == 0
             eventually(lambda: ask(brokers[1].client(), "InitProducerId", 4, {"transactionalId": None})["errorCode"] == 0)
@@ -92,12 +99,25 @@ def is_joined(release: str) -> None:
             eventually(lambda: b"before" in second.client().fetch("t", 0)[2])
             first.start()
             eventually(lambda: len(partition(second)["isrNodes"]) == 2, 60)
+            second.cli("cluster", "upgrade", "--execute")  # the controller may know fewer levels than the brokers
+            assert finalized_levels(second)["metadata.version"] == SUPPORTED[release]
             for broker in brokers.values():
                 assert not re.search("does not (serve|support)", broker.text()), broker.text()
         finally:
             for broker in brokers.values():
                 if broker.process:
                     broker.kill()
+
+
+def the_jars_of_the_previous_release_found_a_cluster() -> None:
+    """An operator has upgraded penstockd, but not the controller's package."""
+    with CombinedCluster(controller_settings(os.path.join(build_commit(PREVIOUS_RELEASE), "penstockd")), count=2) as cluster:
+        routes = Routes(cluster)
+        eventually(lambda: routes.create_topic("t", 1, 2) or True, START_SECONDS)
+        write(routes, "t", b"record")
+        cluster.brokers[1].cli("cluster", "upgrade", "--execute")
+        levels = finalized_levels(cluster.brokers[1])
+        assert (levels["metadata.version"], levels["share.version"]) == (SUPPORTED["4.3.1"], 1), levels
 
 
 def is_refused(case: str, release: str, flags: list[str], settings: str, *texts: str) -> None:
@@ -113,12 +133,13 @@ REFUSED = {
     "3.8.1": ("3.8.1", [], "", "Apache Kafka 3.8", "3.9 to 4.4"),
     "later": ("4.4.0", ["--standalone", "--release-version", "4.5-IV0", *format_flags("4.4")], "unstable.feature.versions.enable=true\n",
               "metadata.version is at level 34", "--release-version 4.4"),
-    "features": ("4.4.0", ["--standalone"], "", " ".join(format_flags("4.4"))),
 }
 
-for name in sys.argv[1:] or [*SUPPORTED, *REFUSED]:
+for name in sys.argv[1:] or [*SUPPORTED, "jars", *REFUSED]:
     if name in SUPPORTED:
         is_joined(name)
+    elif name == "jars":
+        the_jars_of_the_previous_release_found_a_cluster()
     else:
         is_refused(name, *REFUSED[name])
     print("ok", name, flush=True)
