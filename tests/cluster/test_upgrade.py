@@ -1,21 +1,24 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Three combined nodes go from an older build to this one under load, by the procedure of broker/docs/cluster-operations.md.
 
-The argument is the older build's folder or commit. By default the test builds an early commit that has combined nodes."""
+Each build runs the controller that it bundles. The nodes also go back to an earlier release before the features are raised.
+The argument is the older build's folder or commit. Without one, the test runs for two releases and for an early commit with combined nodes."""
+import json
 import os
-import re
-import runpy
 import subprocess
 import sys
 
-from tests.cluster.combined import START_SECONDS, CombinedCluster, CombinedNode, directory_id, has_whole_quorum
+from tests.clients.install import KAFKA_VERSION
+from tests.cluster.combined import START_SECONDS, CombinedCluster, CombinedNode, controller_pid, directory_id, has_whole_quorum
 from tests.cluster.history import check_replicas, check_writer
 from tests.cluster.load import Writer
-from tests.cluster.nodes import HERE, eventually
+from tests.cluster.nodes import eventually
 from tests.cluster.routes import Routes
 from tests.harness.penstock import BUILD, run
+from tests.harness.releases import OLDER_RELEASE, PREVIOUS_RELEASE, build_commit
 
-OLDER = sys.argv[1] if len(sys.argv) > 1 else "c00347fc"
+RELEASES = (PREVIOUS_RELEASE, OLDER_RELEASE)
+NEWEST_LEVELS = {"metadata.version": 33, "share.version": 2, "streams.version": 1}
 TOPIC, PARTITIONS = "orders", 3
 
 
@@ -25,10 +28,15 @@ def penstock(*words: str) -> str:
     return done.stdout
 
 
-def planned_streams_level() -> int:
-    """Returns the level that `cluster upgrade` would leave streams.version at."""
-    lines = eventually(lambda: penstock("cluster", "upgrade"), START_SECONDS)
-    return int(re.search(r"^streams.version +(0 -> )?1", lines, re.M) is not None)
+def levels(field: str) -> dict[str, int]:
+    """Returns each feature's "level", or the "new_level" that `cluster upgrade` would raise it to."""
+    rows = map(json.loads, eventually(lambda: penstock("cluster", "upgrade", "--json"), START_SECONDS).splitlines())
+    return {row["feature"]: row[field] for row in rows if row.get("feature") in NEWEST_LEVELS}
+
+
+def runs_the_newest_controller(node: CombinedNode) -> bool:
+    with open("/proc/%d/cmdline" % controller_pid(node)) as f:
+        return "/kafka_2.13-%s.jar" % KAFKA_VERSION in f.read()
 
 
 def wait_for_writes(when: str) -> None:
@@ -45,19 +53,37 @@ def the_older_build_serves() -> None:
     eventually(lambda: penstock("cluster", "status"), START_SECONDS)
 
 
-def a_ready_node_lets_the_next_one_stop() -> None:
+def replace_each_node(program: str) -> None:
     """Nothing but /health/ready is awaited between two nodes."""
-    planned = planned_streams_level()
+    before = levels("level")
     for node in cluster.brokers.values():
-        assert planned_streams_level() == planned
+        assert program != "penstockd" or levels("new_level") == before, "a level would be raised while an older node runs"
         node.stop()
         wait_for_writes("without node %d" % node.node_id)
-        node.program = "penstockd"
+        node.program = program
         node.launch().wait_for_event(" http.listening ").wait_until_healthy()
-        assert os.path.samefile("/proc/%d/exe" % node.process.pid, os.path.join(BUILD, "penstockd"))
+        assert os.path.samefile("/proc/%d/exe" % node.process.pid, os.path.join(BUILD, program))
+        assert program != "penstockd" or runs_the_newest_controller(node)
         routes.forget()
         topic = routes.ask(node.node_id, "Metadata", 9, {"topics": [{"name": TOPIC}], "allowAutoTopicCreation": False})["topics"][0]
         assert [node.node_id in part["isrNodes"] for part in topic["partitions"]] == [True] * PARTITIONS, topic
+        if program != "penstockd":  # the older controller registers its levels some time after its start
+            eventually(lambda: levels("new_level") == before, START_SECONDS, "the older controller's levels")
+    assert levels("level") == before
+
+
+def a_ready_node_lets_the_next_one_stop() -> None:
+    replace_each_node("penstockd")
+
+
+def the_nodes_go_back_with_the_changes_of_the_new_controllers() -> None:
+    penstock("topics", "create", "later", "-r", "3")
+    penstock("configs", "set", "-t", "later", "retention.ms=123456789")
+    replace_each_node(older)
+    assert not any(map(runs_the_newest_controller, cluster.brokers.values()))
+    eventually(lambda: has_whole_quorum(routes, identities), START_SECONDS)
+    assert "retention.ms=123456789" in penstock("configs", "describe", "-t", "later")
+    wait_for_writes("after going back")
 
 
 def the_voters_and_the_records_are_the_same() -> None:
@@ -65,7 +91,7 @@ def the_voters_and_the_records_are_the_same() -> None:
     eventually(lambda: penstock("cluster", "status"), START_SECONDS)
     penstock("partitions", "elect", "--execute")
     penstock("cluster", "upgrade", "--execute")
-    assert planned_streams_level() == 1
+    eventually(lambda: levels("level") == NEWEST_LEVELS, START_SECONDS, "the raised features")
     wait_for_writes("after the upgrade")
     for writer in writers:
         writer.ending.set()
@@ -75,14 +101,17 @@ def the_voters_and_the_records_are_the_same() -> None:
     eventually(lambda: check_replicas(routes, TOPIC, PARTITIONS, list(cluster.brokers)) == [], START_SECONDS, "equal replicas")
 
 
-older = os.path.abspath(OLDER) if os.path.isdir(OLDER) else runpy.run_path(os.path.join(HERE, "run"))["build_commit"](OLDER)
+if len(sys.argv) == 1:
+    sys.exit(any(subprocess.run([sys.executable, __file__, commit]).returncode for commit in (*RELEASES, "c00347fc")))
+older = os.path.abspath(os.path.join(sys.argv[1] if os.path.isdir(sys.argv[1]) else build_commit(sys.argv[1]), "penstockd"))
+back_and_forth = (the_nodes_go_back_with_the_changes_of_the_new_controllers, a_ready_node_lets_the_next_one_stop) if sys.argv[1] in RELEASES else ()
 cluster = CombinedCluster()
 # With a longer session, a busy machine does not fence a node that has just become ready.
 settings = ["penstock.http.listener=http://127.0.0.1:0", "min.insync.replicas=2", "broker.session.timeout.ms=9000"]
 cluster.brokers = {node_id: CombinedNode(cluster, node_id, settings) for node_id in cluster.ports}
 for member in cluster.brokers.values():
-    member.program = os.path.join(older, "penstockd")
+    member.program = older
 with cluster:
     routes, writers = Routes(cluster), [Writer(cluster, TOPIC, partition) for partition in range(PARTITIONS)]
     identities = {node_id: directory_id(node.dir) for node_id, node in cluster.brokers.items()}
-    run(the_older_build_serves, a_ready_node_lets_the_next_one_stop, the_voters_and_the_records_are_the_same)
+    run(the_older_build_serves, a_ready_node_lets_the_next_one_stop, *back_and_forth, the_voters_and_the_records_are_the_same)
