@@ -316,7 +316,7 @@ const VIEWS = {
   'groups/billing': 'Committed',
   'groups/billing/reset': 'Preview',
   errors: 'Failed requests',
-  cluster: 'penstock cluster promote --dry-run DIRECTORY',
+  cluster: 'penstock cluster promote --dry-run -c FILE --nodes HOST,HOST,HOST',
   connections: 'Address',
   disk: 'online',
   settings: 'compression.type',

@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 from tests.cluster import combined, disks
 from tests.cluster.cluster_faults import say
@@ -15,13 +16,12 @@ from tests.cluster.life_apps import GROUPS, QUEUES, TOPICS, Apps, Partition
 from tests.cluster.life_judge import Judge, Remains
 from tests.cluster.life_site import Site
 from tests.cluster.single_operator import Operator, dismissal
-from tests.cluster.test_promote_steps import printed_lines
 from tests.cluster.testbed import BROKERS, Violation
 from tests.harness import manual, penstock
 
 LOSS = re.compile(r"\b(lost|loss|lacks?|missing|damaged|without a folder|set aside|quarantined)\b")
 UNWANTED = re.compile(r"^(dump|bucket)|--discard|cleanup\.confirmed")
-WITHOUT_BROKER = ("recover", "restore", "bucket", "certs", "dump", "cluster promote")
+WITHOUT_BROKER = ("recover", "restore", "bucket", "certs", "dump", "cluster promote", "cluster join")
 
 
 def in_manual(page: str, beginning: str) -> str:
@@ -212,8 +212,6 @@ class LifeOperator(Operator):
             time.sleep(0.1)
 
         partition = "invoices", 0
-        if not self.site.has_backup:  # a promotion has dropped the setting
-            self.back_up()
         self.wait_for_round()
         self.judge.listen()
         names = dict(self.judge.names[partition])
@@ -285,33 +283,33 @@ class LifeOperator(Operator):
         return end - (partition[0] == "payments")
 
     def promote(self) -> None:
+        """No service runs the nodes, so the operator stops and starts them when the commands ask for it."""
         site = self.site
-        site.stop(1)
-        steps = self.must(self.command_of("clusters.md", "penstock cluster promote").replace(" --dry-run", "") +
-                          (" --certs " + site.path("tls") if site.is_secured else ""))
-        nodes = [self.daemon, site.add_node(2), site.add_node(3)]
-        if site.is_secured:
-            self.must(printed_lines(steps, 1)[0][0])
-            for node, line in zip(nodes, printed_lines(steps, 2)[0], strict=True):
-                shutil.copy(shlex.split(line)[2], node.file)
-        else:
-            shared, *own = printed_lines(steps, 1)
-            for node in nodes[1:]:
-                shutil.copy(self.daemon.file, node.file)
-            for node, lines in zip(nodes, own, strict=True):
-                node.add_settings(*shared, *lines)
+        line = self.command_of("clusters.md", "penstock cluster promote").replace(" --dry-run", "") + " " + self.daemon.disks[0]
+        output = Path(site.path("promote.log"))
+        output.touch()
         site.is_combined = True
-        site.start(1, 2, 3)
-        self.wait_for_brokers()
-        if "set penstock.tier.url" in self.daemon.text(self.daemon.log_offset):
-            self.judge.note_outage(("events", 0), "set penstock.tier.url again")
-            for node in nodes:
-                node.add_settings("penstock.tier.url=" + site.bucket)
-            site.stop_all()
-            site.start(1, 2, 3)
-            self.wait_for_brokers()
-        for line in printed_lines(steps, 3)[0]:
-            self.insist(line)
+        self.daemon.add_settings(*combined.controller_settings())  # stands for the installed package
+        with concurrent.futures.ThreadPoolExecutor(1) as terminal:
+            promotion = terminal.submit(self.type, "%s >%s 2>&1" % (line, output))
+
+            def await_line(text: str) -> None:
+                site.wait(lambda: promotion.done() or text in output.read_text(), "`%s` from the promotion" % text, site.start_patience())
+                if promotion.done():
+                    raise Violation("`%s` has ended early: %s" % (line, output.read_text()[-600:]))
+
+            await_line("waiting for node 2")
+            for node in site.add_node(2), site.add_node(3):
+                self.must("penstock cluster join %s -c %s --set log.dirs=%s" % (site.path("node%d.join" % node.node_id), node.file, node.disks[0]))
+                node.launch().expected = True
+            await_line("stop this node yourself")
+            site.stop(1)
+            await_line("start the node yourself")
+            site.start(1)
+            status = promotion.result().returncode
+        site.note(output.read_text())
+        if status:
+            raise Violation("`%s` has ended with status %d: %s" % (line, status, output.read_text()[-600:]))
         self.wait_until_well()
 
     def add_node(self) -> None:
@@ -319,7 +317,7 @@ class LifeOperator(Operator):
         if site.is_secured:
             self.must("penstock certs %s --nodes %s" % (site.path("tls"), site.addresses()))
             shutil.copy(site.path("tls/node4.properties"), node.file)
-            node.add_settings(*re.findall(r"^(?:penstock\.tier|log\.retention)\..*", disks.content(self.daemon.file).decode(), re.M))
+            node.add_settings(*re.findall(r"^penstock\.tier\..*", disks.content(self.daemon.file).decode(), re.M))  # a backup may have begun since
         else:
             shutil.copy(self.daemon.file, node.file)
             listener = "PLAINTEXT://" + site.addresses((4,))

@@ -16,10 +16,10 @@ from tests.cluster.accident_trial import is_suspended
 from tests.cluster.drives import FolderDrive, LoopDrive
 from tests.cluster.nodes import free_ports
 from tests.cluster.routes import Routes
-from tests.cluster.test_promote_steps import free_port_range
 from tests.cluster.testbed import Testbed
 from tests.harness import manual, penstock
 from tests.harness.client import Client
+from tests.harness.promotion import free_port_range
 from tests.harness.real_stores import SeaweedFS
 
 NODES = (1, 2, 3, 4)

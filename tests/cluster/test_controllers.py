@@ -52,6 +52,11 @@ def the_default_replication_factor_of_the_broker_applies() -> None:
     assert cli("topics", "create", "single", "-r", "1")[0] == 0
     assert len(eventually(lambda: partition("plain"))["replicaNodes"]) == 2
     assert len(eventually(lambda: partition("single"))["replicaNodes"]) == 1
+    eventually(lambda: "\nwarning: 2 partitions have only one replica" in (text := cli("cluster", "status")[1]) and "\nworking, with a" in text)
+    assert '{"state":"single_replica","partitions":2}' in cli("cluster", "status", "-J")[1]
+    for topic in "single", "wanted":
+        assert cli("configs", "set", "-t", topic, "min.insync.replicas=1")[0] == 0
+    eventually(lambda: "only one replica" not in cli("cluster", "status")[1])
 
 
 def an_overridden_minimum_is_reported_with_a_command_that_works() -> None:

@@ -1,6 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""The steps that penstock cluster promote prints turn a plain and a secured node into three combined nodes, or join a node to external controllers.
+"""penstock cluster promote -c and join turn a plain and a secured node into three combined nodes.
 
+So do the steps that promote prints without -c, which also join a node to external controllers.
 A new cluster from the files of penstock certs --nodes works too, and takes a fourth node. An old one moves to the internal CA while it runs.
 Arguments choose among the cases."""
 import itertools
@@ -14,16 +15,19 @@ import socket
 import ssl
 import subprocess
 import sys
+import threading
+import time
 
 from tests import ROOT
 from tests.cluster import combined
-from tests.cluster.nodes import RESERVED, eventually, free_ports
+from tests.cluster.nodes import eventually, free_ports
 from tests.cluster.releases import java_of
 from tests.harness.ageing import NINETY_DAYS
 from tests.harness.client import kafka_responds
 from tests.harness.manual import write
 from tests.harness.node_pem import internal_pem
 from tests.harness.penstock import BUILD, TMP, Broker, run
+from tests.harness.promotion import Machine, free_port_range
 from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
 
 SECONDS = 300
@@ -31,20 +35,6 @@ PROGRAM = os.path.join(BUILD, "penstock")
 LINES = ["record %d" % number for number in range(100)]
 SMALL = ["penstock.http.listener=", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
          "share.coordinator.state.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0"]
-
-
-def free_port_range() -> int:
-    """Returns the first of three consecutive ports, which stay reserved."""
-    while True:
-        (port,) = free_ports(1)
-        try:
-            for offset in 1, 2:
-                RESERVED.append(socket.socket())
-                RESERVED[-1].bind(("127.0.0.1", port + offset))  # without SO_REUSEADDR, so that a reserved port is refused
-                RESERVED[-1].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            return port
-        except OSError:
-            continue
 
 
 class FileNode(combined.CombinedNode):
@@ -64,7 +54,7 @@ class Site:
         self.has_queue = has_queue
         self.name, self.folder = name, os.path.join(os.path.realpath(TMP), name + " files")
         self.ports = [free_port_range() for _ in range(4)]
-        self.nodes: list[FileNode] = []
+        self.nodes: list[Broker] = []
         self.controllers: list[subprocess.Popen] = []  # external ones; each leads a process group
         self.login = ["-b", "127.0.0.1:%d" % self.ports[0]]
         os.mkdir(self.folder)
@@ -99,7 +89,8 @@ class Site:
 
     def __exit__(self, *_: object) -> None:
         for node in self.nodes:
-            node.kill()
+            if node.process:
+                node.kill()
         for controller in self.controllers:
             if controller.poll() is None:
                 os.killpg(controller.pid, signal.SIGKILL)
@@ -118,8 +109,7 @@ def printed_lines(steps: str, number: int) -> list[list[str]]:
     return [[line.strip() for line in group.splitlines()] for group in re.findall(r"(?:^ {5}.*\n)+", step, re.M)]
 
 
-def fill_and_promote(site: Site, file: str, *flags: str) -> str:
-    (node,) = site.start({1: file})
+def fill(site: Site) -> None:
     site.ask("topics", "create", "orders", "-p", "3")
     site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="\n".join(LINES))
     site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e")
@@ -127,21 +117,30 @@ def fill_and_promote(site: Site, file: str, *flags: str) -> str:
         site.ask("configs", "set", "-G", "workers", "share.auto.offset.reset=earliest")
         site.ask("produce", "-t", "jobs", text="done")
         site.ask("consume", "--share", "workers", "jobs", "-c", "1")
+
+
+def fill_and_promote(site: Site, file: str, *flags: str) -> str:
+    (node,) = site.start({1: file})
+    fill(site)
     node.stop()
     return offline("cluster", "promote", node.dir, "--nodes", site.hosts(), *flags)
 
 
 def finish_and_lose_the_first_node(site: Site, steps: str) -> None:
     site.wait_for_nodes(3)
-    eventually(lambda: site.ask("cluster", "status"), SECONDS)
+    eventually(lambda: "only one replica" in site.ask("cluster", "status"), SECONDS, "the warning of the status")
     for line in printed_lines(steps, 3)[0]:
         site.ask(*shlex.split(line)[1:])
+    lose_the_first_node(site)
 
+
+def lose_the_first_node(site: Site) -> None:
     def is_replicated() -> bool:
         topics = site.objects("topics", "describe")
         assert {"orders", "__consumer_offsets", "__transaction_state"} <= {topic["topic"] for topic in topics}
         return all(topic["settings"]["min.insync.replicas"] == "2" and all(len(part["isr"]) == 3 for part in topic["partitions"]) for topic in topics)
     eventually(is_replicated, SECONDS)
+    assert "only one replica" not in eventually(lambda: site.ask("cluster", "status"), SECONDS)
     site.ask("topics", "create", "new")
     eventually(lambda: len(site.objects("topics", "describe", "new")[0]["partitions"][0]["isr"]) == 3, 60, "three replicas of a new topic")
     site.nodes[-3].kill()
@@ -175,6 +174,80 @@ def a_secured_node_becomes_a_cluster() -> None:
         site.start({node_id: shlex.split(line)[2] for node_id, line in enumerate(printed_lines(steps, 2)[0], 1)})
         eventually(lambda: "=7776000000" in site.ask("configs", "describe", "-t", "orders", "--all", "retention.ms"), SECONDS, "the node's retention")
         finish_and_lose_the_first_node(site, steps)
+
+
+def prepare_machines(site: Site, *settings: str) -> list[Machine]:
+    """Each machine has the package's single node, and the first has the data."""
+    machines = [Machine("%s%d" % (site.name, node_id)) for node_id in (1, 2, 3)]
+    site.nodes += machines
+    for machine in machines:
+        machine.patience = SECONDS
+    os.mkdir(site.path("backup"))
+    machines[0].add_settings(*SMALL, *combined.controller_settings(), NINETY_DAYS, "penstock.tier.url=file://" + site.path("backup"),
+                             "penstock.tier.backup=true", *settings)
+    for machine in machines:
+        machine.start()
+    site.ask("configs", "set", "-n", "1", "message.max.bytes=2000000")
+    fill(site)
+    return machines
+
+
+def assert_settings_survived(site: Site) -> None:
+    for node_id in "123":
+        settings = site.ask("configs", "describe", "-n", node_id, "--all")
+        assert all(line in settings for line in ("message.max.bytes=2000000", "penstock.tier.backup=true", NINETY_DAYS)), settings
+
+
+def one_command_on_each_machine_grows_a_plain_node() -> None:
+    """A producer writes all the time. The test prints its longest wait, which the manual states."""
+    with Site("grown") as site:
+        first, *others = prepare_machines(site, "listeners=PLAINTEXT://127.0.0.1:%d" % site.ports[0])
+        site.ask("topics", "create", "steady")
+        acknowledged, has_ended = [time.monotonic()], threading.Event()
+
+        def produce() -> None:
+            while not has_ended.wait(0.2):
+                if subprocess.run([PROGRAM, "produce", "-t", "steady", *site.login], input=str(len(acknowledged)), text=True,
+                                  capture_output=True, timeout=SECONDS).returncode == 0:
+                    acknowledged.append(time.monotonic())
+        producer = threading.Thread(target=produce, daemon=True)
+        producer.start()
+        promotion = first.promote(site.hosts())
+        promotion.wait_for("waiting for node 2")
+        for node_id, machine in enumerate(others, 2):
+            machine.join(first.join_file(node_id)).finish()
+        print(promotion.finish())
+        has_ended.set()
+        producer.join()
+        print("the longest wait for an acknowledgement: %.1f s" % max(after - before for before, after in itertools.pairwise(acknowledged)))
+        assert set(map(int, site.ask("consume", "steady", "-o", "beginning", "-e").split())) >= set(range(1, len(acknowledged)))
+        assert not os.path.exists(first.join_file(2)) and "no promotion is unfinished" in first.promote(site.hosts()).finish()
+        assert_settings_survived(site)
+        lose_the_first_node(site)
+
+
+def an_interrupted_command_grows_a_secured_node() -> None:
+    with Site("resumed") as site:
+        offline("certs", site.folder, "--user", "admin", "--host", "localhost", "--port", str(site.ports[0]), "--data", os.path.join(TMP, "resumed1"))
+        site.login = ["-F", site.path("admin.properties")]
+        with open(site.path("broker.properties")) as secured:
+            first, *others = prepare_machines(site, secured.read().replace("://:", "://127.0.0.1:"))
+        site.ask("produce", "-t", "large", text=("x" * 100000 + "\n") * 100)
+        first.promote(site.hosts()).kill_at("waiting for node 2")
+        for node_id, machine in enumerate(others, 2):
+            machine.join(first.join_file(node_id)).finish()
+        first.promote(site.hosts()).kill_at("systemctl start")
+        for number in signal.SIGINT, signal.SIGKILL:
+            first.promote(site.hosts(), "--throttle", "10kB").kill_at("partitions moving: [1-9].*MB", number)
+            eventually(lambda: "only one replica" in site.ask("cluster", "status"), SECONDS, "the warning of the status")
+        site.ask("produce", "-t", "large", "-X", "retries=0", text="while the replicas are copied")
+        first.promote(site.hosts(), "--throttle", "1GB").finish()
+        assert "throttled" not in site.ask("partitions", "status")
+        site.ask("cluster", "ping", "-b", "localhost:%d" % site.ports[0])  # the name that the clients have known
+        offline("certs", site.folder, "--client", "bob")
+        assert open_ports(site, site.path("bob.pem")) == [True, False, False]
+        assert_settings_survived(site)
+        lose_the_first_node(site)
 
 
 def start_external_controllers(site: Site, steps: str, release: str, ports: list[int]) -> None:
@@ -311,7 +384,8 @@ def a_new_secured_cluster_admits_only_its_own() -> None:
         assert not any(" tls.renewal.refused " in node.text() for node in site.nodes)
 
 
-TESTS = (a_plain_node_becomes_a_cluster, a_secured_node_becomes_a_cluster, a_node_joins_external_controllers_of_kafka_4_0,
+TESTS = (one_command_on_each_machine_grows_a_plain_node, an_interrupted_command_grows_a_secured_node,
+         a_plain_node_becomes_a_cluster, a_secured_node_becomes_a_cluster, a_node_joins_external_controllers_of_kafka_4_0,
          a_node_joins_external_controllers_of_kafka_4_3, a_node_joins_external_controllers_of_kafka_4_4, a_new_secured_cluster_admits_only_its_own,
          an_old_cluster_moves_to_the_internal_ca)
 if __name__ == "__main__":

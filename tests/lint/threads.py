@@ -37,6 +37,7 @@ SLEEPS = {
     "broker/core/peers/find_cluster.c": "a pause between attempts during the start, which a signal ends",
     "broker/services/admin/search/search_turns.c": "a rate limit",
     "broker/services/admin/stats/store_wait.c": "a pause before a read from the object store is repeated",
+    "broker/tools/cluster/promote_node.c": "a command waits for other machines and for the operator",
     "broker/services/apply/apply_at_start.c": "a pause between attempts during the start, which a signal ends",
     "client/admin/admin_topics.c": "no request of Kafka waits for a change of the metadata",
 }

@@ -1,5 +1,8 @@
 /* penstock cluster promote: prepares the data directory of a stopped standalone broker to found a cluster. */
+#include "broker/tools/cluster/promote.h"
+
 #include "broker/tools/cluster/promote_steps.h"
+#include "broker/tools/file_tree.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"
@@ -21,6 +24,7 @@
 
 #define BOOTSTRAP_BYTES_MAX (1u << 30)
 #define MODE_DIR            0755
+#define KEPT_INSIDE         "/standalone_metadata" /* in a data directory that is a mount point */
 #define KEPT_SUFFIX         "-standalone-metadata"
 
 struct promotion {
@@ -32,7 +36,7 @@ struct promotion {
     const struct metadata_image *image;
     struct buf bootstrap;
     char *log;  /* the current metadata log */
-    char *kept; /* its new path, outside log.dirs because it must not be opened again */
+    char *kept; /* its new path, where no broker opens it again */
     char *file; /* the bootstrap file for the controllers */
 };
 
@@ -170,7 +174,40 @@ static bool plan_promotion_steps(struct promotion *promotion)
 
 /* ---- writing ---- */
 
-static bool write_promoted(const struct promotion *promotion, const char *directory)
+/* Follows the move of the metadata log, and can be repeated until the node starts. */
+static bool mark_promoted(const struct cli *cli, const char *directory)
+{
+    char path[PATH_MAX], parent[PATH_MAX];
+
+    (void)unlink(tree_path(directory, METADATA_COPY_FILE, path));
+    /* otherwise a standalone start would begin with empty metadata */
+    if (mkdir(tree_path(directory, METADATA_DIR_NAME, path), MODE_DIR) == 0 || errno == EEXIST)
+        incarnation_forget(&posix_files, path);
+    (void)!file_sync_dir(&posix_files,
+                         tree_parent(directory, parent)); /* the owner may be unable to open it */
+    if (incarnation_was_here(path) && file_sync_dir(&posix_files, path) == PST_OK &&
+        file_sync_dir(&posix_files, directory) == PST_OK)
+        return true;
+    cli_error(cli, "%s cannot be written; repair that, and run penstock cluster promote -c FILE --nodes LIST",
+              path);
+    return false;
+}
+
+static bool keep_metadata_log(struct promotion *promotion, const char *directory)
+{
+    char *inside;
+
+    if (ownership_move_to_parent(&promotion->ownership, directory, METADATA_DIR_NAME,
+                                 strrchr(promotion->kept, '/') + 1))
+        return true;
+    if (errno != EXDEV || (inside = join_text(directory, KEPT_INSIDE)) == NULL)
+        return false;
+    free(promotion->kept);
+    promotion->kept = inside;
+    return rename(promotion->log, inside) == 0;
+}
+
+static bool write_promoted(struct promotion *promotion, const char *directory)
 {
     enum pst_status status = file_replace(&posix_files, promotion->file, buf_view(&promotion->bootstrap));
 
@@ -178,17 +215,8 @@ static bool write_promoted(const struct promotion *promotion, const char *direct
         cli_error(promotion->cli, "%s: %s", promotion->file, pst_status_text(status));
         return false;
     }
-    if (ownership_move_to_parent(&promotion->ownership, directory, METADATA_DIR_NAME,
-                                 strrchr(promotion->kept, '/') + 1)) {
-        char copy[PATH_MAX];
-
-        snprintf(copy, sizeof copy, "%s/" METADATA_COPY_FILE, directory);
-        (void)unlink(copy);
-        /* otherwise a standalone start would begin with empty metadata */
-        if (mkdir(promotion->log, MODE_DIR) == 0)
-            incarnation_forget(&posix_files, promotion->log);
-        return true;
-    }
+    if (keep_metadata_log(promotion, directory))
+        return mark_promoted(promotion->cli, directory);
     cli_error(promotion->cli, "%s cannot be moved to %s: %s; nothing was changed", promotion->log,
               promotion->kept, strerror(errno));
     (void)unlink(promotion->file);
@@ -205,6 +233,9 @@ static void print_promotion_steps(const struct promotion *promotion, bool dry_ru
     cli_printf(stdout, "%s %s to %s\n", dry_run ? "would move" : "moved", promotion->log, promotion->kept);
     if (promotion->request->nodes == NULL && promotion->request->controllers == NULL)
         puts("In these steps, host1 to host3 stand for your machines; --nodes names them.");
+    if (promotion->request->controllers == NULL)
+        puts("With -c and the node's settings file, this command does the following steps itself, and keeps "
+             "every setting.");
     promote_steps_print(&promotion->steps);
     printf("\nTo undo this before step 2: rm -r");
     promote_steps_print_word(promotion->log);
@@ -268,4 +299,64 @@ int promote_directory(const struct cli *cli, const char *directory, const struct
     free(promotion.file);
     free(path);
     return code;
+}
+
+/* ---- as a step of the whole promotion ---- */
+
+/* The metadata log has been exported and moved, and no controller has taken the export yet. */
+static bool is_exported(const char *directory)
+{
+    char kept[PATH_MAX + sizeof KEPT_SUFFIX];
+    struct meta_properties meta;
+    const char *reason;
+
+    snprintf(kept, sizeof kept, "%s" KEPT_SUFFIX, directory);
+    return has_file(directory, BOOTSTRAP_FILE) &&
+           (access(kept, F_OK) == 0 || has_file(directory, &KEPT_INSIDE[1])) &&
+           meta_properties_load(directory, &meta, &reason) == PST_OK &&
+           !metadata_was_standalone(directory, meta.node_id);
+}
+
+static bool promote_silently(const struct cli *cli, const char *directory, bool dry_run)
+{
+    struct cli silent = *cli;
+
+    silent.quiet = true;
+    silent.json = false;
+    return promote_directory(&silent, directory, &(struct promote_request){.dry_run = dry_run}) == CLI_OK;
+}
+
+bool promote_check(const struct cli *cli, const char *directory, bool is_running)
+{
+    char path[PATH_MAX + sizeof KEPT_SUFFIX];
+    struct meta_properties meta;
+    const char *reason;
+
+    if (is_exported(directory) && !is_running)
+        return true;
+    if (!is_running && !promote_silently(cli, directory, true))
+        return false;
+    snprintf(path, sizeof path, "%s" KEPT_SUFFIX, directory);
+    if (meta_properties_load(directory, &meta, &reason) != PST_OK ||
+        !metadata_was_standalone(directory, meta.node_id))
+        cli_error(cli, "%s does not have the metadata of a single node", directory);
+    else if (access(path, F_OK) == 0)
+        cli_error(cli, "%s is left from an earlier promotion; move it away", path);
+    else
+        return true;
+    return false;
+}
+
+bool promote_or_resume(const struct cli *cli, const char *directory)
+{
+    struct ownership ownership;
+    bool is_marked;
+
+    if (!is_exported(directory))
+        return promote_silently(cli, directory, false);
+    if (!ownership_begin(cli, directory, &ownership))
+        return false;
+    is_marked = mark_promoted(cli, directory);
+    ownership_end(&ownership);
+    return is_marked;
 }

@@ -61,7 +61,9 @@ static void print_secured_steps(const struct promote_steps *steps, struct buf *l
     promote_steps_print_word(lines->status == PST_OK ? (const char *)lines->at : "");
     printf(" --cluster-id");
     promote_steps_print_word(steps->cluster_id);
-    puts("\n   With certificates from another source, follow \"Secure a cluster with your own CA\" in "
+    puts("\n   The nodes get only the settings of broker.properties.  If this node ran with another file, "
+         "first copy that file over it."
+         "\n   With certificates from another source, follow \"Secure a cluster with your own CA\" in "
          "controller.md instead.\n"
          "2. Copy ca.pem and each node's two files to the same directory on that node.  Start all nodes with "
          "their file, the\n"

@@ -1,5 +1,7 @@
 /* penstock certs: creates a private CA, and the certificates and settings that brokers and clients need
  * for TLS. */
+#include "client/cli/access/certs.h"
+
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -19,6 +21,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <netdb.h>
+#include <openssl/pem.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -58,11 +61,12 @@ static const char examples[] = "  penstock certs tls\n"
                                "  penstock certs tls --client alice\n"
                                "  penstock certs tls --client alice --replace\n";
 
-#define CA_DAYS       3650
-#define PEM_BYTES_MAX 65536u
-#define PORT          9093
-#define DATA          "data"
-#define ADDRESS_BYTES 320
+#define CA_DAYS          3650
+#define CERTIFICATE_DAYS 730
+#define PEM_BYTES_MAX    65536u
+#define PORT             9093
+#define DATA             "data"
+#define ADDRESS_BYTES    320
 
 struct certs {
     struct cli cli;
@@ -714,6 +718,32 @@ static bool begin_new_cluster(struct certs *certs, const struct node_list *nodes
     return is_written;
 }
 
+/* Replaces certs->known_hosts with the host names in a PEM file, and closes the file, which may be NULL.
+ * Returns whether `host` is among them. */
+static bool read_known_hosts(struct certs *certs, FILE *file, const char *host)
+{
+    bool has_host;
+
+    buf_reset(&certs->known_hosts);
+    has_host = file != NULL && issuer_read_hosts(file, &certs->known_hosts) &&
+               str_list_has(buf_view(&certs->known_hosts), str_of(host));
+    if (file != NULL)
+        fclose(file);
+    return has_host;
+}
+
+/* Signs a node's certificate for `host` and for certs->known_hosts. */
+static bool make_node_identity(struct certs *certs, const char *name, const char *host)
+{
+    struct buf *hosts = &certs->known_hosts;
+
+    if (hosts->length == 0 || !str_list_has(buf_view(hosts), str_of(host)))
+        buf_printf(hosts, "%s%s", hosts->length > 0 ? "," : "", host);
+    buf_put_u8(hosts, 0);
+    certs->hosts = hosts->status == PST_OK ? (const char *)hosts->at : host;
+    return make_identity(certs, IDENTITY_BROKER, name);
+}
+
 /* Writes what each node lacks, and with --replace new certificates.  Returns false after printing an error.
  */
 static bool make_nodes(struct certs *certs, const struct node_files *files)
@@ -724,9 +754,11 @@ static bool make_nodes(struct certs *certs, const struct node_files *files)
         char name[NODE_FILES_NAME_BYTES];
 
         node_files_name(&files->nodes->at[i], name);
-        certs->hosts = files->nodes->at[i].host;
+        /* A promoted node also has the names that its clients used before, and keeps them unless it moves. */
+        if (!read_known_hosts(certs, out_dir_read(&certs->dir, name, ".pem"), files->nodes->at[i].host))
+            buf_reset(&certs->known_hosts);
         if (certs->replace || !out_dir_has(&certs->dir, name, ".pem"))
-            is_made = make_identity(certs, IDENTITY_BROKER, name);
+            is_made = make_node_identity(certs, name, files->nodes->at[i].host);
         if (!is_made || out_dir_has(&certs->dir, name, ".properties"))
             continue;
         if (node_files_use_internal_ca(files) && !has_internal_key(certs, name)) {
@@ -766,6 +798,60 @@ static int run_cluster_certs(struct certs *certs)
               make_nodes(certs, &files);
     explicit_bzero(password, sizeof password);
     return is_made ? CLI_OK : CLI_FAILED;
+}
+
+static bool is_signed_by_own_ca(const struct certs *certs, FILE *file)
+{
+    X509 *certificate = file == NULL ? NULL : PEM_read_X509(file, NULL, NULL, NULL);
+    bool is_signed = certificate != NULL && X509_verify(certificate, certs->ca.key) == 1;
+
+    X509_free(certificate);
+    if (file != NULL)
+        fclose(file);
+    return is_signed;
+}
+
+static bool issue_promoted_nodes(struct certs *certs, const struct node_list *nodes, const char *current)
+{
+    bool is_made = out_dir_has(&certs->dir, "ca-key", ".pem");
+
+    if (is_made && !load_or_create_ca(certs))
+        return false;
+    if (!is_made || !is_signed_by_own_ca(certs, fopen(current, "re"))) {
+        cli_error(&certs->cli,
+                  "%s has no ca-key.pem that has signed %s; put the key there, or name its directory with "
+                  "--certs.  "
+                  "With another CA, promote the node without -c",
+                  certs->dir.path, current);
+        return false;
+    }
+    for (unsigned i = 0; i < nodes->count && is_made; i++) {
+        char name[NODE_FILES_NAME_BYTES];
+
+        node_files_name(&nodes->at[i], name);
+        if (read_known_hosts(certs, out_dir_read(&certs->dir, name, ".pem"), nodes->at[i].host) &&
+            has_internal_key(certs, name) &&
+            is_signed_by_own_ca(certs, out_dir_read(&certs->dir, name, ".pem")))
+            continue;
+        (void)read_known_hosts(certs, i == 0 ? fopen(current, "re") : NULL, "");
+        is_made = make_node_identity(certs, name, nodes->at[i].host);
+    }
+    return is_made;
+}
+
+bool certs_issue_for_promotion(const struct cli *cli, const char *directory, const struct node_list *nodes,
+                               const char *current, const struct stat *reader)
+{
+    struct certs certs = {
+        .cli = *cli, .days = CERTIFICATE_DAYS, .dir.fd = -1, .node_text = "", .data_owner = *reader};
+    bool is_made;
+
+    buf_init(&certs.known_hosts, PEM_BYTES_MAX);
+    is_made = out_dir_open(&certs.dir, cli, directory, true) && issue_promoted_nodes(&certs, nodes, current);
+    out_dir_close(&certs.dir);
+    identity_free(&certs.ca);
+    buf_free(&certs.known_hosts);
+    return is_made;
 }
 
 static int run_certs(struct certs *certs)
@@ -811,7 +897,7 @@ static const struct cli_syntax syntax = {
 
 int cli_certs(int argc, char **argv)
 {
-    struct certs certs = {.days = 730, .dir.fd = -1};
+    struct certs certs = {.days = CERTIFICATE_DAYS, .dir.fd = -1};
     int code = cli_read(&certs.cli, &syntax, argc, argv, &certs);
 
     buf_init(&certs.known_hosts, PEM_BYTES_MAX);

@@ -24,7 +24,9 @@ static const char usage[] =
     "       penstock cluster remove ID\n"
     "       penstock cluster defaults [KEY=VALUE]...\n"
     "       penstock cluster upgrade\n"
+    "       penstock cluster promote -c FILE --nodes HOST,... [OPTION]... [DIRECTORY]\n"
     "       penstock cluster promote [OPTION]... DIRECTORY\n"
+    "       penstock cluster join [-c FILE] [--set KEY=VALUE]... JOIN_FILE\n"
     "       penstock cluster recover-quorum [-n] [--alone] DIRECTORY...\n"
     "       penstock cluster node-label NODE LABEL FILE\n"
     "\n"
@@ -47,8 +49,11 @@ static const char usage[] =
     "A drained broker gets no new partitions until drain --undo, or until a Penstock broker starts with its "
     "id.\n"
     "\n"
-    "promote prepares the data directory of a stopped standalone broker to found a cluster, with all its\n"
-    "topics, users and settings, and prints the next steps.\n"
+    "promote -c grows the single node that runs with FILE into a cluster, with all its topics, users and\n"
+    "settings.  It writes a JOIN_FILE for each other machine, where join installs it; - is standard input.\n"
+    "Once they have joined, promote restarts this node and gives every partition three replicas.  After an\n"
+    "interruption, run it again.  Without -c, it only prepares a stopped node's data, and prints the next "
+    "steps.\n"
     "\n"
     "recover-quorum rebuilds the quorum after most controllers have lost their logs, or after all nodes "
     "were\n"
@@ -67,6 +72,7 @@ static const char examples[] =
     "  penstock cluster drain 4 --throttle 50MB --execute\n"
     "  penstock cluster drain 4 --undo --execute\n"
     "  penstock cluster defaults log.retention.ms=30d --execute\n"
+    "  penstock cluster promote -c /etc/penstock/penstock.properties --nodes kafka-1,kafka-2,kafka-3\n"
     "  penstock cluster promote -n /var/lib/penstock --nodes kafka-1,kafka-2,kafka-3\n"
     "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n";
 
@@ -169,6 +175,7 @@ static int run_cluster_status(void *arg)
 struct cluster_command {
     struct cli cli;
     struct promote_request promote;
+    struct join_request join;
     const char *directory_id;
     const char *dismissed_digest;
     int64_t throttle_bytes;
@@ -177,11 +184,23 @@ struct cluster_command {
     bool undo;
 };
 
+static bool take_join_setting(void *arg, const char *pair)
+{
+    struct cluster_command *command = arg;
+
+    if (command->join.pair_count == JOIN_PAIRS_MAX) {
+        cli_error(&command->cli, "--set: at most %u settings", JOIN_PAIRS_MAX);
+        return false;
+    }
+    command->join.pairs[command->join.pair_count++] = pair;
+    return true;
+}
+
 static const struct cli_flag flags[] = {
     {0, "execute", NULL, CLI_SWITCH(struct cluster_command, execute),
      "add-voter,remove-voter,drain,remove,defaults,upgrade", "carry out the plan"},
-    {0, "throttle", "SIZE", CLI_SIZE(struct cluster_command, throttle_bytes, 1000, INT64_MAX), "drain",
-     "the most that a broker copies per second, such as 50MB"},
+    {0, "throttle", "SIZE", CLI_SIZE(struct cluster_command, throttle_bytes, 1000, INT64_MAX),
+     "drain,promote", "the most that a broker copies per second, such as 50MB"},
     {0, "undo", NULL, CLI_SWITCH(struct cluster_command, undo), "drain",
      "let the brokers get new partitions again; moves nothing"},
     {0, "dismiss", "DIGEST", CLI_TEXT(struct cluster_command, dismissed_digest), "losses",
@@ -192,8 +211,12 @@ static const struct cli_flag flags[] = {
      "show what would be done and change nothing"},
     {0, "alone", NULL, CLI_SWITCH(struct cluster_command, alone), "recover-quorum",
      "do not wait for the other controllers, because their machines are gone"},
+    {'c', "config", "FILE", CLI_TEXT(struct cluster_command, promote.file), "promote,join",
+     "the settings file that the node runs with (default for join: the same path as on the first node)"},
+    {0, "set", "KEY=VALUE", CLI_CALL(take_join_setting), "join",
+     "a setting in which this machine differs, such as broker.rack; may be repeated"},
     {0, "nodes", "HOST,...", CLI_TEXT(struct cluster_command, promote.nodes), "promote",
-     "the cluster's machines for the printed steps, this one first; each is [ID@]HOST[:PORT]"},
+     "the cluster's machines, this one first; each is [ID@]HOST[:PORT]"},
     {0, "certs", "DIRECTORY", CLI_TEXT(struct cluster_command, promote.certs), "promote",
      "where penstock certs has written a secured node's files"},
     {0, "controllers", "LIST", CLI_TEXT(struct cluster_command, promote.controllers), "promote",
@@ -202,9 +225,25 @@ static const struct cli_flag flags[] = {
 
 static int promote(void *arg)
 {
-    const struct cluster_command *command = arg;
+    struct cluster_command *command = arg;
+    const char *directory = command->cli.argc > 1 ? command->cli.argv[1] : NULL;
 
-    return promote_directory(&command->cli, command->cli.argv[1], &command->promote);
+    command->promote.throttle_bytes = command->throttle_bytes;
+    if (command->promote.file != NULL)
+        return promote_node(&command->cli, directory, &command->promote);
+    if (directory == NULL || command->throttle_bytes > 0)
+        return cli_usage(
+            &command->cli,
+            "expected: promote -c FILE --nodes HOST,..., or promote DIRECTORY without --throttle");
+    return promote_directory(&command->cli, directory, &command->promote);
+}
+
+static int run_join(void *arg)
+{
+    struct cluster_command *command = arg;
+
+    command->join.file = command->promote.file;
+    return join_cluster(&command->cli, command->cli.argv[1], &command->join);
 }
 
 static int run_recover_quorum(void *arg)
@@ -280,7 +319,8 @@ static const struct cli_verb verbs[] = {{"ping", "", ping},
                                         {"remove", "ID", run_remove_node},
                                         {"defaults", "[KEY=VALUE]...", run_defaults},
                                         {"upgrade", "", run_upgrade},
-                                        {"promote", "DIRECTORY", promote},
+                                        {"promote", "[DIRECTORY]", promote},
+                                        {"join", "JOIN_FILE", run_join},
                                         {"recover-quorum", "DIRECTORY...", run_recover_quorum},
                                         {"node-label", "NODE LABEL FILE", node_label_save},
                                         {NULL, NULL, NULL}};

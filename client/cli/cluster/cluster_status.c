@@ -3,6 +3,7 @@
 #include "client/cli/cluster/broker_comparison.h"
 #include "client/cli/cluster/broker_health.h"
 #include "client/cli/cluster/cluster_losses.h"
+#include "client/cli/cluster/single_replicas.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "protocol/error_codes.h"
@@ -584,7 +585,7 @@ static void print_damaged_replicas(const struct cluster_state *status)
         printf("  and %zu more\n", count - NAMED_MAX);
 }
 
-static void print_health_verdict(const struct cluster_state *status)
+static void print_health_verdict(const struct cluster_state *status, bool has_warned)
 {
     static const char *const verdicts[] = {[HEALTH_LEVEL_OK] = "all is well",
                                            [HEALTH_LEVEL_UNKNOWN] =
@@ -606,6 +607,8 @@ static void print_health_verdict(const struct cluster_state *status)
         puts("warning: the brokers' settings differ, so a failover or a move can delete or expose records");
         level = level > HEALTH_LEVEL_AT_RISK ? level : HEALTH_LEVEL_AT_RISK;
     }
+    if (has_warned && level < HEALTH_LEVEL_AT_RISK)
+        level = HEALTH_LEVEL_AT_RISK;
     if (status->unchecked.kind != DIFFERENCE_NONE)
         cli_printf(stdout, "not checked: %s\n", status->unchecked.text);
     if (!status->health.is_complete)
@@ -620,6 +623,7 @@ static void print_health_verdict(const struct cluster_state *status)
 static int print_cluster_status(struct cluster_state *status)
 {
     struct cli *cli = status->cli;
+    bool has_warned;
 
     if (!cli->json)
         cli_printf(stdout, "cluster %s\n",
@@ -633,8 +637,11 @@ static int print_cluster_status(struct cluster_state *status)
     cluster_print_losses(cli, &status->health);
     for (enum problem problem = NO_LEADER; problem < PROBLEM_COUNT; problem++)
         print_problem_partitions(status, problem);
+    /* Without a quorum, further requests would wait behind the one for the controllers. */
+    has_warned = status->report.counts[CHECK_NO_CONTROLLER] == 0 &&
+                 single_replicas_warn(cli, status->cluster, status->topics, status->reassignments);
     if (!cli->json)
-        print_health_verdict(status);
+        print_health_verdict(status, has_warned);
     return health_report_level(&status->report) < HEALTH_LEVEL_DEGRADED ? CLI_OK : CLI_FAILED;
 }
 

@@ -2,6 +2,8 @@
 
 #include "client/cli/core/json_line.h"
 
+#include <dirent.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define SETTINGS_BYTES_MAX 65536u
@@ -65,15 +67,20 @@ static void format_for_librdkafka(const struct client_files *files, struct buf *
                    files->name, files->password);
 }
 
-static void format_for_kafka_python(const struct client_files *files, struct buf *to)
+static void begin_json_with_servers(const char *servers, struct buf *to)
 {
-    struct str list = str_of(files->bootstrap), server;
+    struct str list = str_of(servers), server;
 
     json_open(to, NULL, '{');
     json_open(to, "bootstrap_servers", '[');
     while (str_next_item(&list, &server))
         json_put_text(to, NULL, server);
     json_close(to, ']');
+}
+
+static void format_for_kafka_python(const struct client_files *files, struct buf *to)
+{
+    begin_json_with_servers(files->bootstrap, to);
     json_put_text(to, "security_protocol", str_of(protocol_of(files)));
     if (files->key_path != NULL)
         json_put_text(to, "ssl_certfile", str_of(files->key_path));
@@ -108,5 +115,56 @@ bool client_files_write(const struct out_dir *dir, const struct client_files *fi
             explicit_bzero(text.at, text.length);
         buf_free(&text);
     }
+    return done;
+}
+
+/* The files of client_files_write begin with the servers.  Other files stay as they are. */
+static bool set_servers_of_file(const struct out_dir *dir, const char *name, const char *servers)
+{
+    FILE *file = out_dir_read(dir, name, "");
+    char old[SETTINGS_BYTES_MAX];
+    size_t length = file == NULL ? 0 : fread(old, 1, sizeof old - 1, file);
+    const char *rest = NULL;
+    struct stat info;
+    bool is_whole = file != NULL && feof(file) && fstat(fileno(file), &info) == 0, done = true;
+    struct buf text;
+
+    if (file != NULL)
+        fclose(file);
+    old[length] = '\0';
+    buf_init(&text, 2 * SETTINGS_BYTES_MAX);
+    if (text_starts_with(old, "bootstrap.servers=")) {
+        rest = strchr(old, '\n');
+        buf_printf(&text, "bootstrap.servers=%s", servers);
+    } else if (text_starts_with(old, "{\"bootstrap_servers\":[") && (rest = strstr(old, "\"]")) != NULL) {
+        rest += strlen("\"]");
+        begin_json_with_servers(servers, &text);
+    }
+    if (is_whole && rest != NULL) {
+        buf_append_text(&text, rest);
+        done = out_dir_write(dir, name, "", info.st_mode & 0666, NULL, &text);
+    }
+    explicit_bzero(old, length);
+    buf_free(&text);
+    return done;
+}
+
+bool client_files_set_servers(const struct cli *cli, const char *directory, const char *servers)
+{
+    struct dirent **entries = NULL;
+    struct out_dir dir;
+    bool done = out_dir_open(&dir, cli, directory, true);
+    int count = done ? scandir(dir.path, &entries, NULL, NULL) : 0;
+
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+
+        if (text_ends_with(name, ".properties") || text_ends_with(name, ".kcat") ||
+            text_ends_with(name, ".json"))
+            done &= set_servers_of_file(&dir, name, servers);
+        free(entries[i]);
+    }
+    free(entries);
+    out_dir_close(&dir);
     return done;
 }

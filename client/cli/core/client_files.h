@@ -22,6 +22,10 @@ struct client_files {
  * printing an error. */
 bool client_files_write(const struct out_dir *dir, const struct client_files *files);
 
+/* Replaces the servers in the files of all users in a directory.  `servers` is HOST:PORT,...  Returns false
+ * after printing an error. */
+bool client_files_set_servers(const struct cli *cli, const char *directory, const char *servers);
+
 /* Appends KEY=VALUE, escaped for Java. */
 void client_files_put_property(struct buf *to, const char *key, const char *value);
 /* Appends only the value and the end of the line. */

@@ -121,16 +121,14 @@ static void put_cluster_security(const struct node_files *files, const char *pro
         buf_printf(to, "penstock.scram.initial.users=%s='%s'\n", files->user, files->password);
 }
 
-bool node_files_write(const struct node_files *files, unsigned index)
+void node_files_format(const struct node_files *files, unsigned index, struct buf *to)
 {
     const char *protocol = files->base->has_sasl ? "SASL_SSL" : "SSL";
     char name[NODE_FILES_NAME_BYTES], key_path[PATH_MAX];
-    struct buf fresh, keys, merged;
-    bool is_written;
+    struct buf fresh, keys;
 
     buf_init(&fresh, SETTINGS_BYTES_MAX);
     buf_init(&keys, SETTINGS_BYTES_MAX);
-    buf_init(&merged, files->base->text.length + SETTINGS_BYTES_MAX);
     out_dir_path(files->dir, node_files_name(&files->nodes->at[index], name), ".pem", key_path);
     node_list_put_own_settings(files->nodes, index, protocol, &fresh);
     client_files_put_property(&fresh, "ssl.keystore.location", key_path);
@@ -146,12 +144,23 @@ bool node_files_write(const struct node_files *files, unsigned index)
                            "penstock.scram.initial.users");
     if (properties_each(buf_view(&fresh), list_fresh_key, &keys) != PST_OK || fresh.status != PST_OK ||
         keys.status != PST_OK)
-        merged.status = PST_NOMEM;
-    broker_file_merge(files->base, buf_view(&fresh), buf_view(&keys), &merged);
-    is_written = out_dir_write(files->dir, name, ".properties",
-                               out_dir_is_for_service(files->dir) ? 0640 : 0600, NULL, &merged);
+        to->status = PST_NOMEM;
+    broker_file_merge(files->base, buf_view(&fresh), buf_view(&keys), to);
     buf_free(&fresh);
     buf_free(&keys);
+}
+
+bool node_files_write(const struct node_files *files, unsigned index)
+{
+    char name[NODE_FILES_NAME_BYTES];
+    struct buf merged;
+    bool is_written;
+
+    buf_init(&merged, files->base->text.length + SETTINGS_BYTES_MAX);
+    node_files_format(files, index, &merged);
+    node_files_name(&files->nodes->at[index], name);
+    is_written = out_dir_write(files->dir, name, ".properties",
+                               out_dir_is_for_service(files->dir) ? 0640 : 0600, NULL, &merged);
     buf_free(&merged);
     return is_written;
 }

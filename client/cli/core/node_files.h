@@ -37,6 +37,8 @@ void node_files_put_pem(const char *name, struct str pem, struct buf *to);
 bool node_files_share_ca(const struct broker_file *file);
 /* Returns true if the settings that node_files_write writes refer to the properties in the PEM file. */
 bool node_files_use_internal_ca(const struct node_files *files);
+/* Appends the text of one node's properties file.  Uses only the path of `files->dir`. */
+void node_files_format(const struct node_files *files, unsigned index, struct buf *to);
 /* Writes the properties file of one node.  Returns false after printing an error. */
 bool node_files_write(const struct node_files *files, unsigned index);
 

@@ -32,14 +32,32 @@ struct offline_user {
  * error. */
 bool offline_user_alter(const struct cli *cli, const struct offline_user *user);
 
-/* The strings are the flags of the same names.  They only shape the printed steps, and may be NULL. */
+/* The strings are the flags of the same names.  They may be NULL. */
 struct promote_request {
     const char *nodes, *certs, *controllers;
+    const char *file;       /* -c */
+    int64_t throttle_bytes; /* per second; 0: none */
     bool dry_run;
 };
 
 /* Prepares the data directory of a stopped standalone broker to found a cluster. Returns the exit status. */
 int promote_directory(const struct cli *cli, const char *directory, const struct promote_request *request);
+
+/* Does the whole promotion of the node that runs with request->file.  `directory` may be NULL.  Returns the
+ * exit status. */
+int promote_node(struct cli *cli, const char *directory, const struct promote_request *request);
+
+#define JOIN_PAIRS_MAX 64u
+
+struct join_request {
+    const char *file;                  /* where the settings go; NULL: where the first node has them */
+    const char *pairs[JOIN_PAIRS_MAX]; /* KEY=VALUE */
+    unsigned pair_count;
+};
+
+/* Installs a file of promote_node on this machine.  `source` is its path, or "-".  Returns the exit status.
+ */
+int join_cluster(const struct cli *cli, const char *source, const struct join_request *request);
 
 /* Prepares the directories of a stopped node to found a new quorum. The directories are the arguments after
  * the verb. Returns the exit status. */

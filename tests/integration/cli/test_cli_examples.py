@@ -119,7 +119,7 @@ def recovery_without_a_broker():
     for line in examples(output("penstock recover --help")):
         output(line.replace("/srv/backup/penstock", "data-backup"))
     for line in examples(output("penstock cluster --help")):
-        if "promote" in line:
+        if "promote -n" in line:  # test_promote_files.py has the example with -c
             output(line)
 
 

@@ -67,7 +67,7 @@ export function Cluster({ values }) {
     <${Heading}>Cluster<//>
     <${Loaded} from=${polled}>${(now) =>
       now.alone
-        ? html`<${Empty} command="penstock cluster promote --dry-run DIRECTORY">This broker runs standalone. To make it the first broker of a cluster, start with:<//>`
+        ? html`<${Empty} command="penstock cluster promote --dry-run -c FILE --nodes HOST,HOST,HOST">This broker runs standalone. To make it the first broker of a cluster, start with:<//>`
         : html`
             ${controllers.data?.answered === false && html`<p class="note bad">No controller responds, so this page may be out of date. Brokers keep serving clients, but metadata cannot change and no broker can fail over.</p>`}
             <h2>Brokers</h2>

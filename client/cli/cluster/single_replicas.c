@@ -1,0 +1,96 @@
+#include "client/cli/cluster/single_replicas.h"
+
+#include "client/cli/cluster/topic_settings.h"
+#include "client/cli/core/json_line.h"
+#include "common/str.h"
+
+#include <stdlib.h>
+
+struct single_replicas {
+    const struct pst_topics *topics;
+    const struct pst_reassignments *moving;
+    size_t count;
+};
+
+static int compare_moving_partitions(const void *a, const void *b)
+{
+    const struct pst_reassignment *left = a, *right = b;
+    int order = strcmp(left->topic, right->topic);
+
+    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+static size_t count_single_replicas(const struct pst_topic_info *topic,
+                                    const struct pst_reassignments *moving)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < topic->partition_count; i++) {
+        const struct pst_reassignment wanted = {.topic = topic->name,
+                                                .partition = topic->partitions[i].partition};
+        const struct pst_reassignment *move =
+            moving == NULL || moving->count == 0
+                ? NULL
+                : bsearch(&wanted, moving->items, moving->count, sizeof wanted, compare_moving_partitions);
+
+        count += topic->partitions[i].replica_count == 1 + (move == NULL ? 0 : move->adding_count);
+    }
+    return count;
+}
+
+static void count_unless_intended(void *arg, size_t index, const struct pst_resource_configs *settings)
+{
+    struct single_replicas *found = arg;
+    const struct pst_topic_info *topic = &found->topics->topics[index];
+    const struct pst_config_value *minimum = topic_settings_find(settings, "min.insync.replicas");
+
+    if (topic->internal || minimum == NULL || minimum->source != PST_SOURCE_TOPIC ||
+        !str_equal_text(str_of(minimum->value), "1"))
+        found->count += count_single_replicas(topic, found->moving);
+}
+
+/* Returns false if the user may not read the broker's settings. */
+static bool replicates_new_topics(const struct cli *cli, int32_t broker)
+{
+    char id[16];
+    const struct pst_resource resource = {PST_RESOURCE_BROKER, id};
+    const struct pst_config_value *factor;
+    const struct pst_configs *configs;
+    bool replicates;
+
+    snprintf(id, sizeof id, "%d", broker);
+    if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_CONNECT_MS, &configs, NULL) != 0)
+        return false;
+    factor = topic_settings_find(configs->resources, "default.replication.factor");
+    replicates = factor != NULL && factor->value != NULL && atoi(factor->value) > 1;
+    pst_result_free(configs);
+    return replicates;
+}
+
+bool single_replicas_warn(const struct cli *cli, const struct pst_cluster *cluster,
+                          const struct pst_topics *topics, const struct pst_reassignments *moving)
+{
+    struct single_replicas found = {topics, moving, 0};
+    bool has_any = false;
+
+    for (size_t i = 0; i < topics->count && !has_any; i++)
+        has_any = count_single_replicas(&topics->topics[i], moving) > 0;
+    if (!has_any || cluster->broker_count == 0 || !replicates_new_topics(cli, cluster->brokers[0].id) ||
+        !topic_settings_each(cli, topics, count_unless_intended, &found) || found.count == 0)
+        return false;
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "state", STR_LITERAL("single_replica"));
+        json_put_number(json, "partitions", (int64_t)found.count);
+        json_line_end(stdout);
+    } else {
+        printf("warning: %zu partition%s only one replica, and would be lost with one disk: let penstock "
+               "cluster promote "
+               "finish, or run penstock partitions replicate --all -r 3.  For a topic that needs no more, "
+               "set its "
+               "min.insync.replicas=1\n",
+               found.count, found.count == 1 ? " has" : "s have");
+    }
+    return true;
+}

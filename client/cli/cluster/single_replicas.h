@@ -1,0 +1,14 @@
+/* Finds the partitions that have one replica in a cluster whose new topics get more, as after a promotion.
+ * Main thread. */
+#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_SINGLE_REPLICAS_H
+#define PENSTOCK_CLIENT_CLI_CLUSTER_SINGLE_REPLICAS_H
+
+#include "client/cli/core/cli.h"
+
+/* Prints a warning and returns true if there are such partitions.  Replicas that are being added do not count
+ * yet.  A topic with its own min.insync.replicas=1 is meant to have one replica, unless it is internal.
+ * `moving` may be NULL. */
+bool single_replicas_warn(const struct cli *cli, const struct pst_cluster *cluster,
+                          const struct pst_topics *topics, const struct pst_reassignments *moving);
+
+#endif
