@@ -5,6 +5,7 @@
 #include "broker/core/peers/peers.h"
 #include "broker/core/replication/followed.h"
 #include "broker/core/replication/limits.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -16,6 +17,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#define THROTTLE_STEP_US         1000000
 #define REQUEST_BYTES_MAX        (256u << 20)
 #define VERSION_OF_REPLICA_STATE 15
 #define VERSION_OF_LATEST_TIERED 9
@@ -331,17 +333,40 @@ static bool make_fetcher_list_offsets(struct fetcher *fetcher, int64_t timestamp
     return true;
 }
 
+/* One batch at a low rate can hold a partition for many minutes. The hold is renewed in short steps, because
+ * the operator may raise the rate or remove the throttle meanwhile. */
+static void renew_throttled_holds(struct fetcher *fetcher, int64_t now_us)
+{
+    LIST_FOR_EACH (link, &fetcher->set.paused) {
+        struct followed *followed = CONTAINER_OF(link, struct followed, link);
+        struct partition *partition;
+        int64_t wait_us;
+
+        if (followed->resume_us > now_us || followed->throttled_until_us <= now_us ||
+            partition_table_find_by_id(fetcher->fetching->partition_table, &followed->topic_id,
+                                       followed->index, &partition) != PST_OK)
+            continue;
+        wait_us = copy_limits_wait_us(fetcher->fetching->limits, THROTTLED_AS_FOLLOWER, partition);
+        partition_unref(partition);
+        followed->resume_us =
+            min_i64(now_us + min_i64(wait_us, THROTTLE_STEP_US), followed->throttled_until_us);
+    }
+}
+
 /* Chooses and builds the next request. */
 static void make_fetcher_request(struct fetcher *fetcher)
 {
     bool made = true;
+    int64_t now_us;
 
     arena_clear(fetcher->arena);
     fetcher->request_kind = NOTHING;
     fetcher->resume_us = fetcher->pause_until_us;
     if (fetcher->pause_until_us > fetcher_now_us(fetcher))
         return;
-    followed_resume(&fetcher->set, fetcher_now_us(fetcher), &fetcher->resume_us);
+    now_us = fetcher_now_us(fetcher);
+    renew_throttled_holds(fetcher, now_us);
+    followed_resume(&fetcher->set, now_us, &fetcher->resume_us);
     if (!list_is_empty(&fetcher->set.lost)) {
         fetcher->request_kind = fetcher->set.has_ends ? BEGINNINGS : ENDS;
         made = make_fetcher_list_offsets(fetcher, fetcher->set.has_ends ? TIME_EARLIEST : TIME_LATEST);
@@ -416,8 +441,10 @@ static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
         return;
     wait_us = copy_limits_wait_us(limits, THROTTLED_AS_FOLLOWER, partition);
     followed = followed_find(&fetcher->set, &fetched->topic_id, fetched->index);
-    if (wait_us > 0 && followed != NULL)
-        followed_hold(&fetcher->set, followed, fetcher_now_us(fetcher) + wait_us);
+    if (wait_us == 0 || followed == NULL)
+        return;
+    followed_hold(&fetcher->set, followed, fetcher_now_us(fetcher) + min_i64(wait_us, THROTTLE_STEP_US));
+    followed->throttled_until_us = fetcher_now_us(fetcher) + wait_us;
 }
 
 /* These errors are normal for a moment after an election or in a new topic. */

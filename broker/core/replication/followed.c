@@ -141,6 +141,7 @@ void followed_lose(struct followed_set *set, struct followed *followed)
 void followed_hold(struct followed_set *set, struct followed *followed, int64_t resume_us)
 {
     followed->resume_us = resume_us;
+    followed->throttled_until_us = 0;
     leave_session(set, followed);
     put_in(&set->paused, followed);
 }

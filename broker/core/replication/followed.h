@@ -21,11 +21,12 @@ struct followed {
     struct follow_position requested; /* the position last sent to the leader */
     int64_t leader_end;               /* valid while the partition is in `lost` */
     int64_t resume_us;                /* valid while the partition is paused */
-    unsigned failures;                /* consecutive failures */
-    enum kafka_error logged_error;    /* the error that was logged last; 0 after a good response */
-    struct tiered_range tiered;       /* valid with is_moved */
-    struct tiered_restart *restart;   /* the last one, or NULL */
-    bool is_moved;                    /* it is in `lost` because the leader has tiered its fetch offset */
+    int64_t throttled_until_us; /* the same; when the throttle ends at its old rate, or 0 for another pause */
+    unsigned failures;          /* consecutive failures */
+    enum kafka_error logged_error;  /* the error that was logged last; 0 after a good response */
+    struct tiered_range tiered;     /* valid with is_moved */
+    struct tiered_restart *restart; /* the last one, or NULL */
+    bool is_moved;                  /* it is in `lost` because the leader has tiered its fetch offset */
     bool in_session;
     bool is_offered; /* the other fetcher has been told to take it over */
 };

@@ -456,6 +456,38 @@ static void only_a_lagging_replica_is_throttled(void **state)
     assert_int_equal(pending_fetch()->forgotten_topics_data_count, 1);
 }
 
+/* At one byte per second, one response holds the partition for days. */
+static void hold_for_long(struct stage *stage)
+{
+    struct partition *partition;
+
+    stage->options.follower_replication_throttled_rate = 1;
+    assert_int_equal(partition_table_find_by_id(stage->partition_table, &topic_id, 0, &partition), PST_OK);
+    partition->throttled = 1 << THROTTLED_AS_FOLLOWER;
+    partition_unref(partition);
+    send_records(stage, 40, position.offset + 2);
+    assert_int_equal(pending_fetch()->topics_count, 0);
+    manual_clock_advance_ms(&clock_of_test, 2000);
+}
+
+static void a_throttle_holds_for_as_long_as_its_rate_demands(void **state)
+{
+    hold_for_long(*state);
+    send_records(*state, 0, 0);
+    assert_null(connections[0].pending);
+}
+
+static void a_higher_rate_ends_the_hold(void **state)
+{
+    struct stage *stage = *state;
+
+    hold_for_long(stage);
+    stage->options.follower_replication_throttled_rate = 1000000;
+    send_records(stage, 0, 0);
+    assert_non_null(connections[0].pending);
+    assert_int_equal(pending_fetch()->topics_count, 1);
+}
+
 static void partitions_take_turns_without_a_session(void **state)
 {
     struct stage *stage = *state;
@@ -519,6 +551,9 @@ int main(void)
                                         close_stage),
         cmocka_unit_test_setup_teardown(a_deferred_role_is_checked_again, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(only_a_lagging_replica_is_throttled, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(a_throttle_holds_for_as_long_as_its_rate_demands, open_stage,
+                                        close_stage),
+        cmocka_unit_test_setup_teardown(a_higher_rate_ends_the_hold, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(partitions_take_turns_without_a_session, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(an_error_of_a_partition_is_logged_once, open_stage, close_stage),
     };
