@@ -6,6 +6,7 @@
 #include "broker/core/acl/acl_authorizer.h"
 #include "broker/core/reconfig/config_rules.h"
 #include "broker/core/reconfig/extra_sweep.h"
+#include "broker/core/reconfig/home_copier.h"
 #include "broker/core/reconfig/unused_settings.h"
 #include "broker/core/reconfig/user_files.h"
 #include "broker/core/request/health.h"
@@ -39,6 +40,7 @@ struct broker {
     struct marker_router marker_router;
     struct replica_manager replicas;
     struct extra_sweep extra_sweep;
+    struct home_copier home_copier;
     struct defaults_recorder defaults_recorder;
     struct unused_settings unused_settings;
     struct queue_remover queue_remover;

@@ -9,6 +9,7 @@
 #include "broker/core/partition/dir_moves.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/quotas.h"
+#include "broker/core/reconfig/ignored_settings.h"
 #include "broker/core/reconfig/initial_users.h"
 #include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/reconfig/option_rules.h"
@@ -380,6 +381,8 @@ static enum pst_status check_stored_settings(const struct broker *broker, struct
     const struct metadata_image *image = metadata_acquire(broker->api.metadata);
     enum pst_status status = stored_settings_check(&broker->file_options, image, messages);
 
+    if (status == PST_OK)
+        ignored_settings_log(image, &broker->file_options);
     metadata_release(image);
     return status;
 }
@@ -452,6 +455,10 @@ static void broker_registered(struct metadata_op *op)
                                                .node_id = broker->api.node_id};
     if (status == PST_OK)
         status = follow_metadata(broker, extra_sweep_follow, &broker->extra_sweep);
+    broker->home_copier = (struct home_copier){
+        .metadata = broker->api.metadata, .control = broker->api.control, .node_id = broker->api.node_id};
+    if (status == PST_OK)
+        status = follow_metadata(broker, home_copier_follow, &broker->home_copier);
     if (status == PST_OK)
         status = follow_security(broker);
     if (status == PST_OK)

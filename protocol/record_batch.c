@@ -507,6 +507,30 @@ enum pst_status record_batch_summarize(const void *bytes, size_t size_bytes, siz
     return status;
 }
 
+enum pst_status record_batch_find_longer(const void *bytes, size_t size_bytes, int64_t record_bytes_max)
+{
+    struct record_batch_info info;
+    struct record_source source;
+    enum pst_status status = record_batch_read_header(bytes, size_bytes, &info);
+    bool is_found = false;
+
+    if (status != PST_OK || info.size_bytes != size_bytes)
+        return PST_CORRUPT;
+    status = source_open(bytes, &info, INT32_MAX, &source);
+    if (status != PST_OK)
+        return status;
+    for (int32_t i = 0; i < info.record_count && source.status == PST_OK && !is_found; i++) {
+        int64_t length = source_varint(&source, VARINT32_BYTES_MAX);
+
+        is_found = length > record_bytes_max;
+        if (!is_found && length > 0)
+            source_skip(&source, (size_t)length);
+    }
+    status = source.status == PST_OK && !is_found ? PST_NOT_FOUND : source.status;
+    source_close(&source);
+    return status;
+}
+
 enum pst_status record_batch_find_time(const void *bytes, size_t size_bytes, size_t inflated_max,
                                        int64_t target_ms, int64_t *ret_offset, int64_t *ret_timestamp_ms)
 {

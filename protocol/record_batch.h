@@ -156,6 +156,10 @@ struct record_batch_summary {
 MUST_CHECK enum pst_status record_batch_summarize(const void *bytes, size_t size_bytes, size_t inflated_max,
                                                   int64_t time_min_ms, int64_t time_max_ms,
                                                   struct record_batch_summary *ret);
+/* Looks for a record of more than `record_bytes_max`, without its length field, in a batch that was
+ * summarized. Returns PST_OK if there is one, PST_NOT_FOUND, or an error as above. */
+MUST_CHECK enum pst_status record_batch_find_longer(const void *bytes, size_t size_bytes,
+                                                    int64_t record_bytes_max);
 
 /* Finds the first record with timestamp >= target_ms. Returns PST_OK, PST_NOT_FOUND, or an error of
  * record_batch_summarize. */

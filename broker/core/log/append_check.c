@@ -301,12 +301,32 @@ static bool check_scheduled_records(const struct log *log, const struct log_conf
     return false;
 }
 
+/* Only a batch that exceeds the limit as a whole is decompressed a second time. */
+static bool check_decompressed_records(const struct log_config *config, struct append_batch *batch)
+{
+    struct log_append *append = batch->append;
+    enum pst_status status;
+
+    if (append_batch_codec(batch) == COMPRESS_NONE || config->max_decompressed_bytes == 0 ||
+        batch->inflated_bytes <= (size_t)config->max_decompressed_bytes)
+        return true;
+    if (append->budget != NULL)
+        spend_check_budget(append->budget, (int64_t)batch->inflated_bytes * inflation_ns_per_byte(batch));
+    status = record_batch_find_longer(append->bytes, append->size_bytes, config->max_decompressed_bytes);
+    if (status == PST_OK)
+        append_refuse(append, APPEND_INVALID_RECORD,
+                      "a record is larger than max.decompressed.message.bytes");
+    else if (status != PST_NOT_FOUND)
+        append_refuse_for_memory(append, status);
+    return status == PST_NOT_FOUND;
+}
+
 /* A refusal takes the rest of the budget, because it is unknown how far the check has come. */
 static bool check_client_records(const struct log *log, const struct log_config *config,
                                  struct append_batch *batch)
 {
     struct check_budget *budget = batch->append->budget;
-    bool is_valid = check_batch_records(log, config, batch);
+    bool is_valid = check_batch_records(log, config, batch) && check_decompressed_records(config, batch);
 
     if (is_valid && (config->schedules || config->refuses_schedules))
         is_valid = check_scheduled_records(log, config, batch);

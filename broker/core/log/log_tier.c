@@ -22,6 +22,32 @@ struct log_backlog log_backlog(struct log *log, int64_t offset)
     return backlog;
 }
 
+/* As in Kafka, a segment with a timestamp in the future does not wait. */
+bool log_upload_lags(struct log *log, int64_t offset)
+{
+    struct log_config config = log_config_of(log);
+    struct segment *segment;
+    int64_t newer_bytes = 0;
+    int64_t newest_ms, now_ms;
+    unsigned index;
+
+    if (config.copy_lag_ms == 0 || config.copy_lag_bytes == 0)
+        return false;
+    pthread_mutex_lock(&log->state_lock);
+    index = log_segment_index(log, offset);
+    for (unsigned i = index + 1; i < log->segment_count; i++)
+        newer_bytes += log->segments[i]->size_bytes;
+    segment = log->segments[index];
+    segment_ref(segment);
+    pthread_mutex_unlock(&log->state_lock);
+    newest_ms = log_largest_timestamp(log, segment);
+    segment_unref(segment);
+    now_ms = clock_wall_ms(log->env.clock);
+    if (config.copy_lag_bytes > 0 && newer_bytes >= config.copy_lag_bytes)
+        return false;
+    return config.copy_lag_ms < 0 || (newest_ms <= now_ms && newest_ms > now_ms - config.copy_lag_ms);
+}
+
 enum pst_status log_roll_below(struct log *log, int64_t offset)
 {
     enum pst_status status = PST_OK;

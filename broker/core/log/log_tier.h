@@ -44,6 +44,9 @@ struct log_backlog {
     int64_t closed_ms; /* wall clock; when the first was closed, or the log was opened; -1: none is closed */
 };
 struct log_backlog log_backlog(struct log *log, int64_t offset); /* never blocks */
+/* Returns whether the closed segment that holds `offset` must wait for remote.copy.lag.ms or .bytes before
+ * its upload. May read the segment's time index. */
+bool log_upload_lags(struct log *log, int64_t offset);
 /* Closes the active segment if it has records below `offset`. Returns PST_AGAIN during a move or truncation,
  * or the disk's error. */
 MUST_CHECK enum pst_status log_roll_below(struct log *log, int64_t offset);

@@ -514,7 +514,7 @@ static const struct metadata_provider local_provider = {
     .assign_directories = local_assign_directories,
     .raise_leader_epochs = local_raise_leader_epochs,
     .allocate_producer_ids = local_allocate_producer_ids,
-    .store_extra_configs = local_store_extra_configs,
+    .store_configs = local_store_configs,
 };
 
 enum pst_status local_new(const struct metadata_settings *settings, struct local_metadata **ret)

@@ -71,8 +71,9 @@ void local_assign_directories(struct metadata *md, const struct metadata_directo
                               unsigned count, struct metadata_op *op);
 void local_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
                                unsigned count, struct metadata_op *op);
-void local_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
-                               struct arena *arena, struct metadata_op *op);
+void local_store_configs(struct metadata *md, enum metadata_resource type, struct str name,
+                         const struct metadata_config *configs, unsigned count, struct arena *arena,
+                         struct metadata_op *op);
 
 /* One batch under construction. After a failure it ignores further records and the commit returns the
  * error, so callers check only the commit. */

@@ -286,6 +286,45 @@ static enum kafka_error check_topic_change(const struct metadata_configs *now, c
     return *ret_text == NULL ? KAFKA_NONE : KAFKA_INVALID_CONFIG;
 }
 
+/* Leaves out the stored settings that the rules refuse, such as those of a later Kafka. */
+static enum kafka_error check_settings(const struct metadata *md,
+                                       const struct metadata_altered_resource *resource,
+                                       const struct metadata_config *configs, unsigned count,
+                                       struct arena *arena, const char **ret_text)
+{
+    const struct metadata_configs *now = metadata_configs_find(md->image, resource->type, resource->name);
+    const struct metadata_config_rules *rules = &md->settings.rules;
+    struct metadata_config *checked = arena_array(arena, count + 1, sizeof *checked);
+    unsigned checked_count = 0;
+
+    if (checked == NULL) {
+        *ret_text = no_memory;
+        return KAFKA_POLICY_VIOLATION;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        if (rules->accepts == NULL ||
+            !str_equal(metadata_config_get(now, configs[i].name), configs[i].value) ||
+            rules->accepts(rules->arg, resource->type, resource->name, &configs[i]))
+            checked[checked_count++] = configs[i];
+    }
+    return rules->check(rules->arg, resource->type, resource->name, checked, checked_count, arena, ret_text);
+}
+
+/* A topic or group whose stored settings contradict each other may keep that contradiction. */
+static enum kafka_error check_draft(const struct metadata *md,
+                                    const struct metadata_altered_resource *resource,
+                                    const struct draft *draft, struct arena *arena, const char **ret_text)
+{
+    const struct metadata_configs *now = metadata_configs_find(md->image, resource->type, resource->name);
+    enum kafka_error code = check_settings(md, resource, draft->configs, draft->count, arena, ret_text);
+    const char *old_text = NULL;
+
+    if (code != KAFKA_INVALID_CONFIG || now == NULL || resource->type == METADATA_RESOURCE_BROKER ||
+        check_settings(md, resource, now->configs, now->count, arena, &old_text) != code)
+        return code;
+    return old_text != NULL && str_equal_text(str_of(*ret_text), old_text) ? KAFKA_NONE : code;
+}
+
 static void alter_resource(struct metadata *md, struct local_write *write,
                            struct metadata_altered_resource *resource, bool validate_only,
                            struct arena *arena)
@@ -318,8 +357,7 @@ static void alter_resource(struct metadata *md, struct local_write *write,
         return;
     qsort(draft.configs, draft.count, sizeof *draft.configs, str_compare_elements);
     if (md->settings.rules.check != NULL)
-        code = md->settings.rules.check(md->settings.rules.arg, resource->type, resource->name, draft.configs,
-                                        draft.count, arena, &text);
+        code = check_draft(md, resource, &draft, arena, &text);
     if (code == KAFKA_NONE && resource->type == METADATA_RESOURCE_TOPIC)
         code = check_topic_change(now, &draft, &text);
     if (code != KAFKA_NONE)
@@ -346,16 +384,17 @@ void metadata_alter_configs(struct metadata *md, struct metadata_altered_resourc
     metadata_complete(md, op);
 }
 
-void local_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
-                               struct arena *arena, struct metadata_op *op)
+void local_store_configs(struct metadata *md, enum metadata_resource type, struct str name,
+                         const struct metadata_config *configs, unsigned count, struct arena *arena,
+                         struct metadata_op *op)
 {
-    const struct metadata_altered_resource all = {.type = METADATA_RESOURCE_BROKER, .name = STR_LITERAL("")};
+    const struct metadata_altered_resource resource = {.type = type, .name = name};
     struct local_write write;
 
     (void)arena;
     local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++)
-        add_config_change(&write, &all, configs[i].name, configs[i].value);
+        add_config_change(&write, &resource, configs[i].name, configs[i].value);
     local_write_end(&write, false, op);
     metadata_complete(md, op);
 }

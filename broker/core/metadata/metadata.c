@@ -259,5 +259,12 @@ void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, str
 void metadata_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
                                   struct arena *arena, struct metadata_op *op)
 {
-    md->provider->store_extra_configs(md, configs, count, arena, op);
+    metadata_store_configs(md, METADATA_RESOURCE_BROKER, STR_LITERAL(""), configs, count, arena, op);
+}
+
+void metadata_store_configs(struct metadata *md, enum metadata_resource type, struct str name,
+                            const struct metadata_config *configs, unsigned count, struct arena *arena,
+                            struct metadata_op *op)
+{
+    md->provider->store_configs(md, type, name, configs, count, arena, op);
 }

@@ -40,6 +40,9 @@ struct metadata_config_rules {
     enum kafka_error (*check)(void *arg, enum metadata_resource type, struct str name,
                               const struct metadata_config *configs, unsigned count, struct arena *arena,
                               const char **ret_text);
+    /* Returns whether `check` accepts this setting by itself, whatever else the resource has. */
+    bool (*accepts)(void *arg, enum metadata_resource type, struct str name,
+                    const struct metadata_config *config);
     /* Returns true if the config is a list, to which APPEND and SUBTRACT apply. *ret_default receives its
      * value when it is not set. */
     bool (*is_list)(void *arg, enum metadata_resource type, struct str name, struct arena *arena,
@@ -282,6 +285,10 @@ void metadata_alter_configs(struct metadata *md, struct metadata_altered_resourc
  * for a user's settings (extra_room.h). */
 void metadata_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
                                   struct arena *arena, struct metadata_op *op);
+/* The same for the settings of any resource that exists. A standalone broker does not validate them. */
+void metadata_store_configs(struct metadata *md, enum metadata_resource type, struct str name,
+                            const struct metadata_config *configs, unsigned count, struct arena *arena,
+                            struct metadata_op *op);
 
 struct metadata_reassignment {
     struct str topic;

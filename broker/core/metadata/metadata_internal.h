@@ -38,8 +38,9 @@ struct metadata_provider {
     /* NULL for the local provider */
     void (*send_credentials)(struct metadata *md, struct metadata_altered_credential *credentials,
                              unsigned count, struct metadata_op *op);
-    void (*store_extra_configs)(struct metadata *md, const struct metadata_config *configs, unsigned count,
-                                struct arena *arena, struct metadata_op *op);
+    void (*store_configs)(struct metadata *md, enum metadata_resource type, struct str name,
+                          const struct metadata_config *configs, unsigned count, struct arena *arena,
+                          struct metadata_op *op);
 };
 
 struct subscription {

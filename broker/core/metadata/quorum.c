@@ -1,6 +1,5 @@
 #include "broker/core/metadata/quorum.h"
 
-#include "broker/core/metadata/image/served_levels.h"
 #include "broker/core/metadata/incarnation.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -99,47 +98,6 @@ static void on_quorum_timer(struct timer *timer)
 
 /* ---- registration ---- */
 
-static int16_t served_max(struct str feature)
-{
-    for (unsigned i = 0; i < served_level_count; i++) {
-        if (str_equal_text(feature, served_levels[i].name))
-            return served_levels[i].max;
-    }
-    return 0;
-}
-
-/* Returns true if the cluster uses feature levels that this broker does not support, and explains them in
- * quorum->text. */
-static bool has_unsupported_features(struct quorum_metadata *quorum)
-{
-    const struct metadata_image *image = quorum->md.image;
-    struct buf names, flags;
-    bool has_some;
-
-    buf_init(&names, sizeof quorum->text / 4);
-    buf_init(&flags, sizeof quorum->text / 4);
-    for (unsigned i = 0; i < metadata_feature_count(image); i++) {
-        struct metadata_feature feature = metadata_feature_at(image, i);
-        int16_t max = served_max(feature.name);
-
-        if (feature.level <= max)
-            continue;
-        buf_printf(&names, "%s%.*s %d", names.length > 0 ? ", " : "", STR_FORMAT(feature.name),
-                   feature.level);
-        buf_printf(&flags, " --feature %.*s=%d", STR_FORMAT(feature.name), max);
-    }
-    has_some = names.length > 0;
-    if (has_some)
-        snprintf(quorum->text, sizeof quorum->text,
-                 "the cluster uses %.*s, which this broker does not support: lower it with "
-                 "\"kafka-features.sh --bootstrap-controller HOST:PORT downgrade%.*s\", or format new "
-                 "controllers with \"kafka-storage.sh format%.*s\"",
-                 STR_FORMAT(buf_view(&names)), STR_FORMAT(buf_view(&flags)), STR_FORMAT(buf_view(&flags)));
-    buf_free(&names);
-    buf_free(&flags);
-    return has_some;
-}
-
 static const struct metadata_broker *own_registration(const struct quorum_metadata *quorum)
 {
     const struct metadata_broker *broker =
@@ -165,9 +123,7 @@ static bool registration_is_over(struct quorum_metadata *quorum, struct quorum_w
     if (events->error == KAFKA_UNSUPPORTED_VERSION && metadata_feature_count(quorum->md.image) == 0)
         return false;
     wait->error = events->error;
-    wait->text = events->error == KAFKA_UNSUPPORTED_VERSION && has_unsupported_features(quorum)
-                     ? quorum->text
-                     : events->text;
+    wait->text = events->text;
     return true;
 }
 
@@ -374,7 +330,7 @@ static const struct metadata_provider quorum_provider = {
     .raise_leader_epochs = quorum_raise_leader_epochs,
     .allocate_producer_ids = quorum_allocate_producer_ids,
     .send_credentials = quorum_alter_credentials,
-    .store_extra_configs = quorum_store_extra_configs,
+    .store_configs = quorum_store_configs,
 };
 
 static void start_ticking(void *arg)

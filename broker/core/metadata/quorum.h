@@ -121,7 +121,8 @@ void quorum_assign_directories(struct metadata *md, const struct metadata_direct
 void quorum_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op);
 void quorum_alter_credentials(struct metadata *md, struct metadata_altered_credential *credentials,
                               unsigned count, struct metadata_op *op);
-void quorum_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
-                                struct arena *arena, struct metadata_op *op);
+void quorum_store_configs(struct metadata *md, enum metadata_resource type, struct str name,
+                          const struct metadata_config *configs, unsigned count, struct arena *arena,
+                          struct metadata_op *op);
 
 #endif

@@ -1,6 +1,7 @@
 #include "broker/core/metadata/quorum.h"
 
 #include "broker/core/metadata/altered_credential.h"
+#include "broker/core/metadata/configs/config_home.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -416,10 +417,12 @@ static bool image_has_extra_configs(struct quorum_metadata *quorum, struct quoru
 {
     const struct incremental_alter_configs_request_alter_configs_resource *resource =
         &CONTAINER_OF(wait, struct quorum_call, wait)->of.extra.resource;
-    const struct metadata_configs *all =
-        metadata_configs_find(quorum->md.image, METADATA_RESOURCE_BROKER, resource->resource_name);
+    const struct metadata_configs *all = metadata_configs_find(
+        quorum->md.image, (enum metadata_resource)resource->resource_type, resource->resource_name);
 
     for (int32_t i = 0; i < resource->configs_count; i++) {
+        if (str_equal_text(resource->configs[i].value, HOME_NOT_COPIED) && resource->configs_count > 1)
+            continue; /* another broker may have replaced this note already */
         if (!str_equal(metadata_config_get(all, resource->configs[i].name), resource->configs[i].value))
             return false;
     }
@@ -431,8 +434,9 @@ static void wait_for_extra_configs(struct quorum_call *call)
     wait_for_image(call, image_has_extra_configs);
 }
 
-void quorum_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
-                                struct arena *arena, struct metadata_op *op)
+void quorum_store_configs(struct metadata *md, enum metadata_resource type, struct str name,
+                          const struct metadata_config *configs, unsigned count, struct arena *arena,
+                          struct metadata_op *op)
 {
     struct quorum_call *call = new_call(md, op);
     struct incremental_alter_configs_request_alterable_config *changes;
@@ -450,7 +454,7 @@ void quorum_store_extra_configs(struct metadata *md, const struct metadata_confi
             configs[i].value};
     call->of.extra.arena = arena;
     call->of.extra.resource = (struct incremental_alter_configs_request_alter_configs_resource){
-        METADATA_RESOURCE_BROKER, STR_LITERAL(""), changes, (int32_t)count};
+        (int8_t)type, name, changes, (int32_t)count};
     call->of.extra.body = (struct incremental_alter_configs_request){.resources = &call->of.extra.resource,
                                                                      .resources_count = 1};
     call->next = wait_for_extra_configs;

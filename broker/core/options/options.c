@@ -1,6 +1,7 @@
 #include "broker/core/options/options_internal.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -135,6 +136,18 @@ static union option_value default_value(const struct option_row *row)
     }
 }
 
+static pthread_mutex_t texts_lock = PTHREAD_MUTEX_INITIALIZER; /* held while a string is replaced */
+
+bool option_is_prefix_of(char *const *option, struct str text)
+{
+    bool is_prefix;
+
+    pthread_mutex_lock(&texts_lock);
+    is_prefix = str_starts_with(text, *option);
+    pthread_mutex_unlock(&texts_lock);
+    return is_prefix;
+}
+
 void options_store(struct broker_options *options, const struct option_row *row, union option_value value)
 {
     switch (row->type) {
@@ -148,8 +161,10 @@ void options_store(struct broker_options *options, const struct option_row *row,
         __atomic_store((double *)field(options, row), &value.real, __ATOMIC_RELAXED);
         break;
     case OPTION_TYPE_STR:
+        pthread_mutex_lock(&texts_lock);
         free(*(char **)field(options, row));
         *(char **)field(options, row) = value.text;
+        pthread_mutex_unlock(&texts_lock);
         break;
     }
 }

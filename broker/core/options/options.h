@@ -45,6 +45,8 @@ struct written_text {
 };
 
 #define OPTION_NOW(options, field) __atomic_load_n(&(options)->field, __ATOMIC_RELAXED)
+/* Returns whether `text` begins with a string field, which may be reloadable. Any thread; takes a lock. */
+bool option_is_prefix_of(char *const *option, struct str text);
 
 const struct option_row *options_rows(unsigned *ret_count);
 

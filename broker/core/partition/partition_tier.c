@@ -73,6 +73,19 @@ enum pst_status partition_prepare_upload(struct partition *partition, int64_t of
     return status;
 }
 
+bool partition_upload_lags(struct partition *partition, int64_t offset)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    bool lags;
+
+    if (log == NULL)
+        return false;
+    lags = log_upload_lags(log, offset);
+    partition_unpin_log(partition, pin);
+    return lags;
+}
+
 struct log_backlog partition_upload_backlog(struct partition *partition, int64_t offset)
 {
     struct log_backlog backlog = {0};

@@ -15,6 +15,7 @@ bool partition_uploads_segments(struct partition *partition, const struct log_co
  * the segment is not ready, or this broker cannot upload it as the leader. Always call log_upload_free. */
 MUST_CHECK enum pst_status partition_prepare_upload(struct partition *partition, int64_t offset,
                                                     int64_t chunk_bytes, struct log_upload *ret);
+bool partition_upload_lags(struct partition *partition, int64_t offset); /* see log_upload_lags */
 struct log_backlog partition_upload_backlog(struct partition *partition,
                                             int64_t offset); /* zeroed without a log */
 

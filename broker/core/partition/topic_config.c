@@ -3,8 +3,9 @@
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "common/text/properties.h"
 
-#define SCRATCH_BYTES_MAX 65536
-#define LZ4_LEVEL_FAST    9
+#define SCRATCH_BYTES_MAX           65536
+#define LZ4_LEVEL_FAST              9
+#define COPY_LAG_AS_LOCAL_RETENTION (-1)
 
 static struct str topic_text(enum config_id which, const struct metadata_configs *own,
                              const struct broker_options *options, struct buf *scratch)
@@ -59,6 +60,14 @@ static void resolve_tiering(const struct metadata_configs *own, const struct bro
     ret->local_retention_bytes = config_number(TOPIC_LOCAL_RETENTION_BYTES, own, options);
     if (ret->local_retention_bytes == LOCAL_RETENTION_AS_TOTAL)
         ret->local_retention_bytes = ret->retention_bytes < 0 ? -1 : ret->retention_bytes;
+    if (!ret->is_tiered || options->tier_backup) /* a backup relies on prompt uploads */
+        return;
+    ret->copy_lag_ms = config_number(TOPIC_REMOTE_COPY_LAG_MS, own, options);
+    if (ret->copy_lag_ms == COPY_LAG_AS_LOCAL_RETENTION)
+        ret->copy_lag_ms = ret->local_retention_ms;
+    ret->copy_lag_bytes = config_number(TOPIC_REMOTE_COPY_LAG_BYTES, own, options);
+    if (ret->copy_lag_bytes == COPY_LAG_AS_LOCAL_RETENTION)
+        ret->copy_lag_bytes = ret->local_retention_bytes;
 }
 
 void topic_config_resolve(const struct metadata_configs *own, const struct broker_options *options,
@@ -77,6 +86,7 @@ void topic_config_resolve(const struct metadata_configs *own, const struct broke
     ret->segment_index_bytes = config_number(TOPIC_SEGMENT_INDEX_BYTES, own, options);
     ret->index_interval_bytes = config_number(TOPIC_INDEX_INTERVAL_BYTES, own, options);
     ret->max_message_bytes = config_number(TOPIC_MAX_MESSAGE_BYTES, own, options);
+    ret->max_decompressed_bytes = config_number(TOPIC_MAX_DECOMPRESSED_MESSAGE_BYTES, own, options);
     ret->retention_ms = config_number(TOPIC_RETENTION_MS, own, options);
     ret->retention_bytes = config_number(TOPIC_RETENTION_BYTES, own, options);
     ret->flush_messages = config_number(TOPIC_FLUSH_MESSAGES, own, options);

@@ -26,6 +26,22 @@ static enum kafka_error check_altered_settings(void *arg, enum metadata_resource
     return error;
 }
 
+static bool accepts_setting(void *arg, enum metadata_resource type, struct str name,
+                            const struct metadata_config *config)
+{
+    const struct broker_options *options = ((const struct broker_config_context *)arg)->options;
+    enum kafka_error error;
+    struct buf reason;
+
+    buf_init(&reason, REASON_BYTES_MAX);
+    if (type == METADATA_RESOURCE_BROKER)
+        error = broker_config_check_values(options, name.length == 0, config, 1, &reason);
+    else
+        error = config_check_one(type, config, options, &reason);
+    buf_free(&reason);
+    return error == KAFKA_NONE || error == KAFKA_UNKNOWN_SERVER_ERROR;
+}
+
 static bool is_list(void *arg, enum metadata_resource type, struct str name, struct arena *arena,
                     struct str *ret_default)
 {
@@ -51,6 +67,6 @@ static bool is_list(void *arg, enum metadata_resource type, struct str name, str
 
 void config_rules_fill(struct metadata_config_rules *rules, struct broker_config_context *context)
 {
-    *rules =
-        (struct metadata_config_rules){.arg = context, .check = check_altered_settings, .is_list = is_list};
+    *rules = (struct metadata_config_rules){
+        .arg = context, .check = check_altered_settings, .accepts = accepts_setting, .is_list = is_list};
 }

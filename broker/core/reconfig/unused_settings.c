@@ -81,15 +81,20 @@ static void write_setting_note(struct unused_check *check, struct str key, enum 
 
 static void remove_unused_setting(struct unused_check *check, const struct extra_entry *entry)
 {
+    struct config_places places = {0};
     struct audit_text group, value;
 
     LOG_INFO("configs.expired", "group=\"%s\" name=%s value=\"%s\" reason=offsets.retention.minutes",
              audit_escape(entry->group, &group), extra_config_rows[entry->which]->name,
              audit_escape(entry->value, &value));
     check->writes[check->write_count++] = (struct metadata_config){entry->key, str_null()};
+    if (extra_config_rows[entry->which]->is_in_kafka)
+        places = extra_config_places(check->image, entry->which, entry->group);
     for (int i = 0; i < EXTRA_NOTE_COUNT; i++) {
-        if (!str_is_null(extra_note_at(check->image, entry->key, (enum extra_note)i)))
-            write_setting_note(check, entry->key, (enum extra_note)i, str_null());
+        struct str note = i == EXTRA_NOTE_COPIED ? config_places_change_note(&places) : str_null();
+
+        if (!str_is_null(note) || !str_is_null(extra_note_at(check->image, entry->key, (enum extra_note)i)))
+            write_setting_note(check, entry->key, (enum extra_note)i, note);
     }
 }
 

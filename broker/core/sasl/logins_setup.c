@@ -7,6 +7,7 @@
 #include "broker/core/sasl/sasl_plain.h"
 #include "broker/core/sasl/sasl_scram.h"
 #include "common/auth/jaas_kerberos.h"
+#include "common/os/logger.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -212,6 +213,12 @@ static enum pst_status setup_signed(struct login_setup *setup, struct oauth_toke
 
     if (status != PST_OK)
         return status;
+    settings.allows_any_audience = setup_number(setup, "sasl.oauthbearer.allow.unverified.audience") != 0;
+    if (settings.issuer[0] == '\0' && setup_number(setup, "sasl.oauthbearer.allow.unverified.issuer") == 0)
+        LOG_WARN("login.any_issuer",
+                 "listener=%s reason=\"a token may name any issuer; set "
+                 "sasl.oauthbearer.expected.issuer, or sasl.oauthbearer.allow.unverified.issuer=true\"",
+                 setup->listener);
     status = oauth_signed_new(&settings, keys, ret);
     if (status != PST_OK)
         jwks_source_free(keys);

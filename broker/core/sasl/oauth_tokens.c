@@ -233,6 +233,7 @@ struct oauth_signed {
     struct oauth_tokens base;
     struct jwks_source *keys;
     char *audience;
+    bool allows_any_audience;
     char *issuer;
     char *user_claim;
     char *scope_claim;
@@ -273,6 +274,8 @@ static bool has_expected_audience(const struct oauth_signed *tokens, const json_
     struct str wanted = str_items(str_of(tokens->audience));
     bool found = false;
 
+    if (str_is_null(wanted) && tokens->allows_any_audience)
+        return true;
     if (audience == NULL || str_is_null(wanted))
         return audience == NULL && str_is_null(wanted);
     if (json_is_string(audience))
@@ -406,6 +409,7 @@ enum pst_status oauth_signed_new(const struct oauth_settings *settings, struct j
     if (tokens == NULL)
         return PST_NOMEM;
     tokens->base = (struct oauth_tokens){check_signed, free_signed};
+    tokens->allows_any_audience = settings->allows_any_audience;
     tokens->audience = str_dup(str_of(settings->audience));
     tokens->issuer = str_dup(str_of(settings->issuer));
     tokens->user_claim = str_dup(trim_claim(str_of(settings->user_claim)));

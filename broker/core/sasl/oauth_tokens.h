@@ -36,6 +36,7 @@ struct oauth_settings {
     const char *user_claim;
     const char *scope_claim;
     int64_t clock_skew_ms;
+    bool allows_any_audience; /* while `audience` is "" */
 };
 
 /* Creates a validator of tokens that are signed with a key of `keys`. On success it owns `keys`. */

@@ -66,7 +66,9 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
         bytes =
             target.max_message_bytes < target.segment_bytes ? target.max_message_bytes : target.segment_bytes;
         if (target.compression_codec != LOG_COMPRESSION_PRODUCER && target.compression_codec != COMPRESS_NONE)
-            bytes -= bytes / 100 + 100; /* a codec makes random bytes a little longer */
+            bytes -= bytes / 100 + 100;            /* a codec makes random bytes a little longer */
+        if (target.max_decompressed_bytes < bytes) /* the relay may compress what it delivers */
+            bytes = target.max_decompressed_bytes;
         bytes -= hop * SCHEDULE_OVERHEAD_BYTES;
         if (bytes < config->scheduled_bytes_max)
             config->scheduled_bytes_max = bytes;

@@ -8,7 +8,7 @@
 bool dead_letter_topic_name_is_allowed(const struct broker_options *options, struct str group,
                                        struct str name)
 {
-    return str_starts_with(name, options->errors_deadletterqueue_topic_name_prefix) ||
+    return option_is_prefix_of(&options->errors_deadletterqueue_topic_name_prefix, name) ||
            queue_topic_is_named(group, QUEUE_DEAD, name);
 }
 
@@ -16,7 +16,7 @@ bool dead_letter_topic_is_creatable(const struct broker_options *options, struct
 {
     return OPTION_NOW(options, errors_deadletterqueue_auto_create) && name.length > 0 &&
            !str_starts_with(name, "__") &&
-           str_starts_with(name, options->errors_deadletterqueue_topic_name_prefix);
+           option_is_prefix_of(&options->errors_deadletterqueue_topic_name_prefix, name);
 }
 
 void dead_letter_topic_create(struct shares *shares, struct str name)

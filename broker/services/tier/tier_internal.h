@@ -81,6 +81,8 @@ struct tier_task {
     struct tier_partition_status listed; /* the sums of the catalog; only the round writes them */
     int32_t summary_epoch;               /* the round's leader_epoch at that time */
     struct log_backlog backlog;
+    bool is_lagging;        /* the next segment waits for remote.copy.lag.ms, and so is no backlog yet */
+    int64_t lagged_ms;      /* wall clock; when that was last so */
     bool has_unjudged_news; /* offered objects that no round has compared with the log yet */
 };
 

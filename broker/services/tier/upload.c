@@ -143,6 +143,18 @@ void tier_collect_upload(struct tier_round *round)
         round->tier->wishes |= TIER_WANTS_MANIFEST;
 }
 
+static bool awaits_copy_lag(struct tier_task *task, const struct log_config *config, int64_t offset)
+{
+    bool is_lagging = config->copy_lag_ms != 0 && partition_upload_lags(task->partition, offset);
+
+    pthread_mutex_lock(&task->remote.lock);
+    task->is_lagging = is_lagging;
+    if (is_lagging)
+        task->lagged_ms = clock_wall_ms(task->tier->env.clock);
+    pthread_mutex_unlock(&task->remote.lock);
+    return is_lagging;
+}
+
 void tier_begin_upload(struct tier_round *round)
 {
     struct tier_task *task = round->task;
@@ -151,7 +163,8 @@ void tier_begin_upload(struct tier_round *round)
     if (!partition_uploads_segments(round->partition, &round->config) || task->drops_objects ||
         task->upload_state != UPLOAD_IDLE)
         return;
-    if (offset >= partition_upload_backlog(round->partition, offset).active_offset) {
+    if (offset >= partition_upload_backlog(round->partition, offset).active_offset ||
+        awaits_copy_lag(task, &round->config, offset)) {
         task->upload_failed_us = 0;
         return;
     }

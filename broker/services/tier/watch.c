@@ -130,6 +130,9 @@ static void measure_backlog(struct tier_task *task)
         backlog = partition_upload_backlog(task->partition, status.uploaded_end);
     pthread_mutex_lock(&task->remote.lock);
     task->backlog = backlog;
+    task->backlog.closed_ms = max_i64(backlog.closed_ms, task->lagged_ms);
+    if (task->is_lagging)
+        task->backlog.closed_bytes = 0;
     /* Without a listing, the local segments count only once the store fails. */
     if (status.uploaded_end < 0 && task->round_failed_us == 0 &&
         task->tier->outside_failed_us[TIER_PUBLISHING] == 0)

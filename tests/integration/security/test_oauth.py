@@ -186,6 +186,17 @@ class Signer:
         return text.read_text() + "." + encode(signature)
 
 
+def any_audience_needs_consent_and_yields_to_an_expected_one():
+    signer, path = Signer("any"), pathlib.Path(TMP, "any.json")
+    path.write_text(json.dumps({"keys": [signer.jwk]}))
+    allowing = {"sasl_oauthbearer_allow_unverified_audience": "true", "sasl_oauthbearer_allow_unverified_issuer": "true"}
+    for more, accepts in (({}, False), (allowing, True), ({**allowing, "sasl_oauthbearer_expected_audience": "kafka"}, False)):
+        reader = Broker("audiences", settings(path.as_uri(), **more)).start()
+        assert bool(connect_as(signer.token(aud="web"), reader)) == accepts, more
+        assert ("login.any_issuer" in reader.text(reader.log_offset)) == (not more), more
+        reader.stop()
+
+
 def the_log_says_why_a_token_is_refused():
     good, long = Signer("good", key_ops=["verify"]), Signer("long", "Ed448")
     sealing = Signer("sealing", key_ops=["encrypt"])
@@ -247,5 +258,5 @@ run(an_authorization_id_cannot_forge_log_fields,  # first, because the log takes
     signed_tokens_authenticate_their_users, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
     a_start_needs_keys, a_server_must_show_a_certificate_that_is_trusted, a_key_that_leaves_the_file_is_refused,
     an_empty_set_behind_redirects_withdraws_every_key, the_log_says_why_a_token_is_refused, an_unverified_email_names_no_user,
-    refused_tokens_hold_no_memory)
+    any_audience_needs_consent_and_yields_to_an_expected_one, refused_tokens_hold_no_memory)
 broker.stop()

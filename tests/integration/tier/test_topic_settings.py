@@ -20,6 +20,7 @@ def contradictions_are_refused():
         ({"cleanup.policy": "delete, compact"}, "Remote log storage only supports topics with cleanup.policy=delete"),
         ({"retention.bytes": "5", "local.retention.bytes": "6"}, "local.retention.bytes: Value must not be more than retention.bytes property value: 5"),
         ({"local.retention.ms": "-1"}, "local.retention.ms: Value must not be -1 as retention.ms value is set as 604800000."),
+        ({"local.retention.ms": "5", "remote.copy.lag.ms": "6"}, "remote.copy.lag.ms: Value must not exceed local.retention.ms (effective value: 5)"),
         ({"remote.log.copy.disable": "true", "local.retention.ms": "1"}, "When `remote.log.copy.disable` is set to true, the `local.retention.ms`"),
     ):
         assert_refused(client.create_topic("new", 1, list({**ON, **settings}.items())), text)

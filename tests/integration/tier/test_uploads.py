@@ -94,6 +94,21 @@ def tiering_is_paused_turned_off_and_turned_on():
     broker.stop()
 
 
+def a_segment_waits_for_its_copy_lag():
+    broker = TieredBroker("lag", faults=True).start()
+    broker.create_tiered("t", {"local.retention.bytes": "-2", "remote.copy.lag.ms": str(HOUR_MS)})
+    broker.fill("t", 13)
+    broker.restart().let_rounds_pass()
+    assert not broker.objects("t")
+    change(broker, {"remote.copy.lag.bytes": int(SMALL_SEGMENTS["internal.segment.bytes"]) * 3 // 2})
+    wait_for_objects(broker, 1)
+    broker.let_rounds_pass()
+    assert len(broker.objects("t")) == 1
+    broker.shift_clock(2 * HOUR_MS)
+    wait_for_objects(broker, 3)
+    broker.stop()
+
+
 def a_deleted_topic_leaves_the_store_after_a_kill():
     broker = tiered("deleted")
     assert alter(broker.client(), BROKER, "", {"penstock.log.cleanup.paused": "true"})[0] == 0
@@ -222,7 +237,7 @@ def an_object_with_another_last_batch_never_counts():
 
 
 run(an_object_begins_with_its_segment, objects_expire_by_request_size_and_time, expired_objects_stay_for_the_delay,
-    tiering_is_paused_turned_off_and_turned_on, a_deleted_topic_leaves_the_store_after_a_kill,
+    tiering_is_paused_turned_off_and_turned_on, a_segment_waits_for_its_copy_lag, a_deleted_topic_leaves_the_store_after_a_kill,
     a_vanished_object_is_uploaded_again_before_its_segment_goes, a_lost_object_stops_local_deletion_until_its_records_are_given_up,
     another_store_gets_nothing, a_vanished_object_of_a_backup_is_uploaded_again, an_unsynced_object_releases_no_segment,
     an_old_copy_of_the_data_deletes_and_serves_no_later_object, an_object_with_another_last_batch_never_counts)

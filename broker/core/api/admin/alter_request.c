@@ -70,14 +70,20 @@ static const void *incremental_body(struct arena *arena, const struct metadata_i
     return body;
 }
 
-/* Edits the client's request, which has the same resources in the same order. */
-static const void *replacing_body(struct alter_configs_request *body,
+/* Edits the client's request, which has the same resources in the same order. Returns NULL if out of memory.
+ */
+static const void *replacing_body(struct arena *arena, struct alter_configs_request *body,
                                   const struct metadata_altered_resource *resources, size_t count)
 {
     body->resources_count = 0;
     for (size_t i = 0; i < count; i++) {
         if (!awaits_controller(&resources[i]))
             continue;
+        if (resources[i].change_count > body->resources[i].configs_count)
+            body->resources[i].configs =
+                arena_array(arena, (size_t)resources[i].change_count, sizeof *body->resources[i].configs);
+        if (resources[i].change_count > 0 && body->resources[i].configs == NULL)
+            return NULL;
         body->resources[i].configs_count = resources[i].change_count;
         for (int32_t k = 0; k < resources[i].change_count; k++) {
             body->resources[i].configs[k].name = resources[i].changes[k].name;
@@ -117,7 +123,7 @@ bool alter_request_fill(struct forwarding *forwarding, const struct metadata_alt
         forwarding->version = 1;
     }
     forwarding->body = forwarding->api_key == API_ALTER_CONFIGS
-                           ? replacing_body(call->request, resources, count)
+                           ? replacing_body(call->arena, call->request, resources, count)
                            : incremental_body(call->arena, image, resources, count, validate_only);
     return forwarding->body != NULL;
 }

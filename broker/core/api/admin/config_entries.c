@@ -168,11 +168,23 @@ bool config_entry_of_row(const struct config_sources *sources, const struct conf
         ret->config_source = option != NULL ? option_source(sources, option) : SOURCE_DEFAULT;
     if (sources->synonyms && !str_is_null(stored))
         add_synonym(ret, ret->name, ret->value, ret->config_source);
-    if (sources->synonyms && row->storage == STORAGE_EXTRA)
+    if (sources->synonyms && row->storage == STORAGE_EXTRA && !row->is_in_kafka)
         add_synonym(ret, ret->name, str_of(row->initial), SOURCE_DEFAULT);
     if (sources->synonyms && option != NULL && has_value(sources, option))
         add_option_synonyms(sources, option, ret);
     return finish_entry(sources, ret) && !str_is_null(ret->value);
+}
+
+bool config_entry_of_unknown(const struct config_sources *sources, enum metadata_resource type,
+                             const struct metadata_config *config, config_entry *ret)
+{
+    const struct config_row row = {
+        .name = arena_str_dup(sources->call->arena, config->name),
+        .resource = type,
+        .type = CONFIG_WORD,
+        .text = "Another program has stored this setting. It has no effect in Penstock, and can be deleted."};
+
+    return row.name != NULL && config_entry_of_row(sources, &row, config->value, ret);
 }
 
 bool config_entry_of_link(const struct config_sources *sources, const struct metadata_image *image,

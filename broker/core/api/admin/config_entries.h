@@ -51,6 +51,9 @@ void config_sources_init(struct config_sources *sources, struct call *call,
 /* All of these return false if memory runs out. `stored` is the resource's own value, or null. */
 bool config_entry_of_row(const struct config_sources *sources, const struct config_row *row,
                          struct str stored, config_entry *ret);
+/* Describes a setting that is stored with a topic, a group or a subscription, and has no row. */
+MUST_CHECK bool config_entry_of_unknown(const struct config_sources *sources, enum metadata_resource type,
+                                        const struct metadata_config *config, config_entry *ret);
 /* Describes a link in the form of protocol/link_entry.h. */
 bool config_entry_of_link(const struct config_sources *sources, const struct metadata_image *image,
                           const struct link_end *end, config_entry *ret);

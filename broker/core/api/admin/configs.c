@@ -22,13 +22,15 @@ static bool is_config_wanted(const describe_resource *resource, struct str name)
     return resource->configuration_keys_count <= 0;
 }
 
-/* An extra setting that is not set is listed only if the request names it, because tools copy the whole list
- * to other clusters. So is the state of penstock undelete, which is true of this one topic only. */
+/* A setting that Kafka lacks and that is not set is listed only if the request names it, because tools copy
+ * the whole list to other clusters. So is the state of penstock undelete, which is true of this one topic
+ * only. */
 static bool is_row_listed(const describe_resource *resource, const struct config_row *row, struct str stored)
 {
     if (!str_is_null(stored))
         return row != &config_rows[TOPIC_UNDELETE] || resource->configuration_keys_count > 0;
-    return !row->is_hidden && (row->storage == STORAGE_KAFKA || resource->configuration_keys_count > 0);
+    return !row->is_hidden &&
+           (row->storage == STORAGE_KAFKA || row->is_in_kafka || resource->configuration_keys_count > 0);
 }
 
 /* Describes a topic, a group or a subscription. Leaves room for `spare` more entries. */
@@ -36,9 +38,11 @@ static bool describe_rows(const struct config_sources *sources, const struct met
                           const describe_resource *resource, size_t spare, describe_result *result)
 {
     enum metadata_resource type = (enum metadata_resource)resource->resource_type;
+    const struct metadata_configs *own = metadata_configs_find(image, type, resource->resource_name);
+    unsigned own_count = own == NULL ? 0 : own->count;
 
-    result->configs =
-        arena_array(sources->call->arena, config_row_count(type) + spare, sizeof *result->configs);
+    result->configs = arena_array(sources->call->arena, config_row_count(type) + own_count + spare,
+                                  sizeof *result->configs);
     if (result->configs == NULL)
         return false;
     for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
@@ -47,8 +51,18 @@ static bool describe_rows(const struct config_sources *sources, const struct met
         if (row->resource != type || !is_config_wanted(resource, str_of(row->name)))
             continue;
         stored = config_stored(image, row, resource->resource_name);
+        if (str_is_null(stored) &&
+            !row->is_in_kafka) /* another program may have stored an extra setting's name */
+            stored = metadata_config_get(own, str_of(row->name));
         if (is_row_listed(resource, row, stored) &&
             !config_entry_of_row(sources, row, stored, &result->configs[result->configs_count++]))
+            return false;
+    }
+    for (unsigned i = 0; i < own_count; i++) {
+        const struct metadata_config *config = &own->configs[i];
+
+        if (config_row_find(type, config->name) == NULL && is_config_wanted(resource, config->name) &&
+            !config_entry_of_unknown(sources, type, config, &result->configs[result->configs_count++]))
             return false;
     }
     return true;

@@ -18,7 +18,8 @@
 #include "protocol/error_codes.h"
 
 #define REASON_BYTES_MAX  4096
-/* A controller writes at most 10,000 records for one request, and a setting and its notes take four. */
+/* A controller writes at most 10,000 records for one request, and a setting and its notes rarely take more
+ * than four. */
 #define EXTRA_CHANGES_MAX 2500
 
 /* Always returns false. */
@@ -112,13 +113,49 @@ static void keep_unnamed_queue(struct extra_change *change, const struct str *be
         change->values[EXTRA_TOPIC_DEAD_LETTERS_ENABLE] = before[EXTRA_TOPIC_DEAD_LETTERS_ENABLE];
 }
 
+static struct str stored_with_resource(const struct extra_changes *changes,
+                                       const struct metadata_altered_resource *resource,
+                                       enum extra_config which)
+{
+    return metadata_config_get(metadata_configs_find(changes->image, resource->type, resource->name),
+                               str_of(extra_config_rows[which]->name));
+}
+
+/* Only the copier changes a home, so AlterConfigs must repeat it. Another program may also have stored one of
+ * Penstock's own names with the resource, and a deletion must reach that. Returns how many it has added. */
+static int32_t add_changes_of_homes(const struct extra_changes *changes,
+                                    const struct metadata_altered_resource *resource,
+                                    struct metadata_config_change *to)
+{
+    int32_t count = 0;
+
+    for (int i = 0; i < EXTRA_CONFIG_COUNT && resource->replace; i++) {
+        const struct config_row *row = extra_config_rows[i];
+        struct str home = row->is_in_kafka && row->resource == resource->type
+                              ? stored_with_resource(changes, resource, (enum extra_config)i)
+                              : str_null();
+
+        if (!str_is_null(home))
+            to[count++] = (struct metadata_config_change){str_of(row->name), home, METADATA_CONFIG_SET};
+    }
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        enum extra_config which = extra_config_find(resource->type, resource->changes[i].name);
+
+        if (resource->changes[i].op == METADATA_CONFIG_DELETE && which != EXTRA_CONFIG_COUNT &&
+            !extra_config_rows[which]->is_in_kafka &&
+            !str_is_null(stored_with_resource(changes, resource, which)))
+            to[count++] = resource->changes[i];
+    }
+    return count;
+}
+
 /* Leaves the resource with its other changes. */
 static bool split_extra_changes(const struct extra_changes *changes, struct extra_change *change, bool is_new)
 {
     struct metadata_altered_resource *resource = change->resource;
     struct arena *arena = changes->call->arena;
     struct metadata_config_change *others =
-        arena_array(arena, (size_t)resource->change_count, sizeof *others);
+        arena_array(arena, (size_t)resource->change_count + EXTRA_CONFIG_COUNT, sizeof *others);
     struct str before[EXTRA_CONFIG_COUNT] = {{0}};
     int32_t other_count = 0;
 
@@ -152,6 +189,8 @@ static bool split_extra_changes(const struct extra_changes *changes, struct extr
         if (str_is_null(before[i]) != str_is_null(change->values[i]))
             change->growth += str_is_null(before[i]) ? 1 : -1;
     }
+    if (!is_new)
+        other_count += add_changes_of_homes(changes, resource, others + other_count);
     resource->changes = others;
     resource->change_count = other_count;
     return true;
@@ -479,11 +518,20 @@ static bool spares_queue(const struct extra_changes *changes, struct metadata_al
 static bool concerns_extras(const struct extra_changes *changes,
                             const struct metadata_altered_resource *resource, bool is_new)
 {
+    /* What Kafka has stored with such a resource is changed like any other setting of Kafka's. */
+    bool lacks_extras = resource->type == METADATA_RESOURCE_TOPIC
+                            ? metadata_name_is_internal(resource->name)
+                            : resource->name.length > EXTRA_GROUP_BYTES_MAX;
+
     for (int32_t i = 0; i < resource->change_count; i++) {
-        if (extra_config_find(resource->type, resource->changes[i].name) != EXTRA_CONFIG_COUNT)
+        enum extra_config which = extra_config_find(resource->type, resource->changes[i].name);
+
+        if (which != EXTRA_CONFIG_COUNT &&
+            (!lacks_extras || resource->changes[i].op != METADATA_CONFIG_DELETE ||
+             str_is_null(stored_with_resource(changes, resource, which))))
             return true;
     }
-    for (int i = 0; i < EXTRA_CONFIG_COUNT && !is_new; i++) {
+    for (int i = 0; i < EXTRA_CONFIG_COUNT && !is_new && !lacks_extras; i++) {
         if (extra_config_rows[i]->resource == resource->type &&
             !str_is_null(extra_config_stored(changes->image, (enum extra_config)i, resource->name)))
             return true;
@@ -688,6 +736,11 @@ static bool list_setting_writes(const struct extra_changes *changes, const struc
         enum extra_note note = (enum extra_note)i;
         struct str value = note == EXTRA_NOTE_USER ? change->users[which] : str_null();
 
+        if (note == EXTRA_NOTE_COPIED && extra_config_rows[which]->is_in_kafka) {
+            struct config_places places = extra_config_places(changes->image, which, change->resource->name);
+
+            value = config_places_change_note(&places);
+        }
         if (!str_is_null(value) || !str_is_null(extra_note_at(changes->image, key, note)))
             fits = add_extra_write(arena, extra_note_key(key, note, room), value, writes);
     }

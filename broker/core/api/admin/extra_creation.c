@@ -153,11 +153,17 @@ static void list_created_extras(struct arena *arena, const struct extra_change *
         return;
     result->configs = memcpy(configs, result->configs, count * sizeof *configs);
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
-        if (!str_is_null(change->values[i]))
-            configs[result->configs_count++] = (struct create_topics_response_creatable_topic_configs){
-                .name = str_of(extra_config_rows[i]->name),
-                .value = change->values[i],
-                .config_source = SOURCE_TOPIC};
+        struct str name = str_of(extra_config_rows[i]->name);
+        int32_t at = 0;
+
+        if (str_is_null(change->values[i]))
+            continue;
+        while (at < result->configs_count && !str_equal(configs[at].name, name)) /* Kafka lists its default */
+            at++;
+        if (at == result->configs_count)
+            result->configs_count++;
+        configs[at] = (struct create_topics_response_creatable_topic_configs){
+            .name = name, .value = change->values[i], .config_source = SOURCE_TOPIC};
     }
 }
 

@@ -250,8 +250,8 @@ static bool describe_created(struct call *call, const struct create_topics_reque
         struct str stored = override_of(want, str_of(row->name));
         config_entry entry;
 
-        if (row->resource != METADATA_RESOURCE_TOPIC || row->storage != STORAGE_KAFKA ||
-            (row->is_hidden && str_is_null(stored)))
+        if (row->resource != METADATA_RESOURCE_TOPIC ||
+            (row->storage != STORAGE_KAFKA && !row->is_in_kafka) || (row->is_hidden && str_is_null(stored)))
             continue;
         if (!config_entry_of_row(&sources, row, stored, &entry))
             return false;

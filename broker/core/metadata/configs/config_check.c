@@ -314,15 +314,14 @@ static enum kafka_error refuse_config_name(enum metadata_resource resource, stru
     return KAFKA_INVALID_CONFIG;
 }
 
-static enum kafka_error check_one_config(enum metadata_resource resource,
-                                         const struct metadata_config *config,
-                                         const struct broker_options *options, struct buf *reason)
+enum kafka_error config_check_one(enum metadata_resource resource, const struct metadata_config *config,
+                                  const struct broker_options *options, struct buf *reason)
 {
     const struct config_row *row = config_row_find(resource, config->name);
     int64_t number = 0;
     bool is_number;
 
-    if (row == NULL || row->storage != STORAGE_KAFKA)
+    if (row == NULL || (row->storage != STORAGE_KAFKA && !row->is_in_kafka))
         return refuse_config_name(resource, config->name, reason);
     is_number = parse_config_number(row, config->value, &number);
     if (!config_value_is_valid(row, config->value, reason))
@@ -381,7 +380,7 @@ enum kafka_error config_check(const struct metadata_configs *own, const struct b
                               struct buf *reason)
 {
     for (unsigned i = 0; i < own->count; i++) {
-        enum kafka_error error = check_one_config(own->type, &own->configs[i], options, reason);
+        enum kafka_error error = config_check_one(own->type, &own->configs[i], options, reason);
 
         if (error != KAFKA_NONE)
             return error;

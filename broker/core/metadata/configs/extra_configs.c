@@ -1,5 +1,7 @@
 #include "broker/core/metadata/configs/extra_configs.h"
 
+#include "common/text/properties.h"
+
 #define RESERVED_PREFIX "penstock.config."
 #define TOPIC_PREFIX    RESERVED_PREFIX "topic."
 #define GROUP_PREFIX    RESERVED_PREFIX "group."
@@ -181,9 +183,8 @@ bool extra_relay_link_next_naming(const struct metadata_image *image, const stru
     return false;
 }
 
-/* Returns a null string if the owner can have no extra settings. */
-static struct str key_of_owner(const struct metadata_image *image, enum extra_config which, struct str owner,
-                               char room[EXTRA_KEY_BYTES_MAX])
+struct str extra_key_of(const struct metadata_image *image, enum extra_config which, struct str owner,
+                        char room[EXTRA_KEY_BYTES_MAX])
 {
     const struct metadata_topic *topic;
 
@@ -193,12 +194,41 @@ static struct str key_of_owner(const struct metadata_image *image, enum extra_co
     return topic == NULL || topic->internal ? str_null() : extra_config_key(which, &topic->id, owner, room);
 }
 
+bool image_has_config_homes(const struct metadata_image *image)
+{
+    return metadata_feature_level(image, STR_LITERAL("share.version")) >= HOME_SHARE_VERSION;
+}
+
+struct config_places extra_config_places(const struct metadata_image *image, enum extra_config which,
+                                         struct str owner)
+{
+    const struct config_row *row = extra_config_rows[which];
+    struct str home =
+        metadata_config_get(metadata_configs_find(image, row->resource, owner), str_of(row->name));
+    struct config_places places = {.home = str_is_null(home) ? home : properties_trim(home),
+                                   .has_homes = image_has_config_homes(image)};
+    char room[EXTRA_KEY_BYTES_MAX];
+    struct str key = extra_key_of(image, which, owner, room);
+
+    if (!str_is_null(key)) {
+        places.extra = metadata_config_get(cluster_wide_configs(image), key);
+        places.copied = extra_note_at(image, key, EXTRA_NOTE_COPIED);
+    }
+    return places;
+}
+
 struct str extra_config_stored(const struct metadata_image *image, enum extra_config which, struct str owner)
 {
     const struct metadata_configs *all = cluster_wide_configs(image);
     char room[EXTRA_KEY_BYTES_MAX];
-    struct str key = all == NULL ? str_null() : key_of_owner(image, which, owner, room);
+    struct str key;
 
+    if (extra_config_rows[which]->is_in_kafka) {
+        struct config_places places = extra_config_places(image, which, owner);
+
+        return config_places_value(&places);
+    }
+    key = all == NULL ? str_null() : extra_key_of(image, which, owner, room);
     return str_is_null(key) ? key : metadata_config_get(all, key);
 }
 
@@ -250,8 +280,10 @@ struct str extra_entry_owner(const struct metadata_image *image, const struct ex
 
 /* ---- notes ---- */
 
-static const char *const note_suffixes[EXTRA_NOTE_COUNT] = {
-    [EXTRA_NOTE_USER] = ".user", [EXTRA_NOTE_TOPIC] = ".topic.id", [EXTRA_NOTE_UNUSED] = ".unused.since"};
+static const char *const note_suffixes[EXTRA_NOTE_COUNT] = {[EXTRA_NOTE_USER] = ".user",
+                                                            [EXTRA_NOTE_TOPIC] = ".topic.id",
+                                                            [EXTRA_NOTE_UNUSED] = ".unused.since",
+                                                            [EXTRA_NOTE_COPIED] = ".copied"};
 
 struct str extra_note_key(struct str key, enum extra_note note, char room[EXTRA_KEY_BYTES_MAX])
 {
@@ -270,7 +302,7 @@ struct str extra_note_of(const struct metadata_image *image, enum extra_config w
                          enum extra_note note)
 {
     char room[EXTRA_KEY_BYTES_MAX];
-    struct str key = key_of_owner(image, which, owner, room);
+    struct str key = extra_key_of(image, which, owner, room);
 
     return str_is_null(key) ? key : extra_note_at(image, key, note);
 }
@@ -286,6 +318,11 @@ static struct str without_note_suffix(struct str key)
     return key;
 }
 
+bool extra_key_parse(struct str key, struct extra_entry *ret)
+{
+    return parse_extra_key(key, ret) || parse_extra_key(without_note_suffix(key), ret);
+}
+
 /* A key is written after its topic, in the same log. So an image with the key and without the topic has seen
  * the deletion. */
 static bool is_stale_extra_key(const struct metadata_image *image, struct str key)
@@ -297,6 +334,8 @@ static bool is_stale_extra_key(const struct metadata_image *image, struct str ke
     if (str_is_null(entry.group) && metadata_topic_find_by_id(image, &entry.topic_id) == NULL)
         return true;
     return entry.key.length < key.length &&
+           !str_equal_text(str_of_bytes(key.at + entry.key.length, key.length - entry.key.length),
+                           note_suffixes[EXTRA_NOTE_COPIED]) &&
            str_is_null(metadata_config_get(cluster_wide_configs(image), entry.key));
 }
 
@@ -338,7 +377,7 @@ bool extra_diff_next_entry(struct config_diff *diff, struct extra_entry *ret)
 bool extra_diff_next_entry_or_note(struct config_diff *diff, struct extra_entry *ret)
 {
     for (struct str key; config_diff_next(diff, &key);) {
-        if (parse_extra_key(key, ret) || parse_extra_key(without_note_suffix(key), ret)) {
+        if (extra_key_parse(key, ret)) {
             ret->value = metadata_config_get(diff->after, ret->key);
             return true;
         }

@@ -4,6 +4,7 @@
  * The controllers refuse such names for a topic or a group, but accept any name for a cluster-wide broker
  * setting. So the metadata has them as "penstock.config.topic.<topic id>.<name>" and
  * "penstock.config.group.<group id>.<name>", and the API shows them as settings of the topic or group.
+ * Those that Kafka has learned since are also stored with their topic or group (config_home.h).
  *
  * A lookup is a binary search, and allocates only to validate a filter's condition. A change appears in a
  * metadata delta as a change of the broker resource "". Strings point into the image or are static. Thread:
@@ -12,6 +13,7 @@
 #define PENSTOCK_BROKER_CORE_METADATA_CONFIGS_EXTRA_CONFIGS_H
 
 #include "broker/core/metadata/configs/config_check.h"
+#include "broker/core/metadata/configs/config_home.h"
 #include "common/hashmap.h"
 
 #define EXTRA_CONFIGS_MAX     20000 /* of all topics and groups together */
@@ -48,6 +50,12 @@ bool extra_config_is_unusable(const struct metadata_image *image, enum extra_con
 /* Like extra_config_text, for a number or a boolean (0 or 1). */
 int64_t extra_config_number(const struct metadata_image *image, enum extra_config which, struct str owner);
 
+/* Returns whether the settings with `is_in_kafka` get copied to their homes. */
+bool image_has_config_homes(const struct metadata_image *image);
+/* Returns all that is stored for a setting with `is_in_kafka`. */
+struct config_places extra_config_places(const struct metadata_image *image, enum extra_config which,
+                                         struct str owner);
+
 /* ---- validating and storing ---- */
 
 /* Returns EXTRA_CONFIG_COUNT if the name is not that of an extra setting of this resource type. */
@@ -61,6 +69,9 @@ bool extra_value_has_reference(struct str value);
  * `group` for a group setting. Returns a null string if the group id is too long. */
 struct str extra_config_key(enum extra_config which, const struct uuid *topic_id, struct str group,
                             char room[EXTRA_KEY_BYTES_MAX]);
+/* The same by the topic's name or the group id. Returns a null string if it can have no extra settings. */
+struct str extra_key_of(const struct metadata_image *image, enum extra_config which, struct str owner,
+                        char room[EXTRA_KEY_BYTES_MAX]);
 /* Returns the start of all keys of this topic, written to `room`. */
 struct str extra_topic_prefix(const struct uuid *topic_id, char room[EXTRA_KEY_BYTES_MAX]);
 /* Returns true for the names of broker settings that are reserved for extra settings. */
@@ -74,6 +85,8 @@ struct extra_entry {
     struct str group;     /* of a group setting */
 };
 
+/* Reads the key of an extra setting, or of a note about it. Leaves the value null. */
+bool extra_key_parse(struct str key, struct extra_entry *ret);
 /* Iterates over all stored extra settings. Start with *cursor = 0; returns false at the end. */
 bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
 /* The same for the kinds of setting that `is_wanted` accepts, and much faster. */
@@ -94,6 +107,7 @@ enum extra_note {
     EXTRA_NOTE_USER,   /* who has set it (extra_user.h) */
     EXTRA_NOTE_TOPIC,  /* the topic that a link without a user may reach (topic_links.h) */
     EXTRA_NOTE_UNUSED, /* since when its group is missing, in milliseconds since 1970 */
+    EXTRA_NOTE_COPIED, /* what its home has (config_home.h); it outlasts a deleted setting */
     EXTRA_NOTE_COUNT
 };
 

@@ -70,6 +70,22 @@ static bool local_retention_is_total(const struct retention_pair *pair, struct b
     return false;
 }
 
+static bool copy_lag_fits(enum config_id which, const struct retention_pair *pair,
+                          const struct metadata_configs *own, const struct broker_options *options,
+                          struct buf *reason)
+{
+    int64_t local = pair->local == LOCAL_RETENTION_AS_TOTAL ? pair->total : pair->local;
+    int64_t lag = config_number(which, own, options);
+
+    if (local < 0 || lag <= local)
+        return true;
+    buf_printf(reason,
+               "Invalid value %" PRId64
+               " for configuration %s: Value must not exceed %s (effective value: %" PRId64 ")",
+               lag, config_rows[which].name, pair->local_name, local);
+    return false;
+}
+
 bool tier_configs_agree(const struct metadata_configs *own, const struct broker_options *options,
                         struct buf *reason)
 {
@@ -82,6 +98,9 @@ bool tier_configs_agree(const struct metadata_configs *own, const struct broker_
     bytes = retention_pair_of(TOPIC_LOCAL_RETENTION_BYTES, TOPIC_RETENTION_BYTES, own, options);
     ms = retention_pair_of(TOPIC_LOCAL_RETENTION_MS, TOPIC_RETENTION_MS, own, options);
     if (!local_retention_fits(&bytes, reason) || !local_retention_fits(&ms, reason))
+        return false;
+    if (!copy_lag_fits(TOPIC_REMOTE_COPY_LAG_BYTES, &bytes, own, options, reason) ||
+        !copy_lag_fits(TOPIC_REMOTE_COPY_LAG_MS, &ms, own, options, reason))
         return false;
     if (!tier_config_is_on(TOPIC_REMOTE_LOG_COPY_DISABLE, own))
         return true;

@@ -128,26 +128,52 @@ static void add_link_ends(const struct metadata_image *image, const struct extra
 {
     struct str owner = extra_entry_owner(image, entry);
     bool copies = entry->which == EXTRA_TOPIC_COPY_OF;
+    struct str other = str_is_null(owner) ? owner : extra_config_text(image, entry->which, owner);
 
-    if (str_is_null(owner) || entry->value.length == 0 || !extra_config_is_valid(entry->which, entry->value))
+    if (other.length == 0)
         return;
-    ends->at[ends->count++] = (struct link_end){entry->value, entry->which, owner, owner, !copies};
+    ends->at[ends->count++] = (struct link_end){other, entry->which, owner, owner, !copies};
     if (str_is_null(entry->group))
-        ends->at[ends->count++] = (struct link_end){owner, entry->which, owner, entry->value, copies};
+        ends->at[ends->count++] = (struct link_end){owner, entry->which, owner, other, copies};
+}
+
+struct home_links {
+    const struct metadata_image *image;
+    struct link_ends *ends; /* NULL: the links are only counted */
+    size_t count;
+};
+
+/* Adds the link of a group whose dead letter topic only Kafka has stored. */
+static bool add_home_link(void *arg, const struct metadata_configs *own)
+{
+    const struct extra_entry entry = {.which = EXTRA_GROUP_DEAD_LETTERS_TOPIC, .group = own->name};
+    struct home_links *links = arg;
+
+    if (own->type != METADATA_RESOURCE_GROUP ||
+        !str_is_null(extra_config_places(links->image, entry.which, own->name).extra))
+        return true;
+    links->count++;
+    if (links->ends != NULL)
+        add_link_ends(links->image, &entry, links->ends);
+    return true;
 }
 
 bool link_ends_read(const struct metadata_image *image, struct arena *arena, struct link_ends *ret)
 {
     struct extra_entry entry;
+    struct home_links homes = {.image = image};
     size_t links = 0;
 
+    metadata_configs_each(image, add_home_link, &homes);
     for (unsigned cursor = 0; extra_config_next_if(image, extra_config_is_link, &cursor, &entry);)
         links++;
-    *ret = (struct link_ends){.at = arena_array(arena, 2 * links, sizeof *ret->at)};
+    *ret = (struct link_ends){.at = arena_array(arena, 2 * links + homes.count, sizeof *ret->at)};
     if (ret->at == NULL)
         return false;
     for (unsigned cursor = 0; extra_config_next_if(image, extra_config_is_link, &cursor, &entry);)
         add_link_ends(image, &entry, ret);
+    homes.ends = ret;
+    metadata_configs_each(image, add_home_link, &homes);
     qsort(ret->at, ret->count, sizeof *ret->at, compare_link_ends);
     return true;
 }
