@@ -148,7 +148,8 @@ def a_stored_setting_is_named_shown_and_deleted_and_blocks_nothing() -> None:
     store_while_stopped(broker, *((*owner, *pair) for owner, settings in ignored.items() for pair in settings.items()),
                         *((TOPIC, "t", *pair) for pair in contradicting.items()), (BROKER, "", "remote.log.reader.max.pending.tasks", "1"),
                         (GROUP, "g" * 256, COPY, "true"))
-    named = [line.split('name="')[1].split('"')[0] for line in broker.text(broker.log_offset).split(" daemon.ready ")[0].splitlines() if "configs.no_effect" in line]
+    start = broker.text(broker.log_offset).split(" daemon.ready ")[0]
+    named = [line.split('name="')[1].split('"')[0] for line in start.splitlines() if "configs.no_effect" in line]
     assert sorted(named) == sorted([*ignored[TOPIC, "t"], *ignored[GROUP, "g"], "remote.log.reader.max.pending.tasks"]), named
     client = broker.client()
     assert own_settings(client, TOPIC, "t") == {**ignored[TOPIC, "t"], **contradicting}
