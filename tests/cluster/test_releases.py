@@ -5,6 +5,7 @@ Arguments choose among the cases, such as 4.4.0, 3.8.1 or jars."""
 import contextlib
 import os
 import re
+import struct
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -15,13 +16,15 @@ from tests.cluster.nodes import CLUSTER_ID, Broker, eventually
 from tests.cluster.releases import format_flags, java_of
 from tests.cluster.routes import Routes
 from tests.harness.batches import batch
-from tests.harness.client import kafka_responds
+from tests.harness.client import Client, kafka_responds
 from tests.harness.messages import ask
 from tests.harness.penstock import TMP, wait_for
+from tests.harness.recorded_requests import API_KEYS
 from tests.harness.releases import PREVIOUS_RELEASE, build_commit
 
 # release: the metadata.version that it formats with
 SUPPORTED = {"3.9.1": 21, "4.0.0": 25, "4.1.0": 27, "4.2.0": 29, "4.3.1": 30, "4.4.0": 33}
+INVALID_REQUEST, CONTROLLER_ID_NOT_REGISTERED = 42, 136
 
 
 class Controller:
@@ -81,6 +84,21 @@ def finalized_levels(broker: Broker) -> dict[str, int]:
     return {feature["name"]: feature["maxVersionLevel"] for feature in features["finalizedFeatures"]}
 
 
+def a_controller_is_unregistered(release: str, controller: Controller, broker: Broker) -> None:
+    """A broker advertises the request only if its controllers serve it, so that Kafka's tool can explain why it fails."""
+    is_served = SUPPORTED[release] >= SUPPORTED["4.4.0"]
+    eventually(lambda: (API_KEYS["UnregisterController"] in broker.client().api_versions()) == is_served)
+    if not is_served:
+        return
+    # ControllerRegistration 0 has no schema here. This one has an id and an incarnation, and neither listeners nor features.
+    registration = b"\0" + struct.pack(">i16s?", 3002, b"x" * 16, False) + b"\1\1\0"
+    with contextlib.closing(Client(controller.port, 60)) as client:
+        client.call(70, 0, registration)
+    errors = [ask(broker.client(), "UnregisterController", 0, {"controllerId": node})["errorCode"] for node in (3002, 3002, 3001)]
+    assert errors == [0, CONTROLLER_ID_NOT_REGISTERED, INVALID_REQUEST], errors
+    eventually(lambda: "cluster.controller.unregistered" in broker.text())
+
+
 def is_joined(release: str) -> None:
     """Registration, heartbeats, forwarding, producer ids, replication, a change of leader and AlterPartition."""
     with running(release, release, ["--standalone", *format_flags(release)]) as controller:
@@ -90,6 +108,7 @@ def is_joined(release: str) -> None:
                 broker.start()
             levels = finalized_levels(brokers[1])
             assert levels["metadata.version"] == SUPPORTED[release], levels
+            a_controller_is_unregistered(release, controller, brokers[1])
             assert brokers[1].client().create_topic("t", 1, [], 2)[0] == 0
             eventually(lambda: ask(brokers[1].client(), "InitProducerId", 4, {"transactionalId": None})["errorCode"] == 0)
             first = eventually(lambda: brokers.get(partition(brokers[1])["leaderId"]))

@@ -572,16 +572,20 @@ def quorum(k):
     k.all("a controller that is not there", "UnregisterController", {"controllerId": 7})
     k.all("the active controller", "UnregisterController", {"controllerId": k.call("DescribeQuorum", 0, {"topics": [
         {"topicName": "__cluster_metadata", "partitions": [{}]}]})["topics"][0]["partitions"][0]["leaderId"]})
+    # A new Kafka begins at its highest level, and a new Penstock may begin at a lower one.
+    finalized = k.call("ApiVersions", 3, {"clientSoftwareName": "test", "clientSoftwareVersion": "1"})["finalizedFeatures"]
+    level = next(feature["maxVersionLevel"] for feature in finalized if feature["name"] == "metadata.version")
     for features in ([("metadata.version", 99)], [("metadata.version", 8)], [("metadata.version", 8, 2)],
                      [("metadata.version", 8, 3)], [("metadata.version", 0, 2)], [("no.such", 1)], [("no.such", 0)], [],
-                     [("metadata.version", 30, 9)], [("metadata.version", -1)], [("metadata.version", 30), ("x", 1)]):
+                     [("metadata.version", level, 9)], [("metadata.version", -1)], [("metadata.version", level), ("x", 1)]):
         for version in k.versions("UpdateFeatures", 1):
             response = k.call("UpdateFeatures", version, {"timeoutMs": 9000, "validateOnly": 1, "featureUpdates": [
                 dict(zip(("feature", "maxVersionLevel", "upgradeType"), feature)) for feature in features]})
             response["errorMessage"] = re.sub(r"from \d+ to", "from <level> to", response["errorMessage"] or "")
-            k.note("UpdateFeatures %d: %s" % (version, features), response)
+            response["errorMessage"] = response["errorMessage"].replace("version %d " % level, "version <level> ")
+            k.note("UpdateFeatures %d: %s" % (version, str(features).replace(str(level), "<level>")), response)
     k.all("not only checked", "UpdateFeatures", {"timeoutMs": 9000, "featureUpdates": [
-        {"feature": "metadata.version", "maxVersionLevel": 30}]})
+        {"feature": "metadata.version", "maxVersionLevel": level}]})
 
 
 def config_resources(k):
@@ -1123,6 +1127,7 @@ KNOWN_DIFFERENCES = [
     (r"Produce \d+: log append time claimed there", r"rrors|errorMessage", "one text for the batch"),
     (r"Produce \d+: magic 3", r"errorMessage", "the error code says it"),
     (r"FindCoordinator \d+: a share partition", r"errorMessage", "the text says what a key must be"),
+    (r"IncrementalAlterConfigs 1: \[\('consumer\.[a-z.]+', '\d+'\)\] of group 'g'", r"errorMessage", "the text names the option that sets the limit"),
     (r"DescribeConfigs \d+: ", r"\.(max.compaction.lag.ms|min.compaction.lag.ms|delete.retention.ms|"
      r"min.cleanable.dirty.ratio)\.synonyms", "log.cleaner.* are not options yet"),
 ]

@@ -69,6 +69,8 @@ def general_commands_name_the_command_to_use() -> None:
     for path in ("/groups/mail", "/topics/mail.dead"):
         assert "penstock queues" in broker.ask("DELETE", path)[1]["detail"]
     client = broker.client()
+    (result,) = ask(client, "DeleteGroups", 3, {"groupsNames": ["mail"]})["results"]
+    assert result["errorCode"] == POLICY_VIOLATION and "penstock queues purge mail" in result["errorMessage"], result
     ask(client, "ApiVersions", 3, {"clientSoftwareName": "apache-kafka-java", "clientSoftwareVersion": "4.3.1"})
     for topic in ("mail.later", "mail.dead"):
         by_id = {"topics": [{"name": None, "topicId": topic_id(client, topic)}], "timeoutMs": 30000}
