@@ -1,7 +1,7 @@
 """Runs Kafka Streams and Kafka Connect against the daemon, and starts and kills their processes. See README.md."""
 import json, os, signal, subprocess, tempfile, time, urllib.request
 
-from tests.clients.install import INSTALL, Failure, java, tail
+from tests.clients.install import CACHE, INSTALL, Failure, java, tail
 from tests.clients.kafka import free_ports
 from tests.harness import penstock
 from tests.harness.penstock import wait_for
@@ -147,7 +147,7 @@ def copy_lines(suite):
         path = os.path.join(suite.scratch, "worker-%d.properties" % port)
         with open(path, "w") as f:
             f.write(WORKER.format(broker=broker.port, port=port))
-        return workers.start(java("org.apache.kafka.connect.cli.ConnectDistributed", path))
+        return workers.start(java("org.apache.kafka.connect.cli.ConnectDistributed", path, folder=os.path.join(CACHE, "connect")))
 
     def write_and_wait(what):
         lines = ["%s %d" % (what, i) for i in range(500)]
@@ -175,5 +175,5 @@ def copy_lines(suite):
 
 
 def connect(suite):
-    INSTALL["java"]()
+    INSTALL["connect"]()
     suite.test("lines are copied while a worker is killed", copy_lines, suite)

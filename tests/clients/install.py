@@ -247,12 +247,13 @@ def install_streams_tests():
         (["javac", "-cp", libs + "/*", "-d", folder] + [os.path.join(HERE, name) for name in programs], None))
 
 
-def install_spring():
+def install_libraries(name):
+    """Installs the dependencies of NAME/pom.xml in NAME/libs."""
     INSTALL["java"]()
-    libs = os.path.join(CACHE, "spring", "libs")
-    installed("spring", ["spring/pom.xml"], [
+    libs = os.path.join(CACHE, name, "libs")
+    installed(name, [name + "/pom.xml"], [
         (["rm", "-rf", libs], None),
-        (["mvn", "-B", "-q", "-f", os.path.join(HERE, "spring", "pom.xml"),
+        (["mvn", "-B", "-q", "-f", os.path.join(HERE, name, "pom.xml"),
           "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=" + libs], None)])
 
 
@@ -270,7 +271,7 @@ def install_tiered_plugin():
 INSTALL = {name: Once(step) for name, step in (
     ("librdkafka", install_librdkafka), ("python", install_python), ("java", install_java), ("go", install_go),
     ("old-sarama", install_old_sarama), ("ruby-kafka", install_ruby_kafka), ("streams-tests", install_streams_tests),
-    ("tiered-plugin", install_tiered_plugin), ("spring", install_spring),
+    ("tiered-plugin", install_tiered_plugin), ("spring", lambda: install_libraries("spring")), ("connect", lambda: install_libraries("connect")),
     ("node", install_node), ("platformatic", install_platformatic), ("librdkafka-tests", install_librdkafka_tests))}
 
 
@@ -279,11 +280,12 @@ QUICK_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m")  # for s
 SERVER_JVM = ("-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35")
 
 
-def java(main, *arguments, options=QUICK_JVM, before=""):
-    """Returns a java command with Apache Kafka, its clients and its tools on the class path. `before` is prepended to the class path."""
+def java(main, *arguments, options=QUICK_JVM, before="", folder=JAVA_FOLDER):
+    """Returns a java command with Apache Kafka, its clients and its tools on the class path. `before` is prepended to the class path.
+    Another `folder` replaces that release."""
     return ["java", *options,
             "-Dlog4j2.configurationFile=" + os.path.join(HERE, "java", "log4j2.properties"),
-            "-cp", before + JAVA_FOLDER + ":" + JAVA_FOLDER + "/libs/*", main, *arguments]
+            "-cp", before + folder + ":" + folder + "/libs/*", main, *arguments]
 
 
 def go(client, *arguments):
