@@ -109,6 +109,12 @@ def stable_offset_below_start(case, found):
     return found.kafka < found.ours == start
 
 
+@known("The last member leaves a group of the consumer protocol", "describe_group")
+def assignment_epoch_of_empty_group(case, found):
+    kafka = case.kafka[found.index]
+    return found.path == ".assignmentEpoch" and not kafka["members"] and found.ours < found.kafka == kafka["groupEpoch"]
+
+
 @known("A group without offsets that has never completed a rebalance", "delete_group", "delete_offset", "describe_group", "commit")
 def group_without_state(case, found):
     errors = case.kafka[found.index]["errorCode"], case.ours[found.index]["errorCode"]
@@ -281,13 +287,6 @@ def partitions_of_endpoint(case, found):
         return False
     counts = partition_counts(case, found)
     return listed(case.kafka) != listed(case.ours) == [one for one in listed(case.kafka) if one[1] < counts[one[0]]]
-
-
-@known("A member changes its endpoint", "streams_heartbeat")
-def changed_endpoint(case, found):
-    return found.path.startswith(".partitionsByUserEndpoint.") and [
-        any(one["userEndpoint"] == found.arguments.get("fields", {}).get("userEndpoint") for one in results[found.index]["partitionsByUserEndpoint"])
-        for results in (case.kafka, case.ours)] == [False, True]
 
 
 @known("A member with an endpoint converts an empty classic group", "streams_heartbeat", is_lasting=True)
