@@ -3,6 +3,7 @@
 #include "broker/tools/cluster/node_settings.h"
 #include "broker/tools/file_tree.h"
 #include "client/cli/core/client_files.h"
+#include "client/cli/core/ownership.h"
 #include "common/base64.h"
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
@@ -86,6 +87,10 @@ static bool pack_file_or_dir(struct join_packer *packer, const char *path, unsig
         return refuse_packed_path(packer, path, "write it as an absolute path");
     if (!note_packed_path(packer, path))
         return true;
+    if (!ownership_find(packer->cli, path, &(struct stat){0})) {
+        packer->has_reported = true;
+        return false;
+    }
     dir = depth < DIR_DEPTH_MAX ? opendir(path) : NULL;
     if (dir == NULL)
         return pack_regular_file(packer, path);

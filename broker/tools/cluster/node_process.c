@@ -230,7 +230,7 @@ static bool find_daemon_program(char ret[PATH_MAX])
            access(tree_path(dir, "../sbin/penstockd", ret), X_OK) == 0;
 }
 
-static bool can_run_controller(const struct cli *cli, const struct buf *text)
+bool node_check_controller(const struct cli *cli, const struct buf *text)
 {
     struct broker_options options;
     struct java *java = NULL;
@@ -259,7 +259,7 @@ bool node_check_settings(const struct cli *cli, const char *path, const struct b
     struct buf output;
     bool is_valid;
 
-    if (!can_run_controller(cli, text))
+    if (!node_check_controller(cli, text))
         return false;
     /* Only the node's own environment can resolve a reference to a variable. */
     if (!find_daemon_program(program) ||

@@ -383,9 +383,14 @@ static bool has_harmless_overrides(const struct growth *growth)
 /* Finds what would otherwise fail only when the node has been stopped. */
 static bool may_grow(const struct growth *growth)
 {
-    bool is_running = node_process_find(growth->directory) != 0;
+    bool is_running = node_process_find(growth->directory) != 0, has_java;
+    struct buf settings;
 
-    return has_harmless_overrides(growth) && promote_check(growth->cli, growth->directory, is_running) &&
+    cluster_plan_format(&growth->plan, 0, &settings);
+    has_java = node_check_controller(growth->cli, &settings);
+    buf_free(&settings);
+    return has_java && has_harmless_overrides(growth) &&
+           promote_check(growth->cli, growth->directory, is_running) &&
            (!is_running || growth->plan.certs[0] == '\0' ||
             promote_check_login(growth->cli, growth->plan.meta.cluster_id));
 }

@@ -2,6 +2,7 @@
 """penstock cluster promote -c and join, up to the start of the cluster: the files, the refusals, and interrupted runs.
 
 A script stands in for Java. tests/cluster/test_promote_steps.py has the real controllers and the remaining steps."""
+import contextlib
 import json
 import os
 import shutil
@@ -11,12 +12,14 @@ import ssl
 import subprocess
 from pathlib import Path
 
+from tests.harness.file_systems import Unavailable, command, enter_mount_namespace
 from tests.harness.penstock import BUILD, TMP, run, write_executable
 from tests.harness.promotion import Machine, free_port_range
 
 TOP = Path(os.path.realpath(TMP))
 OWN = ["log.retention.hours=2160", "log.flush.interval.messages=1", "auto.create.topics.enable=false", "penstock.controller.dir=%s/home" % TOP]
 SECRET = "only the nodes may know this"
+SERVICE = 61001  # the id of a user and a group
 STARTED = "waiting for the cluster to start"
 
 
@@ -223,8 +226,45 @@ def join_keeps_what_the_machine_has() -> None:
     assert second.is_alive() and second.file.read_text() == before
 
 
+def the_packaged_service_can_read_its_files() -> None:
+    """The data directories are mount points of the service's user, and the settings are in a folder of its group."""
+    try:
+        enter_mount_namespace()
+    except Unavailable as reason:
+        print("left out:", reason)
+        return
+    TOP.chmod(0o755)
+    with contextlib.ExitStack() as mounts:
+        for name in "packaged1", "packaged2":
+            (TOP / name).mkdir()
+            command("mount", "-t", "tmpfs", "tmpfs", TOP / name)
+            mounts.callback(command, "umount", "-l", TOP / name)
+        site = Site("packaged", True)
+        first, second = site.first, site.second
+        for machine in first, second:
+            machine.start().stop()
+            command("chown", "-R", "%d:%d" % (SERVICE, SERVICE), machine.dir)
+            command("chgrp", "-R", str(SERVICE), machine.etc)
+            command("find", machine.etc, "-type", "d", "-exec", "chmod", "2750", "{}", "+")
+        site.let_others_wait()
+        text, link = first.file.read_text(), Path(first.dir, "link")
+        link.symlink_to(site.tls / "ca-key.pem")
+        os.lchown(link, SERVICE, SERVICE)
+        first.add_settings("penstock.tier.ca.file=%s" % link)
+        assert "symbolic link" in site.promote().finish(1) and not first.join_file(2).exists()
+        first.file.write_text(text)
+        site.promote().kill_at(STARTED)
+        assert Path(first.dir, "standalone_metadata").is_dir()
+        (site.tls / "node2.pem").unlink()
+        second.join(first.join_file(2)).finish()
+        assert all(path.lstat().st_uid == SERVICE for machine in (first, second) for path in Path(machine.dir).iterdir())
+        for path in first.file, second.file, site.tls / "node1.pem", site.tls / "node2.pem":
+            assert path.stat().st_gid == SERVICE and path.stat().st_mode & 0o040, path
+        assert second.file.stat().st_mode & 0o007 == 0 and is_private(first.join_file(2)) and first.join_file(2).stat().st_uid == 0
+
+
 write_executable(TOP / "home/runtime/bin/java", "#!/bin/sh\nexit 1\n")
 (TOP / "home/libs").mkdir()
 (TOP / "home/libs/kafka_2.13-4.4.0.jar").touch()
 run(every_setting_reaches_every_node, secrets_travel_only_in_the_join_file, an_interrupted_run_goes_on, a_node_without_a_service_is_restarted_by_hand,
-    addresses_follow_the_machine, a_refusal_leaves_the_node_running, join_keeps_what_the_machine_has)
+    addresses_follow_the_machine, a_refusal_leaves_the_node_running, join_keeps_what_the_machine_has, the_packaged_service_can_read_its_files)
