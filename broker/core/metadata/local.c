@@ -204,16 +204,15 @@ static enum pst_status append_leader_change(struct local_metadata *local)
 
     message_init(&leader_change_message_schema, &message);
     voter = (struct leader_change_message_voter){.voter_id = local->md.settings.node_id};
-    if (local->md.kraft_version > 0)
-        voter.voter_directory_id = local->voter_directory;
-    message.version = local->md.kraft_version;
+    /* Kafka reads this record as version 0, whatever the record and kraft.version say. */
+    message.version = 0;
     message.leader_id = local->md.settings.node_id;
     message.voters = &voter;
     message.voters_count = 1;
     message.granting_voters = &voter;
     message.granting_voters_count = 1;
     buf_reset(&local->frame);
-    status = message_encode(&leader_change_message_schema, local->md.kraft_version, &message, &local->frame);
+    status = message_encode(&leader_change_message_schema, message.version, &message, &local->frame);
     record_batch_builder_reset(local->builder, &settings);
     if (status == PST_OK)
         status = add_control(local->builder, clock_wall_ms(local->md.settings.clock), CONTROL_LEADER_CHANGE,

@@ -16,10 +16,9 @@ struct local_metadata {
     struct record_batch_builder *builder;
     struct buf frame; /* the record being encoded */
     int32_t epoch;
-    bool is_open;                /* the start is complete, so the image may replace the files */
-    int64_t producer_id_min;     /* lower ids may be in use, although the metadata does not say so */
-    struct uuid voter_directory; /* with kraft.version 1 */
-    struct str voters;           /* the KRaftVoters record, kept for snapshots; owned */
+    bool is_open;            /* the start is complete, so the image may replace the files */
+    int64_t producer_id_min; /* lower ids may be in use, although the metadata does not say so */
+    struct str voters;       /* the KRaftVoters record, kept for snapshots; owned */
 };
 
 static inline struct local_metadata *local_metadata_of(struct metadata *md)
@@ -44,6 +43,7 @@ struct local_loading {
     struct buf *text;
     char *reason;              /* of a failure; METADATA_REASON_MAX bytes */
     bool has_open_transaction; /* out */
+    bool has_leader_change_v1; /* out: see struct replay */
 };
 
 /* The steps of an opening, in order. After local_new, metadata_close frees the provider. */

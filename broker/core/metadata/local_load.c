@@ -41,7 +41,6 @@ static enum pst_status read_local_voters(void *arg, struct str value, char *reas
         } else {
             free((char *)(uintptr_t)local->voters.at);
             local->voters = str_of_bytes(copy, value.length);
-            local->voter_directory = voters.voters[0].voter_directory_id;
         }
     }
     arena_free(arena);
@@ -141,6 +140,7 @@ enum pst_status local_load(struct local_metadata *local, struct local_loading *l
     if (status == PST_OK) {
         /* The snapshot of a repair leaves the transaction out. */
         loading->has_open_transaction = replay.in_transaction && scan->condition == METADATA_INTACT;
+        loading->has_leader_change_v1 = replay.has_leader_change_v1;
         local->md.kraft_version = replay.kraft_version;
         local->md.image = replay.change.next;
         replay.change.next->offset = scan->end_offset - 1;
@@ -252,6 +252,9 @@ static enum pst_status begin_local_writes(struct local_metadata *local, const st
                  pst_status_text(status));
         return status;
     }
+    /* Kafka reads no record that a snapshot covers. After a failure, the next start tries again. */
+    if (loading->has_leader_change_v1 && (status = local_snapshot(&local->md)) != PST_OK)
+        LOG_WARN("metadata.snapshot", "reason=\"%s\"", pst_status_text(status));
     local_check_files(local);
     local->is_open = true;
     metadata_note_seen(&local->md, local->md.image->offset);

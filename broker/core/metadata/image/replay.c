@@ -65,6 +65,9 @@ static enum pst_status replay_control(struct replay *replay, const struct record
     type = load_be16(record->key.at + 2);
     switch (type) {
     case CONTROL_LEADER_CHANGE:
+        if (wire_read_u16(&reader) != 0)
+            replay->has_leader_change_v1 = true;
+        return PST_OK;
     case CONTROL_SNAPSHOT_HEADER:
     case CONTROL_SNAPSHOT_FOOTER:
         return PST_OK;
