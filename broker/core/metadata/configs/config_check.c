@@ -319,6 +319,7 @@ enum kafka_error config_check_one(enum metadata_resource resource, const struct 
 {
     const struct config_row *row = config_row_find(resource, config->name);
     int64_t number = 0;
+    int64_t min, max;
     bool is_number;
 
     if (row == NULL || (row->storage != STORAGE_KAFKA && !row->is_in_kafka))
@@ -327,12 +328,17 @@ enum kafka_error config_check_one(enum metadata_resource resource, const struct 
     if (!config_value_is_valid(row, config->value, reason))
         return is_number && row == &config_rows[SUBSCRIPTION_INTERVAL_MS] ? KAFKA_INVALID_REQUEST
                                                                           : KAFKA_INVALID_CONFIG;
-    if (row->min_option != NULL && number < config_option_number(options, row->min_option))
-        buf_printf(reason, "%s must be greater than or equal to %s", row->name, row->min_option);
-    else if (row->max_option != NULL && number > config_option_number(options, row->max_option))
-        buf_printf(reason, "%s must be less than or equal to %s", row->name, row->max_option);
-    else
+    min = row->min_option == NULL ? INT64_MIN : config_option_number(options, row->min_option);
+    max = row->max_option == NULL ? INT64_MAX : config_option_number(options, row->max_option);
+    if (number >= min && number <= max)
         return KAFKA_NONE;
+    if (row->max_option == NULL)
+        buf_printf(reason, "%s must be greater than or equal to %" PRId64, row->name, min);
+    else if (row->min_option == NULL)
+        buf_printf(reason, "%s must be less than or equal to %" PRId64, row->name, max);
+    else
+        buf_printf(reason, "%s must be in the range %" PRId64 " to %" PRId64 " inclusive.", row->name, min,
+                   max);
     return KAFKA_INVALID_CONFIG;
 }
 

@@ -315,9 +315,7 @@ static void settings_of_a_group_must_fit_together(void **state)
         const char *session, *heartbeat, *reason;
     } rows[] = {
         {"46000", "6000", ""},
-        {"999", "500",
-         "consumer.session.timeout.ms must be greater than or equal to "
-         "group.consumer.min.session.timeout.ms"},
+        {"999", "500", "consumer.session.timeout.ms must be in the range 1000 to 60000 inclusive."},
         {"6000", "6000", "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms"},
         {"5000", NULL,
          "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms"}, /* the default */

@@ -102,7 +102,7 @@ static int set_up(void **state)
         .dir = f->root,
         .cluster_id = "abcdefghijklmnopqrstuv",
         .node_id = NODE_ID,
-        .rules = {NULL, check, is_list},
+        .rules = {.check = check, .is_list = is_list},
         .default_partitions = 3,
         .default_replication_factor = 1,
     };
