@@ -135,13 +135,17 @@ static struct str value_in_unit(struct arena *arena, const setting *of,
 /* Returns the value that applies without an override. For a topic, that is the broker's value. */
 static struct str value_without_own(struct arena *arena, const setting *from, enum metadata_resource type)
 {
+    const struct config_row *row;
+
     for (int32_t i = 0; i < from->synonyms_count; i++) {
         int8_t source = from->synonyms[i].source;
 
         if (type == METADATA_RESOURCE_TOPIC ? source != OF_TOPIC : !is_own(source))
             return value_in_unit(arena, from, &from->synonyms[i]);
     }
-    return str_null();
+    row = config_row_find(type, from->name);
+    return row != NULL && row->is_in_kafka ? str_of(row->initial)
+                                           : str_null(); /* Kafka gives it no synonym */
 }
 
 static const char *source_name(int8_t source, enum metadata_resource type)
