@@ -61,13 +61,17 @@ def a_returning_machine_does_not_push_out_its_successor() -> None:
     def has_voter(node: combined.CombinedNode) -> None:
         combined.wait_for_whole_quorum(routes, [one, two, node])
 
-    with combined.CombinedCluster() as cluster:
+    tls = os.path.join(TMP, "tls")
+    subprocess.run([os.path.join(BUILD, "penstock"), "certs", tls, "--host", "127.0.0.1", "-q"], check=True)
+    secured = ["listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:PLAINTEXT", "ssl.keystore.location=%s/broker.pem" % tls,
+               "ssl.truststore.location=%s/ca.pem" % tls, "ssl.client.auth=required"]
+    with combined.CombinedCluster(secured) as cluster:
         one, two, old = cluster.brokers.values()
         routes = Routes(cluster)
         has_voter(old)
         old.kill()
         (cluster.ports[3],) = free_ports(1)
-        new = cluster.brokers[3] = combined.CombinedNode(cluster, 3)
+        new = cluster.brokers[3] = combined.CombinedNode(cluster, 3, secured)
         new.dir, new.log = new.dir + "-new", new.log + "-new"
         has_voter(new.start())
 

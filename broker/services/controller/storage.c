@@ -477,6 +477,13 @@ bool controller_storage_lacks_end(const struct controller_storage *storage)
     return last[0] != '\0' && access(last, F_OK) != 0 && errno == ENOENT;
 }
 
+bool controller_storage_lacks_part(const struct controller_storage *storage,
+                                   const struct raft_log_summary *log)
+{
+    return log->is_damaged || raft_log_is_behind(log->end, storage->reached) ||
+           raft_log_is_behind(log->end, load_log_end(storage));
+}
+
 enum pst_status controller_storage_check(struct controller_storage *storage, const char **ret_reason)
 {
     struct snapshot_id saved = load_log_end(storage);

@@ -58,6 +58,9 @@ void controller_storage_watch(struct controller_storage *storage);
 /* Returns true if the file with the end of the log is gone, and no later one follows. That is also so for a
  * moment when a snapshot replaces the log. */
 bool controller_storage_lacks_end(const struct controller_storage *storage);
+/* Returns true if the log, which the caller has read, is damaged or shorter than it has been. */
+bool controller_storage_lacks_part(const struct controller_storage *storage,
+                                   const struct raft_log_summary *log);
 /* Reads the whole log, while no controller runs. Returns PST_CORRUPT and a static *ret_reason if the log is
  * lost, so that the identity must end. Any other failure says nothing about the log. */
 MUST_CHECK enum pst_status controller_storage_check(struct controller_storage *storage,

@@ -16,13 +16,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define WAS_VOTER_FILE                                                                                       \
-    METADATA_DIR_NAME "/was-voter" /* beside the log, so that it ends with the identity                      \
-                                    */
+/* It lies beside the log, so that it ends with the identity. */
+#define WAS_VOTER_FILE   METADATA_DIR_NAME "/was-voter"
 #define PROBE_TIMEOUT_MS 1000
 #define ASK_PAUSE_MS     500
-#define ALIVE_MS         5000   /* a controller that runs fetches twice a second */
-#define RIVAL_AWAY_MS    300000 /* for which a machine that has run beside this one keeps its place */
+#define RETRY_US         2000000 /* after a question that got no answer, while the controller runs */
+#define ALIVE_MS         5000    /* a controller that runs fetches twice a second */
+#define RIVAL_AWAY_MS    300000  /* for which a machine that has run beside this one keeps its place */
 #define LOG_EVERY_US     30000000
 
 /* What the quorum's leader says about this node's id. The times are those of its clock. */
@@ -38,8 +38,9 @@ struct succession_wait {
     struct certificates *certificates;
     struct peers *peers; /* NULL until a controller has responded */
     bool is_replaced;
-    int64_t first_seen_ms; /* the leader's time when another voter first had the place, or 0 */
-    int64_t rival_seen_us; /* when that voter was last seen to run beside this node, or 0 */
+    int64_t fetched_ms;      /* the last other_fetched_ms that was recent, or 0 */
+    int64_t fetched_seen_us; /* when this node first saw that value */
+    int64_t rival_seen_us;   /* when the other machine was last seen to run beside this node, or 0 */
 };
 
 /* ---- this node's log ---- */
@@ -61,7 +62,8 @@ static void note_being_voter(struct succession *succession, const struct control
     succession->was_voter = storage->meta.directory_id;
 }
 
-/* Returns false, and changes nothing, if the log cannot be read. */
+/* Returns false, and changes nothing, if the log cannot be read. The same applies if a part of it is lost,
+ * because the rest may name a predecessor. */
 static bool read_logged_place(struct succession *succession, const struct controller_storage *storage)
 {
     struct uuid directory = {0};
@@ -69,7 +71,7 @@ static bool read_logged_place(struct succession *succession, const struct contro
     char path[PATH_MAX];
 
     snprintf(path, sizeof path, "%s/" METADATA_DIR_NAME, storage->dir);
-    if (raft_log_read(path, NULL, NULL, &log) != PST_OK ||
+    if (raft_log_read(path, NULL, NULL, &log) != PST_OK || controller_storage_lacks_part(storage, &log) ||
         stored_voter_directory(&log.voters, storage->meta.node_id, &directory) != PST_OK)
         return false;
     if (uuid_is_zero(&directory))
@@ -79,19 +81,6 @@ static bool read_logged_place(struct succession *succession, const struct contro
     if (succession->logged == PLACE_OWN)
         note_being_voter(succession, storage);
     return true;
-}
-
-bool succession_is_outdated(struct succession *succession, const struct controller_storage *storage)
-{
-    enum voter_place before = succession->logged;
-
-    if (succession->voters_changes == storage->cursor.voters_changes ||
-        !read_logged_place(succession, storage))
-        return false;
-    succession->voters_changes = storage->cursor.voters_changes;
-    if (succession->logged == before || succession->logged == PLACE_OWN)
-        return false;
-    return succession->logged == PLACE_OTHER ? has_been_voter(succession, storage) : !succession->may_join;
 }
 
 /* ---- the quorum's leader ---- */
@@ -144,6 +133,14 @@ static bool open_succession_peers(struct succession_wait *wait, const struct bro
     return wait->peers != NULL;
 }
 
+static void close_succession_peers(struct succession_wait *wait)
+{
+    if (wait->peers != NULL)
+        peers_stop(wait->peers);
+    peers_free(wait->peers);
+    certificates_free(wait->certificates);
+}
+
 static bool ask_quorum_leader(struct succession_wait *wait, const struct broker_options *options,
                               struct quorum_view *view)
 {
@@ -158,6 +155,7 @@ static bool ask_quorum_leader(struct succession_wait *wait, const struct broker_
     buf_free(&ignored);
     for (unsigned i = 0; i < listed.count && !is_answered; i++)
         is_answered =
+            listed.at[i].id != view->own->node_id &&
             query_node(&listed.at[i], PROBE_TIMEOUT_MS, &state) == QUERY_CONTROLLER &&
             open_succession_peers(wait, options) &&
             peers_find_quorum(wait->peers, &listed.at[i], view->own->cluster_id, read_quorum_view, view);
@@ -173,11 +171,13 @@ static bool has_living_rival(struct succession_wait *wait, const struct quorum_v
     int64_t now_us = clock_monotonic_us(&real_clock);
 
     if (is_answered && view->other_fetched_ms >= 0 && view->now_ms - view->other_fetched_ms < ALIVE_MS) {
-        if (wait->first_seen_ms == 0)
-            wait->first_seen_ms = view->now_ms;
-        if (view->other_fetched_ms > wait->first_seen_ms)
-            wait->rival_seen_us = now_us;
-        return true;
+        if (view->other_fetched_ms != wait->fetched_ms) {
+            wait->rival_seen_us = wait->fetched_ms == 0 ? 0 : now_us;
+            wait->fetched_ms = view->other_fetched_ms;
+            wait->fetched_seen_us = now_us;
+        }
+        if (now_us - wait->fetched_seen_us < ALIVE_MS * 1000) /* the leader's clock may have been set back */
+            return true;
     }
     if (is_answered && view->place != PLACE_OTHER)
         return false;
@@ -196,7 +196,9 @@ static bool judge_own_place(struct succession *succession, struct succession_wai
         note_being_voter(succession, storage);
     if (is_answered || !wait->is_replaced)
         wait->is_replaced = place == PLACE_OTHER && has_been_voter(succession, storage);
-    succession->may_join = place != PLACE_OWN;
+    /* the log of a replaced voter can end between its removal and the addition of its successor */
+    succession->needs_answer = !is_answered && place != PLACE_OWN && has_been_voter(succession, storage);
+    succession->may_join = place != PLACE_OWN && !succession->needs_answer;
     return !wait->is_replaced && !has_living_rival(wait, &view, is_answered);
 }
 
@@ -232,6 +234,7 @@ enum pst_status succession_await(struct succession *succession, const struct con
     succession->logged = PLACE_VACANT;
     succession->voters_changes = 0;
     succession->may_join = true;
+    succession->needs_answer = false;
     if (new_quorum_find(storage->dir, &request) == PST_OK) /* the old quorum's voters no longer count */
         return PST_OK;
     (void)read_logged_place(succession, storage); /* controller_storage_check reports a failure */
@@ -249,9 +252,47 @@ enum pst_status succession_await(struct succession *succession, const struct con
         if (poll(&(struct pollfd){.fd = stop_fd, .events = POLLIN}, 1, ASK_PAUSE_MS) > 0)
             status = PST_CLOSED;
     }
-    if (wait.peers != NULL)
-        peers_stop(wait.peers);
-    peers_free(wait.peers);
-    certificates_free(wait.certificates);
+    close_succession_peers(&wait);
     return status;
+}
+
+/* ---- while the controller runs ---- */
+
+static bool leader_denies_place(const struct controller_storage *storage,
+                                const struct broker_options *options)
+{
+    struct quorum_view view = {.own = &storage->meta, .other_fetched_ms = -1};
+    struct succession_wait wait = {0};
+    bool is_answered = ask_quorum_leader(&wait, options, &view);
+
+    close_succession_peers(&wait);
+    return is_answered && view.place != PLACE_OWN;
+}
+
+bool succession_is_outdated(struct succession *succession, const struct controller_storage *storage,
+                            const struct broker_options *options)
+{
+    enum voter_place before = succession->logged;
+
+    if (clock_monotonic_us(&real_clock) < succession->retry_at_us)
+        return false;
+    if (succession->voters_changes != storage->cursor.voters_changes) {
+        if (read_logged_place(succession, storage))
+            succession->voters_changes = storage->cursor.voters_changes;
+        else
+            succession->retry_at_us = clock_monotonic_us(&real_clock) + RETRY_US;
+    }
+    if (succession->logged == PLACE_OWN) {
+        succession->needs_answer = false;
+        return false;
+    }
+    if (succession->logged != before)
+        return succession->logged == PLACE_OTHER ? has_been_voter(succession, storage)
+                                                 : !succession->may_join;
+    if (!succession->needs_answer)
+        return false;
+    if (leader_denies_place(storage, options))
+        return true;
+    succession->retry_at_us = clock_monotonic_us(&real_clock) + RETRY_US;
+    return false;
 }

@@ -19,7 +19,9 @@ struct succession { /* begins zeroed */
     /* private */
     enum voter_place logged; /* according to this node's log */
     unsigned voters_changes; /* of the storage's cursor, when `logged` was read */
-    struct uuid was_voter;   /* this node's directory id if that has been a voter, even if no file says so */
+    bool needs_answer;   /* this former voter was removed, and no leader has said whether its place is free */
+    int64_t retry_at_us; /* succession_is_outdated does nothing until then */
+    struct uuid was_voter; /* this node's directory id if that has been a voter, even if no file says so */
 };
 
 /* Waits, without a time limit, while another machine has this node's place, and then sets may_join. Call it
@@ -31,6 +33,7 @@ MUST_CHECK enum pst_status succession_await(struct succession *succession,
                                             int stop_fd);
 /* Follows the log of the running controller. Returns true if the quorum has removed or replaced this voter,
  * and the controller must therefore end at once. */
-bool succession_is_outdated(struct succession *succession, const struct controller_storage *storage);
+bool succession_is_outdated(struct succession *succession, const struct controller_storage *storage,
+                            const struct broker_options *options);
 
 #endif

@@ -222,7 +222,7 @@ static int supervise_controller(struct supervisor *supervisor, pid_t pid, int ou
             archive_at_us = now_us + ARCHIVE_US;
         if (now_us >= maintain_at_us) {
             maintain_controller_storage(supervisor);
-            if (succession_is_outdated(&supervisor->succession, &supervisor->storage)) {
+            if (succession_is_outdated(&supervisor->succession, &supervisor->storage, &supervisor->options)) {
                 LOG_WARN("controller.killed", "reason=\"the quorum no longer has this voter\"");
                 supervisor->is_restarting = true;
                 break;

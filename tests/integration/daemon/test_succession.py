@@ -1,6 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """A machine does not take the place of another with its node id. A script is the quorum's leader; tests/cluster/test_members.py has a real one."""
 import contextlib
+import os
 import re
 import socket
 import socketserver
@@ -37,6 +38,7 @@ class Controller(socketserver.ThreadingTCPServer):
         super().__init__(("127.0.0.1", 0), Responder)
         self.port, self.voter, self.observer, self.silent_ms = self.server_address[1], voter, None, silent_ms
         self.leads, self.leader_port, self.cluster, self.asked = True, self.port, "test", 0
+        self.fetched_ms = None  # of node 1, in place of silent_ms
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def respond(self, key: int, version: int) -> bytes:
@@ -50,7 +52,8 @@ class Controller(socketserver.ThreadingTCPServer):
         now_ms = 10 ** 9 + 500 * self.asked
 
         def replicas(node: int, directory: str | None, silent_ms: int) -> list[dict]:
-            return [{"replicaId": node, "replicaDirectoryId": directory, "lastFetchTimestamp": now_ms - silent_ms}] if directory else []
+            fetched_ms = self.fetched_ms if node == 1 and self.fetched_ms else now_ms - silent_ms
+            return [{"replicaId": node, "replicaDirectoryId": directory, "lastFetchTimestamp": fetched_ms}] if directory else []
         quorum = {"errorCode": 0 if self.leads else 6, "leaderId": 2, "observers": replicas(1, self.observer, self.silent_ms),
                   "currentVoters": replicas(2, LEADER, 0) + replicas(1, self.voter, self.silent_ms)}
         return b"\0" + encode("DescribeQuorumResponse", version, {"topics": [{"topicName": "__cluster_metadata", "partitions": [quorum]}]})
@@ -152,6 +155,49 @@ def a_voter_that_was_only_removed_joins_again() -> None:
     node.kill()
 
 
+def a_removed_voter_joins_only_when_a_leader_says_that_its_place_is_free() -> None:
+    """Its log ends between its removal and the addition of its successor."""
+    leader = Controller()
+    node = joined_node("between", leader)
+    node.kill()
+    append_voters(node, None)
+    leader.leads, leader.voter = False, None
+    node.launch().wait_for_starts(1)
+    assert not may_join(node)
+    leader.leads = True
+    node.wait_for_starts(2)
+    assert may_join(node)
+    node.kill()
+
+
+def a_log_that_has_lost_its_end_does_not_make_a_successor_the_old_machine() -> None:
+    leader = Controller(OTHER)
+    node = IdleNode("shortened", leader.port).launch()
+    node.wait_for_starts(1)
+    folder = node.home / "__cluster_metadata-0"
+    segment = folder / ("0" * 20 + ".log")
+    append_voters(node, OTHER)
+    size = segment.stat().st_size
+    append_voters(node, identity(node))
+    wait_for((folder / "was-voter").exists, "the node to see that it votes", node.patience)
+    wait_for(lambda: (folder / "log-end").read_text().startswith("%020d " % 2), "the node to note the log's end", node.patience)
+    node.kill()
+    os.truncate(segment, size)
+    leader.leads = False
+    node.launch()
+    wait_for(lambda: node.has_logged("controller.set_aside") or node.has_logged("controller.replaced"), "a decision", node.patience)
+    assert not node.has_logged("controller.replaced"), node.text()
+    node.kill()
+
+
+def an_empty_disk_joins_although_the_leaders_clock_was_set_back() -> None:
+    leader = Controller(OTHER)
+    leader.fetched_ms = 2 * 10 ** 9
+    node = IdleNode("clock", leader.port).launch()
+    node.wait_for_starts(1)
+    node.kill()
+
+
 def an_empty_disk_replaces_only_a_voter_that_is_gone() -> None:
     leader = Controller(OTHER, silent_ms=0)
     node = IdleNode("empty", leader.port).launch().wait_for_event("another machine with this node.id")
@@ -167,4 +213,6 @@ def an_empty_disk_replaces_only_a_voter_that_is_gone() -> None:
 
 
 run(a_replaced_machine_waits_until_the_replacement_is_undone, without_a_leader_a_voter_starts_but_cannot_join,
-    a_machine_that_was_only_cut_off_ends_its_controller, a_voter_that_was_only_removed_joins_again, an_empty_disk_replaces_only_a_voter_that_is_gone)
+    a_machine_that_was_only_cut_off_ends_its_controller, a_voter_that_was_only_removed_joins_again, an_empty_disk_replaces_only_a_voter_that_is_gone,
+    a_removed_voter_joins_only_when_a_leader_says_that_its_place_is_free, a_log_that_has_lost_its_end_does_not_make_a_successor_the_old_machine,
+    an_empty_disk_joins_although_the_leaders_clock_was_set_back)
