@@ -185,6 +185,20 @@ def the_values_name_a_dependency_unless_it_has_data():
         assert service("penstock.nameOverride=penstock", *UPGRADE) == own
 
 
+def applications_of_0_5_0_find_a_new_dependency():
+    """`helm install` of that release named it kafka-penstock."""
+    def check(objects):
+        assert objects["Service", "kafka-penstock"]["spec"] == objects["Service", "kafka"]["spec"]
+        for suffix in "-users", "-tls":
+            assert objects["Secret", "kafka-penstock" + suffix]["data"] == objects["Secret", "kafka" + suffix]["data"]
+
+    check(install(PARENT))
+    check(parse_objects(render("", *UPGRADE, chart=PARENT)))
+    names = parse_objects(render("penstock.tls.source=certManager", chart=PARENT))["Certificate", "kafka"]["spec"]["dnsNames"]
+    assert {"kafka", "kafka-penstock", "kafka-penstock.shop.svc"} <= set(names)
+    assert ("Service", "kafka-penstock") not in parse_objects(render("penstock.secured=false,penstock.useReleaseName=true", chart=PARENT))
+
+
 try:
     os.environ["PATH"] = "%s:%s" % (conda_programs("helm"), os.environ["PATH"])
 except Skip as reason:
@@ -196,4 +210,5 @@ PARENT = parent_of(CHART, Path(TMP, "parent"))
 run(the_plain_manifests_are_current, the_chart_names_this_releases_images, own_secrets_make_the_output_reproducible,
     the_certificate_names_every_load_balancer, the_operator_gets_every_rule, the_pods_can_use_an_existing_service_account, mistakes_are_explained,
     the_usual_values_reach_the_objects, a_list_or_a_map_may_be_left_empty, an_upgrade_keeps_the_names_the_claims_and_the_secrets,
-    an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, the_schema_and_the_broker_know_the_same_fields)
+    an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, applications_of_0_5_0_find_a_new_dependency,
+    the_schema_and_the_broker_know_the_same_fields)

@@ -2,6 +2,7 @@
 
   .FullName   that name
   .Selector   the labels that select the nodes' pods
+  .SecondName another name under which applications find the Service and the Secrets, or nothing
   .Installed  the StatefulSet that an upgrade will change, or an empty dict */}}
 {{- define "penstock.fullname" }}
 {{- if not .FullName }}
@@ -67,6 +68,14 @@ The values alone decide that, unless the release already has data: its claims ha
 {{- if $isPlain }}
 {{- $_ = set . "FullName" ($override | default $release) }}
 {{- $_ = set . "Selector" (dict "app" .FullName) }}
+{{- /* `helm install` of 0.5.0 gave a dependency the usual name, which applications have in their settings. An installed release gets no
+further name, because that would replace its certificate during the upgrade. */}}
+{{- $isDefault := and (contains "/charts/" .Template.BasePath) (not .Values.nameOverride) (ne $choice "true") (ne $usual .FullName) }}
+{{- if and $isDefault (or (not .Installed) (hasKey .Installed.metadata.annotations "penstock/second-name")) }}
+{{- if regexMatch "^[a-z0-9-]{1,63}$" $usual }}
+{{- $_ = set . "SecondName" $usual }}
+{{- end }}
+{{- end }}
 {{- else }}
 {{- $_ = set . "FullName" $usual }}
 {{- $_ = set . "Selector" (dict "app.kubernetes.io/name" $chart "app.kubernetes.io/instance" $release) }}
