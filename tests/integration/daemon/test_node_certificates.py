@@ -72,13 +72,26 @@ def check_config_names_each_flaw() -> None:
 def check_config_accepts_what_works() -> None:
     server_only, nodes = issue(**SERVER_ONLY), "listener.name.nodes."
     single = Broker("single", [*SECURED, store("single", server_only), "listeners=NODES://127.0.0.1:0", "inter.broker.listener.name=NODES"])
-    for node in (single, combined("anonymous", server_only, "ssl.client.auth=none"),
+    controller = IdleNode("controller", ABSENT_PORT, *SECURED, store("controller", issue()))
+    for node in (single, controller, combined("anonymous", server_only, "ssl.client.auth=none"),
                  combined("any-host", issue(host="DNS:elsewhere"), "ssl.endpoint.identification.algorithm="),
                  combined("mapped", issue(name="Node"), "ssl.principal.mapping.rules=RULE:CN=N(.*)/CN=n$1/")):
         done = check(node)
         assert done.returncode == 0 and "refuse" not in done.stderr, done
     done = check(combined("with-acl", issue(), nodes + store("with-acl-nodes", issue(name="Node"))))
     assert done.returncode == 0 and "may refuse" in done.stderr, done
+
+
+def check_config_reads_the_crl() -> None:
+    authority = "ca -config ca.conf -name authority -cert ca.pem -keyfile ca-key.pem -md sha256 "
+    good, revoked = issue(), issue(dates="-days 31")
+    store("revoked", revoked)
+    openssl(authority + "-revoke revoked.pem")
+    openssl(authority + "-gencrl -crldays 30 -out revocations.pem")
+    done = check(combined("crl", good, "listener.name.nodes.ssl.crl.location=%s/revocations.pem" % TMP))
+    assert done.returncode == 0 and "refuse" not in done.stderr, done
+    done = check(combined("crl", revoked, "listener.name.nodes.ssl.crl.location=%s/revocations.pem" % TMP))
+    assert done.returncode != 0 and "would refuse" in done.stderr and "revoked" in done.stderr, done
 
 
 def running(name: str, content: str, *settings: str) -> IdleNode:
@@ -123,5 +136,5 @@ def a_certificate_is_taken_once_it_is_valid() -> None:
 Path(TMP, "ca.conf").write_text(AUTHORITY)
 for authority in "ca", "stranger":
     openssl("req -x509 %s -keyout %s-key.pem -subj /CN=%s -out %s.pem" % (NEW_KEY, authority, authority, authority))
-run(check_config_names_each_flaw, check_config_accepts_what_works, a_controller_keeps_its_certificate_instead_of_a_flawed_one,
-    a_new_ca_must_be_trusted_first, a_certificate_is_taken_once_it_is_valid)
+run(check_config_names_each_flaw, check_config_accepts_what_works, check_config_reads_the_crl,
+    a_controller_keeps_its_certificate_instead_of_a_flawed_one, a_new_ca_must_be_trusted_first, a_certificate_is_taken_once_it_is_valid)
