@@ -249,7 +249,7 @@ static void broker_unfenced(struct metadata_op *op)
     end_metadata_start(start, op->error == KAFKA_NONE ? PST_OK : PST_CLOSED);
 }
 
-static void epochs_settled(void *arg)
+static void drain_ended(void *arg)
 {
     struct metadata_start *start = arg;
     struct broker *broker = start->broker;
@@ -323,9 +323,12 @@ static enum pst_status begin_replication(struct broker *broker)
     return status == PST_OK ? follow_metadata(broker, cluster_follow, &broker->cluster) : status;
 }
 
-static void drain_ended(struct worker_job *job)
+static void epochs_settled(void *arg)
 {
-    epochs_settled(CONTAINER_OF(job, struct metadata_start, job));
+    struct metadata_start *start = arg;
+    const struct api_env *api = &start->broker->api;
+
+    drain_end_start(&start->drain_end, api->metadata, api->node_id, drain_ended, start);
 }
 
 static void replicas_reported(void *arg, const char *error);
@@ -372,8 +375,7 @@ static void replicas_reported(void *arg, const char *error)
         return;
     }
     start->broker->has_unreported_loss = false;
-    start->job.run = drain_ended;
-    drain_end_start(&start->drain_end, &start->broker->api, &start->job);
+    epochs_settled(start);
 }
 
 static enum pst_status check_stored_settings(const struct broker *broker, struct buf *messages)

@@ -1,76 +1,71 @@
 #include "broker/core/server/drain_end.h"
 
-#include "broker/core/metadata/metadata.h"
 #include "common/os/logger.h"
-#include "protocol/api.h"
 #include "protocol/drain_settings.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#define UNCORDON_MS 10000
+#define ERROR_ARENA_BYTES (1u << 20)
 
-static bool uncordon_is_misdirected(const void *message)
+struct leaving_search {
+    int32_t node_id;
+    bool is_found;
+};
+
+static bool find_leaving_replica(void *arg, const struct metadata_topic *topic)
 {
-    const struct incremental_alter_configs_response *response = message;
+    struct leaving_search *search = arg;
 
-    return response->responses_count > 0 && response->responses[0].error_code == KAFKA_NOT_CONTROLLER;
+    for (int32_t i = 0; i < topic->partition_count && !search->is_found; i++)
+        search->is_found = metadata_ids_have(topic->partitions[i]->removing,
+                                             topic->partitions[i]->removing_count, search->node_id);
+    return !search->is_found;
 }
 
-/* Thread: peers. */
-static void note_uncordoned(struct peer_request *request, link_err_t error, const char *text,
-                            const void *message)
+static void note_uncordoned(struct metadata_op *op)
 {
-    struct drain_end *end = CONTAINER_OF(request, struct drain_end, request);
-    const struct incremental_alter_configs_response *response = message;
-    int code = error == LINK_ERR_NONE && response->responses_count == 1 ? response->responses[0].error_code
-                                                                        : KAFKA_UNKNOWN_SERVER_ERROR;
+    struct drain_end *end = CONTAINER_OF(op, struct drain_end, op);
 
-    if (code == KAFKA_NONE)
+    if (op->error == KAFKA_NONE)
         LOG_INFO("cluster.uncordoned", "reason=\"the broker has started again after a drain\"");
     else
-        LOG_WARN(
-            "cluster.still_drained",
-            "reason=\"%s\" effect=\"the broker gets no partitions\" help=\"run penstock cluster drain %s "
-            "--undo --execute\"",
-            error != LINK_ERR_NONE ? text : kafka_error_name(code), end->node_name);
-    workers_submit(end->api->control, end->next);
+        LOG_WARN("cluster.still_drained",
+                 "reason=\"%s\" effect=\"the broker gets no partitions\" help=\"run penstock cluster drain "
+                 "%s --undo --execute\"",
+                 kafka_error_name(op->error), end->node_name);
+    arena_free(end->arena);
+    end->done(end->arg);
 }
 
-static void remove_drain_setting(struct drain_end *end, const char *key)
+void drain_end_start(struct drain_end *end, struct metadata *md, int32_t node_id, void (*done)(void *arg),
+                     void *arg)
 {
-    end->changes[end->resource.configs_count++] = (struct incremental_alter_configs_request_alterable_config){
-        str_of(key), METADATA_CONFIG_DELETE, str_null()};
-}
-
-void drain_end_start(struct drain_end *end, const struct api_env *api, struct worker_job *next)
-{
-    const struct metadata_image *image = metadata_acquire(api->metadata);
+    const struct metadata_image *image = metadata_acquire(md);
+    struct leaving_search search = {.node_id = node_id};
     const struct metadata_configs *own;
+    bool is_drained, has_cordon;
 
-    *end = (struct drain_end){.api = api, .next = next};
-    snprintf(end->node_name, sizeof end->node_name, "%" PRId32, api->node_id);
-    end->resource = (struct incremental_alter_configs_request_alter_configs_resource){
-        METADATA_RESOURCE_BROKER, str_of(end->node_name), end->changes, 0};
-    own = metadata_configs_find(image, METADATA_RESOURCE_BROKER, end->resource.resource_name);
-    if (!str_is_null(metadata_config_get(own, STR_LITERAL(DRAINED_KEY)))) {
-        remove_drain_setting(end, DRAINED_KEY);
-        if (str_equal_text(metadata_config_get(own, STR_LITERAL(CORDON_KEY)), CORDON_ALL))
-            remove_drain_setting(end, CORDON_KEY);
-    }
+    *end =
+        (struct drain_end){.op.done = note_uncordoned,
+                           .removals = {{str_of(DRAINED_KEY), str_null()}, {str_of(CORDON_KEY), str_null()}},
+                           .done = done,
+                           .arg = arg};
+    snprintf(end->node_name, sizeof end->node_name, "%" PRId32, node_id);
+    own = metadata_configs_find(image, METADATA_RESOURCE_BROKER, str_of(end->node_name));
+    is_drained = !str_is_null(metadata_config_get(own, STR_LITERAL(DRAINED_KEY)));
+    has_cordon = str_equal_text(metadata_config_get(own, STR_LITERAL(CORDON_KEY)), CORDON_ALL);
+    if (is_drained)
+        metadata_topic_each(image, find_leaving_replica, &search);
     metadata_release(image);
-    if (end->resource.configs_count == 0) {
-        next->run(next);
-        return;
+    if (!is_drained || search.is_found) {
+        done(arg);
+    } else if ((end->arena = arena_new(ERROR_ARENA_BYTES)) == NULL) {
+        end->op.error = KAFKA_UNKNOWN_SERVER_ERROR;
+        note_uncordoned(&end->op);
+    } else {
+        metadata_store_configs(md, METADATA_RESOURCE_BROKER, str_of(end->node_name), end->removals,
+                               has_cordon ? 2 : 1, end->arena, &end->op);
     }
-    end->body = (struct incremental_alter_configs_request){.resources = &end->resource, .resources_count = 1};
-    end->request = (struct peer_request){.api_key = API_INCREMENTAL_ALTER_CONFIGS,
-                                         .version_min = 1,
-                                         .version_max = 1,
-                                         .body = &end->body,
-                                         .timeout_ms = UNCORDON_MS,
-                                         .is_misdirected = uncordon_is_misdirected,
-                                         .on_response = note_uncordoned};
-    peers_send_to_controller(api->peers, CONNECTION_OTHERS, &end->request);
 }

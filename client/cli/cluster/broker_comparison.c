@@ -140,12 +140,13 @@ static bool ask_about_topics(const struct broker_comparison *comparison, int32_t
     struct str keys[LIMIT_COUNT + 1] = {STR_LITERAL(POLICY_KEY)};
     struct config_query query = {
         .resources = resources, .broker = id, .keys = keys, .key_count = LIMIT_COUNT + 1};
+    bool has_responded = true;
 
     for (size_t i = 0; i < LIMIT_COUNT; i++)
         keys[i + 1] = str_of(cleanup_limits[i].key);
     broker->topics = require_memory(comparison->cli,
                                     arena_array(comparison->arena, topics->count, sizeof *broker->topics));
-    for (size_t first = 0; first < topics->count; first += query.count) {
+    for (size_t first = 0; first < topics->count && has_responded; first += query.count) {
         const struct pst_configs *configs;
 
         query.count = topics->count - first < TOPICS_PER_QUERY ? topics->count - first : TOPICS_PER_QUERY;
@@ -153,11 +154,16 @@ static bool ask_about_topics(const struct broker_comparison *comparison, int32_t
             resources[i] = (struct pst_resource){PST_RESOURCE_TOPIC, topics->topics[first + i].name};
         if (admin_query_configs(comparison->cli->client, &query, comparison->timeout_ms, &configs, NULL) != 0)
             return false;
-        for (size_t i = 0; i < query.count; i++)
+        for (size_t i = 0; i < query.count; i++) {
+            pst_err_t code = configs->resources[i].code;
+
             broker->topics[first + i] = read_topic_cleanup(&configs->resources[i]);
+            has_responded &= code == 0 || code == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
+                             code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        }
         pst_result_free(configs);
     }
-    return true;
+    return has_responded;
 }
 
 static enum default_access read_default_access(const struct pst_resource_configs *settings)

@@ -170,6 +170,19 @@ struct broker_ids cordon_brokers(const struct layout *layout, struct broker_ids 
     return ret;
 }
 
+struct broker_ids find_drained_brokers(const struct layout *layout, struct broker_ids ids)
+{
+    int32_t *drained = layout_array(layout, ids.count, sizeof *drained);
+    struct broker_ids ret = {drained, 0};
+    struct cordon_settings settings;
+
+    for (size_t i = 0; i < ids.count; i++)
+        if (is_cordoned_broker(layout->dirs, ids.at[i]) && read_cordon(layout->cli, ids.at[i], &settings) &&
+            settings.is_drained)
+            drained[ret.count++] = ids.at[i];
+    return ret;
+}
+
 static bool uncordon_broker(const struct layout *layout, int32_t id, bool execute)
 {
     const struct cli *cli = layout->cli;

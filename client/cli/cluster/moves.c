@@ -15,7 +15,8 @@
 #define POLL_MIN_US      100000
 #define POLL_MAX_US      2000000  /* unless a poll itself takes long */
 #define PROGRESS_LINE_US 10000000 /* between lines of progress that do not go to a terminal */
-#define REPORTED_MAX     10u      /* refused partitions that are named */
+#define CORDON_TRIES_MAX 50
+#define REPORTED_MAX     10u /* refused partitions that are named */
 
 static volatile sig_atomic_t stop_signal;
 
@@ -280,6 +281,25 @@ int moves_elect(const struct move_request *request, bool unclean)
 
 /* ---- starting and cancelling ---- */
 
+/* The controllers learn of a cordon's end only from the broker's next heartbeat, so they can refuse a broker
+ * that already shows none.  Repeating a move that they have accepted changes nothing. */
+static pst_err_t request_moves(const struct cli *cli, struct pst_partition_move *moves, size_t count,
+                               struct pst_error *error)
+{
+    for (int attempt = 1;; attempt++) {
+        pst_err_t code =
+            pst_alter_reassignments(cli->client, moves, count, CLI_TIMEOUT_MS + (int64_t)count, error);
+        bool is_cordoned = false;
+
+        for (size_t i = 0; code == 0 && i < count; i++)
+            is_cordoned |= moves[i].outcome.code == KAFKA_INVALID_REPLICA_ASSIGNMENT &&
+                           strstr(moves[i].outcome.text, "cordoned") != NULL;
+        if (!is_cordoned || attempt == CORDON_TRIES_MAX || stop_signal != 0)
+            return code;
+        usleep(POLL_MIN_US);
+    }
+}
+
 /* Starts the planned moves, or cancels the moves of the selected rows.  *ret_count is how many the
  * controllers accepted.  A row that they refuse is no longer selected.  Returns false after printing an
  * error. */
@@ -301,8 +321,7 @@ static bool alter_moves(struct layout *layout, bool cancels, size_t *ret_count)
             moves[count++] = (struct pst_partition_move){row->topic, row->info->partition,
                                                          cancels ? NULL : row->wanted.at, row->wanted.count};
     }
-    if (pst_alter_reassignments(layout->cli->client, moves, count, CLI_TIMEOUT_MS + (int64_t)count, &error) !=
-        0) {
+    if (request_moves(layout->cli, moves, count, &error) != 0) {
         cli_report_error(layout->cli, cancels ? "cancel" : "move", &error);
         return false;
     }
@@ -450,25 +469,44 @@ static bool drain_new_partitions(const struct layout *old, const struct move_req
     return is_done;
 }
 
-int moves_run(const struct move_request *request, const struct move_goal *goal)
+/* Ends the drain of each of these brokers that the plan uses, or only prints that step. */
+static bool undrain_move_targets(const struct layout *layout, struct broker_ids drained, bool execute)
 {
+    for (size_t i = 0; i < drained.count; i++) {
+        bool is_used = false;
+
+        for (size_t k = 0; k < layout->row_count; k++)
+            is_used |= broker_ids_has(layout->rows[k].wanted, drained.at[i]);
+        if (is_used && !uncordon_brokers(layout, (struct broker_ids){&drained.at[i], 1}, execute))
+            return false;
+    }
+    return true;
+}
+
+int moves_run(const struct move_request *request, const struct move_goal *named)
+{
+    struct move_goal goal = *named;
     struct cli *cli = request->cli;
     struct layout layout = {0};
     struct broker_ids cordoned;
     bool has_work, is_done;
 
     if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES | LAYOUT_SIZES) ||
-        !layout_select(&layout, request->words, request->word_count) || !show_plan(&layout, goal, &has_work))
+        !layout_select(&layout, request->words, request->word_count))
+        return end_move_command(&layout, false);
+    goal.undrained = find_drained_brokers(&layout, goal.exactly.count > 0 ? goal.exactly : goal.only);
+    if (!show_plan(&layout, &goal, &has_work) ||
+        !undrain_move_targets(&layout, goal.undrained, request->execute))
         return end_move_command(&layout, false);
     if (has_work ? !cli_executes(cli, request->execute) : !request->execute)
         return end_move_command(&layout, true);
-    cordoned = cordon_brokers(&layout, goal->leaving);
+    cordoned = cordon_brokers(&layout, goal.leaving);
     if (has_work)
         is_done = execute_plan(&layout, request->throttle_bytes);
     else /* an earlier run may have ended before it removed its throttle */
         is_done = moves_throttle_remove(&layout, THROTTLE_LISTED);
-    if (is_done && goal->leaving.count > 0)
-        is_done = drain_new_partitions(&layout, request, goal);
+    if (is_done && goal.leaving.count > 0)
+        is_done = drain_new_partitions(&layout, request, &goal);
     if (stop_signal != 0 && !is_done)
         (void)uncordon_brokers(&layout, cordoned, true);
     return end_move_command(&layout, is_done);

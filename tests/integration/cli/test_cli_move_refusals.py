@@ -94,6 +94,38 @@ class DrainedCluster(Cluster):
         return response
 
 
+class EmptiedCluster(Cluster):
+    """Broker 2 is cordoned. The controller learns of the cordon's end only after it has refused one more move."""
+
+    def __init__(self, *settings: str) -> None:
+        super().__init__(1, 1, [10 ** 9])
+        self.dynamic, self.is_controller_behind = set(settings), True
+
+    def log_dirs(self, node_id: int) -> list[dict]:
+        return [{"logDir": "/0", "usableBytes": 10 ** 9, "isCordoned": node_id == 2 and bool(self.dynamic)}]
+
+    def describe(self, node_id: int, resource: dict) -> dict:
+        result = super().describe(node_id, resource)
+        result["configs"] += [{"name": key, "value": "*", "configSource": 2} for key in self.dynamic if resource["resourceName"] == "2"]
+        return result
+
+    def respond(self, node_id: int, name: str, request: dict) -> dict:
+        if name == "IncrementalAlterConfigs":
+            self.dynamic -= {config["name"] for config in request["resources"][0]["configs"]}
+        if name == "Metadata":
+            response = super().respond(node_id, name, request)
+            for topic in response["topics"]:
+                topic["partitions"][0]["leaderId"] = self.replicas[0]
+            return response
+        if name != "AlterPartitionReassignments":
+            return super().respond(node_id, name, request)
+        outcome = {"errorCode": 39, "errorMessage": "all its log directories are cordoned"} if self.dynamic or self.is_controller_behind else {}
+        self.is_controller_behind = False
+        if not outcome:
+            self.replicas = request["topics"][0]["partitions"][0]["replicas"]
+        return {"responses": [{"name": "t", "partitions": [{"partitionIndex": 0, **outcome}]}]}
+
+
 class Connection(socketserver.StreamRequestHandler):
     def handle(self) -> None:
         while prefix := self.rfile.read(4):
@@ -200,6 +232,7 @@ def settings_that_cannot_be_read() -> None:
     assert_refused(failing({(1, BROKER): 31}, {}), "would open t")  # only a broker with an authorizer refuses
     assert_refused(failing({(1, BROKER): 31, (2, BROKER): 31}, {"retention.ms": "1"}), "would delete")
     assert_refused(failing({(2, BROKER): -1}), "broker 2 does not describe its settings")
+    assert_refused(failing({(2, TOPIC): -1}), "broker 2 does not describe its settings")
     assert_refused(failing({(2, TOPIC): 3}), "broker 2 does not know the topic t")
 
 
@@ -239,6 +272,19 @@ def a_user_who_may_not_cordon_can_still_drain() -> None:
     assert result.returncode == 0 and "may still get new partitions" in result.stderr and cluster.holders == [2, 2], result
 
 
+def a_move_that_names_a_drained_broker_ends_the_drain() -> None:
+    for flag in "--to", "--replicas":
+        cluster = EmptiedCluster("cordoned.log.dirs", "penstock.drained")
+        plan = penstock(cluster, "partitions", "move", "t", flag, "2")
+        assert plan.returncode == 0 and "cordoned.log.dirs of broker 2" in plan.stdout and cluster.dynamic, plan
+        result = penstock(cluster, "partitions", "move", "t", flag, "2", "--execute")
+        assert result.returncode == 0 and cluster.replicas == [2] and not cluster.dynamic, result
+    cluster = EmptiedCluster("cordoned.log.dirs", "penstock.drained")
+    assert penstock(cluster, "partitions", "move", "t", "--to", "1,2", "--execute").returncode == 0 and cluster.dynamic  # needs no move
+    cluster = EmptiedCluster("cordoned.log.dirs")  # the operator's own
+    assert penstock(cluster, "partitions", "move", "t", "--to", "2", "--execute").returncode == 1 and cluster.dynamic
+
+
 servers = [socketserver.ThreadingTCPServer(("127.0.0.1", 0), Connection) for _ in range(2)]
 for number, started in enumerate(servers, 1):
     started.node_id, started.daemon_threads = number, True
@@ -246,4 +292,4 @@ for number, started in enumerate(servers, 1):
 run(a_broker_without_room_receives_nothing, a_throttle_that_cannot_list_the_replicas_moves_nothing, a_broker_that_would_delete_receives_nothing,
     a_difference_that_deletes_nothing_stops_no_move, a_broker_that_would_expose_receives_nothing, settings_that_cannot_be_read,
     every_command_that_moves_replicas_compares, the_status_names_the_broker_that_differs, a_drain_cordons_first_and_moves_what_came_meanwhile,
-    a_user_who_may_not_cordon_can_still_drain)
+    a_user_who_may_not_cordon_can_still_drain, a_move_that_names_a_drained_broker_ends_the_drain)

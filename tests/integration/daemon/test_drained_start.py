@@ -1,0 +1,26 @@
+"""A broker that starts with the id of a drained one takes partitions. tests/cluster/test_drain.py has real drains."""
+import os
+import subprocess
+
+from tests.harness.penstock import BUILD, Broker, run
+
+
+def penstock(*words: str) -> subprocess.CompletedProcess:
+    return subprocess.run([os.path.join(BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % broker.port], text=True, capture_output=True, timeout=120)
+
+
+def a_start_removes_the_cordon_of_a_drain() -> None:
+    result = penstock("configs", "set", "-n", "1", "cordoned.log.dirs=*", "penstock.drained=true")
+    assert result.returncode == 0, result
+    assert "cordoned" in penstock("topics", "create", "t").stderr
+    broker.stop()
+    broker.start()
+    result = penstock("topics", "create", "t")
+    assert result.returncode == 0 and "penstock.drained" not in penstock("configs", "describe", "-n", "1").stdout, result
+
+
+broker = Broker("drained", []).start()
+try:
+    run(a_start_removes_the_cordon_of_a_drain)
+finally:
+    broker.kill()
