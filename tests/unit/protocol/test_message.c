@@ -50,6 +50,17 @@ static const struct message_schema *find_schema(const char *type, const char *me
     return NULL;
 }
 
+/* The vectors are from Kafka 4.3.1. Kafka 4.4 has given this field's name to a new field. */
+static void rename_recovery_lag(json_t *fields)
+{
+    json_t *lag = json_object_get(fields, "acceptableRecoveryLag");
+
+    if (lag != NULL) {
+        assert_int_equal(json_object_set(fields, "acceptableRecoveryLagLegacy", lag), 0);
+        json_object_del(fields, "acceptableRecoveryLag");
+    }
+}
+
 static void with_vector(char *line, size_t length, void (*fn)(const struct vector *v))
 {
     json_t *json = json_loadb(line, length, JSON_DECODE_ANY, NULL);
@@ -62,6 +73,7 @@ static void with_vector(char *line, size_t length, void (*fn)(const struct vecto
         fail_msg("no schema for %s %s", type, message);
     v.version = (int16_t)json_integer_value(json_object_get(json, "version"));
     v.fields = json_object_get(json, "fields");
+    rename_recovery_lag(v.fields);
     v.bytes = hex_decode(hex, strlen(hex), &v.length);
     fn(&v);
     free(v.bytes);
