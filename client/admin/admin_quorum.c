@@ -1,10 +1,11 @@
-/* Describes and changes the members of a cluster: the voters of the KRaft quorum, and registered brokers. */
+/* Describes and changes the members of a cluster: the voters of the KRaft quorum, and registered nodes. */
 #include "client/admin/controller_call.h"
 #include "client/core/result.h"
 #include "msg/add_raft_voter.h"
 #include "msg/describe_quorum.h"
 #include "msg/remove_raft_voter.h"
 #include "msg/unregister_broker.h"
+#include "msg/unregister_controller.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -229,6 +230,39 @@ pst_err_t pst_unregister_broker(struct pst_client *client, int32_t id, int64_t t
     message_init(&unregister_broker_request_schema, &request);
     request.broker_id = id;
     code = controller_call_send(client, &call, unregister_not_controller, &reply, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    response = reply.message;
+    if (response->error_code != 0)
+        code = error_set_message(error, response->error_code, response->error_message);
+    reply_free(&reply);
+    return code;
+}
+
+static bool unregister_controller_not_active(const void *response)
+{
+    return ((const struct unregister_controller_response *)response)->error_code == KAFKA_NOT_CONTROLLER;
+}
+
+pst_err_t pst_unregister_controller(struct pst_client *client, int32_t id, int64_t timeout_ms,
+                                    struct pst_error *error)
+{
+    const struct unregister_controller_response *response;
+    struct unregister_controller_request request;
+    struct client_call call = {.target = CALL_ANY,
+                               .api_key = API_UNREGISTER_CONTROLLER,
+                               .request_schema = &unregister_controller_request_schema,
+                               .request = &request,
+                               .response_schema = &unregister_controller_response_schema};
+    struct reply reply;
+    pst_err_t code;
+
+    if (client == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "client must be given");
+    call.deadline_us = call_deadline_us(client, timeout_ms);
+    message_init(&unregister_controller_request_schema, &request);
+    request.controller_id = id;
+    code = controller_call_send(client, &call, unregister_controller_not_active, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
     response = reply.message;

@@ -131,6 +131,8 @@ def external_voters_are_added_and_removed() -> None:
         penstock(port, "cluster", "remove-voter", "3001", "--execute")
         eventually(lambda: voters(port) == {3002: second}, SECONDS)
         cluster.controllers[0].kill()
+        assert "removed controller 3001" in eventually(lambda: penstock(port, "cluster", "remove", "3001", "--execute"), SECONDS)
+        assert "BROKER_ID_NOT_REGISTERED" in penstock(port, "cluster", "remove", "3001", "--execute", status=1)
         penstock(port, "topics", "create", "orders")
 
 

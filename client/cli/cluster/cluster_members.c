@@ -341,13 +341,30 @@ static bool is_broker_removable(struct cli *cli, int32_t id)
     return is_removable;
 }
 
+/* A node may be registered as a broker, as a controller, or as both.  A controller's registration would block
+ * later upgrades of the features, but only controllers of Kafka 4.4 and later can remove it. */
+static int unregister_node(const struct cli *cli, int32_t id, bool was_voter)
+{
+    struct pst_error broker_error, error;
+    pst_err_t broker_code = pst_unregister_broker(cli->client, id, CLI_TIMEOUT_MS, &broker_error), code;
+
+    if (broker_code != KAFKA_BROKER_ID_NOT_REGISTERED &&
+        report_member_change(cli, broker_code, &broker_error, "broker", "removed") != CLI_OK)
+        return CLI_FAILED;
+    code = pst_unregister_controller(cli->client, id, CLI_TIMEOUT_MS, &error);
+    if (code != KAFKA_CONTROLLER_ID_NOT_REGISTERED && code != KAFKA_UNSUPPORTED_VERSION &&
+        code != PST_ERR_UNSUPPORTED)
+        return report_member_change(cli, code, &error, "controller", "removed");
+    if (broker_code == 0 || was_voter)
+        return CLI_OK;
+    return report_member_change(cli, broker_code, &broker_error, "broker", "removed");
+}
+
 static int remove_voter_and_broker(const struct cli *cli, const struct pst_quorum *quorum, int32_t id,
                                    bool execute)
 {
     size_t at = find_voter(quorum, id);
     bool is_voter = at < quorum->voter_count;
-    struct pst_error error;
-    pst_err_t code;
 
     if (is_voter && !preview_voter_change(cli, quorum, id, -1, is_node_fetching(quorum, &quorum->voters[at])))
         return CLI_FAILED;
@@ -364,10 +381,7 @@ static int remove_voter_and_broker(const struct cli *cli, const struct pst_quoru
         return CLI_OK;
     if (is_voter && remove_voter_at(cli, quorum, at) != CLI_OK)
         return CLI_FAILED;
-    code = pst_unregister_broker(cli->client, id, CLI_TIMEOUT_MS, &error);
-    if (is_voter && code == KAFKA_BROKER_ID_NOT_REGISTERED) /* the node was only a controller */
-        return CLI_OK;
-    return report_member_change(cli, code, &error, "broker", "removed");
+    return unregister_node(cli, id, is_voter);
 }
 
 int cluster_remove_node(struct cli *cli, bool execute)

@@ -159,6 +159,10 @@ PST_PUBLIC pst_err_t pst_remove_voter(struct pst_client *client, int32_t id,
 /* Removes a broker's registration.  Does not move its replicas. */
 PST_PUBLIC pst_err_t pst_unregister_broker(struct pst_client *client, int32_t id, int64_t timeout_ms,
                                            struct pst_error *error);
+/* Removes a controller's registration.  Until then, no feature can be raised above the levels that the
+ * controller supported.  Needs controllers of Kafka 4.4, and the metadata.version of that release. */
+PST_PUBLIC pst_err_t pst_unregister_controller(struct pst_client *client, int32_t id, int64_t timeout_ms,
+                                               struct pst_error *error);
 
 struct pst_feature {
     const char *name;  /* such as "metadata.version" */
