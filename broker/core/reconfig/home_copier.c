@@ -170,8 +170,9 @@ static void take_home_step(struct home_copier *copier, enum home_step step, cons
     struct str owner = keep_for_step(arena, work->owner, &has_memory);
     struct str note =
         keep_for_step(arena, extra_note_key(work->entry.key, EXTRA_NOTE_COPIED, room), &has_memory);
-    struct str value =
-        keep_for_step(arena, step == HOME_WRITE_HOME ? work->places.extra : work->places.home, &has_memory);
+    struct str value = step == HOME_DROP_EXTRA
+                           ? str_null()
+                           : keep_for_step(arena, config_places_due_home(&work->places), &has_memory);
 
     if (!has_memory) {
         copier->op.error = KAFKA_UNKNOWN_SERVER_ERROR;
@@ -181,11 +182,9 @@ static void take_home_step(struct home_copier *copier, enum home_step step, cons
         writes[0] = (struct metadata_config){str_of(row->name), value};
         metadata_store_configs(copier->metadata, row->resource, owner, writes, 1, arena, &copier->op);
     } else {
-        if (step == HOME_WRITE_EXTRA && !extra_config_is_valid(work->entry.which, value))
-            value = str_null(); /* the value is then only in its home */
         writes[0] = (struct metadata_config){note, value};
         writes[1] = (struct metadata_config){str_of_bytes(note.at, work->entry.key.length), value};
-        metadata_store_extra_configs(copier->metadata, writes, step == HOME_WRITE_EXTRA ? 2 : 1, arena,
+        metadata_store_extra_configs(copier->metadata, writes, step == HOME_DROP_EXTRA ? 2 : 1, arena,
                                      &copier->op);
     }
 }

@@ -1,4 +1,4 @@
-/* Keeps the settings of dead letters equal in their two places (metadata/configs/config_home.h).
+/* Copies the settings of dead letters to where Kafka reads them (metadata/configs/config_home.h).
  *
  * In a cluster only the unfenced Penstock broker with the lowest id does that, as the brokers' own user: a
  * second writer with an older image could bring an old value back. It takes one step at a time, each from the

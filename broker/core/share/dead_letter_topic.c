@@ -6,10 +6,10 @@
 #include "protocol/ops/queue/names.h"
 
 bool dead_letter_topic_name_is_allowed(const struct broker_options *options, struct str group,
-                                       struct str name)
+                                       struct str name, bool is_set_through_penstock)
 {
     return option_is_prefix_of(&options->errors_deadletterqueue_topic_name_prefix, name) ||
-           queue_topic_is_named(group, QUEUE_DEAD, name);
+           (is_set_through_penstock && queue_topic_is_named(group, QUEUE_DEAD, name));
 }
 
 bool dead_letter_topic_is_creatable(const struct broker_options *options, struct str name)

@@ -277,7 +277,7 @@ const char *advice_on_dead_letter_error(enum kafka_error error)
         return "the dead letter topic does not exist: create it, or change errors.deadletterqueue.topic.name";
     case KAFKA_POLICY_VIOLATION:
         return "errors.deadletterqueue.topic.name must be a valid topic name that begins with "
-               "errors.deadletterqueue.topic.name.prefix";
+               "errors.deadletterqueue.topic.name.prefix, unless GROUP.dead was set through Penstock";
     case KAFKA_INVALID_CONFIG:
         return "the topic does not accept dead letters: set errors.deadletterqueue.group.enable=true on it";
     case KAFKA_INVALID_TOPIC_EXCEPTION:
@@ -295,7 +295,8 @@ const char *advice_on_dead_letter_error(enum kafka_error error)
     case KAFKA_RECORD_LIST_TOO_LARGE:
         return "raise max.message.bytes of the dead letter topic";
     case KAFKA_INVALID_RECORD:
-        return "the dead letter topic rejects the record: it must not be compacted";
+        return "the dead letter topic rejects the record: it must not be compacted, and its "
+               "max.decompressed.message.bytes must allow the record";
     case KAFKA_OFFSET_NOT_AVAILABLE:
         return "the record cannot be read at the moment: check the broker's disks, memory and object store";
     case ERROR_BEYOND_MEMORY:
@@ -415,6 +416,8 @@ static enum kafka_error find_dead_letter_topic(struct share_partition *share, st
 {
     const struct metadata_image *image = shares_image(shares_of(share));
     struct str name = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
+    struct config_places places =
+        extra_config_places(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
     const struct metadata_topic *target = metadata_topic_find(image, name);
     enum link_state link = dead_letter_link_state(image, shares_of(share)->settings.authorizer,
                                                   share->group->id, str_of(share->topic));
@@ -424,7 +427,8 @@ static enum kafka_error find_dead_letter_topic(struct share_partition *share, st
         return KAFKA_STALE_CONTROLLER_EPOCH;
     if (link != LINK_ALLOWED)
         return link == LINK_TOPIC_REPLACED ? KAFKA_INCONSISTENT_TOPIC_ID : KAFKA_GROUP_AUTHORIZATION_FAILED;
-    if (!dead_letter_topic_name_is_allowed(shares_of(share)->settings.options, share->group->id, name))
+    if (!dead_letter_topic_name_is_allowed(shares_of(share)->settings.options, share->group->id, name,
+                                           str_equal(name, places.extra)))
         return KAFKA_POLICY_VIOLATION;
     if (target == NULL)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;

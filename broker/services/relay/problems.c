@@ -31,7 +31,7 @@ const char *relay_target_problem(enum kafka_error error)
         return "a record is too large for the target; raise its max.message.bytes and segment.bytes";
     case KAFKA_INVALID_RECORD:
         return "the target is compacted and a record has no key; change its cleanup.policy, or cancel the "
-               "record";
+               "record. If the target has max.decompressed.message.bytes, raise that";
     case KAFKA_INVALID_TIMESTAMP:
         return "the target refuses this broker's time; set the clocks right";
     case KAFKA_KAFKA_STORAGE_ERROR:

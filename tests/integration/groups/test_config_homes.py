@@ -65,6 +65,13 @@ def await_settled(broker: Broker, group: str, expected: dict[str, str]) -> None:
     assert own_settings(broker.client(), GROUP, group) == expected
 
 
+def await_only_home(broker: Broker, group: str, expected: dict[str, str]) -> None:
+    """Waits until the copier has removed the group's extra settings, which a Kafka node has outdated."""
+    keys = {extra(group, name) + suffix for name in (NAME, COPY) for suffix in ("", ".copied")}
+    wait_for(lambda: not keys & stored(broker, BROKER, "").keys(), "the extra settings to go")
+    assert own_settings(broker.client(), GROUP, group) == stored(broker, GROUP, group) == expected
+
+
 def with_dead_letters(name: str, level: int) -> Broker:
     broker = Broker(name, SETTINGS).start()
     set_level(broker, level)
@@ -124,18 +131,48 @@ def the_later_change_wins_whoever_has_made_it() -> None:
     broker = with_dead_letters("turns", 2)
     await_settled(broker, "g", {NAME: "dlq.a", COPY: "true"})
     store_while_stopped(broker, (GROUP, "g", NAME, "dlq.b"), (GROUP, "g", COPY, None))  # Kafka
+    await_only_home(broker, "g", {NAME: "dlq.b"})
+    assert alter(broker.client(), GROUP, "g", {NAME: "dlq.b"})[0] == 0
     await_settled(broker, "g", {NAME: "dlq.b"})
     store_while_stopped(broker, (BROKER, "", extra("g", NAME), "dlq.a"))  # an earlier release
     await_settled(broker, "g", {NAME: "dlq.a"})
     store_while_stopped(broker, (BROKER, "", extra("g", NAME), None))
     await_settled(broker, "g", {})
     store_while_stopped(broker, (BROKER, "", extra("g", NAME), "dlq.a"), (GROUP, "g", NAME, "dlq.b"))  # in an unknown order
+    await_only_home(broker, "g", {NAME: "dlq.b"})
+    assert alter(broker.client(), GROUP, "g", {NAME: "dlq.b"})[0] == 0
     await_settled(broker, "g", {NAME: "dlq.b"})
     set_level(broker, 1)
     store_while_stopped(broker, (GROUP, "g", NAME, None))  # a controller that does not know the name
     wait_for(lambda: extra("g", NAME) + ".copied" not in stored(broker, BROKER, ""), "the note to go")
     set_level(broker, 2)
     await_settled(broker, "g", {NAME: "dlq.b"})
+    broker.stop()
+
+
+def a_name_that_kafka_has_stored_needs_the_prefix() -> None:
+    """No Kafka node checks that the user may write to the topic, so GROUP.dead must be set through Penstock."""
+    broker = with_dead_letters("unchecked", 2)
+    for topic, settings in (("jobs", {}), ("g.dead", {ENABLE: "true"})):
+        create(broker.client(), topic, settings)
+    await_settled(broker, "g", {NAME: "dlq.a", COPY: "true"})
+    store_while_stopped(broker, (GROUP, "g", NAME, "g.dead"), (GROUP, "g", "share.auto.offset.reset", "earliest"))
+    broker.cli("produce", "-t", "jobs", stdin="bad\n")
+    broker.cli("consume", "--share", "g", "jobs", "--ack", "reject", "-c", "1")
+    broker.logged_lines("unless GROUP.dead was set through Penstock")
+    assert alter(broker.client(), GROUP, "g", {NAME: "g.dead"})[0] == 0
+    assert broker.cli("consume", "g.dead", "-o", "beginning", "-c", "1") == "bad\n"
+    broker.stop()
+
+
+def a_group_that_expires_loses_both_places() -> None:
+    broker = with_dead_letters("expired", 2)
+    await_settled(broker, "g", {NAME: "dlq.a", COPY: "true"})
+    broker.stop()
+    broker = Broker("expired", [*SETTINGS, "offsets.retention.check.interval.ms=50"], faults=True).start()
+    wait_for(lambda: {extra("g", name) + ".unused.since" for name in (NAME, COPY)} <= stored(broker, BROKER, "").keys(), "the notes")
+    broker.shift_clock(8 * 86400000)
+    await_settled(broker, "g", {})
     broker.stop()
 
 
@@ -181,5 +218,5 @@ def the_prefix_and_the_limit_of_records_change_at_run_time() -> None:
 
 
 run(dead_letters_that_kafka_has_set_up_work, only_level_2_writes_the_names_that_earlier_releases_refuse, a_change_reaches_both_places,
-    the_later_change_wins_whoever_has_made_it, a_stored_setting_is_named_shown_and_deleted_and_blocks_nothing,
-    the_prefix_and_the_limit_of_records_change_at_run_time)
+    the_later_change_wins_whoever_has_made_it, a_name_that_kafka_has_stored_needs_the_prefix, a_group_that_expires_loses_both_places,
+    a_stored_setting_is_named_shown_and_deleted_and_blocks_nothing, the_prefix_and_the_limit_of_records_change_at_run_time)

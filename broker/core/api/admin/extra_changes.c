@@ -121,8 +121,10 @@ static struct str stored_with_resource(const struct extra_changes *changes,
                                str_of(extra_config_rows[which]->name));
 }
 
-/* Only the copier changes a home, so AlterConfigs must repeat it. Another program may also have stored one of
- * Penstock's own names with the resource, and a deletion must reach that. Returns how many it has added. */
+/* AlterConfigs erases what it does not name, so it must repeat the homes. It may arrive after the copier's
+ * write, and an outdated value would then pass for a Kafka node's change. Another program may also have
+ * stored one of Penstock's own names with the resource, and a deletion must reach that. Returns how many it
+ * has added. */
 static int32_t add_changes_of_homes(const struct extra_changes *changes,
                                     const struct metadata_altered_resource *resource,
                                     struct metadata_config_change *to)
@@ -131,11 +133,13 @@ static int32_t add_changes_of_homes(const struct extra_changes *changes,
 
     for (int i = 0; i < EXTRA_CONFIG_COUNT && resource->replace; i++) {
         const struct config_row *row = extra_config_rows[i];
-        struct str home = row->is_in_kafka && row->resource == resource->type
-                              ? stored_with_resource(changes, resource, (enum extra_config)i)
-                              : str_null();
+        struct config_places places = {0};
+        struct str home;
 
-        if (!str_is_null(home))
+        if (row->is_in_kafka && row->resource == resource->type)
+            places = extra_config_places(changes->image, (enum extra_config)i, resource->name);
+        home = config_places_due_home(&places);
+        if (!str_is_null(home) && extra_config_is_valid((enum extra_config)i, home))
             to[count++] = (struct metadata_config_change){str_of(row->name), home, METADATA_CONFIG_SET};
     }
     for (int32_t i = 0; i < resource->change_count; i++) {
@@ -443,7 +447,7 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
         return true;
     if (!authorize_linked(changes, change, EXTRA_GROUP_DEAD_LETTERS_TOPIC, ACL_WRITE, topic))
         return false;
-    if (!dead_letter_topic_name_is_allowed(changes->call->env->options, change->resource->name, topic))
+    if (!dead_letter_topic_name_is_allowed(changes->call->env->options, change->resource->name, topic, true))
         return refuse_extras(
             change->resource, KAFKA_INVALID_CONFIG,
             arena_printf(

@@ -18,6 +18,11 @@ struct str config_places_value(const struct config_places *places)
     return is_change_pending(places) || !can_use_home(places) ? places->extra : places->home;
 }
 
+struct str config_places_due_home(const struct config_places *places)
+{
+    return can_use_home(places) ? config_places_value(places) : str_null();
+}
+
 struct str config_places_change_note(const struct config_places *places)
 {
     return can_use_home(places) ? STR_LITERAL(HOME_NOT_COPIED) : str_null();
@@ -29,5 +34,5 @@ enum home_step config_places_next_step(const struct config_places *places)
         return str_equal(places->copied, places->home) ? HOME_SETTLED : HOME_WRITE_NOTE;
     if (is_change_pending(places))
         return HOME_WRITE_HOME;
-    return str_is_null(places->extra) ? HOME_SETTLED : HOME_WRITE_EXTRA;
+    return str_is_null(places->extra) ? HOME_SETTLED : HOME_DROP_EXTRA;
 }
