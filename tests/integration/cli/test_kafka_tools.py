@@ -61,7 +61,7 @@ def configs():
 def api_versions():
     text = tool("broker-api-versions")
     assert text.startswith("127.0.0.1:%d (id: 1 rack: null isFenced: false) -> (\n\tProduce(0): " % broker.port) and text.endswith("\n)\n"), text
-    assert "\tApiVersions(18): 0 to 4 [usable: 4],\n" in text
+    assert "\tApiVersions(18): 0 to 5 [usable: 5],\n" in text
 
 
 def records():

@@ -14,7 +14,7 @@ client = broker.client()
 
 def api_versions_lists_what_is_served():
     served = client.api_versions()
-    assert served[0] == (0, 13) and served[1] == (4, 18) and served[18] == (0, 4), served
+    assert served[0] == (0, 13) and served[1] == (4, 18) and served[18] == (0, 5), served
     for key in (2, 3, 10, 19, 20, 21, 22, 23, 32, 33, 35, 37, 44, 60, 61, 75):
         assert key in served, key
 
@@ -22,7 +22,7 @@ def api_versions_lists_what_is_served():
 def an_unknown_api_versions_version_gets_a_version_0_response():
     other = broker.client()
     response = decode_response("ApiVersions", 0, other.call(18, 99, b"anything at all"))
-    assert response == {"errorCode": 35, "apiKeys": [{"apiKey": 18, "minVersion": 0, "maxVersion": 4}]}
+    assert response == {"errorCode": 35, "apiKeys": [{"apiKey": 18, "minVersion": 0, "maxVersion": 5}]}
     other.close()
 
 
