@@ -11,6 +11,7 @@ from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.transactions import ABORTABLE, INVALID_EPOCH, INVALID_STATE, Producer, fetch, patient, read_committed
 
 PRODUCERS, PARTITIONS = 4, 2
+UNKNOWN_TOPIC_ID = 100
 broker = Broker().start()
 client = GroupClient(broker.port)
 assert client.create_topic("t", PARTITIONS)[0] == 0
@@ -31,6 +32,32 @@ def readers_see_whole_transactions():
         assert producer.send(topic, [b"c"])[0] == 0 and producer.end(False) == 0
         assert producer.send(topic, [b"d"])[0] == 0 and producer.end() == 0
         assert read_committed(client, topic) == [b"a", b"b", b"plain", b"d"]
+
+
+def an_offset_for_a_deleted_topic_does_not_reach_its_successor():
+    def create():
+        return ask(client, "CreateTopics", 7, {"topics": [{"name": "again", "numPartitions": 1, "replicationFactor": 1}]})["topics"][0]["topicId"]
+
+    def commit(topic_id):
+        request = {**producer.who(), "groupId": "again", "topics": [
+            {"topicId": topic_id, "partitions": [{"partitionIndex": 0, "committedOffset": 7}]}]}
+        return patient(lambda: (ask(client, "TxnOffsetCommit", 6, request)["topics"][0]["partitions"][0]["errorCode"],), "the commit")[0]
+
+    def committed(topic_id):
+        request = {"requireStable": True, "groups": [{"groupId": "again", "topics": [{"topicId": topic_id, "partitionIndexes": [0]}]}]}
+
+        def stable():
+            return [part for topic in ask(client, "OffsetFetch", 10, request)["groups"][0]["topics"] for part in topic["partitions"]
+                    if part["errorCode"] == 0]
+        return wait_for(stable, "a stable offset")[0]["committedOffset"]
+
+    producer, old = Producer(client, "again"), create()
+    assert commit(old) == 0
+    assert ask(client, "DeleteTopics", 5, {"topicNames": ["again"], "timeoutMs": 60000})["responses"][0]["errorCode"] == 0
+    new = create()
+    assert commit(old) == UNKNOWN_TOPIC_ID
+    assert producer.end() == 0 and committed(new) == -1
+    assert commit(new) == 0 and producer.end() == 0 and committed(new) == 7
 
 
 def a_waiting_reader_is_woken_by_the_commit():
@@ -185,6 +212,7 @@ def replacement(worker):
 
 
 run(readers_see_whole_transactions, a_waiting_reader_is_woken_by_the_commit, an_abandoned_transaction_is_aborted,
+    an_offset_for_a_deleted_topic_does_not_reach_its_successor,
     records_come_only_with_their_transaction, partition_leaders_verify_and_add_for_their_clients,
     transactions_go_on_when_their_version_is_lowered, transactions_stay_atomic_across_kills)
 broker.stop()
