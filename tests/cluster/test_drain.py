@@ -148,16 +148,10 @@ def kafkas_brokers_are_compared_and_cordoned_too() -> None:
     eventually(can_place_two_replicas, SECONDS)
 
 
-def an_upgrade_to_the_controllers_highest_levels_prints_no_refusal() -> None:
-    penstock("cluster", "upgrade", "--execute")
-    eventually(lambda: "->" not in penstock("cluster", "upgrade"), SECONDS)
-    assert "refuse" not in penstock("cluster", "upgrade", "--execute")
-
-
 with Cluster() as cluster:
     cluster.add(1, ["log.retention.hours=2160", "replica.fetch.max.bytes=65536", *AUTHORIZER]).start()
     base_settings = list(cluster.add(2).settings)
     run(a_broker_with_other_settings_gets_nothing, a_default_that_the_broker_has_taken_over_counts, a_drained_broker_gets_no_new_partitions,
         the_drain_can_be_undone, a_move_onto_the_drained_broker_ends_the_drain, drain_restart_and_rebalance_uses_the_broker_again,
         a_cancelled_drain_leaves_no_cordon, a_later_broker_with_the_same_id_is_not_cordoned, the_operators_cordon_survives_a_drain_and_a_restart,
-        kafkas_brokers_are_compared_and_cordoned_too, an_upgrade_to_the_controllers_highest_levels_prints_no_refusal)
+        kafkas_brokers_are_compared_and_cordoned_too)

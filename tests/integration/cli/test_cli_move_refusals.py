@@ -1,4 +1,4 @@
-"""Plans that penstock partitions refuses. A mock of two brokers reports a nearly full disk, thousands of partitions and differing settings."""
+"""Plans and upgrades that are refused. A mock of two brokers reports a nearly full disk, thousands of partitions and differing settings."""
 import os
 import socketserver
 import struct
@@ -9,7 +9,7 @@ from tests.harness.messages import MESSAGES, decode, encode
 from tests.harness.penstock import BUILD, run
 
 VERSIONS = {"ApiVersions": 3, "Metadata": 9, "DescribeCluster": 0, "DescribeLogDirs": 5, "DescribeConfigs": 4, "ListPartitionReassignments": 0,
-            "IncrementalAlterConfigs": 1, "AlterPartitionReassignments": 0, "DescribeAcls": 2}  # all have flexible headers
+            "IncrementalAlterConfigs": 1, "AlterPartitionReassignments": 0, "DescribeAcls": 2, "UpdateFeatures": 1}  # all have flexible headers
 NAMES = {int(MESSAGES[name + "Request"].key): name for name in VERSIONS}
 LISTS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
 CLEANUP = {"cleanup.policy": "delete", "retention.ms": "1000", "retention.bytes": "-1", "min.compaction.lag.ms": "10", "delete.retention.ms": "10"}
@@ -124,6 +124,23 @@ class EmptiedCluster(Cluster):
         if not outcome:
             self.replicas = request["topics"][0]["partitions"][0]["replicas"]
         return {"responses": [{"name": "t", "partitions": [{"partitionIndex": 0, **outcome}]}]}
+
+
+class HeldBackCluster(Cluster):
+    """The brokers support a higher metadata.version than this node of the cluster does."""
+
+    def __init__(self, node: str) -> None:
+        super().__init__(1, 1, [10 ** 9])
+        self.refusal = {"errorCode": 95, "errorMessage": "Invalid update version 31 for feature metadata.version. %s only supports versions 7-30" % node}
+
+    def respond(self, node_id: int, name: str, request: dict) -> dict:
+        if name == "UpdateFeatures":
+            return self.refusal
+        response = super().respond(node_id, name, request)
+        if name == "ApiVersions":
+            response |= {"supportedFeatures": [{"name": "metadata.version", "minVersion": 7, "maxVersion": 31}], "finalizedFeaturesEpoch": 1,
+                         "finalizedFeatures": [{"name": "metadata.version", "minVersionLevel": 30, "maxVersionLevel": 30}]}
+        return response
 
 
 class Connection(socketserver.StreamRequestHandler):
@@ -285,6 +302,12 @@ def a_move_that_names_a_drained_broker_ends_the_drain() -> None:
     assert penstock(cluster, "partitions", "move", "t", "--to", "2", "--execute").returncode == 1 and cluster.dynamic
 
 
+def an_upgrade_names_only_a_node_that_is_older_than_the_active_controller() -> None:
+    for node, is_named in ("Local controller 3001", False), ("Broker 2", True):
+        result = penstock(HeldBackCluster(node), "cluster", "upgrade", "--execute")
+        assert result.returncode == 0 and "30" in result.stdout and ("refuse" in result.stdout) == is_named, result
+
+
 servers = [socketserver.ThreadingTCPServer(("127.0.0.1", 0), Connection) for _ in range(2)]
 for number, started in enumerate(servers, 1):
     started.node_id, started.daemon_threads = number, True
@@ -292,4 +315,5 @@ for number, started in enumerate(servers, 1):
 run(a_broker_without_room_receives_nothing, a_throttle_that_cannot_list_the_replicas_moves_nothing, a_broker_that_would_delete_receives_nothing,
     a_difference_that_deletes_nothing_stops_no_move, a_broker_that_would_expose_receives_nothing, settings_that_cannot_be_read,
     every_command_that_moves_replicas_compares, the_status_names_the_broker_that_differs, a_drain_cordons_first_and_moves_what_came_meanwhile,
-    a_user_who_may_not_cordon_can_still_drain, a_move_that_names_a_drained_broker_ends_the_drain)
+    a_user_who_may_not_cordon_can_still_drain, a_move_that_names_a_drained_broker_ends_the_drain,
+    an_upgrade_names_only_a_node_that_is_older_than_the_active_controller)
