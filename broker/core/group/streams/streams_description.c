@@ -15,8 +15,7 @@ typedef struct streams_group_topology_description_update_request_topology_descri
 typedef struct streams_group_describe_response_topology_description shown_description;
 typedef struct streams_group_describe_response_topology_description_node shown_node;
 
-/* ---- StreamsGroupTopologyDescriptionUpdate; *message is set only for an error with a text of its own ----
- */
+/* ---- StreamsGroupTopologyDescriptionUpdate; *message is set only for an error with its own text ---- */
 
 /* Kafka's admin client fails on nodes of other types. */
 static bool has_valid_node_types(const sent_description *sent)
@@ -41,7 +40,6 @@ static enum kafka_error keep_description(struct shard *shard, const struct shard
                                          struct streams_group *streams, const char **message)
 {
     const update_request *body = request->body;
-    size_t old_bytes = streams->description.length;
     enum pst_status status;
     struct buf encoded;
 
@@ -50,10 +48,8 @@ static enum kafka_error keep_description(struct shard *shard, const struct shard
                             &body->topology_description, &encoded);
     if (status == PST_FULL)
         *message = "the description needs more than 1,000,000 bytes; the application runs without it";
-    else if (status != PST_OK ||
-             (encoded.length > old_bytes &&
-              !streams_memory_allows(&streams->charge, request->principal, STREAMS_NEW_GROUP,
-                                     (int64_t)(encoded.length - old_bytes))))
+    else if (status != PST_OK || !streams_memory_allows_optional(&streams->charge, request->principal,
+                                                                 streams->description.length, encoded.length))
         *message = "the coordinator has no memory for the description; the application runs without it";
     streams_group_set_text(shard, streams, &streams->description,
                            *message == NULL ? buf_view(&encoded) : str_null());

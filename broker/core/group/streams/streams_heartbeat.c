@@ -13,8 +13,8 @@
 #define STATUS_MISSING_CLIENT_TAGS  6
 #define STATUSES_MAX                5
 
-#define VERSION_OF_KAFKA_4_4        1 /* adds STATUS_MISSING_CLIENT_TAGS, and asks for the topology's description \
-                                       */
+/* This version adds STATUS_MISSING_CLIENT_TAGS, and asks for the topology's description. */
+#define VERSION_OF_KAFKA_4_4        1
 
 #define SHOWN_ID_BYTES_MAX          255
 
@@ -174,13 +174,12 @@ static void note_task_offsets(const struct checked_heartbeat *heartbeat)
 
     for (enum offsets_kind kind = 0; kind < OFFSETS_KINDS; kind++) {
         struct task_offsets sent = heartbeat->offsets[kind];
-        int64_t growth;
 
         if (sent.items == NULL)
             continue;
-        growth = (int64_t)task_offsets_bytes(&sent) - (int64_t)task_offsets_bytes(&member->offsets[kind]);
-        if (growth > 0 && !streams_memory_allows(&member->streams->charge, heartbeat->request->principal,
-                                                 STREAMS_NEW_GROUP, growth))
+        if (!streams_memory_allows_optional(&member->streams->charge, heartbeat->request->principal,
+                                            task_offsets_bytes(&member->offsets[kind]),
+                                            task_offsets_bytes(&sent)))
             sent.count = 0;
         streams_member_set_offsets(member, kind, &sent);
     }

@@ -85,3 +85,11 @@ bool streams_memory_allows(const struct streams_charge *charge, const struct pri
     pthread_mutex_unlock(&streams_memory_lock);
     return has_room && charge->bytes + bytes < EIGHTHS_PER_GROUP * eighth;
 }
+
+bool streams_memory_allows_optional(struct streams_charge *charge, const struct principal *user,
+                                    size_t old_bytes, size_t new_bytes)
+{
+    streams_charge_adopt(charge, user);
+    return new_bytes <= old_bytes ||
+           streams_memory_allows(charge, user, STREAMS_NEW_GROUP, (int64_t)(new_bytes - old_bytes));
+}

@@ -11,7 +11,7 @@
 struct streams_charge {
     /* private */
     int64_t bytes;
-    struct work_account *user; /* NULL: no member has sent a heartbeat since the group was loaded */
+    struct work_account *user; /* NULL: no member has sent a request since the group was loaded */
 };
 
 /* In the order in which they are refused as memory fills up. */
@@ -32,5 +32,9 @@ void streams_charge_end(struct streams_charge *charge);
  * would adopt it. */
 bool streams_memory_allows(const struct streams_charge *charge, const struct principal *user,
                            enum streams_growth growth, int64_t bytes);
+/* Returns true if data that the group can run without, such as a description, may grow from `old_bytes` to
+ * `new_bytes`. The user adopts the group first, or else the growth of many groups would count for nobody. */
+bool streams_memory_allows_optional(struct streams_charge *charge, const struct principal *user,
+                                    size_t old_bytes, size_t new_bytes);
 
 #endif

@@ -2,11 +2,13 @@
 #include "broker/core/group/assigned.h"
 #include "broker/core/group/core/offset_requests.h"
 #include "broker/core/group/group_snapshot.h"
+#include "broker/core/quota/state_reserve.h"
 #include "common/os/memory_budget.h"
 #include "protocol/access/principal.h"
 #include "tests/support/stream_threads.h"
 
 #include "msg/offset_commit.h"
+#include "msg/streams_group_topology_description_update.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -425,18 +427,19 @@ static void one_group_leaves_memory_for_another(void **state)
     memory_budget_set(MEMORY_BUDGET_BYTES_MAX);
 }
 
+static unsigned group_serial; /* in the id of the next group */
+
 /* Returns how many groups the user could start. */
 static unsigned start_groups_as(const char *name)
 {
     struct streams_group_heartbeat_request request;
     enum kafka_error error = KAFKA_NONE;
-    static unsigned serial;
     unsigned count = 0;
     char id[32];
 
     fixture.user = principal_new(str_of("User"), str_of(name), str_of(""));
     while (error == KAFKA_NONE) {
-        snprintf(id, sizeof id, "group-%u", serial++);
+        snprintf(id, sizeof id, "group-%u", group_serial++);
         count++;
         *a = (struct stream_thread){.fixture = &fixture, .id = "a"};
         request = *stream_request(a);
@@ -461,6 +464,43 @@ static void one_user_leaves_memory_for_another(void **state)
     for (char name[] = "A"; start_groups_as(name) > 0;)
         assert_true(++name[0] < 'z');
     assert_true(memory_state_used() < memory_state_limit() * 17 / 8);
+    memory_budget_set(MEMORY_BUDGET_BYTES_MAX);
+}
+
+static void send_large_description(unsigned serial)
+{
+    static char name[4000];
+    char id[32];
+    struct streams_group_topology_description_update_request_topology_description_subtopology part = {
+        .subtopology_id = {memset(name, 'n', sizeof name), sizeof name}};
+    struct streams_group_topology_description_update_request request = {
+        .member_id = STR_LITERAL("a"),
+        .topology_epoch = 1,
+        .topology_description = {.subtopologies = &part, .subtopologies_count = 1}};
+
+    snprintf(id, sizeof id, "group-%u", serial);
+    request.group_id = str_of(id);
+    fixture_call_free(fixture_run(&fixture, streams_update_description, &request, 0,
+                                  &streams_group_topology_description_update_response_schema));
+}
+
+/* After a load, no user pays for a group yet, and a description may come before the first heartbeat. */
+static void descriptions_count_for_their_user_after_a_load(void **state)
+{
+    unsigned first = group_serial, count;
+    int64_t used;
+
+    (void)state;
+    memory_budget_set(4 << 20);
+    count = start_groups_as("alice");
+    restart_with_topics(&fixture);
+    used = memory_state_used();
+    fixture.user = principal_new(str_of("User"), str_of("alice"), str_of(""));
+    for (unsigned i = 0; i < count; i++)
+        send_large_description(first + i);
+    principal_unref(fixture.user);
+    fixture.user = NULL;
+    assert_in_range(memory_state_used() - used, 1, small_user_bytes());
     memory_budget_set(MEMORY_BUDGET_BYTES_MAX);
 }
 
@@ -590,6 +630,7 @@ int main(void)
         TEST(a_full_group_takes_only_its_own_members_back),
         TEST(one_group_leaves_memory_for_another),
         TEST(one_user_leaves_memory_for_another),
+        TEST(descriptions_count_for_their_user_after_a_load),
         TEST(tasks_that_exceed_the_memory_are_not_assigned),
         TEST(tags_are_a_bounded_set),
         TEST(without_memory_nothing_starts_but_a_running_group_recovers),
