@@ -2,7 +2,8 @@
  * be unchanged after the shard's own records are loaded again.
  *
  * Input: the records. The word BEATS may follow, and then parts that are each a byte and a
- * StreamsGroupHeartbeat request. The byte says what happens before the request. */
+ * StreamsGroupHeartbeat or StreamsGroupTopologyDescriptionUpdate request. The byte says what happens before
+ * the request. */
 #include "broker/core/group/share/share.h"
 #include "broker/core/group/streams/streams.h"
 #include "broker/core/metadata/image/image.h"
@@ -13,6 +14,7 @@
 
 #include "msg/share_group_heartbeat.h"
 #include "msg/streams_group_describe.h"
+#include "msg/streams_group_topology_description_update.h"
 
 #include <stdlib.h>
 
@@ -35,7 +37,7 @@ static void join_as_share_member(struct group_fixture *fixture, const char *grou
 
 static void describe_streams_group(struct group_fixture *fixture, struct str group)
 {
-    fixture_call_free(fixture_run(fixture, streams_describe, &group, 0,
+    fixture_call_free(fixture_run(fixture, streams_describe_with_description, &group, 1,
                                   &streams_group_describe_response_described_group_schema));
 }
 
@@ -52,20 +54,31 @@ static void disturb(struct group_fixture *fixture, uint8_t event)
     group_fixture_wait(fixture, (event & 0x0f) * 4000);
 }
 
-static void send_streams_heartbeats(struct group_fixture *fixture, struct wire_reader reader)
+static void send_streams_request(struct group_fixture *fixture, struct str bytes, struct arena *arena)
+{
+    struct streams_group_heartbeat_request heartbeat;
+    struct streams_group_topology_description_update_request update;
+
+    if (message_decode_copy(&streams_group_heartbeat_request_schema, 1, bytes, arena, &heartbeat) == PST_OK) {
+        fixture_call_free(
+            fixture_run(fixture, streams_heartbeat, &heartbeat, 1, &streams_group_heartbeat_response_schema));
+        describe_streams_group(fixture, heartbeat.group_id);
+    } else if (message_decode_copy(&streams_group_topology_description_update_request_schema, 0, bytes, arena,
+                                   &update) == PST_OK) {
+        fixture_call_free(fixture_run(fixture, streams_update_description, &update, 0,
+                                      &streams_group_topology_description_update_response_schema));
+        describe_streams_group(fixture, update.group_id);
+    }
+}
+
+static void send_streams_requests(struct group_fixture *fixture, struct wire_reader reader)
 {
     struct arena *arena = arena_new(1 << 24);
-    struct streams_group_heartbeat_request request;
     struct str part;
 
     while (fuzz_next_part(&reader, &part) && part.length > 0) {
         disturb(fixture, (uint8_t)part.at[0]);
-        if (message_decode_copy(&streams_group_heartbeat_request_schema, 0,
-                                str_of_bytes(part.at + 1, part.length - 1), arena, &request) == PST_OK) {
-            fixture_call_free(fixture_run(fixture, streams_heartbeat, &request, 0,
-                                          &streams_group_heartbeat_response_schema));
-            describe_streams_group(fixture, request.group_id);
-        }
+        send_streams_request(fixture, str_of_bytes(part.at + 1, part.length - 1), arena);
         arena_clear(arena);
     }
     arena_free(arena);
@@ -119,8 +132,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     topic_set(&fixture, "foo", 2);
     if (replay_records(&fixture, &reader)) {
         if (beats != NULL)
-            send_streams_heartbeats(
-                &fixture, wire_reader_of(beats + strlen(BEATS), size - record_bytes - strlen(BEATS)));
+            send_streams_requests(&fixture,
+                                  wire_reader_of(beats + strlen(BEATS), size - record_bytes - strlen(BEATS)));
         while (count < GROUPS_MAX && hashmap_next(group_table(fixture.shard)->groups, &cursor, &id, &group))
             groups[count++] = str_dup(id);
         while (count > 0) {
