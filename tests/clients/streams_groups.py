@@ -47,8 +47,10 @@ def await_stable(counting, describe, threads):
     assert tasks(group, "standbyTasks") == (stateful if len({member["processId"] for member in group["members"]}) > 1 else []), group
 
 
-def as_alice(broker):
-    return [NEW_PROTOCOL, "bootstrap.servers=127.0.0.1:%d" % broker.port_of("USERS"), "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
+def as_alice(*brokers):
+    """A stream thread whose transaction has timed out makes a new producer, which needs a bootstrap server that runs."""
+    servers = ",".join("127.0.0.1:%d" % broker.port_of("USERS") for broker in brokers)
+    return [NEW_PROTOCOL, "bootstrap.servers=" + servers, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
             'sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";']
 
 
@@ -162,7 +164,7 @@ def count_in_cluster(suite, nodes):
         counting.send_and_wait("counts after node %d was killed" % node.node_id)
         node.start()
 
-    with Counting(suite, nodes.bootstrap(), "exactly_once_v2", as_alice(nodes.brokers[1])) as counting:
+    with Counting(suite, nodes.bootstrap(), "exactly_once_v2", as_alice(*nodes.brokers.values())) as counting:
         first, _ = counting.add_instance(), counting.add_instance("num.stream.threads=2", "group.instance.id=static")
         permit_internal_topics(counting, routes.to(1), describe)
         await_stable(counting, describe, 3)
