@@ -59,6 +59,7 @@ static enum kafka_error check_commit(const char *member, int32_t epoch, unsigned
 
 static void a_successor_gets_the_tasks_without_a_rebalance(void **state)
 {
+    const struct streams_member *loaded;
     unsigned active, standby;
     int32_t epoch;
 
@@ -87,6 +88,8 @@ static void a_successor_gets_the_tasks_without_a_rebalance(void **state)
     assert_int_equal(the_group()->epochs.group, epoch);
     assert_int_equal(check_commit("a", epoch, active), KAFKA_UNKNOWN_MEMBER_ID);
     assert_int_equal(check_commit("a2", 1, active), KAFKA_NONE);
+    loaded = streams_member_find(the_group(), str_of("a2"));
+    assert_true(member_tasks_same(&loaded->target, &loaded->assigned));
 }
 
 static void an_instance_id_has_one_owner(void **state)
