@@ -5,6 +5,7 @@
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/open_files.h"
+#include "broker/core/log/files/settings_files.h"
 #include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
@@ -358,6 +359,12 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
     }
     *ret = broker;
     return PST_OK;
+}
+
+void broker_note_settings_files(const struct broker *broker, const struct buf *paths)
+{
+    if (!in_cluster(broker->api.peers) && broker->metadata_home.dir != NULL)
+        settings_files_save(log_dir_path(broker->metadata_home.dir), paths);
 }
 
 void broker_announce(const struct broker *broker)

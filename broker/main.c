@@ -212,6 +212,18 @@ static bool serve_broker(struct broker *broker, const struct broker_options *sta
     }
 }
 
+static void note_settings_files(const struct broker *broker, const struct broker_options *options, int argc,
+                                char **argv)
+{
+    struct buf paths;
+
+    buf_init(&paths, MESSAGES_BYTES_MAX);
+    if (options->ssl_keystore_location[0] != '\0')
+        cmdline_list_files(argc, argv, &paths);
+    broker_note_settings_files(broker, &paths);
+    buf_free(&paths);
+}
+
 /* `started` is a copy of the options as they were at startup. The broker does not change it. */
 static int run_daemon(struct broker_options *options, const struct broker_options *started, int argc,
                       char **argv)
@@ -238,10 +250,12 @@ static int run_daemon(struct broker_options *options, const struct broker_option
         return has_wrong_options ? EXIT_USAGE : EXIT_FAILURE;
     }
     buf_free(&messages);
-    if (broker != NULL)
+    if (broker != NULL) {
+        note_settings_files(broker, started, argc, argv);
         broker_announce(broker);
-    else
+    } else {
         LOG_INFO("daemon.ready", "version=%s roles=controller", PENSTOCK_VERSION);
+    }
     environment_announce();
     notify_service("READY=1\nSTATUS=Serving"); /* replaces the recovery progress */
     served = serve_broker(broker, started, signals, argc, argv);

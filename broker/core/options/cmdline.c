@@ -135,20 +135,41 @@ static bool wants_environment(int argc, char **argv)
     return false;
 }
 
-static bool read_files(int argc, char **argv, struct broker_options *options, struct buf *messages)
+/* Returns the file of the next -c after argv[*i], or NULL. */
+static const char *next_file_argument(int argc, char **argv, int *i)
 {
     const char *value;
 
-    for (int i = 1; i < argc; i++) {
-        if ((value = argument_value(argc, argv, &i, "-c")) != NULL ||
-            (value = argument_value(argc, argv, &i, "--config")) != NULL) {
-            if (options_load(options, value, messages) != PST_OK)
-                return false;
-        } else if (strcmp(argv[i], "--set") == 0 || strcmp(argv[i], "--join") == 0) {
-            i++;
-        }
+    while (++*i < argc) {
+        if ((value = argument_value(argc, argv, i, "-c")) != NULL ||
+            (value = argument_value(argc, argv, i, "--config")) != NULL)
+            return value;
+        if (strcmp(argv[*i], "--set") == 0 || strcmp(argv[*i], "--join") == 0)
+            ++*i;
     }
+    return NULL;
+}
+
+static bool read_files(int argc, char **argv, struct broker_options *options, struct buf *messages)
+{
+    const char *file;
+
+    for (int i = 0; (file = next_file_argument(argc, argv, &i)) != NULL;)
+        if (options_load(options, file, messages) != PST_OK)
+            return false;
     return true;
+}
+
+void cmdline_list_files(int argc, char **argv, struct buf *to)
+{
+    const char *file;
+
+    for (int i = 0; (file = next_file_argument(argc, argv, &i)) != NULL;) {
+        char *path = realpath(file, NULL);
+
+        buf_printf(to, "%s\n", path != NULL ? path : file);
+        free(path);
+    }
 }
 
 /* Reads mounted files, the files of -c, and variables; each overrides the earlier ones. *ret_before gets a

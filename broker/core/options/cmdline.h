@@ -17,6 +17,9 @@ enum cmdline_action {
  * has initialised. A reload calls it again. */
 enum cmdline_action cmdline_read(int argc, char **argv, struct broker_options *options, struct buf *messages);
 
+/* Appends the resolved path of each -c FILE as a line. */
+void cmdline_list_files(int argc, char **argv, struct buf *to);
+
 extern const char cmdline_help[];
 
 #endif

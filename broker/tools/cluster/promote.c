@@ -10,6 +10,7 @@
 
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/settings_files.h"
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/incarnation.h"
 #include "broker/core/metadata/metadata.h"
@@ -157,6 +158,7 @@ static bool plan_promotion_steps(struct promotion *promotion)
     steps->cluster_id = meta->cluster_id;
     steps->controllers = request->controllers;
     steps->certs = request->certs;
+    steps->settings_files = settings_files_load(log_dir_path(promotion->dir));
     steps->has_transactions =
         metadata_topic_find(promotion->image, STR_LITERAL("__transaction_state")) != NULL;
     steps->has_share_state =
@@ -294,6 +296,7 @@ int promote_directory(const struct cli *cli, const char *directory, const struct
     log_dir_close(promotion.dir);
     ownership_end(&promotion.ownership);
     buf_free(&promotion.bootstrap);
+    free(promotion.steps.settings_files);
     free(promotion.log);
     free(promotion.kept);
     free(promotion.file);
@@ -326,6 +329,59 @@ static bool promote_silently(const struct cli *cli, const char *directory, bool 
     return promote_directory(&silent, directory, &(struct promote_request){.dry_run = dry_run}) == CLI_OK;
 }
 
+struct min_isr_search {
+    const struct cli *cli;
+    const struct metadata_image *image;
+    bool has_found;
+};
+
+static bool report_own_min_isr(void *arg, const struct metadata_topic *topic)
+{
+    struct min_isr_search *search = arg;
+    const struct metadata_configs *configs =
+        metadata_configs_find(search->image, METADATA_RESOURCE_TOPIC, str_of(topic->name));
+    int64_t minimum;
+
+    if (!topic->internal &&
+        str_parse_i64(metadata_config_get(configs, STR_LITERAL("min.insync.replicas")), &minimum) &&
+        minimum > 1) {
+        cli_error(
+            search->cli,
+            "topic %s has its own min.insync.replicas=%d, and would refuse acks=all while it is copied; "
+            "run penstock configs delete -t %s min.insync.replicas",
+            topic->name, (int)minimum, topic->name);
+        search->has_found = true;
+    }
+    return true;
+}
+
+/* The minimum is capped at the number of replicas, which includes those that are still being copied.  If a
+ * running node changes its metadata log under this read, the topics go unchecked. */
+static bool stays_writable(const struct cli *cli, const char *directory, const struct meta_properties *meta)
+{
+    const struct metadata_settings settings = {.clock = &real_clock,
+                                               .files = &posix_files,
+                                               .dir = directory,
+                                               .cluster_id = meta->cluster_id,
+                                               .node_id = meta->node_id};
+    struct min_isr_search search = {.cli = cli};
+    struct ownership ownership;
+    char *text = NULL;
+
+    if (!ownership_begin(cli, directory, &ownership))
+        return false;
+    if (metadata_read(&settings, &search.image, &text) == PST_OK) {
+        metadata_topic_each(search.image, report_own_min_isr, &search);
+        metadata_release(search.image);
+    }
+    ownership_end(&ownership);
+    free(text);
+    if (search.has_found)
+        cli_error(cli, "that setting has no effect on a single node, and the promotion ends by making 2 the "
+                       "default; set a higher value afterwards");
+    return !search.has_found;
+}
+
 bool promote_check(const struct cli *cli, const char *directory, bool is_running)
 {
     char path[PATH_MAX + sizeof KEPT_SUFFIX];
@@ -343,7 +399,7 @@ bool promote_check(const struct cli *cli, const char *directory, bool is_running
     else if (access(path, F_OK) == 0)
         cli_error(cli, "%s is left from an earlier promotion; move it away", path);
     else
-        return true;
+        return stays_writable(cli, directory, &meta);
     return false;
 }
 

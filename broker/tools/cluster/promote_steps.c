@@ -52,8 +52,7 @@ static void print_secured_steps(const struct promote_steps *steps, struct buf *l
         node_list_put_address(&steps->nodes.at[i], 0, lines);
     }
     buf_put_u8(lines, 0);
-    printf("1. Write a certificate and a settings file for each node, from the broker.properties of penstock "
-           "certs%s:\n"
+    printf("1. Write a certificate and a settings file for each node, with the CA of penstock certs%s:\n"
            "     penstock certs",
            steps->certs != NULL ? "" : " in CERTS");
     promote_steps_print_word(certs);
@@ -61,8 +60,18 @@ static void print_secured_steps(const struct promote_steps *steps, struct buf *l
     promote_steps_print_word(lines->status == PST_OK ? (const char *)lines->at : "");
     printf(" --cluster-id");
     promote_steps_print_word(steps->cluster_id);
-    puts("\n   The nodes get only the settings of broker.properties.  If this node ran with another file, "
-         "first copy that file over it."
+    for (struct str rest = str_of(steps->settings_files != NULL ? steps->settings_files : ""), path;
+         str_next_part(&rest, '\n', &path) && path.length > 0;) {
+        char word[PATH_MAX];
+
+        snprintf(word, sizeof word, "%.*s", STR_FORMAT(path));
+        printf(" --settings");
+        promote_steps_print_word(word);
+    }
+    if (steps->settings_files == NULL)
+        printf("\n   Add --settings FILE with the file that this node ran with, or the nodes get only the "
+               "settings of broker.properties.");
+    puts("\n   If this node ran with --set, add those settings to the nodes' files."
          "\n   With certificates from another source, follow \"Secure a cluster with your own CA\" in "
          "controller.md instead.\n"
          "2. Copy ca.pem and each node's two files to the same directory on that node.  Start all nodes with "

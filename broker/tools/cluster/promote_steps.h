@@ -10,9 +10,11 @@ struct promote_steps {
     struct node_list nodes;  /* the promoted node is the first */
     const char *controllers; /* the addresses of external controllers; NULL: the nodes run them */
     const char *certs;       /* the directory of penstock certs; NULL if it is unknown */
-    bool is_secured;         /* a listener has TLS or SASL */
-    bool has_transactions;   /* __transaction_state exists */
-    bool has_share_state;    /* __share_group_state exists */
+    char *settings_files; /* the paths that the node last ran with, one on each line; NULL if they are unknown
+                           */
+    bool is_secured;      /* a listener has TLS or SASL */
+    bool has_transactions; /* __transaction_state exists */
+    bool has_share_state;  /* __share_group_state exists */
 };
 
 void promote_steps_print(const struct promote_steps *steps);

@@ -61,12 +61,13 @@ static const char examples[] = "  penstock certs tls\n"
                                "  penstock certs tls --client alice\n"
                                "  penstock certs tls --client alice --replace\n";
 
-#define CA_DAYS          3650
-#define CERTIFICATE_DAYS 730
-#define PEM_BYTES_MAX    65536u
-#define PORT             9093
-#define DATA             "data"
-#define ADDRESS_BYTES    320
+#define CA_DAYS            3650
+#define CERTIFICATE_DAYS   730
+#define PEM_BYTES_MAX      65536u
+#define PORT               9093
+#define DATA               "data"
+#define ADDRESS_BYTES      320
+#define SETTINGS_FILES_MAX 16u
 
 struct certs {
     struct cli cli;
@@ -80,8 +81,10 @@ struct certs {
     struct stat data_owner;      /* of --data; all zero without the flag */
     struct broker_file old;      /* the settings from an earlier run */
     bool host_given, port_given;
-    const char *node_text, *cluster_id; /* --nodes and --cluster-id, or NULL */
-    const char *bootstrap;              /* the addresses of a cluster; NULL for a single broker */
+    const char *node_text, *cluster_id;       /* --nodes and --cluster-id, or NULL */
+    const char *bootstrap;                    /* the addresses of a cluster; NULL for a single broker */
+    const char *settings[SETTINGS_FILES_MAX]; /* --settings */
+    unsigned settings_count;
     int64_t days;
     int64_t port;
     bool replace;
@@ -139,6 +142,18 @@ static bool take_user_name(void *arg, const char *name)
     return out_dir_check_name(&certs->cli, name);
 }
 
+static bool take_promoted_settings(void *arg, const char *path)
+{
+    struct certs *certs = arg;
+
+    if (certs->settings_count == SETTINGS_FILES_MAX) {
+        cli_error(&certs->cli, "--settings: give at most %u files", SETTINGS_FILES_MAX);
+        return false;
+    }
+    certs->settings[certs->settings_count++] = path;
+    return true;
+}
+
 static const struct cli_flag flags[] = {
     {'H', "host", "NAME,...", CLI_CALL(take_hosts), NULL,
      "the names and addresses that clients use to reach the broker; the first is advertised (default: those "
@@ -154,6 +169,9 @@ static const struct cli_flag flags[] = {
      "create the files of a cluster on these machines; each is [ID@]HOST[:PORT]"},
     {0, "cluster-id", "ID", CLI_TEXT(struct certs, cluster_id), NULL,
      "with --nodes, the id of a promoted broker's cluster (default: a new one)"},
+    {0, "settings", "FILE", CLI_CALL(take_promoted_settings), NULL,
+     "with --cluster-id, a file that the promoted broker ran with; may be repeated (default: "
+     "broker.properties)"},
     {0, "port", "N", CLI_NUMBER(struct certs, port, 1, 65535), NULL,
      "the port in the settings (default: the existing one, else 9093)"},
     {0, "days", "N", CLI_NUMBER(struct certs, days, 1, CA_DAYS), NULL,
@@ -663,7 +681,15 @@ static bool read_node_template(struct certs *certs, struct node_list *nodes, boo
         !out_dir_open(&certs->dir, &certs->cli, certs->cli.argv[0], certs->replace))
         return false;
     is_node = *ret_is_node = out_dir_has(&certs->dir, node_files_name(nodes->at, name), ".properties");
-    if (!broker_file_read(&certs->dir, is_node ? name : "broker", &certs->old))
+    if (is_node && certs->settings_count > 0) {
+        cli_error(&certs->cli,
+                  "%s/%s.properties exists; remove the nodes' files to write them from --settings",
+                  certs->dir.path, name);
+        return false;
+    }
+    if (certs->settings_count > 0
+            ? !broker_file_read_paths(&certs->cli, certs->settings, certs->settings_count, &certs->old)
+            : !broker_file_read(&certs->dir, is_node ? name : "broker", &certs->old))
         return false;
     if (certs->old.text.length > 0 && (certs->user != NULL || certs->data != NULL ||
                                        (is_node && certs->cluster_id != NULL && !certs->replace))) {
@@ -672,9 +698,12 @@ static bool read_node_template(struct certs *certs, struct node_list *nodes, boo
                   is_node ? name : "broker", is_node ? ", and has the cluster's id" : "");
         return false;
     }
-    if (!is_node && certs->old.has_custom_listeners) {
-        cli_error(&certs->cli, "broker.properties has custom listeners; write the nodes' files yourself, as "
-                               "\"Secure a cluster with your own CA\" in controller.md shows");
+    if (certs->settings_count > 0 ? !certs->old.has_one_tls_listener
+                                  : !is_node && certs->old.has_custom_listeners) {
+        cli_error(&certs->cli,
+                  "%s has custom listeners; write the nodes' files yourself, as "
+                  "\"Secure a cluster with your own CA\" in controller.md shows",
+                  certs->settings_count > 0 ? "--settings" : "broker.properties");
         return false;
     }
     if (certs->port == 0)
@@ -860,6 +889,8 @@ static int run_certs(struct certs *certs)
 
     if (certs->cli.argc != 1)
         return cli_usage(&certs->cli, "expected one directory for the certificates");
+    if (certs->settings_count > 0 && certs->cluster_id == NULL)
+        return cli_usage(&certs->cli, "--settings needs --nodes and --cluster-id");
     if (certs->node_text != NULL)
         return run_cluster_certs(certs);
     if (certs->cluster_id != NULL)

@@ -111,6 +111,14 @@ static bool copy_stored_settings(const struct cli *cli, const struct node_list *
     return is_copied;
 }
 
+/* Sets the cluster's default, and the internal topics that have a value of their own. */
+static bool set_all_min_in_sync(const struct cli *cli, const char *value)
+{
+    return set_min_in_sync(cli, NULL, value, false) &&
+           set_min_in_sync(cli, "__transaction_state", value, false) &&
+           set_min_in_sync(cli, "__share_group_state", value, false);
+}
+
 /* ---- waiting for the nodes ---- */
 
 static bool is_promoted_cluster(const struct cli *cli, const struct pst_cluster *cluster,
@@ -252,16 +260,14 @@ static bool replicate_promoted(struct cli *cli, const struct node_list *nodes, i
         return false;
     /* While its new replicas are being copied, a partition has one in sync, and must still accept records. */
     if (!end_promotion_step(cli, cli_connect(cli) && copy_stored_settings(cli, nodes) &&
-                                     set_min_in_sync(cli, NULL, "1", false)))
+                                     set_all_min_in_sync(cli, "1")))
         return false;
     promote_report(cli, "replicas", "giving every partition three replicas");
     if (!await_earlier_moves(&request) ||
         !end_promotion_step(cli, moves_run(&request, &replicated) == CLI_OK))
         return false;
     promote_report(cli, "min_insync", "setting " MIN_IN_SYNC "=2");
-    if (!end_promotion_step(cli, cli_connect(cli) && set_min_in_sync(cli, NULL, "2", false) &&
-                                     set_min_in_sync(cli, "__transaction_state", "2", false) &&
-                                     set_min_in_sync(cli, "__share_group_state", "2", false)))
+    if (!end_promotion_step(cli, cli_connect(cli) && set_all_min_in_sync(cli, "2")))
         return false;
     promote_report(cli, "leaders", "spreading the partitions' leaders");
     return end_promotion_step(cli, moves_run(&request, &balanced) == CLI_OK);

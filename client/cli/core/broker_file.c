@@ -1,8 +1,11 @@
 #include "client/cli/core/broker_file.h"
 
+#include "client/cli/core/ownership.h"
+#include "common/os/file_ops.h"
 #include "common/text/properties.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define BROKER_FILE_BYTES_MAX (1u << 20)
@@ -26,6 +29,7 @@ static enum pst_status note_broker_setting(void *arg, const char *key, const cha
         snprintf(file->log_dirs, sizeof file->log_dirs, "%s", value);
     } else if (strcmp(key, "listeners") == 0) {
         file->has_custom_listeners |= colon == NULL || colon != address;
+        file->has_one_tls_listener = colon != NULL;
     } else if (strcmp(key, "advertised.listeners") == 0) {
         if (colon != NULL && str_parse_i64(str_of(colon + 1), &file->port))
             snprintf(file->host, sizeof file->host, "%.*s", (int)(colon - address), address);
@@ -56,6 +60,35 @@ bool broker_file_read(const struct out_dir *dir, const char *name, struct broker
     if (error != 0)
         cli_error(dir->cli, "%s/%s.properties: %s", dir->path, name, strerror(error));
     return error == 0;
+}
+
+bool broker_file_read_paths(const struct cli *cli, const char *const *paths, unsigned count,
+                            struct broker_file *ret)
+{
+    *ret = (struct broker_file){0};
+    buf_init(&ret->text, BROKER_FILE_BYTES_MAX);
+    for (unsigned i = 0; i < count; i++) {
+        enum pst_status status;
+        size_t length;
+        char *content;
+
+        if (!ownership_find(cli, paths[i], &(struct stat){0}))
+            return false;
+        status = file_read_all(paths[i], BROKER_FILE_BYTES_MAX, &content, &length);
+        if (status == PST_OK) {
+            buf_append(&ret->text, content, length);
+            buf_put_u8(&ret->text, '\n');
+            status = ret->text.status != PST_OK
+                         ? ret->text.status
+                         : properties_each(str_of_bytes(content, length), note_broker_setting, ret);
+            free(content);
+        }
+        if (status != PST_OK) {
+            cli_error(cli, "%s: %s", paths[i], pst_status_text(status));
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Returns the length of the first line with its newline and its continuation lines. */

@@ -5,6 +5,8 @@ A script stands in for Java. tests/cluster/test_promote_steps.py has the real co
 import contextlib
 import json
 import os
+import re
+import shlex
 import shutil
 import signal
 import socket
@@ -130,6 +132,31 @@ def secrets_travel_only_in_the_join_file() -> None:
     two = settings_of(second.file)
     assert two["super.users"] == "User:node@penstock;User:admin" and two["listener.name.nodes.ssl.truststore.certificates"].endswith(":internal.ca}")
     assert all(line in second.file.read_text() for line in OWN)
+
+
+def the_printed_steps_keep_every_setting() -> None:
+    site = Site("steps", True)
+    first, more = site.first, site.first.etc / "more settings"
+    more.write_text("num.partitions=7")
+    first.start().stop()
+    first.arguments = ["-c", os.path.relpath(more)]
+    first.start().stop()
+    steps = penstock("cluster", "promote", first.dir, "--nodes", site.nodes, "--certs", site.tls)
+    penstock(*shlex.split(re.search(r"^ +penstock (certs .*)", steps, re.M)[1]))
+    for node_id in 1, 2, 3:
+        file = site.tls / ("node%d.properties" % node_id)
+        assert {*OWN, "num.partitions=7"} <= set(file.read_text().splitlines()), steps
+        assert settings_of(file)["listeners"].startswith("SASL_SSL://") and is_private(file)
+
+
+def a_topic_that_would_refuse_writes_is_named_first() -> None:
+    site = Site("minimum")
+    first = site.first.start()
+    first.cli("topics", "create", "orders")
+    first.cli("configs", "set", "-t", "orders", "min.insync.replicas=2")
+    complaint = site.promote("--dry-run").finish(1)
+    first.cli(*re.search(r"run penstock (.*)", complaint)[1].split())
+    site.promote("--dry-run").finish()
 
 
 def an_interrupted_run_goes_on() -> None:
@@ -267,4 +294,5 @@ write_executable(TOP / "home/runtime/bin/java", "#!/bin/sh\nexit 1\n")
 (TOP / "home/libs").mkdir()
 (TOP / "home/libs/kafka_2.13-4.4.0.jar").touch()
 run(every_setting_reaches_every_node, secrets_travel_only_in_the_join_file, an_interrupted_run_goes_on, a_node_without_a_service_is_restarted_by_hand,
+    the_printed_steps_keep_every_setting, a_topic_that_would_refuse_writes_is_named_first,
     addresses_follow_the_machine, a_refusal_leaves_the_node_running, join_keeps_what_the_machine_has, the_packaged_service_can_read_its_files)

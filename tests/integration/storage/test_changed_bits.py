@@ -120,6 +120,7 @@ LEFT_OUT = {
     ".log-dirs": "needs two directories, and has a test below",
     METADATA + "reserve": "only takes space",
     "needs-authorizer": "counts by its name",
+    "settings-files": "is written again at each start, and only printed",
     "penstock-rehearsal": "counts by its name",
     "TOPIC-N/.topic.deleted": "counts by its name",
     "TOPIC-N/.topic.unsaved": "exists only in a deleted folder; tier/test_deleted_topics.py changes it",
