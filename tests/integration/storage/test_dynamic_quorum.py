@@ -3,6 +3,7 @@
 
 Kafka's start reads the newest snapshot and the log after it, and decodes each LeaderChangeMessage as version 0."""
 import os
+import signal
 from pathlib import Path
 
 from tests.harness.batches import CONTROL, decode_records, raw_batches
@@ -15,8 +16,8 @@ LEADER_CHANGE = b"\0\0\0\2"
 RELEASE_WITH_VERSION_1 = "21c9f605"
 
 
-def broker_on_kafkas_directory(name: str) -> Broker:
-    broker = Broker(name, ["node.id=1"])
+def broker_on_kafkas_directory(name: str, faults: bool = False) -> Broker:
+    broker = Broker(name, ["node.id=1", "log.retention.ms=-1"], faults=faults)  # the archive's records grow older
     broker.dir = unpack("dynamic-quorum", os.path.join(TMP, name))
     return broker
 
@@ -35,12 +36,16 @@ def a_start_writes_the_version_that_kafka_writes() -> None:
     assert versions_that_kafka_reads(broker) == [0, 0]
 
 
+def start_earlier_release(broker: Broker) -> Broker:
+    program, broker.program = broker.program, os.path.abspath(os.path.join(build_commit(RELEASE_WITH_VERSION_1, PROGRAMS), "penstockd"))
+    broker.start().program = program
+    return broker
+
+
 def a_start_hides_the_version_that_an_earlier_release_wrote() -> None:
     broker = broker_on_kafkas_directory("old")
-    broker.program = os.path.abspath(os.path.join(build_commit(RELEASE_WITH_VERSION_1, PROGRAMS), "penstockd"))
-    broker.start().stop()
+    start_earlier_release(broker).stop()
     assert versions_that_kafka_reads(broker) == [0, 1]
-    broker.program = Broker.program
     broker.start().kill()
     assert versions_that_kafka_reads(broker) == []
     assert broker.start().client().read_all("audit") == [b"login", b"logout"]
@@ -48,4 +53,28 @@ def a_start_hides_the_version_that_an_earlier_release_wrote() -> None:
     assert versions_that_kafka_reads(broker) == [0]
 
 
-run(a_start_writes_the_version_that_kafka_writes, a_start_hides_the_version_that_an_earlier_release_wrote)
+def an_interrupted_repair_loses_nothing_and_allows_a_rollback() -> None:
+    """Each round begins with the earlier release, which opens what the last round has left, and writes version 1 again."""
+    broker, topics = broker_on_kafkas_directory("interrupted", faults=True), ["audit"]
+    for operation, path, error in (("*", ".checkpoint.part", "ENOSPC"), ("rename", ".checkpoint", "KILL"),
+                                   ("unlink", "__cluster_metadata-0/*.log", "KILL"), ("rename", "metadata.copy", "KILL")):
+        start_earlier_release(broker).stop()
+        assert 1 in versions_that_kafka_reads(broker)
+        broker.fail(operation, path, error)
+        if error == "KILL":
+            assert broker.launch().process.wait(broker.patience) == -signal.SIGKILL
+        else:
+            broker.start().wait_for_event(" metadata.snapshot ")
+            topics.append("created-without-a-snapshot")
+            broker.client().create_topic(topics[-1])
+            broker.kill()
+        broker.work()
+        broker.start().stop()
+        assert 1 not in versions_that_kafka_reads(broker), (operation, path)
+    client = start_earlier_release(broker).client()
+    assert [client.read_all(topic) for topic in topics] == [[b"login", b"logout"], []]
+    broker.stop()
+
+
+run(a_start_writes_the_version_that_kafka_writes, a_start_hides_the_version_that_an_earlier_release_wrote,
+    an_interrupted_repair_loses_nothing_and_allows_a_rollback)
