@@ -5,9 +5,9 @@
 | history | month-old records from offset 1000 on, which only the brokers' default retention keeps; a rule that refuses such timestamps |
 | audit | message.timestamp.type=LogAppendTime |
 | payments | committed and aborted transactions, one that is open, and a committed record behind it |
-| profiles | a compacted topic with headers and a tombstone |
+| profiles.replica | a compacted topic with headers and a tombstone; MirrorMaker skips such a name by default |
 | jobs, dlq.jobs | the share group `workers`, which has rejected a record, and its dead letters |
-| billing, archive | consumer groups in the middle and at the end of `history` |
+| billing, connect-archive | consumer groups in the middle and at the end of `history`; MirrorMaker skips the second name by default |
 | alice | a SCRAM user with a quota, and with ACLs of every kind |
 
 The brokers need SETTINGS. Clients of their PLAINTEXT listener are administrators, and users log in on SASL_PLAINTEXT."""
@@ -31,14 +31,14 @@ SETTINGS = [AUTHORIZER, "super.users=User:ANONYMOUS", ageing.NINETY_DAYS, "sasl.
             "listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
             "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=200"]
 PASSWORD = "a secret of alice"
-TOPICS = {"history": 1, "audit": 1, "payments": 1, "profiles": 3, "jobs": 1, "dlq.jobs": 1}  # with their numbers of partitions
+TOPICS = {"history": 1, "audit": 1, "payments": 1, "profiles.replica": 3, "jobs": 1, "dlq.jobs": 1}  # with their numbers of partitions
 FIRST_OFFSET, END_OFFSET = 1000, 1500  # of history
-GROUP_OFFSETS = {"billing": 1300, "archive": END_OFFSET}
+GROUP_OFFSETS = {"billing": 1300, "connect-archive": END_OFFSET}
 EFFECTIVE_SETTINGS = ("retention.ms", "retention.bytes", "cleanup.policy", "message.timestamp.type", "message.timestamp.before.max.ms")
 PREFIXED, DENY, TOPIC_AUTHORIZATION_FAILED = 4, 2, 29
 ACLS = [creation(right, "*") | {"principal": "User:alice"} | more for right, more in (
     ("READ Topic *", {}), ("READ Topic audit", {"permissionType": DENY}), ("WRITE Topic pay", {"resourcePatternType": PREFIXED}),
-    ("ALL Topic profiles", {"host": "192.0.2.1"}), ("READ Group billing", {}), ("WRITE TransactionalId checkout", {}), ("DESCRIBE Cluster", {}))]
+    ("ALL Topic profiles.replica", {"host": "192.0.2.1"}), ("READ Group billing", {}), ("WRITE TransactionalId checkout", {}), ("DESCRIBE Cluster", {}))]
 
 
 class Brokers(Routes):
@@ -200,15 +200,15 @@ class Seed:
     def fill_topics(self, replicas: int) -> None:
         brokers = self.brokers
         for topic, settings in (("history", {}), ("audit", {"message.timestamp.type": "LogAppendTime"}), ("payments", {}),
-                                ("profiles", {"cleanup.policy": "compact"})):
+                                ("profiles.replica", {"cleanup.policy": "compact"})):
             brokers.create_topic(topic, TOPICS[topic], replicas, settings)
         for first in range(0, END_OFFSET, 100):
             brokers.write("history", batch([b"%d" % offset for offset in range(first, first + 100)], ageing.days_ago(30)))
         assert brokers.to(brokers.leader("history", 0)).delete_records("history", FIRST_OFFSET) == (0, FIRST_OFFSET)
         assert admin.alter(brokers.any(), admin.TOPIC, "history", {"message.timestamp.before.max.ms": ageing.DAY_MS})[0] == 0
         brokers.write("audit", batch([b"login", b"logout"]))
-        for index in range(TOPICS["profiles"]):
-            brokers.write("profiles", batch_of([Sent(b"name", {"source": b"web"}, b"user %d" % index), Sent(None, {}, b"deleted")]), index)
+        for index in range(TOPICS["profiles.replica"]):
+            brokers.write("profiles.replica", batch_of([Sent(b"name", {"source": b"web"}, b"user %d" % index), Sent(None, {}, b"deleted")]), index)
 
     def grant_access(self) -> None:
         results = self.brokers.ask_any("CreateAcls", 3, {"creations": ACLS})["results"]
