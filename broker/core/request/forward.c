@@ -10,6 +10,7 @@
 #include "protocol/error_codes.h"
 #include "protocol/frame.h"
 
+#include "msg/create_acls.h"
 #include "msg/create_topics.h"
 
 #include <arpa/inet.h>
@@ -84,6 +85,23 @@ static bool fill_envelope(struct forwarding *forwarding)
 
 /* ---- the controller's response ---- */
 
+/* A controller of Kafka 4.4 refuses a subnet as an ACL's host at an older metadata.version. Its message names
+ * the level that it needs, but not how to get there. */
+static void add_upgrade_advice(struct create_acls_response *response, struct arena *arena)
+{
+    for (int32_t i = 0; i < response->results_count; i++) {
+        struct create_acls_response_acl_creation_result *result = &response->results[i];
+        const char *text;
+
+        if (result->error_code != KAFKA_UNSUPPORTED_VERSION || result->error_message.length == 0)
+            continue;
+        text = arena_printf(arena, "%.*s To raise metadata.version, run penstock cluster upgrade.",
+                            STR_FORMAT(result->error_message));
+        if (text != NULL)
+            result->error_message = str_of(text);
+    }
+}
+
 /* On KAFKA_NONE, *ret is the response to the wrapped request. */
 static enum kafka_error open_envelope(const struct forwarding *forwarding,
                                       const struct envelope_response *envelope, void **ret)
@@ -105,6 +123,8 @@ static enum kafka_error open_envelope(const struct forwarding *forwarding,
             PST_OK ||
         message_decode(schema, forwarding->version, &reader, arena, *ret) != PST_OK)
         return KAFKA_UNKNOWN_SERVER_ERROR;
+    if (forwarding->api_key == API_CREATE_ACLS)
+        add_upgrade_advice(*ret, arena);
     return KAFKA_NONE;
 }
 

@@ -9,6 +9,7 @@
 #include "tests/support/temp_dir.h"
 
 #include "msg/api_versions.h"
+#include "msg/create_acls.h"
 #include "msg/delete_topics.h"
 #include "msg/envelope.h"
 #include "msg/unregister_broker.h"
@@ -19,8 +20,11 @@
 /* version 0; User, ANONYMOUS; no token; no tags */
 #define CLIENT_NAME "\0\0\5User\nANONYMOUS\0\0"
 
-static const struct api_versions_response_api_version apis[] = {
-    {API_API_VERSIONS, 0, 4}, {API_ENVELOPE, 0, 0}, {API_DELETE_TOPICS, 1, 5}, {API_UNREGISTER_BROKER, 0, 0}};
+static const struct api_versions_response_api_version apis[] = {{API_API_VERSIONS, 0, 4},
+                                                                {API_ENVELOPE, 0, 0},
+                                                                {API_DELETE_TOPICS, 1, 5},
+                                                                {API_UNREGISTER_BROKER, 0, 0},
+                                                                {API_CREATE_ACLS, 1, 3}};
 
 static struct api_stage stage;
 static char *root; /* of the metadata */
@@ -42,6 +46,17 @@ static void fill_unregistered(const struct request_header *header, struct wire_r
     response.error_message = str_of(request.broker_id == 7 ? "it is seven" : "it is another one");
     response_header_encode(header->api_key, header->api_version, header->correlation_id, out);
     BUG_ON(message_encode(&unregister_broker_response_schema, header->api_version, &response, out) != PST_OK);
+}
+
+static void fill_refused_acls(const struct request_header *header, struct buf *out)
+{
+    struct create_acls_response_acl_creation_result results[] = {
+        {KAFKA_UNSUPPORTED_VERSION, STR_LITERAL("The level is too low.")},
+        {KAFKA_INVALID_REQUEST, STR_LITERAL("The host is wrong.")}};
+    struct create_acls_response response = {.results = results, .results_count = 2};
+
+    response_header_encode(header->api_key, header->api_version, header->correlation_id, out);
+    BUG_ON(message_encode(&create_acls_response_schema, header->api_version, &response, out) != PST_OK);
 }
 
 static bool open_request(struct fake_node *node, const struct request_header *header,
@@ -68,7 +83,10 @@ static bool open_request(struct fake_node *node, const struct request_header *he
     response.error_code = envelope_error;
     buf_init(&reply, 10000);
     if (envelope_error == KAFKA_NONE) {
-        fill_unregistered(&inner, &reader, arena, &reply);
+        if (inner.api_key == API_CREATE_ACLS)
+            fill_refused_acls(&inner, &reply);
+        else
+            fill_unregistered(&inner, &reader, arena, &reply);
         response.response_data = buf_view(&reply);
     }
     BUG_ON(message_encode(&envelope_response_schema, 0, &response, out) != PST_OK);
@@ -88,7 +106,7 @@ static int set_up(void **state)
     (void)state;
     buf_init(&messages, 1000);
     metadata.dir = root = temp_dir_make();
-    controller = (struct fake_node){.apis = apis, .api_count = 4, .reply = open_request};
+    controller = (struct fake_node){.apis = apis, .api_count = 5, .reply = open_request};
     fake_node_start(&controller);
     stage = (struct api_stage){.env = {.node_id = 1}};
     assert_int_equal(metadata_open(&metadata, &stage.env.metadata, &text), PST_OK);
@@ -125,6 +143,19 @@ static void the_client_gets_the_controllers_response(void **state)
     (void)state;
     assert_int_equal(response->error_code, KAFKA_BROKER_ID_NOT_REGISTERED);
     assert_true(str_equal_text(response->error_message, "it is seven"));
+}
+
+static void an_acl_that_needs_a_higher_level_gets_advice(void **state)
+{
+    const struct create_acls_response *response =
+        api_round_trip(&stage, API_CREATE_ACLS, 3, &(struct create_acls_request){0});
+
+    (void)state;
+    assert_int_equal(response->results_count, 2);
+    assert_true(
+        str_equal_text(response->results[0].error_message,
+                       "The level is too low. To raise metadata.version, run penstock cluster upgrade."));
+    assert_true(str_equal_text(response->results[1].error_message, "The host is wrong."));
 }
 
 static void envelope_errors_are_not_blamed_on_the_client(void **state)
@@ -200,6 +231,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_client_gets_the_controllers_response),
+        cmocka_unit_test(an_acl_that_needs_a_higher_level_gets_advice),
         cmocka_unit_test(envelope_errors_are_not_blamed_on_the_client),
         cmocka_unit_test(a_version_the_controller_lacks_ends_the_connection),
         cmocka_unit_test(api_versions_lists_what_broker_and_controller_support),
