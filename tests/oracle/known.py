@@ -109,12 +109,6 @@ def stable_offset_below_start(case, found):
     return found.kafka < found.ours == start
 
 
-@known("The last member leaves a group of the consumer protocol", "describe_group")
-def assignment_epoch_of_empty_group(case, found):
-    kafka = case.kafka[found.index]
-    return found.path == ".assignmentEpoch" and not kafka["members"] and found.ours < found.kafka == kafka["groupEpoch"]
-
-
 @known("A group without offsets that has never completed a rebalance", "delete_group", "delete_offset", "describe_group", "commit")
 def group_without_state(case, found):
     errors = case.kafka[found.index]["errorCode"], case.ours[found.index]["errorCode"]

@@ -1,5 +1,5 @@
 """Consumer groups with the protocol of KIP-848: compares the responses to a script of requests with Apache Kafka 4.3.1's,
-and follows members across restarts of the broker.
+and follows members across restarts of the broker. The assignment epochs of the two empty groups follow the rule of Kafka 4.4.
 
   test_consumer_groups.py --record PORT    rewrites consumer_groups.expected from the responses of the broker on that port
                                            (Kafka with the SETTINGS below)"""

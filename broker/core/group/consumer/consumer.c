@@ -175,8 +175,11 @@ void consumer_remove_members(struct shard *shard, struct group *group, struct co
         status = consumer_downgrade(shard, group);
     if (status == PST_OK)
         classic_rebalance(shard, group);
-    else if (status == PST_UNSUPPORTED)
-        consumer_update_epoch(shard, consumer, true);
+    if (status != PST_UNSUPPORTED)
+        return;
+    consumer_update_epoch(shard, consumer, true);
+    if (group_settle_if_empty(&consumer->epochs, consumer->member_count))
+        consumer_write_assignment(shard, consumer);
 }
 
 /* Fences a member whose `timer` has expired. Retries later if the shard is not writable. */

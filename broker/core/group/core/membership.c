@@ -34,6 +34,15 @@ bool group_bump_epoch(const struct shard *shard, struct group *group, struct gro
     return true;
 }
 
+bool group_settle_if_empty(struct group_epochs *epochs, uint32_t member_count)
+{
+    if (member_count > 0)
+        return false;
+    epochs->assignment = epochs->group;
+    epochs->assignment_ms = 0;
+    return true;
+}
+
 int64_t group_assignment_delay_ms(const struct shard *shard, const struct group *group,
                                   const struct group_epochs *epochs, enum config_id interval)
 {

@@ -29,6 +29,10 @@ void group_next_epoch(struct group *group, struct group_epochs *epochs);
  * `changed` is true, and then returns true: the caller must write the group's record. */
 bool group_bump_epoch(const struct shard *shard, struct group *group, struct group_epochs *epochs,
                       uint64_t hash, bool changed);
+/* Call it after a member has left. A group without members needs no assignment, so its assignment epoch
+ * catches up, and its next member does not wait for the assignment interval. Returns true if the caller must
+ * write the assignment's record. */
+bool group_settle_if_empty(struct group_epochs *epochs, uint32_t member_count);
 /* Returns how long the setting `interval` still defers the next assignment, or 0. */
 int64_t group_assignment_delay_ms(const struct shard *shard, const struct group *group,
                                   const struct group_epochs *epochs, enum config_id interval);

@@ -152,6 +152,8 @@ void share_expel(struct shard *shard, struct share_member *member)
     share_write_member_tombstones(shard, member);
     share_member_remove(shard, member);
     share_update_epoch(shard, share, true);
+    if (group_settle_if_empty(&share->epochs, share->member_count))
+        share_write_assignment(shard, share);
 }
 
 static void share_member_expired(struct shard *shard, struct shard_timer *timer)

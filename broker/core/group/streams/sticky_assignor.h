@@ -20,7 +20,7 @@ struct topology;
 struct sticky_member {
     struct str id;
     struct str process_id;
-    /* Its previous target assignment, borrowed. Tasks that the topology lacks are ignored. */
+    /* The tasks that it is assigned now, borrowed. Tasks that the topology lacks are ignored. */
     struct task_set previous_active;
     struct task_set previous_standby;
     struct task_offsets offsets; /* of the state on its disk, borrowed */

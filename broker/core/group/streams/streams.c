@@ -130,12 +130,8 @@ void streams_expel(struct shard *shard, struct streams_member *member)
     streams_member_remove(shard, member);
     group_next_epoch(streams->group, &streams->epochs);
     streams_write_group(shard, streams);
-    if (streams->member_count > 0)
-        return;
-    /* An empty group needs no assignment, so its next member does not wait for the assignment interval. */
-    streams->epochs.assignment = streams->epochs.group;
-    streams->epochs.assignment_ms = 0;
-    streams_write_assignment(shard, streams);
+    if (group_settle_if_empty(&streams->epochs, streams->member_count))
+        streams_write_assignment(shard, streams);
 }
 
 static void streams_session_expired(struct shard *shard, struct shard_timer *timer)

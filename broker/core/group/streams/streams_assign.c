@@ -77,8 +77,8 @@ static const struct sticky_member *compute_task_targets(const struct streams_gro
 
         members[count++] = (struct sticky_member){.id = member->id,
                                                   .process_id = member->details->process_id,
-                                                  .previous_active = member->target.of[TASK_ACTIVE],
-                                                  .previous_standby = member->target.of[TASK_STANDBY],
+                                                  .previous_active = member->assigned.of[TASK_ACTIVE],
+                                                  .previous_standby = member->assigned.of[TASK_STANDBY],
                                                   .offsets = member->offsets[OFFSETS_APPLIED]};
     }
     return sticky_assign(streams->topology, members, count, streams->standby_replicas, arena) == PST_OK

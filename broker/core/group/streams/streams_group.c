@@ -176,6 +176,9 @@ bool streams_member_may_take(struct shard *shard, const struct streams_member *m
     if (number < 0 || (streams->holders == NULL && !build_task_holders(shard, streams)))
         return false;
     for (const struct task_holder *holder = streams->holders[number]; holder != NULL; holder = holder->next) {
+        if (holder->member == member && holder->role != role &&
+            task_set_find(&member->assigned.of[holder->role], task->subtopology, task->partition) != NULL)
+            continue; /* the task changes its role */
         if (role == TASK_ACTIVE && holder->role == TASK_ACTIVE)
             return false;
         if (str_equal(holder->member->details->process_id, member->details->process_id))

@@ -191,9 +191,9 @@ static void endpoints_are_sent_after_a_change_and_after_a_restart(void **state)
     assert_non_null(strstr(b->endpoints, ";81 / in:"));
     streams_settle(threads, 2);
     assert_int_equal(stream_leave(a), KAFKA_NONE);
-    assert_beat(b);
-    assert_beat(b);
-    assert_beat(b);
+    assert_beat(b); /* its standbys become active in one step */
+    assert_int_equal(b->active, ALL_TASKS);
+    assert_int_equal(b->standby, 0);
     assert_string_equal(b->endpoints, "81 in:0123 few:0 mid:0123 /;");
 }
 
