@@ -74,11 +74,14 @@ static const struct sticky_member *compute_task_targets(const struct streams_gro
         return NULL;
     LIST_FOR_EACH (link, &streams->members) {
         const struct streams_member *member = STREAMS_MEMBER(link);
+        /* The successor of a static member may have no tasks yet, but it has inherited the target. */
+        const struct member_tasks *previous =
+            member->epoch == STREAMS_EPOCH_JOIN ? &member->target : &member->assigned;
 
         members[count++] = (struct sticky_member){.id = member->id,
                                                   .process_id = member->details->process_id,
-                                                  .previous_active = member->assigned.of[TASK_ACTIVE],
-                                                  .previous_standby = member->assigned.of[TASK_STANDBY],
+                                                  .previous_active = previous->of[TASK_ACTIVE],
+                                                  .previous_standby = previous->of[TASK_STANDBY],
                                                   .offsets = member->offsets[OFFSETS_APPLIED]};
     }
     return sticky_assign(streams->topology, members, count, streams->standby_replicas, arena) == PST_OK
