@@ -29,9 +29,10 @@ def penstock(*words: str) -> str:
 
 
 def levels(field: str) -> dict[str, int]:
-    """Returns each feature's "level", or the "new_level" that `cluster upgrade` would raise it to."""
+    """Returns each feature's "level", or the "new_level" that `cluster upgrade` would raise it to.
+    A feature at level 0 is left out, because only the newer nodes may list it."""
     rows = map(json.loads, eventually(lambda: penstock("cluster", "upgrade", "--json"), START_SECONDS).splitlines())
-    return {row["feature"]: row[field] for row in rows if row.get("feature") in NEWEST_LEVELS}
+    return {row["feature"]: row[field] for row in rows if row.get("feature") in NEWEST_LEVELS and row[field] > 0}
 
 
 def runs_the_newest_controller(node: CombinedNode) -> bool:
