@@ -1,0 +1,31 @@
+/* Creates the copies of the source's topics, and makes their partitions and settings follow the source. Only
+ * the live broker with the lowest id does that.
+ *
+ * Thread: the reactor's, unless a comment says otherwise. */
+#ifndef PENSTOCK_BROKER_SERVICES_MIRROR_TOPICS_H
+#define PENSTOCK_BROKER_SERVICES_MIRROR_TOPICS_H
+
+#include "broker/services/mirror/source.h"
+
+struct api_env;
+struct mirror_topics;
+
+/* Checks the value of penstock.mirror.topics. Any thread. */
+MUST_CHECK enum pst_status mirror_topics_check_pattern(const char *pattern, struct buf *reason);
+/* Starts to work when the source's metadata arrives. Borrows all but the pattern. Returns NULL if memory
+ * runs out. */
+struct mirror_topics *mirror_topics_new(const struct api_env *api, struct reactor *reactor,
+                                        struct mirror_source *source, const char *pattern);
+/* Call it after source_stop, while the reactor runs. It waits for a change of the metadata that is under way.
+ * Any thread but the reactor's and the control thread. Accepts NULL. */
+void mirror_topics_stop(struct mirror_topics *topics);
+/* Any thread, after the reactor has stopped. Accepts NULL. */
+void mirror_topics_free(struct mirror_topics *topics);
+
+/* Calls `fn` for each topic of the source that matches the pattern, and that is not copied or whose
+ * partitions or settings do not follow the source. A null name stands for all topics. Other brokers than
+ * the one with the lowest id report nothing. `fn` runs under a lock. Any thread. */
+void mirror_topics_each_problem(struct mirror_topics *topics,
+                                void (*fn)(void *arg, struct str topic, const char *reason), void *arg);
+
+#endif
