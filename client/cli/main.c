@@ -31,6 +31,7 @@ const struct cli_command cli_commands[] = {
     {"bucket", "show and verify a bucket, without a broker", cli_bucket},
     {"cluster", "show health and the quorum; add, drain and remove nodes", cli_cluster},
     {"partitions", "rebalance, replicate and move partitions; elect leaders", cli_partitions},
+    {"mirror", "watch, verify and promote the copies of another cluster's topics", cli_mirror},
     {"users", "add, list and delete SCRAM users", cli_users},
     {"acls", "add, list, delete and check ACLs", cli_acls},
     {"quotas", "set, list and delete client quotas", cli_quotas},

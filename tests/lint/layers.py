@@ -53,6 +53,7 @@ LAYERS = {
     "client/cli/consume": "`penstock consume`",
     "client/cli/ops": "the commands that run the operations of protocol/ops",
     "client/cli/cluster": "commands that show and change a cluster's nodes and partitions",
+    "client/cli/mirror": "`penstock mirror`",
     "client/cli/access": "commands for certificates, users, ACLs and quotas",
     "client/cli/schemas": "the command for schema registries",
     "client/cli": "the other commands",

@@ -214,6 +214,7 @@ int cli_perf(int argc, char **argv);
 int cli_du(int argc, char **argv);
 int cli_cluster(int argc, char **argv);
 int cli_partitions(int argc, char **argv);
+int cli_mirror(int argc, char **argv);
 int cli_transactions(int argc, char **argv);
 int cli_profiles(int argc, char **argv);
 int cli_users(int argc, char **argv);
