@@ -10,6 +10,7 @@
 #include "broker/services/controller/controller_service.h"
 #include "broker/services/http/http_service.h"
 #include "broker/services/lookup/lookup_service.h"
+#include "broker/services/mirror/mirror_service.h"
 #include "broker/services/queue/queue_service.h"
 #include "broker/services/relay/relay_service.h"
 #include "broker/services/schemas/rest/schemas_service.h"
@@ -33,6 +34,7 @@ const struct service_row service_table[] = {
      .topic_settings = "confluent.key.schema.validation, confluent.value.schema.validation",
      .cluster_topic = SCHEMAS_TOPIC},
     {SERVICE(relay), .topic_settings = "penstock.deliver.to, penstock.copy.of"},
+    {SERVICE(mirror), .options = "penstock.mirror.source"},
     {SERVICE(lookup), .topic_settings = "penstock.index"},
     {SERVICE(admin), .options = "schema.registry.url, penstock.protobuf.files"},
     {SERVICE(http), .options = "penstock.http.listener"},

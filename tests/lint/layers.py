@@ -103,6 +103,7 @@ LAYERS = {
     "broker/services/tier": "uploads segments, and deletes expired objects",
     "broker/services/backup": "backs up the metadata and the logs that are not tiered",
     "broker/services/relay": "delayed delivery and filtered topics",
+    "broker/services/mirror": "copies topics from another cluster",
     "broker/services/controller": "runs Apache Kafka's controller as a child process",
     "broker/services/schemas": "the schema registry's state and topic; validates schema ids",
     "broker/services/http": "the HTTP server",

@@ -1,0 +1,77 @@
+/* How far each partition of a copy has come. Only the partition's leader knows that.
+ *
+ * Thread: any. No function waits for a disk or for the source. */
+#ifndef PENSTOCK_BROKER_SERVICES_MIRROR_PROGRESS_H
+#define PENSTOCK_BROKER_SERVICES_MIRROR_PROGRESS_H
+
+#include "broker/services/mirror/mirror.h"
+
+#define MIRROR_REASON_BYTES 256
+
+enum mirror_task_state {
+    MIRROR_TASK_CHECKING,  /* the last batch has yet to be compared with the source's */
+    MIRROR_TASK_COPYING,   /* the lag may be zero */
+    MIRROR_TASK_WAITING,   /* something that may pass is in the way, and the task tries again */
+    MIRROR_TASK_STOPPED,   /* the copy cannot stay exact, so the task never goes on */
+    MIRROR_TASK_PROMOTING, /* the task copies no more, and the leader's step of the promotion is under way */
+    MIRROR_TASK_PROMOTED,  /* all in-sync replicas have the records of that step */
+};
+
+/* Why a task has stopped. */
+enum mirror_stop {
+    MIRROR_STOP_NONE,
+    MIRROR_STOP_DIVERGED,       /* the source has another last batch, or ends below the copy */
+    MIRROR_STOP_DELETED,        /* the source has deleted records before they were copied */
+    MIRROR_STOP_SOURCE_CHANGED, /* the source's topic is gone, or has another id */
+    MIRROR_STOP_TOO_FAR_BEHIND, /* compaction at the source may have removed tombstones or markers */
+    MIRROR_STOP_OLD_FORMAT,     /* the source has messages in format 0 or 1 */
+    MIRROR_STOP_COUNT
+};
+
+/* Each number is -1 if it is unknown. */
+struct mirror_progress {
+    struct uuid topic_id; /* of the copy */
+    char topic[250];
+    int32_t partition;
+    int32_t leader_epoch; /* of the copy */
+    enum mirror_task_state state;
+    enum mirror_stop stop;
+    char reason[MIRROR_REASON_BYTES]; /* why the task waits or has stopped, or empty */
+    bool is_unchecked; /* the source no longer had the copy's last batch, so the two were not compared */
+    bool is_at_risk;   /* a compacted copy is behind by half of delete.retention.ms, or more */
+
+    int64_t start_offset; /* of the copy, like the next two */
+    int64_t end_offset;
+    int64_t high_watermark;
+
+    /* The next three are from the source's last response, however old it is. */
+    int64_t source_start_offset;
+    int64_t source_high_watermark;
+    int64_t source_last_stable_offset;
+    int64_t contact_age_ms; /* since that response arrived */
+
+    /* Both are unknown unless the source responds. */
+    int64_t lag_records; /* source_high_watermark less high_watermark */
+    int64_t lag_ms;      /* 0 without lag; otherwise the age of the newest state of the source that is here */
+
+    uint64_t copied_bytes; /* by this task */
+};
+
+struct progress_entry {
+    struct list link;
+    struct mirror_progress progress;
+};
+
+/* Returns the progress of all partitions of copies that this broker leads, in no particular order. The caller
+ * frees the array. Fails only with PST_NOMEM. */
+MUST_CHECK enum pst_status mirror_progress_list(struct mirror *mirror, struct mirror_progress **ret,
+                                                size_t *ret_count);
+/* Returns false if this broker has no task for the partition. */
+bool mirror_progress_find(struct mirror *mirror, const struct uuid *topic_id, int32_t partition,
+                          struct mirror_progress *ret);
+
+/* These return a word in lower case, such as "copying" or "diverged". MIRROR_STOP_NONE has an empty one. */
+const char *mirror_task_state_name(enum mirror_task_state state);
+const char *mirror_stop_name(enum mirror_stop stop);
+
+#endif
