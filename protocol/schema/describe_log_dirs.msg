@@ -3,6 +3,10 @@ message DescribeLogDirsRequest request 35 0-5 flexible 2+ {
         Topic string 0+
         Partitions []int32 0+
     }
+    # Tags from 1000 on are a Penstock extension. Other brokers ignore them.
+    WantsMirror bool 2+ tag 1000 ignorable # asks for the state of the mirror instead of the log directories
+    RefreshesMirror bool 2+ tag 1001 ignorable # the broker copies the groups' offsets now; the response does not wait for that
+    WantsSourceAccess bool 2+ tag 1002 ignorable # with WantsMirror: asks for the source's ACLs and users
 }
 
 message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
@@ -59,4 +63,55 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         Detail string 2+
     }
     StrayBytes int64 2+ tag 1010 ignorable # of the records in folders whose partition the broker does not have
+
+    # For WantsMirror. An age counts from the moment at which the broker asked the source, and is -1 if it has no response.
+    ReportsMirror bool 2+ tag 1020 ignorable # the broker has understood WantsMirror
+    MirrorSource string 2+ tag 1021 ignorable # the source's bootstrap servers; empty without penstock.mirror.source
+    MirrorSourceProblem string 2+ tag 1022 ignorable # why the source cannot be read; empty: no problem
+    MirrorPartitions []DescribeLogDirsMirrorPartition 2+ tag 1023 ignorable { # the copies that this broker leads
+        Topic string 2+
+        PartitionIndex int32 2+
+        State int8 2+ # enum mirror_partition_state of protocol/mirror_state.h
+        HighWatermark int64 2+
+        EndOffset int64 2+
+        SourceHighWatermark int64 2+ default -1 # the last one known; -1: none
+        SourceAgeMs int64 2+ default -1 # of SourceHighWatermark
+        LagMs int64 2+ default -1 # -1: not known
+        IsUnchecked bool 2+ # the source no longer had the last batch, so the position could not be compared
+        Problem string 2+ # why the copy has stopped or waits, with the remedy; empty: no problem
+        OpenTransactions []DescribeLogDirsMirrorTransaction 2+ {
+            ProducerId int64 2+
+            FirstOffset int64 2+
+        }
+    }
+    MirrorRefusedTopics []DescribeLogDirsMirrorRefusedTopic 2+ tag 1024 ignorable { # they match the pattern, but are not copied
+        Name string 2+
+        Reason string 2+
+        Setting string 2+ # the penstock.mirror that would make the existing topic a copy; empty: none would
+    }
+    # Each broker copies the offsets of the groups that it coordinates.
+    MirrorGroupsAgeMs int64 2+ tag 1025 default -1 ignorable # of the last round in which nothing failed
+    MirrorGroupsProblem string 2+ tag 1026 ignorable # why the last round failed; empty: it did not
+    MirrorGroupsListed int32 2+ tag 1027 ignorable # how many groups the source shows, with those of other brokers
+    MirrorGroupsMayBeHidden bool 2+ tag 1028 ignorable # the source shows no group, and the mirror's user may lack the permission
+    MirrorGroups []DescribeLogDirsMirrorGroup 2+ tag 1029 ignorable { # one for each group and copy in which it has offsets at the source
+        GroupId string 2+
+        Topic string 2+
+        HasSourceMembers bool 2+
+        HasMoved bool 2+ # it has members or later offsets here, and keeps those offsets
+        IsBehind bool 2+ # an offset here is still below the source's, because the copy lacks those records
+    }
+    # For WantsSourceAccess. The codes are the source's.
+    SourceAclsErrorCode int16 2+ tag 1030 ignorable
+    SourceAcls []DescribeLogDirsSourceAcl 2+ tag 1031 ignorable {
+        ResourceType int8 2+
+        ResourceName string 2+
+        PatternType int8 2+
+        Principal string 2+
+        Host string 2+
+        Operation int8 2+
+        PermissionType int8 2+
+    }
+    SourceUsersErrorCode int16 2+ tag 1032 ignorable
+    SourceUsers []string 2+ tag 1033 ignorable
 }

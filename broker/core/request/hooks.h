@@ -33,6 +33,9 @@ struct hooks {
     void (*describe_delivery)(const struct call *call, const struct partition *partition,
                               struct list_offsets_response_partition_response *ret);
 
+    /* Responds to DescribeLogDirs with WantsMirror. Thread: a worker. */
+    void (*describe_mirror)(struct call *call);
+
     /* Returns true if another program has removed the log of this node's controller. Thread: any. */
     bool (*is_controller_log_removed)(void);
 };

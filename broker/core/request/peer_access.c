@@ -9,6 +9,7 @@
 #include "protocol/message_names.h"
 
 #include "msg/consumer_group_describe.h"
+#include "msg/describe_log_dirs.h"
 #include "msg/list_offsets.h"
 #include "msg/share_acknowledge.h"
 #include "msg/share_fetch.h"
@@ -167,7 +168,8 @@ static bool is_request_permitted(const struct peer_access *access, const struct 
     if (needed.resource == ACL_CLUSTER) {
         if (has_permission_on(&needed, ACL_CLUSTER_NAME))
             return true;
-        if (access->api_key != API_DESCRIBE_LOG_DIRS)
+        if (access->api_key != API_DESCRIBE_LOG_DIRS ||
+            ((const struct describe_log_dirs_request *)request)->wants_mirror)
             return false;
         needed.resource = ACL_TOPIC; /* the console shows a topic's size to those who may describe it */
     }

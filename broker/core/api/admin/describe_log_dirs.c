@@ -267,6 +267,14 @@ void api_handle_describe_log_dirs(struct call *call)
     unsigned count = log_manager_dir_count(logs);
 
     CALL_RESPONSE(describe_log_dirs_response, response);
+    if (request->wants_mirror) {
+        response.reports_mirror = true;
+        if (call->env->hooks.describe_mirror != NULL)
+            call->env->hooks.describe_mirror(call);
+        else
+            call_respond(call, &response);
+        return;
+    }
     response.results = arena_array(call->arena, count, sizeof *response.results);
     if (request->topics_count != 0) /* the health checks ask for none */
         dir_moves_list(call->env->moves, list_partition, list_move, &list);

@@ -1,0 +1,14 @@
+/* The states of a mirrored partition, as its leader reports them in DescribeLogDirs. */
+#ifndef PENSTOCK_PROTOCOL_MIRROR_STATE_H
+#define PENSTOCK_PROTOCOL_MIRROR_STATE_H
+
+/* The numbers are part of the protocol. */
+enum mirror_partition_state {
+    MIRROR_PARTITION_STARTING = 0, /* the leader has not yet compared its last batch with the source's */
+    MIRROR_PARTITION_COPYING = 1,
+    MIRROR_PARTITION_STOPPED = 2,   /* the copy cannot stay exact */
+    MIRROR_PARTITION_PROMOTING = 3, /* the leader ends the open transactions and clears the producers */
+    MIRROR_PARTITION_READY = 4,     /* those records are committed, so the topic may become writable */
+};
+
+#endif
