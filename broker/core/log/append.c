@@ -5,6 +5,7 @@
 #include "broker/core/log/busy_logs.h"
 #include "broker/core/log/files/active_index.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/producer_reset.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/write.h"
 #include "common/bug.h"
@@ -141,8 +142,11 @@ static void update_producers(struct log *log, struct segment *segment, const str
     bool is_aborted = false;
     enum pst_status status = PST_OK;
 
-    if (batch->info.producer_id < 0)
+    if (batch->info.producer_id < 0) {
+        if (batch_may_reset_producers(&batch->info) && batch_resets_producers(&batch->info, batch->bytes))
+            producer_state_reset(log->producers);
         return;
+    }
     if (batch->is_marker) {
         status =
             producer_state_update_marker(log->producers, &batch->info, &batch->marker, &aborted, &is_aborted);
@@ -350,6 +354,10 @@ static bool check_state(struct log *log, struct append_batch *batch)
     } else if (append->leader_epoch >= 0 && append->leader_epoch < epoch_cache_latest(log->epochs)) {
         /* Recovery would truncate a batch whose leader epoch falls. */
         append_refuse(append, APPEND_STALE_LEADER, "the log already has a later leader epoch");
+    } else if (mirror_stage_is_copy(log->config.mirror)) {
+        append_refuse(append, APPEND_MIRRORED,
+                      "the topic is a copy of another cluster's topic: write to that cluster, or run "
+                      "penstock mirror promote");
     } else if (log->config.is_closed && !(batch->is_marker && log->first_unstable >= 0)) {
         append_refuse(append, APPEND_CLOSED, "the topic is closed until penstock undelete has finished");
         if (append->origin == APPEND_FROM_CLIENT && batch->info.producer_id >= 0)
@@ -459,7 +467,7 @@ enum pst_status log_open_txns(struct log *log, struct log_open_txn **ret, size_t
 
     *ret = NULL;
     *ret_count = 0;
-    if (atomic_load(&log->first_unstable) < 0)
+    if (atomic_load(&log->first_unstable) < 0 || mirror_stage_is_copy(log_mirror_stage(log)))
         return PST_OK;
     pthread_mutex_lock(&log->append_lock);
     status =
@@ -473,7 +481,8 @@ bool log_doubt_txn(struct log *log, const struct log_open_txn *txn, bool is_in_d
     bool is_open;
 
     pthread_mutex_lock(&log->append_lock);
-    is_open = producer_state_doubt(log->producers, txn, is_in_doubt);
+    is_open =
+        !mirror_stage_is_copy(log->config.mirror) && producer_state_doubt(log->producers, txn, is_in_doubt);
     pthread_mutex_unlock(&log->append_lock);
     return is_open;
 }

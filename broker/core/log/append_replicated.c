@@ -106,6 +106,7 @@ static enum pst_status expect_batch(struct log *log, const uint8_t *bytes, struc
 {
     enum producer_verdict verdict = PRODUCER_OK;
 
+    batch->bytes = (uint8_t *)(uintptr_t)bytes;
     batch->is_marker = (batch->info.attributes & RECORD_BATCH_CONTROL) != 0 &&
                        txn_marker_read(bytes, batch->info.size_bytes, &batch->marker);
     if (batch->info.producer_id >= 0 && batch->is_marker)
@@ -183,13 +184,21 @@ static enum pst_status append_run(struct log *log, struct received_batches *rest
     return status;
 }
 
+static bool takes_own_batches(const struct log *log, const struct log_replicated *append)
+{
+    if (log->role == LOG_FOLLOWER || (log->role == LOG_LEADER && append->leader_epoch != log->leader_epoch))
+        return false;
+    if (mirror_stage_is_copy(log->config.mirror))
+        return append->mirror == log->config.mirror;
+    return log->config.is_closed && append->mirror == MIRROR_STAGE_NONE;
+}
+
 /* Whether the log's state allows these batches to be appended. The caller holds append_lock. */
 static bool follows_end(struct log *log, struct log_replicated *append, const struct record_batch_info *first)
 {
     if (!append->is_own)
         log_forget_empty_epochs(log);
-    if (append->is_own && (!log->config.is_closed || log->role == LOG_FOLLOWER ||
-                           (log->role == LOG_LEADER && append->leader_epoch != log->leader_epoch))) {
+    if (append->is_own && !takes_own_batches(log, append)) {
         refuse_replicated(append, APPEND_STALE_LEADER, "the partition is open, or has a new leader epoch");
     } else if (log->paused || log->truncating) {
         refuse_replicated(append, APPEND_MOVING, NULL);
@@ -231,15 +240,16 @@ static enum pst_status undo_unsealed_gap(struct log *log)
 }
 
 /* Shortens `rest` to the batches that the directory has room for. A leader's own batches come from a client,
- * so none of them may use the reserve. */
+ * so none of them may use the reserve. Those of a promotion are markers, and may. */
 static void spare_reserve(struct log *log, struct log_replicated *append, struct received_batches *rest)
 {
+    bool is_from_client = append->is_own && append->mirror != MIRROR_STAGE_PROMOTING;
     struct received_batches refused = *rest;
     struct record_batch_info info;
 
-    if (log_dir_has_room(log->dir, append->is_own ? LOG_CLAIM_CLIENT : LOG_CLAIM_FOLLOWER))
+    if (log_dir_has_room(log->dir, is_from_client ? LOG_CLAIM_CLIENT : LOG_CLAIM_FOLLOWER))
         return;
-    while (!append->is_own && next_received(&refused, &info) &&
+    while (!is_from_client && next_received(&refused, &info) &&
            (append->is_internal || (info.attributes & RECORD_BATCH_CONTROL) != 0)) {
         if (!log_dir_has_room(log->dir, LOG_CLAIM_INTERNAL)) {
             log_dir_note_no_space(log->dir);

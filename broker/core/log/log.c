@@ -122,6 +122,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     log->dir = dir;
     log->config = *config;
     atomic_store(&log->is_closed, config->is_closed);
+    atomic_store(&log->mirror, (uint8_t)config->mirror);
     atomic_init(&log->ttl_ms, config->ttl_ms);
     log->ordering_key = atomic_fetch_add(&ordering_keys, 1) + 1;
     pthread_mutex_init(&log->seal_lock, NULL);
@@ -219,6 +220,7 @@ void log_set_config(struct log *log, const struct log_config *config)
     pthread_mutex_lock(&log->state_lock);
     log->config = *config;
     atomic_store(&log->is_closed, config->is_closed);
+    atomic_store(&log->mirror, (uint8_t)config->mirror);
     pthread_mutex_unlock(&log->state_lock);
     if (atomic_exchange(&log->ttl_ms, config->ttl_ms) != config->ttl_ms)
         atomic_store(&log->unexpired_until_us, 0);
@@ -588,6 +590,11 @@ bool log_is_offline(const struct log *log)
 bool log_is_closed(const struct log *log)
 {
     return atomic_load(&log->is_closed);
+}
+
+enum mirror_stage log_mirror_stage(const struct log *log)
+{
+    return (enum mirror_stage)atomic_load(&log->mirror);
 }
 
 bool log_is_paused(const struct log *log)

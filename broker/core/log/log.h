@@ -18,6 +18,7 @@
 #include "common/os/workers.h"
 #include "common/status.h"
 #include "common/uuid.h"
+#include "protocol/mirror_setting.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -86,6 +87,7 @@ struct log_config {
     /* Clients can neither read nor write, so that partition_install can fill the log. Markers still
      * arrive while it has an open transaction. */
     bool is_closed;
+    enum mirror_stage mirror; /* a copy takes only the mirror's appends (invariant 20) */
     /* penstock.deliver.to is set: appends check the headers of protocol/ops/scheduled/headers.h, and
      * retention stops at the offset of log_keep_from */
     bool schedules;
@@ -185,7 +187,8 @@ enum append_outcome {
     APPEND_MOVING,       /* the log is being moved, truncated or sealed before a gap, or is short; retry */
     APPEND_BLOCKS,       /* the append must run on a worker: it may block, or exceeds its budget */
     APPEND_NOMEM,
-    APPEND_CLOSED, /* see log_config.is_closed; retry */
+    APPEND_CLOSED,   /* see log_config.is_closed; retry */
+    APPEND_MIRRORED, /* see log_config.mirror */
 };
 
 /* The records that caused a batch to be refused. */
@@ -251,7 +254,8 @@ bool log_is_mapped(const struct log *log);
 enum log_txn_state log_txn_of(struct log *log, int64_t producer_id, int16_t producer_epoch);
 /* Returns a value that changes with each marker of the producer and is never 0. Call it before log_txn_of. */
 uint32_t log_txn_guard(struct log *log, int64_t producer_id);
-/* Lists the open transactions. *ret is malloc'ed. Fails with PST_NOMEM. */
+/* Lists the open transactions. *ret is malloc'ed. Fails with PST_NOMEM. A copy lists none, because its
+ * transactions belong to the coordinators of another cluster. */
 MUST_CHECK enum pst_status log_open_txns(struct log *log, struct log_open_txn **ret, size_t *ret_count);
 /* Begins or ends LOG_TXN_IN_DOUBT. Returns false if the transaction is no longer open. */
 bool log_doubt_txn(struct log *log, const struct log_open_txn *txn, bool is_in_doubt);
@@ -275,9 +279,10 @@ struct log_replicated {
     /* of the fetch request; a batch with a later epoch is ignored, as are all after it */
     int32_t leader_epoch;
     bool is_internal; /* the topic of a coordinator, which may use the directory's reserve */
-    /* This broker fills a closed log as the leader in leader_epoch. Otherwise the outcome is
+    /* This broker fills a closed log or a copy as the leader in leader_epoch. Otherwise the outcome is
      * APPEND_STALE_LEADER. */
     bool is_own;
+    enum mirror_stage mirror; /* with is_own: the stage that the copy must be in; none for a closed log */
     /* out */
     /* Batches before the first problem stay appended.
      * - APPEND_OK: also if there was nothing to append
@@ -354,7 +359,8 @@ const char *log_path(const struct log *log);
 struct log_dir *log_dir_of(const struct log *log);
 bool log_is_offline(const struct log *log);
 bool log_is_paused(const struct log *log);
-bool log_is_closed(const struct log *log); /* log_config.is_closed, without a lock */
+bool log_is_closed(const struct log *log);                 /* log_config.is_closed, without a lock */
+enum mirror_stage log_mirror_stage(const struct log *log); /* log_config.mirror, likewise */
 
 /* ---- reading ---- */
 

@@ -159,6 +159,7 @@ struct log {
     _Atomic bool mapped; /* the last batch was copied into the window; written under append_lock */
     _Atomic bool offline;
     _Atomic bool is_closed;     /* as in `config` */
+    _Atomic uint8_t mirror;     /* likewise */
     _Atomic bool paused;        /* a move refuses appends for a few milliseconds; written under append_lock */
     _Atomic bool truncating;    /* a truncation refuses appends; written under append_lock */
     _Atomic bool holds_history; /* see log_hold_history */

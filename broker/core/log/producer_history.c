@@ -1,6 +1,7 @@
 #include "broker/core/log/producer_history.h"
 
 #include "broker/core/log/files/listing.h"
+#include "broker/core/log/files/producer_reset.h"
 #include "broker/core/log/log_internal.h"
 
 struct history_search {
@@ -26,12 +27,37 @@ static int64_t take_index_entries(struct history_search *search, const struct se
     return load_be32(segment->offsets[count].position.bytes);
 }
 
-static enum pst_status add_earlier_batches(const struct history_search *search, const struct segment *segment,
-                                           int64_t position)
+/* Before a reset record, the same ids belong to other producers. So the search ends at the last such record,
+ * and *position moves past it. */
+static enum pst_status skip_forgotten_batches(struct history_search *search, const struct segment *segment,
+                                              int64_t *position)
 {
     struct record_batch_info info;
     enum pst_status status;
+    bool resets;
 
+    for (int64_t at = *position;
+         (status = segment_read_header(segment, at, segment->size_bytes, true, &info)) == PST_OK &&
+         info.last_offset < search->end_offset;
+         at += info.size_bytes) {
+        if (stored_batch_resets_producers(&info, segment->fd, at, &resets) != PST_OK)
+            return PST_IO;
+        if (resets) {
+            *position = at + info.size_bytes;
+            search->entries_left = 0;
+        }
+    }
+    return status;
+}
+
+static enum pst_status add_earlier_batches(struct history_search *search, const struct segment *segment,
+                                           int64_t position)
+{
+    enum pst_status status = skip_forgotten_batches(search, segment, &position);
+    struct record_batch_info info;
+
+    if (status == PST_IO || status == PST_NOMEM)
+        return status;
     while ((status = segment_read_header(segment, position, segment->size_bytes, true, &info)) == PST_OK &&
            info.last_offset < search->end_offset) {
         producer_state_add_earlier(search->producers, &info);

@@ -63,7 +63,7 @@ static enum pst_status replay_producer(struct scan *scan, const struct record_ba
     bool is_aborted = false;
     enum pst_status status = PST_OK;
 
-    if (info->producer_id < 0 || info->last_offset < scan->replay_from)
+    if (info->last_offset < scan->replay_from)
         return PST_OK;
     status = producer_state_replay(log->producers, info, scan->batch, &aborted, &is_aborted);
     if (status == PST_OK && is_aborted) {

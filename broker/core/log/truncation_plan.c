@@ -160,7 +160,6 @@ static enum pst_status replay_kept_marker(struct producer_state *producers, cons
 {
     uint8_t *bytes = malloc(info->size_bytes);
     struct aborted_txn aborted;
-    struct txn_marker marker;
     bool is_aborted;
     enum pst_status status = PST_OK;
 
@@ -169,8 +168,8 @@ static enum pst_status replay_kept_marker(struct producer_state *producers, cons
     if (pread(segment->fd, bytes, info->size_bytes, position) != (ssize_t)info->size_bytes)
         status = PST_IO;
     /* An abort is already in the segment's transaction index. */
-    else if (txn_marker_read(bytes, info->size_bytes, &marker))
-        status = producer_state_update_marker(producers, info, &marker, &aborted, &is_aborted);
+    else
+        status = producer_state_replay(producers, info, bytes, &aborted, &is_aborted);
     free(bytes);
     return status;
 }
@@ -185,10 +184,10 @@ static enum pst_status replay_producers(struct truncation_plan *plan, const stru
 
     while ((status = segment_read_header(segment, position, segment->size_bytes, true, &info)) == PST_OK &&
            info.last_offset < plan->end) {
-        if (info.producer_id >= 0 && info.last_offset >= from)
-            status = (info.attributes & RECORD_BATCH_CONTROL) != 0
-                         ? replay_kept_marker(plan->producers, segment, position, &info)
-                         : producer_state_update(plan->producers, &info);
+        if (info.last_offset >= from && (info.attributes & RECORD_BATCH_CONTROL) != 0)
+            status = replay_kept_marker(plan->producers, segment, position, &info);
+        else if (info.last_offset >= from && info.producer_id >= 0)
+            status = producer_state_update(plan->producers, &info);
         if (status != PST_OK)
             return status;
         position += info.size_bytes;

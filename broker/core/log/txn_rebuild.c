@@ -23,7 +23,7 @@ static enum pst_status replay_txn_batch(struct txn_replay *replay, const struct 
     bool is_aborted = false;
     enum pst_status status;
 
-    if (info->producer_id < 0 || info->last_offset < replay->from_offset)
+    if (info->last_offset < replay->from_offset)
         return PST_OK;
     status = producer_state_replay(replay->producers, info, bytes, &aborted, &is_aborted);
     return status == PST_OK && is_aborted && txns != NULL ? txn_index_append(txns, &aborted) : status;

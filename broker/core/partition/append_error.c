@@ -26,6 +26,8 @@ enum kafka_error error_of_append(enum append_outcome outcome)
         return KAFKA_TRANSACTION_COORDINATOR_FENCED;
     case APPEND_INVALID_TXN_STATE:
         return KAFKA_INVALID_TXN_STATE;
+    case APPEND_MIRRORED:
+        return KAFKA_POLICY_VIOLATION;
     case APPEND_STALE_LEADER:
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     case APPEND_NO_SPACE:

@@ -65,37 +65,51 @@ static void prepare_installed(struct log_replicated *append, uint8_t *bytes, siz
     append->size_bytes = size_bytes - from;
 }
 
+static bool is_ready_for(const struct log *log, enum mirror_stage stage)
+{
+    return stage == MIRROR_STAGE_NONE ? log_is_closed(log) : log_mirror_stage(log) == stage;
+}
+
+void partition_install_batches(struct partition *partition, struct log_replicated *append, uint8_t *bytes,
+                               size_t size_bytes)
+{
+    struct log *log;
+    unsigned pin;
+
+    append->outcome = APPEND_OFFLINE;
+    append->end_offset = -1;
+    pthread_mutex_lock(&partition->following);
+    log = append->is_own ? partition_pin_log(partition, &pin) : partition_pin_any_log(partition, &pin);
+    if (log != NULL && append->is_own && !is_ready_for(log, append->mirror)) {
+        append->outcome = APPEND_STALE_LEADER; /* this broker may not have heard of the setting yet */
+    } else if (log != NULL) {
+        prepare_installed(append, bytes, size_bytes, log_offsets(log).end);
+        log_append_replicated(log, append);
+    }
+    if (log != NULL)
+        partition_unpin_log(partition, pin);
+    pthread_mutex_unlock(&partition->following);
+    if (!append->is_own)
+        return;
+    partition_notify(partition);
+    if (partition->env != NULL)
+        partition_advance_high_watermark(partition);
+}
+
 enum append_outcome partition_install(struct partition *partition, uint8_t *bytes, size_t size_bytes,
                                       struct pending_ack *ret_ack)
 {
     struct log_replicated append = {.leader_epoch =
                                         ret_ack != NULL ? partition_leader_epoch(partition) : INT32_MAX,
                                     .is_internal = partition->internal,
-                                    .is_own = ret_ack != NULL,
-                                    .outcome = APPEND_OFFLINE};
-    struct log *log;
-    unsigned pin;
+                                    .is_own = ret_ack != NULL};
 
-    pthread_mutex_lock(&partition->following);
-    log = append.is_own ? partition_pin_log(partition, &pin) : partition_pin_any_log(partition, &pin);
-    if (log != NULL && append.is_own && !log_is_closed(log)) {
-        append.outcome = APPEND_STALE_LEADER; /* this broker may not have heard of the setting yet */
-    } else if (log != NULL) {
-        prepare_installed(&append, bytes, size_bytes, log_offsets(log).end);
-        log_append_replicated(log, &append);
-    }
-    if (log != NULL)
-        partition_unpin_log(partition, pin);
-    pthread_mutex_unlock(&partition->following);
-    if (ret_ack == NULL)
-        return append.outcome;
-    *ret_ack = (struct pending_ack){.end_offset = append.end_offset,
-                                    .leader_epoch = append.leader_epoch,
-                                    .synced = size_bytes > 0,
-                                    .replicated = partition->env != NULL};
-    partition_notify(partition);
-    if (partition->env != NULL)
-        partition_advance_high_watermark(partition);
+    partition_install_batches(partition, &append, bytes, size_bytes);
+    if (ret_ack != NULL)
+        *ret_ack = (struct pending_ack){.end_offset = append.end_offset,
+                                        .leader_epoch = append.leader_epoch,
+                                        .synced = size_bytes > 0,
+                                        .replicated = partition->env != NULL};
     return append.outcome;
 }
 

@@ -28,6 +28,9 @@ void partition_await_backup(struct partition *partition);
  *   leader epoch in place, and *ret_ack waits until the whole log is synced and replicated. */
 MUST_CHECK enum append_outcome partition_install(struct partition *partition, uint8_t *bytes,
                                                  size_t size_bytes, struct pending_ack *ret_ack);
+/* The same for partition_mirror.c, which sets all inputs of `append` but the bytes. */
+void partition_install_batches(struct partition *partition, struct log_replicated *append, uint8_t *bytes,
+                               size_t size_bytes);
 /* Empties the log, which then begins at start_offset. With a tail, it has the store's objects up to that one.
  * Fails as log_restart_from_tail does. Blocks. */
 MUST_CHECK enum pst_status partition_restart(struct partition *partition, int64_t start_offset,

@@ -6,6 +6,7 @@
 #include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/configs/link_changes.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/topic_links.h"
@@ -94,6 +95,7 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
 {
     topic_config_resolve(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic), replicas->env->options,
                          ret, ret_min_in_sync);
+    ret->mirror = topic_mirror_setting(image, topic).stage;
     if (is_owned_schemas_topic(image, replicas->env->options, topic)) {
         /* whatever a default, an earlier release or a request straight to a controller has set */
         ret->compact = true;

@@ -23,12 +23,13 @@ static bool is_config_wanted(const describe_resource *resource, struct str name)
 }
 
 /* A setting that Kafka lacks and that is not set is listed only if the request names it, because tools copy
- * the whole list to other clusters. So is the state of penstock undelete, which is true of this one topic
- * only. */
+ * the whole list to other clusters. So are the states of penstock undelete and of the mirror, which are true
+ * of this one topic only. */
 static bool is_row_listed(const describe_resource *resource, const struct config_row *row, struct str stored)
 {
     if (!str_is_null(stored))
-        return row != &config_rows[TOPIC_UNDELETE] || resource->configuration_keys_count > 0;
+        return (row != &config_rows[TOPIC_UNDELETE] && row != &config_rows[TOPIC_MIRROR]) ||
+               resource->configuration_keys_count > 0;
     return !row->is_hidden &&
            (row->storage == STORAGE_KAFKA || row->is_in_kafka || resource->configuration_keys_count > 0);
 }

@@ -1,5 +1,6 @@
 #include "broker/core/log/files/producer_state.h"
 
+#include "broker/core/log/files/producer_reset.h"
 #include "common/array.h"
 #include "common/bug.h"
 #include "common/bytes.h"
@@ -221,6 +222,16 @@ void producer_state_clear(struct producer_state *state)
     state->bucket_count = 0;
     state->count = state->key_count = 0;
     state->expire_at = NULL;
+}
+
+void producer_state_reset(struct producer_state *state)
+{
+    LIST_FOR_EACH (link, &state->producers) {
+        struct producer *producer = CONTAINER_OF(link, struct producer, link);
+
+        if (producer->txn == NULL)
+            forget(state, producer);
+    }
 }
 
 void producer_state_free(struct producer_state *state)
@@ -677,6 +688,10 @@ enum pst_status producer_state_replay(struct producer_state *state, const struct
     struct txn_marker marker;
 
     *ret_is_aborted = false;
+    if (batch_resets_producers(batch, bytes))
+        producer_state_reset(state);
+    if (batch->producer_id < 0)
+        return PST_OK;
     if ((batch->attributes & RECORD_BATCH_CONTROL) == 0)
         return producer_state_update(state, batch);
     if (!txn_marker_read(bytes, batch->size_bytes, &marker))

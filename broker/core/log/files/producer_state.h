@@ -53,6 +53,9 @@ void producer_state_set_expiration(struct producer_state *state, int64_t expirat
 void producer_state_free(struct producer_state *state);
 /* Removes every producer and transaction. */
 void producer_state_clear(struct producer_state *state);
+/* Applies the record of producer_reset.h. Transactions stay, because the markers before that record may not
+ * be replicated yet. */
+void producer_state_reset(struct producer_state *state);
 
 /* ---- appending ---- */
 
@@ -98,8 +101,7 @@ MUST_CHECK enum pst_status producer_state_update_marker(struct producer_state *s
                                                         const struct txn_marker *marker,
                                                         struct aborted_txn *ret_aborted,
                                                         bool *ret_is_aborted);
-/* Applies a batch that was read back from the log, with either function above. Only a control batch needs its
- * `bytes`. */
+/* Applies any batch that was read back from the log. Only a control batch needs its `bytes`. */
 MUST_CHECK enum pst_status producer_state_replay(struct producer_state *state,
                                                  const struct record_batch_info *batch, const uint8_t *bytes,
                                                  struct aborted_txn *ret_aborted, bool *ret_is_aborted);

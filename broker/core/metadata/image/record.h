@@ -57,6 +57,8 @@ const void *record_read(struct str value, const struct message_schema *schema, s
 /* A broker registers with this feature if it can lead a waiting partition that has moved records. No cluster
  * finalizes it. */
 #define FEATURE_MOVED_RECORDS "penstock.moved.records"
+/* Likewise if it keeps clients from writing to a copy, and obeys the record that resets producers. */
+#define FEATURE_MIRRORING     "penstock.mirroring"
 /* Returns true if the broker's registration names the feature. Returns false if memory runs out. */
 bool record_broker_has_feature(const struct metadata_broker *broker, const char *name);
 

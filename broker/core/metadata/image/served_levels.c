@@ -11,5 +11,6 @@ const struct served_level served_levels[] = {
     {"share.version", 0, METADATA_SHARE_VERSION},
     {"streams.version", 0, 1},
     {FEATURE_MOVED_RECORDS, 0, 1},
+    {FEATURE_MIRRORING, 0, 1},
 };
 const unsigned served_level_count = sizeof served_levels / sizeof served_levels[0];

@@ -1,0 +1,20 @@
+/* The setting that makes a topic a copy of another cluster's topic (log_config.mirror). Thread: any. */
+#ifndef PENSTOCK_BROKER_CORE_METADATA_CONFIGS_MIRRORED_TOPICS_H
+#define PENSTOCK_BROKER_CORE_METADATA_CONFIGS_MIRRORED_TOPICS_H
+
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "protocol/mirror_setting.h"
+
+/* The cluster id points into the image. */
+struct mirror_setting topic_mirror_setting(const struct metadata_image *image, struct str topic);
+
+static inline bool topic_is_mirror_copy(const struct metadata_image *image, struct str topic)
+{
+    return mirror_stage_is_copy(topic_mirror_setting(image, topic).stage);
+}
+
+/* Returns the id of a registered broker that would let clients write to a copy, because it runs Apache Kafka
+ * or an older release, or -1. Call it only in a cluster. */
+int32_t broker_without_mirroring(const struct metadata_image *image);
+
+#endif

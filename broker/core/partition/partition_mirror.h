@@ -1,0 +1,50 @@
+/* What the mirror may do with the partition of a copy (invariant 20).
+ *
+ * Each function acts only while this broker leads the partition in `leader_epoch`, and the log's settings
+ * have the stage that the function names. Otherwise the outcome is APPEND_STALE_LEADER. APPEND_MOVING,
+ * APPEND_NO_SPACE and APPEND_NOMEM mean that the caller should try again later, and so does APPEND_OFFLINE,
+ * which a log also has while it waits for its backup.
+ *
+ * Thread: a worker, one call at a time for a partition. All functions block. */
+#ifndef PENSTOCK_BROKER_CORE_PARTITION_PARTITION_MIRROR_H
+#define PENSTOCK_BROKER_CORE_PARTITION_PARTITION_MIRROR_H
+
+#include "broker/core/partition/partition.h"
+
+struct mirrored_batches {
+    /* The records of a Fetch response. The leader epochs are overwritten in place. Batches that end below the
+     * log's end are skipped, and so is a partial batch at the end. Offsets may have gaps, also before the
+     * first batch of an empty log. */
+    uint8_t *bytes;
+    size_t size_bytes;
+    int32_t leader_epoch;
+    /* out */
+    const char *text;   /* static; NULL if the outcome says enough */
+    int64_t end_offset; /* of the log, with the batches before the first problem; -1 if it was not reached */
+};
+
+/* In MIRROR_STAGE_COPYING: appends the source's batches at their offsets, and waits for no follower. The
+ * outcome is APPEND_CORRUPT for a wrong CRC or an old message format, and APPEND_INVALID_RECORD if a batch
+ * overlaps the log's end or the batch before it. */
+MUST_CHECK enum append_outcome partition_append_mirrored(struct partition *partition,
+                                                         struct mirrored_batches *batches);
+/* In MIRROR_STAGE_COPYING: lets an empty log begin and end at `offset`, where the source's empty log does. A
+ * source with records needs partition_append_mirrored and partition_raise_start instead, because its start
+ * may be inside a batch. The outcome is APPEND_INVALID_RECORD if the log has records or ends higher. */
+MUST_CHECK enum append_outcome partition_begin_mirrored(struct partition *partition, int32_t leader_epoch,
+                                                        int64_t offset);
+
+struct partition_promotion {
+    int64_t copied_end_offset; /* the log's end before this call */
+    size_t aborted_count;      /* of the transactions that this call has aborted */
+    /* With APPEND_OK: waits until the whole log is synced and replicated. The caller sets `done`. */
+    struct pending_ack ack;
+};
+
+/* In MIRROR_STAGE_PROMOTING: aborts the open transactions, and appends the record that makes all replicas
+ * forget the source's producers (log/files/producer_reset.h). It leaves that record out if it finds that no
+ * producer has written since the last one, so a second call appends nothing. */
+MUST_CHECK enum append_outcome partition_promote(struct partition *partition, int32_t leader_epoch,
+                                                 struct partition_promotion *ret);
+
+#endif
