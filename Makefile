@@ -93,7 +93,7 @@ BROKER_OBJ   := $(call objects,$(BROKER_SRC)) $(GEN)/console_files.o
 CLIENT_OBJ   := $(call objects,$(CLIENT_SRC))
 # What libpenstock may use of common/ and protocol/. `make library` compiles nothing else, and so needs none of the broker's packages.
 CLIENT_BASE_SRC := $(filter-out protocol/msgc.c,$(wildcard $(addsuffix /*.c,common $(addprefix common/,auth codec http json os text) \
-                                                                      protocol protocol/groups protocol/link)))
+                                                                      protocol protocol/groups protocol/link protocol/settings)))
 CLIENT_MESSAGES := $(sort $(shell sed -n 's|^.include "\(msg/.*\)\.h"|\1|p' $(CLIENT_SRC) $(CLIENT_BASE_SRC) $(wildcard client/*/*.h protocol/*.h protocol/groups/*.h protocol/link/*.h)))
 CLIENT_BASE_OBJ := $(call objects,$(CLIENT_BASE_SRC)) $(CLIENT_MESSAGES:%=$(GEN)/%.o)
 CLI_OBJ      := $(call objects,$(CLI_SRC))

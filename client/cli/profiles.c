@@ -5,6 +5,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/profile.h"
 #include "client/cli/core/registry_settings.h"
+#include "protocol/settings/client_file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -54,7 +55,7 @@ static void put_profile_setting(const char *key, const char *value, struct buf *
 {
     char *directory = NULL, *absolute = NULL;
 
-    if (cli_setting_is_path(key) && value[0] != '/' && access(value, F_OK) == 0 &&
+    if (client_setting_is_path(key) && value[0] != '/' && access(value, F_OK) == 0 &&
         ((directory = getcwd(NULL, 0)) == NULL || asprintf(&absolute, "%s/%s", directory, value) < 0)) {
         absolute = NULL;
         to->status = PST_NOMEM;

@@ -1,7 +1,7 @@
 #include "client/core/client.h"
 
-#include "client/core/security.h"
 #include "protocol/api.h"
+#include "protocol/settings/security.h"
 
 #include <stdlib.h>
 #include <sys/random.h>
@@ -45,23 +45,6 @@ pst_err_t client_check_blocking(const struct pst_client *client, struct pst_erro
     return client_check(client, error);
 }
 
-static struct link_settings link_settings_of(const struct pst_config *config)
-{
-    const int64_t *option = config->number;
-
-    return (struct link_settings){
-        .client_id = config->text[OPTION_CLIENT_ID],
-        .setup_us = option[OPTION_SETUP_TIMEOUT] * 1000,
-        .setup_max_us = option[OPTION_SETUP_TIMEOUT_MAX] * 1000,
-        .backoff_us = option[OPTION_RECONNECT] * 1000,
-        .backoff_max_us = option[OPTION_RECONNECT_MAX] * 1000,
-        .request_us = option[OPTION_REQUEST_TIMEOUT] * 1000,
-        .idle_us = option[OPTION_IDLE_MS] * 1000,
-        .send_buffer_bytes = (int)option[OPTION_SEND_BUFFER],
-        .receive_buffer_bytes = (int)option[OPTION_RECEIVE_BUFFER],
-    };
-}
-
 static void report_throttle(struct channel_env *env, const char *address, int32_t throttle_ms)
 {
     struct pst_event event = {.type = PST_EVENT_THROTTLED, .address = address, .duration_ms = throttle_ms};
@@ -102,6 +85,7 @@ static void report_ignored_settings(struct pst_client *client)
 
 pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **ret, struct pst_error *error)
 {
+    struct config_error fault;
     struct pst_client *client;
     pst_err_t code;
 
@@ -119,8 +103,7 @@ pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **re
     if (code != PST_ERR_NONE)
         goto fail;
     client->cluster.env.reactor = &client->reactor;
-    client->cluster.env.settings = link_settings_of(client->config);
-    code = security_open(client->config, &client->cluster.env.settings, error);
+    code = config_result(security_open(client->config, &client->cluster.env.settings, &fault), &fault, error);
     if (code != PST_ERR_NONE)
         goto fail;
     events_open(&client->events, &client->reactor, client->config);

@@ -61,8 +61,8 @@ static void free_login_callback(struct token_source *source)
     free(CONTAINER_OF(source, struct login_callback, source));
 }
 
-pst_err_t login_callback_open(const struct pst_config *config, struct token_source **ret,
-                              struct pst_error *error)
+enum pst_status login_callback_open(const struct pst_config *config, struct token_source **ret,
+                                    struct config_error *error)
 {
     static const enum option_id replaced[] = {OPTION_USERNAME, OPTION_PASSWORD, OPTION_JAAS,
                                               OPTION_OAUTH_TOKEN, OPTION_OAUTH_URL};
@@ -70,11 +70,11 @@ pst_err_t login_callback_open(const struct pst_config *config, struct token_sour
 
     for (size_t i = 0; i < sizeof replaced / sizeof replaced[0]; i++)
         if (config->text[replaced[i]][0] != '\0')
-            return error_set(error, PST_ERR_INVALID_CONFIG,
-                             "%s and a login callback are both set: remove one", config_key(replaced[i]));
+            return config_refuse(error, "%s and a login callback are both set: remove one",
+                                 config_key(replaced[i]));
     callback = malloc(sizeof *callback);
     if (callback == NULL)
-        return error_set_code(error, PST_ERR_NO_MEMORY);
+        return PST_NOMEM;
     *callback = (struct login_callback){
         .source = {.get = run_login_callback, .free = free_login_callback, .is_awaited = true},
         .on_login = config->on_login,
@@ -82,5 +82,5 @@ pst_err_t login_callback_open(const struct pst_config *config, struct token_sour
         .wants_token = strcmp(config->text[OPTION_MECHANISM], "OAUTHBEARER") == 0,
     };
     *ret = &callback->source;
-    return PST_ERR_NONE;
+    return PST_OK;
 }

@@ -2,11 +2,12 @@
 #ifndef PENSTOCK_CLIENT_CORE_LOGIN_CALLBACK_H
 #define PENSTOCK_CLIENT_CORE_LOGIN_CALLBACK_H
 
-#include "client/core/config.h"
+#include "client/core/error.h"
 #include "protocol/link/sasl.h"
+#include "protocol/settings/client_config.h"
 
-/* Returns PST_ERR_INVALID_CONFIG if the settings contain credentials too, or PST_ERR_NO_MEMORY. */
-pst_err_t login_callback_open(const struct pst_config *config, struct token_source **ret,
-                              struct pst_error *error);
+/* Returns PST_INVALID if the settings contain credentials too, or PST_NOMEM. */
+enum pst_status login_callback_open(const struct pst_config *config, struct token_source **ret,
+                                    struct config_error *error);
 
 #endif

@@ -151,7 +151,7 @@ def commands_page(build: str) -> str:
 
 
 def client_settings_page(_build: str) -> str:
-    (table,) = ROOT.glob("client/**/options.def")
+    table = ROOT / "protocol/settings/options.def"
     entries = []
     for row in re.findall(r"^OPTION\(.*", table.read_text(), re.M):
         key, kind, low, high, default, choices, description = re.fullmatch(

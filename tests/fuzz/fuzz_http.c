@@ -2,9 +2,9 @@
  * know whether more bytes are needed.
  *
  * Input: the response. It also serves as https_proxy. */
-#include "client/oauth/token_endpoint.h"
 #include "common/bug.h"
 #include "common/http/http_basic.h"
+#include "protocol/settings/token_endpoint.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>

@@ -165,7 +165,7 @@ max.connections.per.ip.overrides=host:1,::1:2
     table = (ROOT / "broker/core/metadata/configs/config_rows.def").read_text()
     topics = re.findall(r'^CONFIG\(\w+, TOPIC, KAFKA, \w+, "([\w.]+)", \w+, .*?, (?:NULL|"[^"]*"), "([^"]*)", "', table, re.M)
     put("config", "topic", b"\1" + "".join("%s=%s\n" % t for t in topics).encode())
-    keys = re.findall(r'"([a-z.]+\.[a-z.]+)"', (ROOT / "client/core/options.def").read_text())
+    keys = re.findall(r'"([a-z.]+\.[a-z.]+)"', (ROOT / "protocol/settings/options.def").read_text())
     put("config", "client", b"\2" + "".join("%s=1\n" % k for k in keys).encode())
 
 

@@ -137,7 +137,6 @@ pst_err_t cli_new_client(struct cli *cli, struct pst_error *error);
 bool cli_connect(struct cli *cli);
 /* Includes an unreachable KDC, whose error has the code of a network failure. */
 bool cli_is_login_failure(const struct pst_error *error);
-bool cli_setting_is_path(const char *key);
 /* Returns false without SASL. The results may be empty, and borrow from the settings and the arena. */
 bool cli_find_login(const struct cli *cli, struct arena *arena, struct str *ret_user,
                     struct str *ret_password);

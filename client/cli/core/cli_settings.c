@@ -7,6 +7,7 @@
 
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
+#include "protocol/settings/client_file.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -173,82 +174,12 @@ bool cli_set_pair(struct cli *cli, const char *pair)
 
 /* ---- files ---- */
 
-/* Keys that matter only to Java applications, or that only tune what works without them.  Ignoring them does
- * not weaken a connection. */
-static const char *const harmless_keys[] = {"auto.include.jmx.reporter",
-                                            "auto.register.schemas",
-                                            "basic.auth.",
-                                            "bearer.auth.",
-                                            "client.dns.lookup",
-                                            "default.api.timeout.ms",
-                                            "enable.metrics.push",
-                                            "exclude.internal.topics",
-                                            "interceptor.",
-                                            "internal.",
-                                            "key.deserializer",
-                                            "key.serializer",
-                                            "key.subject.",
-                                            "log4j.",
-                                            "max.poll.records",
-                                            "metadata.max.idle.ms",
-                                            "metadata.recovery.",
-                                            "metric.",
-                                            "metrics.",
-                                            "partitioner.adaptive.",
-                                            "partitioner.availability.",
-                                            "sasl.kerberos.",
-                                            "sasl.login.connect.timeout.ms",
-                                            "sasl.login.read.timeout.ms",
-                                            "sasl.login.refresh.",
-                                            "sasl.login.retry.",
-                                            "schema.registry.",
-                                            "specific.avro.",
-                                            "ssl.keymanager.algorithm",
-                                            "use.latest.version",
-                                            "value.deserializer",
-                                            "value.serializer",
-                                            "value.subject.",
-                                            NULL};
-
-static const char *const security_keys[] = {"ssl.",
-                                            "sasl.",
-                                            "security.",
-                                            "enable.ssl.",
-                                            "enable.sasl.",
-                                            "https.",
-                                            "config.providers",
-                                            "schema.registry.ssl.",
-                                            NULL};
-
-static bool begins_with_any(const char *key, const char *const *beginnings)
-{
-    for (; *beginnings != NULL; beginnings++)
-        if (strncasecmp(key, *beginnings, strlen(*beginnings)) == 0)
-            return true;
-    return false;
-}
-
-/* Also accepts Java's defaults for TLS, which are what the library does. */
-static bool is_harmless_setting(const char *key, const char *value)
-{
-    if (strncmp(key, "schema.registry.ssl.", strlen("schema.registry.ssl.")) == 0 &&
-        strstr(key, "store.type") == NULL)
-        key += strlen("schema.registry.");
-    return begins_with_any(key, harmless_keys) || value[0] == '\0' ||
-           (strcmp(key, "ssl.protocol") == 0 &&
-            str_list_has(STR_LITERAL("TLS,TLSv1.2,TLSv1.3"), str_of(value))) ||
-           (strcmp(key, "ssl.trustmanager.algorithm") == 0 && strcmp(value, "PKIX") == 0);
-}
-
 /* Reports a key that the library does not know, even with -q.  `text` is the
  * library's message, which names the most similar key. */
 static void report_unknown_setting(const struct cli *cli, const char *path, unsigned line, const char *key,
                                    const char *text)
 {
-    const char *guess = strstr(text, "did you mean ");
-
-    if (begins_with_any(key, security_keys) || strstr(key, "security.protocol") != NULL ||
-        (guess != NULL && begins_with_any(guess + strlen("did you mean "), security_keys)))
+    if (client_setting_is_about_security(key))
         cli_error(cli, "%s:%u: %s; ignored, so the connection may be less secure than the file intends", path,
                   line, text);
     else
@@ -261,24 +192,6 @@ struct settings_loader {
     bool failed;
 };
 
-bool cli_setting_is_path(const char *key)
-{
-    return text_ends_with(key, ".location") || strcmp(key, "sasl.kerberos.keytab") == 0;
-}
-
-/* Returns the value, unless it is the relative path of a store that only the folder of the settings file has.
- */
-static const char *locate_store(const char *file, const char *key, const char *value, char room[PATH_MAX])
-{
-    const char *slash = strrchr(file, '/');
-
-    if (slash == NULL || !cli_setting_is_path(key) || value[0] == '\0' || value[0] == '/' ||
-        access(value, F_OK) == 0 ||
-        snprintf(room, PATH_MAX, "%.*s/%s", (int)(slash - file), file, value) >= PATH_MAX)
-        return value;
-    return access(room, F_OK) == 0 ? room : value;
-}
-
 /* Like Java's clients, ignores unknown keys and trims the value. */
 static enum pst_status load_client_setting(void *arg, const char *key, const char *value, unsigned line)
 {
@@ -289,9 +202,9 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
 
     if (text == NULL)
         return PST_NOMEM;
-    value = locate_store(loading->path, key, text, store);
+    value = client_setting_locate(loading->path, key, text, store);
     if (rdkafka_ignored_index(key) >= 0) {
-        if (cli->verbosity > 0 || !is_harmless_setting(key, text))
+        if (cli->verbosity > 0 || !client_setting_is_harmless(key, text))
             report_rdkafka_tuning(cli, loading->path, key);
     } else if (cli_registry_set(key, str_of(value)) ||
                pst_config_set(cli->config, key, units_convert_or_keep(key, value, number), &error) == 0) {
@@ -299,7 +212,7 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
     } else if (pst_config_get(cli->config, key) != NULL) {
         cli_error(cli, "%s:%u: %s", loading->path, line, error.text);
         loading->failed = true;
-    } else if (!is_harmless_setting(key, text)) {
+    } else if (!client_setting_is_harmless(key, text)) {
         report_unknown_setting(cli, loading->path, line, key, error.text);
     } else if (cli->verbosity > 0) {
         cli_error(cli, "%s:%u: %s has no effect on this client", loading->path, line, key);
@@ -315,21 +228,14 @@ bool cli_load_settings(struct cli *cli, const char *path)
     enum pst_status status;
     size_t length;
     char *text;
+    const char *fault = client_file_load(path, &text, &length);
 
-    status = file_read_all(path, FILE_BYTES_MAX, &text, &length);
-    if (status != PST_OK) {
-        cli_error(cli, "-F %s: %s", path,
-                  status == PST_INVALID ? "expected a regular file, not a directory or a pipe"
-                                        : pst_status_text(status));
+    if (fault != NULL) {
+        cli_error(cli, "-F %s: %s", path, fault);
         return false;
     }
-    if (length >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
-        cli_error(cli, "-F %s: the file is UTF-16; save it as UTF-8", path);
-        loading.failed = true;
-    } else {
-        status = properties_each(str_of_bytes(text, length), load_client_setting, &loading);
-        cli_registry_end_file();
-    }
+    status = properties_each(str_of_bytes(text, length), load_client_setting, &loading);
+    cli_registry_end_file();
     explicit_bzero(text, length);
     free(text);
     if (status != PST_OK)

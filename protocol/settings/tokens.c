@@ -1,4 +1,4 @@
-#include "client/oauth/tokens.h"
+#include "protocol/settings/tokens.h"
 
 #include "common/base64.h"
 #include "common/json/json_escape.h"

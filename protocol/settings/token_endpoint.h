@@ -1,6 +1,6 @@
 /* Gets tokens from an identity provider (OpenID Connect) with the client credentials grant. */
-#ifndef PENSTOCK_CLIENT_OAUTH_TOKEN_ENDPOINT_H
-#define PENSTOCK_CLIENT_OAUTH_TOKEN_ENDPOINT_H
+#ifndef PENSTOCK_PROTOCOL_SETTINGS_TOKEN_ENDPOINT_H
+#define PENSTOCK_PROTOCOL_SETTINGS_TOKEN_ENDPOINT_H
 
 #include "common/http/http_client.h"
 #include "protocol/link/sasl.h"

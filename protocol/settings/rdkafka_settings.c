@@ -1,4 +1,4 @@
-#include "client/core/rdkafka_settings.h"
+#include "protocol/settings/rdkafka_settings.h"
 
 #include <string.h>
 #include <strings.h>

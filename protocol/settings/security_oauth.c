@@ -1,8 +1,7 @@
 /* Selects the source of OAUTHBEARER tokens from the settings. */
-#include "client/core/login_callback.h"
-#include "client/core/security.h"
-#include "client/oauth/token_endpoint.h"
-#include "client/oauth/tokens.h"
+#include "protocol/settings/security.h"
+#include "protocol/settings/token_endpoint.h"
+#include "protocol/settings/tokens.h"
 
 #include <stdio.h>
 
@@ -23,26 +22,26 @@ static bool is_bearer_extension(struct str name, struct str value)
     return name.length > 0 && value.length > 0 && !str_equal_text(name, "auth");
 }
 
-static pst_err_t add_extension(struct buf *out, const char *key, struct str name, struct str value,
-                               struct pst_error *error)
+static enum pst_status add_extension(struct buf *out, const char *key, struct str name, struct str value,
+                                     struct config_error *error)
 {
     if (!is_bearer_extension(name, value))
-        return error_set(
-            error, PST_ERR_INVALID_CONFIG,
+        return config_refuse(
+            error,
             "%s: extension \"%.*s\" needs a printable value and a name that has only letters and is not auth",
             key, STR_FORMAT(name));
     buf_printf(out, "%.*s=%.*s\001", STR_FORMAT(name), STR_FORMAT(value));
-    return PST_ERR_NONE;
+    return PST_OK;
 }
 
-static pst_err_t add_java_extensions(struct buf *out, const struct jaas_module *module,
-                                     struct pst_error *error)
+static enum pst_status add_java_extensions(struct buf *out, const struct jaas_module *module,
+                                           struct config_error *error)
 {
     static const char *const prefixes[] = {"extension_", "unsecuredLoginExtension_"};
-    pst_err_t code = PST_ERR_NONE;
+    enum pst_status code = PST_OK;
 
     for (size_t i = 0; i < module->option_count; i++)
-        for (size_t k = 0; k < 2 && code == PST_ERR_NONE; k++) {
+        for (size_t k = 0; k < 2 && code == PST_OK; k++) {
             struct str name = module->options[i].name;
             size_t length = strlen(prefixes[k]);
 
@@ -54,16 +53,16 @@ static pst_err_t add_java_extensions(struct buf *out, const struct jaas_module *
     return code;
 }
 
-static pst_err_t find_extensions(const struct pst_config *config, const struct jaas_module *module,
-                                 struct arena *arena, const char **ret, struct pst_error *error)
+static enum pst_status find_extensions(const struct pst_config *config, const struct jaas_module *module,
+                                       struct arena *arena, const char **ret, struct config_error *error)
 {
     struct str list = str_items(str_of(config->text[OPTION_OAUTH_EXTENSIONS])), item;
-    pst_err_t code;
+    enum pst_status code;
     struct buf out;
 
     buf_init(&out, EXTENSIONS_BYTES_MAX);
     code = add_java_extensions(&out, module, error);
-    while (code == PST_ERR_NONE && str_next_item(&list, &item)) {
+    while (code == PST_OK && str_next_item(&list, &item)) {
         const char *equals = memchr(item.at, '=', item.length);
         size_t length = equals == NULL ? item.length : (size_t)(equals - item.at);
 
@@ -72,26 +71,26 @@ static pst_err_t find_extensions(const struct pst_config *config, const struct j
             str_of_bytes(equals == NULL ? "" : equals + 1, equals == NULL ? 0 : item.length - length - 1),
             error);
     }
-    if (code == PST_ERR_NONE && out.status == PST_OK && out.length > 0)
+    if (code == PST_OK && out.status == PST_OK && out.length > 0)
         *ret = arena_str_dup(arena, buf_view(&out));
-    if (code == PST_ERR_NONE && (out.status != PST_OK || (out.length > 0 && *ret == NULL)))
-        code = error_set(error, PST_ERR_INVALID_CONFIG, "the OAUTHBEARER extensions are too long");
+    if (code == PST_OK && (out.status != PST_OK || (out.length > 0 && *ret == NULL)))
+        code = config_refuse(error, "the OAUTHBEARER extensions are too long");
     buf_free(&out);
     return code;
 }
 
 /* ---- an identity provider ---- */
 
-static pst_err_t open_https(const struct pst_config *config, struct tls_context **ret,
-                            struct pst_error *error)
+static enum pst_status open_https(const struct pst_config *config, struct tls_context **ret,
+                                  struct config_error *error)
 {
     static const enum option_id ids[] = {OPTION_HTTPS_CA_LOCATION, OPTION_HTTPS_CA_PEM};
     struct tls_settings settings = {0};
     enum option_id trust;
-    pst_err_t code = security_pick(config, ids, 2, &trust, error);
+    enum pst_status code = security_pick(config, ids, 2, &trust, error);
     struct buf reason;
 
-    if (code != PST_ERR_NONE)
+    if (code != PST_OK)
         return code;
     if (trust == OPTION_HTTPS_CA_PEM)
         settings.trust.certificates = config->text[trust];
@@ -101,8 +100,8 @@ static pst_err_t open_https(const struct pst_config *config, struct tls_context 
     if (tls_context_new(&settings, ret, &reason) != PST_OK) {
         const char *detail = memchr(reason.at, ':', reason.length);
 
-        code = error_set(
-            error, PST_ERR_INVALID_CONFIG, "%s%.*s", trust == OPTION_NONE ? "https" : config_key(trust),
+        code = config_refuse(
+            error, "%s%.*s", trust == OPTION_NONE ? "https" : config_key(trust),
             detail == NULL ? 0 : (int)(reason.length - (size_t)(detail - (const char *)reason.at)), detail);
     }
     buf_free(&reason);
@@ -120,8 +119,9 @@ static const char *setting_or_option(const struct pst_config *config, enum optio
     return value == NULL ? "" : value;
 }
 
-static pst_err_t use_endpoint(const struct pst_config *config, const struct jaas_module *module,
-                              struct arena *arena, struct token_source **ret, struct pst_error *error)
+static enum pst_status use_endpoint(const struct pst_config *config, const struct jaas_module *module,
+                                    struct arena *arena, struct token_source **ret,
+                                    struct config_error *error)
 {
     const char *url = config->text[OPTION_OAUTH_URL];
     struct token_endpoint_settings settings = {
@@ -131,41 +131,39 @@ static pst_err_t use_endpoint(const struct pst_config *config, const struct jaas
         .scope = setting_or_option(config, OPTION_OAUTH_SCOPE, module, "scope", arena),
         .timeout_ms = config->number[OPTION_REQUEST_TIMEOUT],
     };
-    pst_err_t code = PST_ERR_NONE;
+    enum pst_status code = PST_OK;
     enum pst_status status;
 
     if (settings.client_id[0] == '\0' || settings.client_secret[0] == '\0')
-        return error_set(error, PST_ERR_INVALID_CONFIG, "sasl.oauthbearer.token.endpoint.url needs %s and %s",
-                         config_key(OPTION_OAUTH_CLIENT), config_key(OPTION_OAUTH_SECRET));
+        return config_refuse(error, "sasl.oauthbearer.token.endpoint.url needs %s and %s",
+                             config_key(OPTION_OAUTH_CLIENT), config_key(OPTION_OAUTH_SECRET));
     if (text_starts_with(url, "https:"))
         code = open_https(config, &settings.tls, error);
-    if (code != PST_ERR_NONE)
+    if (code != PST_OK)
         return code;
     status = token_endpoint(&settings, ret);
     tls_context_unref(settings.tls);
     if (status == PST_INVALID)
-        return error_set(error, PST_ERR_INVALID_CONFIG,
-                         "sasl.oauthbearer.token.endpoint.url: %.150s is neither https://... nor file:///...",
-                         url);
-    return status == PST_OK ? PST_ERR_NONE : error_set_code(error, PST_ERR_NO_MEMORY);
+        return config_refuse(
+            error, "sasl.oauthbearer.token.endpoint.url: %.150s is neither https://... nor file:///...", url);
+    return status == PST_OK ? PST_OK : PST_NOMEM;
 }
 
 /* ---- choosing the source ---- */
 
-static pst_err_t use_unsecured(const struct jaas_module *module, struct token_source **ret,
-                               struct pst_error *error)
+static enum pst_status use_unsecured(const struct jaas_module *module, struct token_source **ret,
+                                     struct config_error *error)
 {
-    pst_err_t code = PST_ERR_NONE;
+    enum pst_status code = PST_OK;
     enum pst_status status;
     struct buf reason;
 
     buf_init(&reason, REASON_BYTES_MAX);
     status = token_unsecured(module, ret, &reason);
     if (status == PST_INVALID)
-        code =
-            error_set(error, PST_ERR_INVALID_CONFIG, "sasl.jaas.config: %.*s", STR_FORMAT(buf_view(&reason)));
+        code = config_refuse(error, "sasl.jaas.config: %.*s", STR_FORMAT(buf_view(&reason)));
     else if (status != PST_OK)
-        code = error_set_code(error, PST_ERR_NO_MEMORY);
+        code = PST_NOMEM;
     buf_free(&reason);
     return code;
 }
@@ -181,26 +179,25 @@ static bool claims_something(const struct jaas_module *module)
     return false;
 }
 
-pst_err_t security_find_tokens(const struct pst_config *config, struct arena *arena,
-                               struct sasl_credentials_settings *ret, struct pst_error *error)
+enum pst_status security_find_tokens(const struct pst_config *config, struct arena *arena,
+                                     struct sasl_credentials_settings *ret, struct config_error *error)
 {
     static const enum option_id ids[] = {OPTION_OAUTH_TOKEN, OPTION_OAUTH_URL};
     struct jaas_module module;
     enum option_id source;
     const char *url = config->text[OPTION_OAUTH_URL];
-    pst_err_t code = security_pick(config, ids, 2, &source, error);
+    enum pst_status code = security_pick(config, ids, 2, &source, error);
 
-    if (code == PST_ERR_NONE && config->number[OPTION_OAUTH_METHOD] == 1 && source != OPTION_OAUTH_URL)
-        code = error_set(error, PST_ERR_INVALID_CONFIG,
-                         "sasl.oauthbearer.method=oidc needs sasl.oauthbearer.token.endpoint.url");
-    if (code == PST_ERR_NONE)
+    if (code == PST_OK && config->number[OPTION_OAUTH_METHOD] == 1 && source != OPTION_OAUTH_URL)
+        code = config_refuse(error, "sasl.oauthbearer.method=oidc needs sasl.oauthbearer.token.endpoint.url");
+    if (code == PST_OK)
         code = security_read_jaas(config, arena, &module, error);
-    if (code == PST_ERR_NONE)
+    if (code == PST_OK)
         code = find_extensions(config, &module, arena, &ret->extensions, error);
-    if (code != PST_ERR_NONE)
+    if (code != PST_OK)
         return code;
-    if (config->on_login != NULL)
-        return login_callback_open(config, &ret->tokens, error);
+    if (config->open_login != NULL)
+        return config->open_login(config, &ret->tokens, error);
     if (source == OPTION_OAUTH_TOKEN)
         ret->tokens = token_fixed(config->text[OPTION_OAUTH_TOKEN]);
     else if (source == OPTION_OAUTH_URL && text_starts_with(url, "file:"))
@@ -210,9 +207,8 @@ pst_err_t security_find_tokens(const struct pst_config *config, struct arena *ar
     else if (claims_something(&module))
         return use_unsecured(&module, &ret->tokens, error);
     else
-        return error_set(
-            error, PST_ERR_INVALID_CONFIG,
-            "sasl.mechanism=OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url (https://... or "
-            "file:///...) or sasl.oauthbearer.token");
-    return ret->tokens == NULL ? error_set_code(error, PST_ERR_NO_MEMORY) : PST_ERR_NONE;
+        return config_refuse(
+            error, "sasl.mechanism=OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url (https://... or "
+                   "file:///...) or sasl.oauthbearer.token");
+    return ret->tokens == NULL ? PST_NOMEM : PST_OK;
 }

@@ -1,5 +1,5 @@
 /* Reads the settings for GSSAPI, under Java's and librdkafka's names. */
-#include "client/core/security.h"
+#include "protocol/settings/security.h"
 
 #define REASON_BYTES_MAX 1000u
 
@@ -10,7 +10,7 @@ static const char *kerberos_setting(const struct pst_config *config, enum option
 
 bool security_wants_kerberos(const struct pst_config *config)
 {
-    if (config->on_login != NULL || kerberos_setting(config, OPTION_USERNAME) != NULL ||
+    if (config->open_login != NULL || kerberos_setting(config, OPTION_USERNAME) != NULL ||
         kerberos_setting(config, OPTION_PASSWORD) != NULL)
         return false;
     return kerberos_setting(config, OPTION_JAAS) == NULL ||
@@ -40,25 +40,25 @@ static enum pst_status read_kerberos_settings(const struct pst_config *config,
     return PST_INVALID;
 }
 
-pst_err_t security_open_kerberos(const struct pst_config *config, struct arena *arena,
-                                 struct kerberos_login **ret, struct pst_error *error)
+enum pst_status security_open_kerberos(const struct pst_config *config, struct arena *arena,
+                                       struct kerberos_login **ret, struct config_error *error)
 {
     struct kerberos_settings settings;
     struct jaas_module module;
     enum pst_status status;
     struct buf reason;
-    pst_err_t code = security_read_jaas(config, arena, &module, error);
+    enum pst_status code = security_read_jaas(config, arena, &module, error);
 
-    if (code != PST_ERR_NONE)
+    if (code != PST_OK)
         return code;
     buf_init(&reason, REASON_BYTES_MAX);
     status = read_kerberos_settings(config, &module, arena, &settings, &reason);
     if (status == PST_OK)
         status = kerberos_login_new(&settings, ret, &reason);
     if (status == PST_NOMEM)
-        code = error_set_code(error, PST_ERR_NO_MEMORY);
+        code = PST_NOMEM;
     else if (status != PST_OK)
-        code = error_set(error, PST_ERR_INVALID_CONFIG, "%.*s", STR_FORMAT(buf_view(&reason)));
+        code = config_refuse(error, "%.*s", STR_FORMAT(buf_view(&reason)));
     buf_free(&reason);
     return code;
 }

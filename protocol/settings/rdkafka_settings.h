@@ -1,6 +1,6 @@
 /* librdkafka's settings and values that need more than an alias in options.def.  Thread: any. */
-#ifndef PENSTOCK_CLIENT_CORE_RDKAFKA_SETTINGS_H
-#define PENSTOCK_CLIENT_CORE_RDKAFKA_SETTINGS_H
+#ifndef PENSTOCK_PROTOCOL_SETTINGS_RDKAFKA_SETTINGS_H
+#define PENSTOCK_PROTOCOL_SETTINGS_RDKAFKA_SETTINGS_H
 
 #define RDKAFKA_IGNORED_MAX 64
 

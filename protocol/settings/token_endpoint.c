@@ -1,4 +1,4 @@
-#include "client/oauth/token_endpoint.h"
+#include "protocol/settings/token_endpoint.h"
 
 #include "common/base64.h"
 #include "common/json/json_reader.h"

@@ -1,7 +1,7 @@
 /* Sources of OAUTHBEARER tokens: a setting, a file, or unsigned test tokens.  token_endpoint.h adds
  * identity providers.  See struct token_source. */
-#ifndef PENSTOCK_CLIENT_OAUTH_TOKENS_H
-#define PENSTOCK_CLIENT_OAUTH_TOKENS_H
+#ifndef PENSTOCK_PROTOCOL_SETTINGS_TOKENS_H
+#define PENSTOCK_PROTOCOL_SETTINGS_TOKENS_H
 
 #include "common/auth/jaas.h"
 #include "protocol/link/sasl.h"

@@ -1,9 +1,9 @@
 /* OAUTHBEARER tokens, created locally or requested from an identity provider that this test simulates. */
 #include "broker/core/sasl/oauth_tokens.h"
-#include "client/oauth/token_endpoint.h"
-#include "client/oauth/tokens.h"
 #include "common/bug.h"
 #include "common/os/clock.h"
+#include "protocol/settings/token_endpoint.h"
+#include "protocol/settings/tokens.h"
 #include "tests/support/certificates.h"
 
 #include <arpa/inet.h>

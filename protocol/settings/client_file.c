@@ -1,0 +1,183 @@
+#include "protocol/settings/client_file.h"
+
+#include "common/os/file_ops.h"
+#include "common/text/properties.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+#define FILE_BYTES_MAX (1u << 20)
+
+/* Keys that matter only to Java applications, or that only tune what works without them.  Ignoring them does
+ * not weaken a connection. */
+static const char *const harmless_keys[] = {"auto.include.jmx.reporter",
+                                            "auto.register.schemas",
+                                            "basic.auth.",
+                                            "bearer.auth.",
+                                            "client.dns.lookup",
+                                            "default.api.timeout.ms",
+                                            "enable.metrics.push",
+                                            "exclude.internal.topics",
+                                            "interceptor.",
+                                            "internal.",
+                                            "key.deserializer",
+                                            "key.serializer",
+                                            "key.subject.",
+                                            "log4j.",
+                                            "max.poll.records",
+                                            "metadata.max.idle.ms",
+                                            "metadata.recovery.",
+                                            "metric.",
+                                            "metrics.",
+                                            "partitioner.adaptive.",
+                                            "partitioner.availability.",
+                                            "sasl.kerberos.",
+                                            "sasl.login.connect.timeout.ms",
+                                            "sasl.login.read.timeout.ms",
+                                            "sasl.login.refresh.",
+                                            "sasl.login.retry.",
+                                            "schema.registry.",
+                                            "specific.avro.",
+                                            "ssl.keymanager.algorithm",
+                                            "use.latest.version",
+                                            "value.deserializer",
+                                            "value.serializer",
+                                            "value.subject.",
+                                            NULL};
+
+static const char *const security_keys[] = {"ssl.",
+                                            "sasl.",
+                                            "security.",
+                                            "enable.ssl.",
+                                            "enable.sasl.",
+                                            "https.",
+                                            "config.providers",
+                                            "schema.registry.ssl.",
+                                            NULL};
+
+static bool begins_with_any(const char *key, const char *const *beginnings)
+{
+    for (; *beginnings != NULL; beginnings++)
+        if (strncasecmp(key, *beginnings, strlen(*beginnings)) == 0)
+            return true;
+    return false;
+}
+
+bool client_setting_is_harmless(const char *key, const char *value)
+{
+    if (strncmp(key, "schema.registry.ssl.", strlen("schema.registry.ssl.")) == 0 &&
+        strstr(key, "store.type") == NULL)
+        key += strlen("schema.registry.");
+    return begins_with_any(key, harmless_keys) || value[0] == '\0' ||
+           (strcmp(key, "ssl.protocol") == 0 &&
+            str_list_has(STR_LITERAL("TLS,TLSv1.2,TLSv1.3"), str_of(value))) ||
+           (strcmp(key, "ssl.trustmanager.algorithm") == 0 && strcmp(value, "PKIX") == 0);
+}
+
+bool client_setting_is_about_security(const char *key)
+{
+    const char *guess = config_nearest_key(key);
+
+    return begins_with_any(key, security_keys) || strstr(key, "security.protocol") != NULL ||
+           (guess != NULL && begins_with_any(guess, security_keys));
+}
+
+bool client_setting_is_path(const char *key)
+{
+    return text_ends_with(key, ".location") || strcmp(key, "sasl.kerberos.keytab") == 0;
+}
+
+const char *client_setting_locate(const char *file, const char *key, const char *value, char room[PATH_MAX])
+{
+    const char *slash = strrchr(file, '/');
+
+    if (slash == NULL || !client_setting_is_path(key) || value[0] == '\0' || value[0] == '/' ||
+        access(value, F_OK) == 0 ||
+        snprintf(room, PATH_MAX, "%.*s/%s", (int)(slash - file), file, value) >= PATH_MAX)
+        return value;
+    return access(room, F_OK) == 0 ? room : value;
+}
+
+struct client_file {
+    struct pst_config *config;
+    const char *path;
+    const char *label;
+    struct buf *messages;
+    bool has_failed;
+};
+
+/* A password whose line lacks its key, or a backslash before it, looks like an unknown key.  So a message
+ * gives the number of the line, and only the names of known keys. */
+static void warn_of_unknown_key(const struct client_file *file, const char *key, unsigned line)
+{
+    const char *guess = config_nearest_key(key);
+
+    buf_printf(file->messages,
+               "warning: %s: %s:%u: this setting is unknown and ignored, so the connection may be less "
+               "secure than the file intends",
+               file->label, file->path, line);
+    if (guess != NULL)
+        buf_printf(file->messages, "; did you mean %s?", guess);
+    buf_append_text(file->messages, "\n");
+}
+
+static enum pst_status read_client_line(void *arg, const char *key, const char *value, unsigned line)
+{
+    struct client_file *file = arg;
+    char *text = str_dup(properties_trim(str_of(value))), store[PATH_MAX];
+    struct config_error error;
+    enum pst_status status;
+
+    if (text == NULL)
+        return PST_NOMEM;
+    status =
+        client_config_set(file->config, key, client_setting_locate(file->path, key, text, store), &error);
+    if (status == PST_INVALID && config_canonical_key(key) != NULL) {
+        buf_printf(file->messages, "error: %s: %s:%u: %s\n", file->label, file->path, line, error.text);
+        file->has_failed = true;
+    } else if (status == PST_INVALID && !client_setting_is_harmless(key, text) &&
+               client_setting_is_about_security(key)) {
+        warn_of_unknown_key(file, key, line);
+    }
+    explicit_bzero(text, strlen(text));
+    free(text);
+    return status == PST_NOMEM ? status : PST_OK;
+}
+
+enum pst_status client_file_read(const char *path, const char *label, struct pst_config *config,
+                                 struct buf *messages)
+{
+    struct client_file file = {.config = config, .path = path, .label = label, .messages = messages};
+    const char *fault;
+    char *text;
+    enum pst_status status;
+    size_t length;
+
+    fault = client_file_load(path, &text, &length);
+    if (fault != NULL) {
+        buf_printf(messages, "error: %s: %s: %s\n", label, path, fault);
+        return PST_INVALID;
+    }
+    status = properties_each(str_of_bytes(text, length), read_client_line, &file);
+    explicit_bzero(text, length);
+    free(text);
+    if (status != PST_OK)
+        buf_printf(messages, "error: %s: %s: %s\n", label, path, pst_status_text(status));
+    return status == PST_OK && file.has_failed ? PST_INVALID : status;
+}
+
+const char *client_file_load(const char *path, char **ret, size_t *ret_length)
+{
+    enum pst_status status = file_read_all(path, FILE_BYTES_MAX, ret, ret_length);
+
+    if (status != PST_OK)
+        return status == PST_INVALID ? "expected a regular file, not a directory or a pipe"
+                                     : pst_status_text(status);
+    if (*ret_length < 2 || (memcmp(*ret, "\xff\xfe", 2) != 0 && memcmp(*ret, "\xfe\xff", 2) != 0))
+        return NULL;
+    explicit_bzero(*ret, *ret_length);
+    free(*ret);
+    return "the file is UTF-16; save it as UTF-8";
+}

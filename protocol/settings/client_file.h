@@ -1,0 +1,30 @@
+/* A client's properties file, as users write it for Java's clients or librdkafka.  Thread: any. */
+#ifndef PENSTOCK_PROTOCOL_SETTINGS_CLIENT_FILE_H
+#define PENSTOCK_PROTOCOL_SETTINGS_CLIENT_FILE_H
+
+#include "common/buf.h"
+#include "protocol/settings/client_config.h"
+
+#include <limits.h>
+
+/* Sets the file's settings in `config`, and ignores unknown keys as Java's clients do.  Appends a line
+ * "error: LABEL: ..." for each fault, and a warning for an unknown key that is about security.  Fails with
+ * PST_INVALID or PST_NOMEM.  Blocks. */
+MUST_CHECK enum pst_status client_file_read(const char *path, const char *label, struct pst_config *config,
+                                            struct buf *messages);
+
+/* ---- the parts, for the command line, whose files have further keys ---- */
+
+/* Reads the text, which the caller wipes and frees.  Returns NULL, or a static text that says what is wrong.
+ */
+const char *client_file_load(const char *path, char **ret, size_t *ret_length);
+/* Returns true if ignoring this unknown key changes nothing.  That includes Java's defaults for TLS. */
+bool client_setting_is_harmless(const char *key, const char *value);
+/* Returns true if this unknown key is, or resembles, a setting for TLS or SASL. */
+bool client_setting_is_about_security(const char *key);
+/* Returns true if the setting's value names a file. */
+bool client_setting_is_path(const char *key);
+/* Returns the value, unless it is the relative path of a store that only the folder of `file` has. */
+const char *client_setting_locate(const char *file, const char *key, const char *value, char room[PATH_MAX]);
+
+#endif
