@@ -40,6 +40,7 @@ struct source_topic {
      * error has no partitions. One broker has said so, and a broker's metadata can be behind. */
     int16_t error;
     bool is_internal;
+    int64_t asked_us; /* the reactor's time just before the request that gave this state */
     int32_t partition_count;
     struct source_partition *partitions;
 };
@@ -86,8 +87,8 @@ struct source_request {
     /* May be NULL. Called just before `body` is encoded, when `version` and `connection` are set. It may
      * change `body`. */
     void (*prepare)(struct source_request *request);
-    /* Called exactly once, and before source_stop never within the call that sends the request. It may free
-     * the request or send it again.
+    /* Called exactly once. Only LINK_ERR_NO_MEMORY and LINK_ERR_CLOSED can come within the call that sends
+     * the request. It may free the request or send it again.
      *
      * With LINK_ERR_NONE, `response` is a struct of the API's response schema, which is valid during the
      * call; a reference to `frame` keeps its strings and records alive. Otherwise `text` gives the reason. */
