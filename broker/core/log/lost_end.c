@@ -229,14 +229,22 @@ void log_repeat_gap(struct log *log, int64_t next_offset)
     log_note_reached(log, next_offset);
 }
 
+static bool needs_gap(const struct log *log)
+{
+    if (log_mirror_stage(log) ==
+        MIRROR_STAGE_COPYING) /* the source has the same records at the same offsets */
+        return false;
+    return log->end.reached_offset > log->end_offset || log->end.next_offset > 0 ||
+           (log->end.is_unknown && log->end_offset > 0 && !log->end.has_left_gap);
+}
+
 enum pst_status log_settle_end(struct log *log)
 {
     enum pst_status status = PST_OK;
 
     if (!log_is_short(log))
         return PST_OK;
-    if (log->end.reached_offset > log->end_offset || log->end.next_offset > 0 ||
-        (log->end.is_unknown && log->end_offset > 0 && !log->end.has_left_gap))
+    if (needs_gap(log))
         status = leave_gap(log);
     else if (log->end.has_lost_folder && log->end_offset == 0) /* nothing tells whether it had any record */
         (void)log_dir_note_loss(log->dir, log->path, LOSS_FOLDER_MISSING, 0, -1,

@@ -287,6 +287,14 @@ static bool view_hides_expired(enum partition_view view)
     return view == VIEW_HIGH_WATERMARK || view == VIEW_LAST_STABLE;
 }
 
+static void empty_fetch(struct log_fetch *fetch)
+{
+    fetch->slice = (struct log_slice){.fd = -1};
+    fetch->readable_bytes = fetch->verified_end = 0;
+    fetch->aborted = NULL;
+    fetch->aborted_count = 0;
+}
+
 static enum pst_status read_pinned_log(struct partition *partition, struct log *log,
                                        struct partition_read *read)
 {
@@ -298,11 +306,16 @@ static enum pst_status read_pinned_log(struct partition *partition, struct log *
     fetch->end_offset = partition_view_end(&read->offsets, read->view);
     fetch->names_aborted = read->view == VIEW_LAST_STABLE;
     fetch->is_remote = fetch->offset < read->offsets.local_start && fetch->offset >= read->offsets.start;
+    /* A consumer may have read further at the source, or here before a power loss. The mirror will bring the
+     * same records, so the consumer waits instead of resetting its position. */
+    if (fetch->offset > read->offsets.end && read->view != VIEW_END &&
+        log_mirror_stage(log) == MIRROR_STAGE_COPYING) {
+        empty_fetch(fetch);
+        fetch->intact_bytes = fetch->unchecked_bytes = 0;
+        return PST_OK;
+    }
     if (fetch->is_remote) {
-        fetch->slice = (struct log_slice){.fd = -1};
-        fetch->readable_bytes = fetch->verified_end = 0;
-        fetch->aborted = NULL;
-        fetch->aborted_count = 0;
+        empty_fetch(fetch);
         status = partition_read_remote(partition, log, hides_expired, read);
         if (status != PST_EOF)
             return status;

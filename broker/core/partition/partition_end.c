@@ -113,6 +113,32 @@ enum append_outcome partition_install(struct partition *partition, uint8_t *byte
     return append.outcome;
 }
 
+enum pst_status partition_move_empty_log(struct partition *partition, int64_t offset)
+{
+    enum pst_status status = PST_OFFLINE;
+    struct log *log;
+    unsigned pin;
+
+    pthread_mutex_lock(&partition->following);
+    log = partition_pin_log(partition, &pin);
+    if (log != NULL) {
+        struct log_offsets offsets = log_offsets(log);
+
+        if (!partition_is_led(partition))
+            status = PST_AGAIN;
+        else if (offsets.start < offsets.end || offset < offsets.end)
+            status = PST_INVALID;
+        else
+            status = offset == offsets.end ? PST_OK : log_restart(log, offset);
+        partition_unpin_log(partition, pin);
+    }
+    pthread_mutex_unlock(&partition->following);
+    partition_notify(partition);
+    if (partition->env != NULL)
+        partition_advance_high_watermark(partition);
+    return status;
+}
+
 enum pst_status partition_restart(struct partition *partition, int64_t start_offset,
                                   const struct tier_tail *tail)
 {

@@ -31,6 +31,10 @@ MUST_CHECK enum append_outcome partition_install(struct partition *partition, ui
 /* The same for partition_mirror.c, which sets all inputs of `append` but the bytes. */
 void partition_install_batches(struct partition *partition, struct log_replicated *append, uint8_t *bytes,
                                size_t size_bytes);
+/* Lets the leader's empty log begin at a higher offset. The followers then find theirs out of range, and do
+ * the same. Returns PST_INVALID if the log has records or ends higher, and PST_AGAIN on a follower. Blocks.
+ */
+MUST_CHECK enum pst_status partition_move_empty_log(struct partition *partition, int64_t offset);
 /* Empties the log, which then begins at start_offset. With a tail, it has the store's objects up to that one.
  * Fails as log_restart_from_tail does. Blocks. */
 MUST_CHECK enum pst_status partition_restart(struct partition *partition, int64_t start_offset,

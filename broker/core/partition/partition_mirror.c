@@ -1,10 +1,8 @@
 #include "broker/core/partition/partition_mirror.h"
 
 #include "broker/core/log/files/producer_reset.h"
-#include "broker/core/log/lost_end.h"
 #include "broker/core/partition/batch_reader.h"
 #include "broker/core/partition/partition_end.h"
-#include "broker/core/partition/partition_internal.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/txn_marker.h"
@@ -23,6 +21,8 @@ static enum append_outcome outcome_of_status(enum pst_status status)
         return APPEND_OK;
     case PST_AGAIN:
         return APPEND_MOVING;
+    case PST_INVALID:
+        return APPEND_INVALID_RECORD;
     case PST_NOSPACE:
         return APPEND_NO_SPACE;
     case PST_NOMEM:
@@ -59,48 +59,32 @@ static enum append_outcome install_in_stage(struct partition *partition, struct 
 
 /* ---- copying ---- */
 
-enum append_outcome partition_append_mirrored(struct partition *partition, struct mirrored_batches *batches)
+static enum append_outcome check_copying(struct partition *partition, int32_t leader_epoch)
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
-    enum append_outcome outcome = check_copy(partition, log, batches->leader_epoch, MIRROR_STAGE_COPYING);
+    enum append_outcome outcome = check_copy(partition, log, leader_epoch, MIRROR_STAGE_COPYING);
 
     if (log != NULL)
         partition_unpin_log(partition, pin);
+    return outcome;
+}
+
+enum append_outcome partition_append_mirrored(struct partition *partition, struct mirrored_batches *batches)
+{
+    enum append_outcome outcome = check_copying(partition, batches->leader_epoch);
+
     batches->text = NULL;
     batches->end_offset = -1;
     return outcome == APPEND_OK ? install_in_stage(partition, batches, MIRROR_STAGE_COPYING) : outcome;
 }
 
-static enum append_outcome begin_empty_log(struct log *log, int64_t offset)
-{
-    struct log_offsets offsets = log_offsets(log);
-
-    if (offsets.start < offsets.end || offset < offsets.end)
-        return APPEND_INVALID_RECORD;
-    return offset == offsets.end ? APPEND_OK : outcome_of_status(log_restart(log, offset));
-}
-
-/* The followers find their offsets out of range, and begin at the new start too. */
 enum append_outcome partition_begin_mirrored(struct partition *partition, int32_t leader_epoch,
                                              int64_t offset)
 {
-    enum append_outcome outcome;
-    struct log *log;
-    unsigned pin;
+    enum append_outcome outcome = check_copying(partition, leader_epoch);
 
-    pthread_mutex_lock(&partition->following);
-    log = partition_pin_log(partition, &pin);
-    outcome = check_copy(partition, log, leader_epoch, MIRROR_STAGE_COPYING);
-    if (outcome == APPEND_OK)
-        outcome = begin_empty_log(log, offset);
-    if (log != NULL)
-        partition_unpin_log(partition, pin);
-    pthread_mutex_unlock(&partition->following);
-    partition_notify(partition);
-    if (partition->env != NULL)
-        partition_advance_high_watermark(partition);
-    return outcome;
+    return outcome == APPEND_OK ? outcome_of_status(partition_move_empty_log(partition, offset)) : outcome;
 }
 
 /* ---- promoting ---- */

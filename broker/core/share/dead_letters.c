@@ -277,7 +277,8 @@ const char *advice_on_dead_letter_error(enum kafka_error error)
         return "the dead letter topic does not exist: create it, or change errors.deadletterqueue.topic.name";
     case KAFKA_POLICY_VIOLATION:
         return "errors.deadletterqueue.topic.name must be a valid topic name that begins with "
-               "errors.deadletterqueue.topic.name.prefix, unless GROUP.dead was set through Penstock";
+               "errors.deadletterqueue.topic.name.prefix, unless GROUP.dead was set through Penstock, and "
+               "that is no mirror's copy";
     case KAFKA_INVALID_CONFIG:
         return "the topic does not accept dead letters: set errors.deadletterqueue.group.enable=true on it";
     case KAFKA_INVALID_TOPIC_EXCEPTION:

@@ -26,6 +26,9 @@ const char *relay_target_problem(enum kafka_error error)
         return "the target topic does not exist; create it, or change penstock.deliver.to";
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
         return "the brokers' own user may not write to the target; allow it Write on that topic";
+    case KAFKA_POLICY_VIOLATION:
+        return "the target is a copy of another cluster's topic: choose another, or run penstock mirror "
+               "promote";
     case KAFKA_MESSAGE_TOO_LARGE:
     case KAFKA_RECORD_LIST_TOO_LARGE:
         return "a record is too large for the target; raise its max.message.bytes and segment.bytes";

@@ -4,6 +4,7 @@
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/table.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/options/options.h"
@@ -102,6 +103,15 @@ bool schema_topic_is_foreign(const struct api_env *api)
 
     metadata_release(image);
     return is_foreign;
+}
+
+bool schema_topic_is_copy(const struct api_env *api)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    bool is_copy = topic_is_mirror_copy(image, STR_LITERAL(SCHEMAS_TOPIC));
+
+    metadata_release(image);
+    return is_copy;
 }
 
 struct owner_query {

@@ -17,6 +17,8 @@ bool schema_topic_is_owned(const struct api_env *api); /* as schemas_topic.h def
 const char *schema_topic_flaw(const struct api_env *api);
 /* Whether the topic exists without a flush.messages=1 of its own, which other registries do not set. */
 bool schema_topic_is_foreign(const struct api_env *api);
+/* Whether only the mirror may write to the topic. */
+bool schema_topic_is_copy(const struct api_env *api);
 /* Finds out whether penstock.registry.other.group has members. Returns a Kafka error code. */
 enum kafka_error schema_topic_find_owner(const struct api_env *api, struct arena *arena, bool *ret_is_owned);
 

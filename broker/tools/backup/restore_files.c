@@ -5,7 +5,7 @@
 #include "broker/core/log/files/restore_marks.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/lost_end.h"
-#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/incarnation.h"
 #include "broker/core/metadata/metadata.h"
@@ -285,6 +285,13 @@ static enum pst_status repeat_lost_deliveries(struct restore_writer *writer,
 
 /* ---- one log ---- */
 
+/* The mirror continues such a log where it ends, so the restore must append nothing to it. */
+static bool is_being_mirrored(const struct restore_writer *writer, const struct partition_history *history)
+{
+    return topic_mirror_setting(writer->groups.image, str_of(history->topic->name)).stage ==
+           MIRROR_STAGE_COPYING;
+}
+
 static enum restore_stage stage_of_history(const struct restore_writer *writer,
                                            const struct partition_history *history)
 {
@@ -391,9 +398,9 @@ static enum pst_status complete_restored_log(struct restore_writer *writer,
         status = PST_CORRUPT;
     if (status == PST_OK && log_offsets(log).start < history->start)
         status = log_raise_start(log, history->start, &start);
-    if (status == PST_OK)
+    if (status == PST_OK && !is_being_mirrored(writer, history))
         status = settle_restored_producers(writer, history, &restored);
-    if (status == PST_OK)
+    if (status == PST_OK && !is_being_mirrored(writer, history))
         status = fit_restored_state(writer, history, &restored);
     return status == PST_OK ? checkpoint_restored_log(writer, history, log) : status;
 }
@@ -436,7 +443,7 @@ static bool write_restored_log(struct restore_writer *writer, const struct parti
 
     snprintf(path, sizeof path, "%s/%s-%d", writer->files->path, history->topic->name, history->index);
     status = open_restored_log(writer, history, path, &text);
-    if (status == PST_OK && may_have_gone_on(writer->files, history)) {
+    if (status == PST_OK && !is_being_mirrored(writer, history) && may_have_gone_on(writer->files, history)) {
         status = log_mark_end_unknown(&posix_files, path, true);
         writer->files->has_gaps = true;
     }

@@ -11,8 +11,8 @@
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/remote_checkpoint.h"
 #include "broker/tools/file_tree.h"
-#include "broker/tools/mirror.h"
 #include "broker/tools/offline_log.h"
+#include "broker/tools/scratch_log.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -136,7 +136,7 @@ static bool find_absent_segments(struct dump *dump, struct log *log, const char 
 
 static bool open_verified_dir(struct dump *dump, const char *path, bool reloads)
 {
-    if (dump->workers == NULL && (dump->workers = mirror_start_workers(&dump->cli)) == NULL)
+    if (dump->workers == NULL && (dump->workers = scratch_log_start_workers(&dump->cli)) == NULL)
         return false;
     if (!reloads && dump->data_dir.path != NULL && strcmp(dump->data_dir.path, path) == 0)
         return true;
@@ -152,12 +152,13 @@ void verify_partition(struct dump *dump, const char *path)
     for (int i = 1;
          is_suspect && i <= VERIFY_ATTEMPTS && open_verified_dir(dump, tree_parent(real, parent), i > 1);
          i++) {
-        struct mirror mirror = {
+        struct scratch_log scratch = {
             .workers = dump->workers, .config = &offline_log_config, .is_replica = dump->data_dir.is_member};
 
-        if (!mirror_open(&mirror, &dump->data_dir, tree_name(real)))
-            cli_error(&dump->cli, "%s: cannot look for missing segments: %s", path, mirror.reason);
-        is_suspect = mirror.log != NULL && find_absent_segments(dump, mirror.log, path, i == VERIFY_ATTEMPTS);
-        mirror_close(&mirror);
+        if (!scratch_log_open(&scratch, &dump->data_dir, tree_name(real)))
+            cli_error(&dump->cli, "%s: cannot look for missing segments: %s", path, scratch.reason);
+        is_suspect =
+            scratch.log != NULL && find_absent_segments(dump, scratch.log, path, i == VERIFY_ATTEMPTS);
+        scratch_log_close(&scratch);
     }
 }

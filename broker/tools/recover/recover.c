@@ -242,7 +242,7 @@ static int run_recover(struct recover *recover)
     recover->execute = !recover->dry_run && (repairs || action_count > 0);
     if (!act_as_broker_user(recover))
         return CLI_FAILED;
-    recover->workers = mirror_start_workers(&recover->cli);
+    recover->workers = scratch_log_start_workers(&recover->cli);
     cli_progress_start(&recover->progress, &recover->cli);
     recover->progress.unit = "partitions";
     return recover->workers != NULL && run_recover_action(recover) ? CLI_OK : CLI_FAILED;

@@ -5,8 +5,8 @@
 #include "broker/core/log/repair/repair.h"
 #include "broker/tools/backup/store_flags.h"
 #include "broker/tools/file_tree.h"
-#include "broker/tools/mirror.h"
 #include "broker/tools/recover/metadata_repair.h"
+#include "broker/tools/scratch_log.h"
 #include "client/cli/core/ownership.h"
 
 #define RECOVER_DIRS_MAX 256

@@ -1,4 +1,4 @@
-/* penstock recover: the partitions. Each is examined on a mirror, and its real files are opened only if
+/* penstock recover: the partitions. Each is examined on a scratch log, and its real files are opened only if
  * there is something to repair. */
 #include "broker/tools/recover/recover.h"
 
@@ -23,7 +23,7 @@ struct partition_check {
     struct log_config config;
     struct uuid topic_id; /* zero: unknown */
     const struct data_dir *backup_dir;
-    struct mirror backup;
+    struct scratch_log backup;
     bool needs_repair;
     int64_t end_offset; /* of the log, with what the backup adds */
 };
@@ -53,12 +53,12 @@ enum pst_status recover_open_log(const struct recover *recover, const char *name
     return status;
 }
 
-static struct mirror mirror_of_check(const struct partition_check *check)
+static struct scratch_log scratch_log_of_check(const struct partition_check *check)
 {
-    return (struct mirror){.workers = check->recover->workers,
-                           .config = &check->config,
-                           .is_replica = opens_as_replica(check->recover),
-                           .ignores_topic_id = !opens_as_replica(check->recover)};
+    return (struct scratch_log){.workers = check->recover->workers,
+                                .config = &check->config,
+                                .is_replica = opens_as_replica(check->recover),
+                                .ignores_topic_id = !opens_as_replica(check->recover)};
 }
 
 static void note_first_loss(void *arg, const struct salvage_finding *finding)
@@ -72,29 +72,30 @@ static void note_first_loss(void *arg, const struct salvage_finding *finding)
 /* Returns the end of a log that has nothing but the gap that a start leaves for a lost folder, or else 0. */
 static int64_t end_of_bare_gap(const struct partition_check *check)
 {
-    struct mirror mirror = mirror_of_check(check);
+    struct scratch_log scratch = scratch_log_of_check(check);
     int64_t end = 0;
 
-    if (mirror_open(&mirror, check->dir, check->name) && mirror.log != NULL &&
-        log_size_bytes(mirror.log) == TXN_MARKER_BYTES && log_offsets(mirror.log).start == 0 &&
-        log_ends_with_gap(mirror.log))
-        end = log_offsets(mirror.log).end;
-    mirror_close(&mirror);
+    if (scratch_log_open(&scratch, check->dir, check->name) && scratch.log != NULL &&
+        log_size_bytes(scratch.log) == TXN_MARKER_BYTES && log_offsets(scratch.log).start == 0 &&
+        log_ends_with_gap(scratch.log))
+        end = log_offsets(scratch.log).end;
+    scratch_log_close(&scratch);
     return end;
 }
 
 /* Returns the first offset that a backup could supply, or -1 without a readable log that has records. */
 static int64_t first_lacking_offset(const struct partition_check *check)
 {
-    struct mirror mirror = mirror_of_check(check);
+    struct scratch_log scratch = scratch_log_of_check(check);
     int64_t offset = -1;
 
-    if (end_of_bare_gap(check) == 0 && mirror_open(&mirror, check->dir, check->name) && mirror.log != NULL) {
-        offset = mirror.is_replica ? INT64_MAX : log_offsets(mirror.log).end;
-        if (log_salvage(mirror.log, &(struct salvage){.report = note_first_loss, .arg = &offset}) != PST_OK)
+    if (end_of_bare_gap(check) == 0 && scratch_log_open(&scratch, check->dir, check->name) &&
+        scratch.log != NULL) {
+        offset = scratch.is_replica ? INT64_MAX : log_offsets(scratch.log).end;
+        if (log_salvage(scratch.log, &(struct salvage){.report = note_first_loss, .arg = &offset}) != PST_OK)
             offset = -1;
     }
-    mirror_close(&mirror);
+    scratch_log_close(&scratch);
     return offset;
 }
 
@@ -113,9 +114,9 @@ static bool open_partition_backup(struct partition_check *check)
             check->backup_dir = dir;
     }
     check->backup =
-        (struct mirror){.workers = recover->workers, .config = &check->config, .reads_txns = true};
+        (struct scratch_log){.workers = recover->workers, .config = &check->config, .reads_txns = true};
     if (check->backup_dir == NULL ||
-        (mirror_open(&check->backup, check->backup_dir, check->name) && check->backup.log != NULL))
+        (scratch_log_open(&check->backup, check->backup_dir, check->name) && check->backup.log != NULL))
         return true;
     recover_report(recover, RECOVER_BLOCKED, check->name, NULL, "its backup cannot be read: %s",
                    check->backup.reason);
@@ -281,8 +282,8 @@ static bool has_bucket(const struct recover *recover)
 
 /* A start goes on without these records, so they need no command. But a file that was removed or emptied is
  * no effect of a power cut or of a copy, and the operator may have a backup of it. */
-static void report_short_end(struct partition_check *check, const struct mirror *mirror, bool lacks_segments,
-                             bool has_lost_file)
+static void report_short_end(struct partition_check *check, const struct scratch_log *scratch,
+                             bool lacks_segments, bool has_lost_file)
 {
     struct log_gap gap = {check->end_offset, checkpointed_end(check)};
     struct recover *recover = check->recover;
@@ -296,11 +297,11 @@ static void report_short_end(struct partition_check *check, const struct mirror 
 
     if (recover->cli.json && recover->accepts_loss) /* scripts take each range for one that was given up */
         return;
-    if (mirror->truncated_bytes > 0)
+    if (scratch->truncated_bytes > 0)
         recover_report(
             recover, RECOVER_NOTE, check->name, NULL,
             "the last %lld bytes begin with an unfinished or bad batch, and recovery cuts them off%s",
-            (long long)mirror->truncated_bytes,
+            (long long)scratch->truncated_bytes,
             recover->is_member ? "" : "; it sets any later batches aside");
     if (gap.first < gap.end && has_lost_file)
         print_salvage(check, &(struct salvage_finding){SALVAGE_LOST, gap, false});
@@ -319,34 +320,34 @@ static void check_records(struct partition_check *check)
     struct recover *recover = check->recover;
     struct salvage salvage = {
         .backup = check->backup.log, .report = recover->execute ? note_salvage : print_salvage, .arg = check};
-    struct mirror mirror = mirror_of_check(check);
+    struct scratch_log scratch = scratch_log_of_check(check);
 
-    if (!mirror_open(&mirror, check->dir, check->name)) {
-        recover_report(recover, RECOVER_BLOCKED, check->name, NULL, "%s", mirror.reason);
-    } else if (mirror.log == NULL) {
+    if (!scratch_log_open(&scratch, check->dir, check->name)) {
+        recover_report(recover, RECOVER_BLOCKED, check->name, NULL, "%s", scratch.reason);
+    } else if (scratch.log == NULL) {
         recover_report(recover, RECOVER_BLOCKED, check->name, NULL,
                        "the log cannot be opened: %s. Correct that, or go on without this copy of its "
                        "records: `penstock recover --set-aside %s/%s`",
-                       mirror.reason, check->dir->path, check->name);
+                       scratch.reason, check->dir->path, check->name);
     } else {
-        bool lacks_segments = log_lost_last_segments(mirror.log);
-        bool has_lost_file = log_lost_last_file(mirror.log);
+        bool lacks_segments = log_lost_last_segments(scratch.log);
+        bool has_lost_file = log_lost_last_file(scratch.log);
         enum pst_status status;
 
-        check->needs_repair |= recover->accepts_loss && log_is_short(mirror.log);
-        check->end_offset = log_offsets(mirror.log).end;
-        recover->read_bytes += (uint64_t)log_size_bytes(mirror.log);
-        status = log_salvage(mirror.log, &salvage);
-        mirror_close(&mirror);
-        check->needs_repair |= recover->cuts_tails && mirror.truncated_bytes > 0;
-        if (status == PST_OK && check->needs_repair && mirror.truncated_bytes > 0)
+        check->needs_repair |= recover->accepts_loss && log_is_short(scratch.log);
+        check->end_offset = log_offsets(scratch.log).end;
+        recover->read_bytes += (uint64_t)log_size_bytes(scratch.log);
+        status = log_salvage(scratch.log, &salvage);
+        scratch_log_close(&scratch);
+        check->needs_repair |= recover->cuts_tails && scratch.truncated_bytes > 0;
+        if (status == PST_OK && check->needs_repair && scratch.truncated_bytes > 0)
             status = keep_cut_segments(check);
         if (status == PST_OK && check->needs_repair)
             status = repair_real_log(check);
         if (recover_check(recover, status, check->name))
-            report_short_end(check, &mirror, lacks_segments, has_lost_file);
+            report_short_end(check, &scratch, lacks_segments, has_lost_file);
     }
-    mirror_close(&mirror);
+    scratch_log_close(&scratch);
 }
 
 /* ---- whole folders ---- */
@@ -508,7 +509,7 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
         if (exists)
             check_records(&check);
     }
-    mirror_close(&check.backup);
+    scratch_log_close(&check.backup);
     recover_drop_download(recover);
 }
 

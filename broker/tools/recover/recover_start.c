@@ -88,25 +88,26 @@ static void forecast_partition(struct start_forecast *forecast, const struct dat
 {
     struct recover *recover = forecast->recover;
     struct log_config config = recover_config_of(recover, name);
-    struct mirror mirror = {.workers = recover->workers, .config = &config, .is_replica = recover->is_member};
+    struct scratch_log scratch = {
+        .workers = recover->workers, .config = &config, .is_replica = recover->is_member};
 
     if (recover_is_stray(recover, dir, name)) {
         print_forecast(forecast, name, str_null(),
                        str_of("not in the metadata: it would be renamed to …-stray and ignored"), 0);
-    } else if (!mirror_open(&mirror, dir, name)) {
-        cli_error(&recover->cli, "%s", mirror.reason);
+    } else if (!scratch_log_open(&scratch, dir, name)) {
+        cli_error(&recover->cli, "%s", scratch.reason);
         recover->has_failed = true;
     } else {
-        if (mirror.log != NULL && (log_has_damage(mirror.log) || log_lost_last_file(mirror.log) ||
-                                   (dir->clean && log_lost_last_segments(mirror.log)))) {
-            buf_append_text(&mirror.notes, "report missing or damaged records\n");
+        if (scratch.log != NULL && (log_has_damage(scratch.log) || log_lost_last_file(scratch.log) ||
+                                    (dir->clean && log_lost_last_segments(scratch.log)))) {
+            buf_append_text(&scratch.notes, "report missing or damaged records\n");
             forecast->has_damage = true;
         }
-        forecast->bytes += mirror.log == NULL ? 0 : (uint64_t)log_size_bytes(mirror.log);
-        print_forecast(forecast, name, buf_view(&mirror.notes),
-                       str_of(mirror.log == NULL ? mirror.reason : NULL), mirror.truncated_bytes);
+        forecast->bytes += scratch.log == NULL ? 0 : (uint64_t)log_size_bytes(scratch.log);
+        print_forecast(forecast, name, buf_view(&scratch.notes),
+                       str_of(scratch.log == NULL ? scratch.reason : NULL), scratch.truncated_bytes);
     }
-    mirror_close(&mirror);
+    scratch_log_close(&scratch);
     cli_progress_show(&recover->progress, forecast->partitions, forecast->bytes, forecast->partitions,
                       forecast->total);
 }

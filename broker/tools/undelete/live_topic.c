@@ -282,7 +282,8 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
     import->mark.state = state;
     change_setting(&change, MARK_SETTING, format_import_mark(&import->mark, room));
     for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
-        if (row->resource != METADATA_RESOURCE_TOPIC || row == &config_rows[TOPIC_UNDELETE])
+        if (row->resource != METADATA_RESOURCE_TOPIC || row == &config_rows[TOPIC_UNDELETE] ||
+            row == &config_rows[TOPIC_MIRROR])
             continue;
         if (state == IMPORT_FILLING && row == &config_rows[TOPIC_RETENTION_MS])
             change_setting(&change, row->name, "-1");

@@ -311,7 +311,8 @@ static struct partition_sender partition_sender_of(const struct topic_import *im
 
     /* A producer's retry is then known as a duplicate. Anywhere else its id or its sequence would mislead. */
     sender.keeps_producers = import->is_in_old_cluster && from->flags.at == NULL && !import->is_of_queue &&
-                             strcmp(from->topic->name, import->name) == 0;
+                             strcmp(from->topic->name, import->name) == 0 &&
+                             deleted_topic_setting(from, &config_rows[TOPIC_MIRROR]).length == 0;
     if (sender.jobs != NULL)
         sender.first_offset = max_i64(sender.first_offset, sender.jobs->old_offset);
     /* A running worker may have started its queue at 0, and jobs below the log start would count as lost. */

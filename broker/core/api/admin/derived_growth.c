@@ -1,6 +1,6 @@
 #include "broker/core/api/admin/derived_growth.h"
 
-#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/request/forward.h"
@@ -19,6 +19,14 @@ struct partial_growth {
     struct create_partitions_response response;
 };
 
+static const char growth_of_copy[] =
+    "The topic is a copy of another cluster's topic. Add the partitions there.";
+
+enum kafka_error derived_growth_error(const char *fault)
+{
+    return fault == growth_of_copy ? KAFKA_POLICY_VIOLATION : KAFKA_INVALID_PARTITIONS;
+}
+
 const char *derived_growth_fault(const struct call *call, const struct metadata_image *image, struct str name,
                                  int32_t count)
 {
@@ -27,6 +35,8 @@ const char *derived_growth_fault(const struct call *call, const struct metadata_
 
     if (topic == NULL || count <= topic->partition_count)
         return NULL;
+    if (topic_is_mirror_copy(image, name))
+        return growth_of_copy;
     if (is_owned_schemas_topic(image, call->env->options, name))
         return SCHEMAS_TOPIC_REFUSAL "It must keep its one partition.";
     source = metadata_topic_find(image, extra_config_text(image, EXTRA_TOPIC_COPY_OF, name));
@@ -103,7 +113,7 @@ void derived_growth_forward(struct call *call)
                 (growth_result){name, KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null()};
         else
             results[growth->response.results_count++] =
-                (growth_result){name, KAFKA_INVALID_PARTITIONS, str_of(fault)};
+                (growth_result){name, derived_growth_error(fault), str_of(fault)};
     }
     growth->forwarding = (struct forwarding){.call = call,
                                              .api_key = API_CREATE_PARTITIONS,

@@ -1,5 +1,6 @@
 #include "broker/core/api/admin/extra_changes.h"
 
+#include "broker/core/api/admin/mirror_settings.h"
 #include "broker/core/api/admin/schemas_settings.h"
 #include "broker/core/metadata/configs/record_selector.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
@@ -90,7 +91,8 @@ static bool is_always_written(const struct extra_changes *changes, const struct 
 }
 
 /* AlterConfigs resets all that it does not name. A tool that knows only Kafka's settings would thus let
- * retention delete waiting records, make them due at once, or take a topic out of its queue. */
+ * retention delete waiting records, make them due at once, take a topic out of its queue, or open a copy to
+ * producers. */
 static void keep_unnamed_delivery(struct extra_change *change, const struct str *before)
 {
     static const enum extra_config kept[] = {EXTRA_TOPIC_DELIVER_TO, EXTRA_TOPIC_DELIVER_DELAY_MS,
@@ -183,6 +185,8 @@ static bool split_extra_changes(const struct extra_changes *changes, struct extr
     if (resource->replace) {
         keep_unnamed_delivery(change, before);
         keep_unnamed_queue(change, before);
+        if (str_is_null(change->values[EXTRA_TOPIC_MIRROR]))
+            change->values[EXTRA_TOPIC_MIRROR] = before[EXTRA_TOPIC_MIRROR];
     }
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
         if (!str_equal(before[i], change->values[i])) {
@@ -399,6 +403,10 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
 
     if (metadata_name_is_internal(resource->name))
         return refuse_extras(resource, KAFKA_INVALID_CONFIG, "An internal topic has only Kafka's settings.");
+    resource->error = mirror_settings_fault(changes->call, changes->image, resource->name, change->values,
+                                            is_changed, &resource->error_text);
+    if (resource->error != KAFKA_NONE)
+        return false;
     if (change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 && would_be_compacted(changes, resource))
         return refuse_extras(resource, KAFKA_INVALID_CONFIG,
                              "A topic with penstock.deliver.to cannot be compacted, because waiting records "

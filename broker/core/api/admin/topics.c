@@ -280,7 +280,7 @@ static bool prepare_more(struct call *call, const struct metadata_image *image,
     }
     if (more->error == KAFKA_NONE) {
         more->error_text = derived_growth_fault(call, image, want->name, want->count);
-        more->error = more->error_text == NULL ? KAFKA_NONE : KAFKA_INVALID_PARTITIONS;
+        more->error = more->error_text == NULL ? KAFKA_NONE : derived_growth_error(more->error_text);
     }
     if (want->assignments_count < 0)
         return true;

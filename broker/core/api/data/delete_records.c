@@ -54,6 +54,14 @@ static bool spares_jobs(struct call *call, struct partition *partition, int64_t 
     return str_is_null(*ret_refusal);
 }
 
+static bool is_copy_of_source(const struct log_config *config, struct str *ret_refusal)
+{
+    if (!mirror_stage_is_copy(config->mirror))
+        return false;
+    *ret_refusal = STR_LITERAL("The topic is a copy of another cluster's topic. Delete the records there.");
+    return true;
+}
+
 static enum kafka_error delete_from(struct call *call, struct str topic,
                                     const struct delete_records_request_partition *want,
                                     struct delete_records_response_partition_result *result,
@@ -74,7 +82,7 @@ static enum kafka_error delete_from(struct call *call, struct str topic,
         error = KAFKA_KAFKA_STORAGE_ERROR;
     else if (!partition_is_led(partition))
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    else if ((config.compact && !config.delete_expired) ||
+    else if (is_copy_of_source(&config, &result->refusal) || (config.compact && !config.delete_expired) ||
              (!purges && !spares_jobs(call, partition, want->offset, &result->refusal)))
         error = KAFKA_POLICY_VIOLATION;
     else

@@ -5,12 +5,12 @@
  * scratch directory.
  *
  * Threads: main thread only. */
-#ifndef PENSTOCK_BROKER_TOOLS_MIRROR_H
-#define PENSTOCK_BROKER_TOOLS_MIRROR_H
+#ifndef PENSTOCK_BROKER_TOOLS_SCRATCH_LOG_H
+#define PENSTOCK_BROKER_TOOLS_SCRATCH_LOG_H
 
 #include "broker/tools/data_dir.h"
 
-struct mirror {
+struct scratch_log {
     /* in */
     struct workers *workers;
     const struct log_config *config;
@@ -24,16 +24,16 @@ struct mirror {
     char reason[1024];       /* why not */
     struct buf notes;        /* a line for each change that a start would make */
     int64_t truncated_bytes; /* that a start would remove, without reserved zeros */
-    char scratch[PATH_MAX];
+    char path[PATH_MAX];     /* of the scratch directory */
 };
 
 /* Opens the partition `name`. Returns false, with a reason, if the scratch directory cannot be made or the
- * partition cannot be listed. The caller closes the mirror in either case. */
-bool mirror_open(struct mirror *mirror, const struct data_dir *dir, const char *name);
-/* Accepts a mirror that was never opened, or is closed already. */
-void mirror_close(struct mirror *mirror);
+ * partition cannot be listed. The caller closes the scratch log in either case. */
+bool scratch_log_open(struct scratch_log *scratch, const struct data_dir *dir, const char *name);
+/* Accepts a scratch log that was never opened, or is closed already. */
+void scratch_log_close(struct scratch_log *scratch);
 
 /* Starts the thread that logs need, and turns their messages off. Returns NULL after printing an error. */
-struct workers *mirror_start_workers(const struct cli *cli);
+struct workers *scratch_log_start_workers(const struct cli *cli);
 
 #endif

@@ -1,4 +1,4 @@
-#include "broker/tools/mirror.h"
+#include "broker/tools/scratch_log.h"
 
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/manifest.h"
@@ -16,8 +16,8 @@
 
 #define NOTES_BYTES_MAX (64u << 10) /* per partition; further notes are dropped */
 
-/* The mirror that is being opened, or NULL. Global, because file_ops take no context argument. */
-static struct mirror *opening_mirror;
+/* The scratch log that is being opened, or NULL. Global, because file_ops take no context argument. */
+static struct scratch_log *opening_scratch_log;
 
 /* ---- file operations that leave the real files alone ---- */
 
@@ -27,18 +27,18 @@ static void note_repair(const char *format, ...)
     va_list arguments;
     char line[512];
 
-    if (opening_mirror == NULL || opening_mirror->notes.length > NOTES_BYTES_MAX)
+    if (opening_scratch_log == NULL || opening_scratch_log->notes.length > NOTES_BYTES_MAX)
         return;
     va_start(arguments, format);
     vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
-    buf_printf(&opening_mirror->notes, "%s\n", line);
+    buf_printf(&opening_scratch_log->notes, "%s\n", line);
 }
 
 static void note_truncated(int64_t size_bytes)
 {
-    if (opening_mirror != NULL)
-        opening_mirror->truncated_bytes += size_bytes;
+    if (opening_scratch_log != NULL)
+        opening_scratch_log->truncated_bytes += size_bytes;
 }
 
 static bool is_link(const char *path)
@@ -182,29 +182,29 @@ static const struct file_ops dry_files = {
 
 /* ---- the scratch directory ---- */
 
-static bool explain_mirror(struct mirror *mirror, const char *path)
+static bool explain_scratch_log(struct scratch_log *scratch, const char *path)
 {
-    snprintf(mirror->reason, sizeof mirror->reason, "%.900s: %s", path, strerror(errno));
+    snprintf(scratch->reason, sizeof scratch->reason, "%.900s: %s", path, strerror(errno));
     return false;
 }
 
-static bool make_scratch(struct mirror *mirror)
+static bool make_scratch(struct scratch_log *scratch)
 {
     const char *bases[] = {getenv("TMPDIR"), "/dev/shm", "/tmp"}; /* /dev/shm has room if the disk is full */
 
     for (size_t i = 0; i < sizeof bases / sizeof bases[0]; i++) {
         if (bases[i] == NULL || bases[i][0] == '\0')
             continue;
-        tree_path(bases[i], "penstock-recover-XXXXXX", mirror->scratch);
-        if (mkdtemp(mirror->scratch) != NULL)
+        tree_path(bases[i], "penstock-recover-XXXXXX", scratch->path);
+        if (mkdtemp(scratch->path) != NULL)
             return true;
     }
-    explain_mirror(mirror, mirror->scratch);
-    mirror->scratch[0] = '\0';
+    explain_scratch_log(scratch, scratch->path);
+    scratch->path[0] = '\0';
     return false;
 }
 
-static bool link_partition(struct mirror *mirror, const char *from, const char *to)
+static bool link_partition(struct scratch_log *scratch, const char *from, const char *to)
 {
     DIR *listing = opendir(from);
     bool made = listing != NULL && mkdir(to, 0700) == 0;
@@ -213,63 +213,63 @@ static bool link_partition(struct mirror *mirror, const char *from, const char *
     while (made && (entry = readdir(listing)) != NULL) {
         char file[PATH_MAX], link[PATH_MAX];
 
-        if (mirror->ignores_topic_id && strcmp(entry->d_name, PARTITION_METADATA_FILE) == 0)
+        if (scratch->ignores_topic_id && strcmp(entry->d_name, PARTITION_METADATA_FILE) == 0)
             continue;
         tree_path(from, entry->d_name, file);
         tree_path(to, entry->d_name, link);
-        if (mirror->reads_txns && text_ends_with(file, ".txnindex")) /* recovery rewrites it in place */
+        if (scratch->reads_txns && text_ends_with(file, ".txnindex")) /* recovery rewrites it in place */
             made = tree_copy(file, link) == PST_OK;
         else if (entry->d_name[0] != '.' || strcmp(entry->d_name, MANIFEST_FILE) == 0 ||
                  strcmp(entry->d_name, UNKNOWN_END_FILE) == 0)
             made = symlink(file, link) == 0;
     }
     if (!made)
-        explain_mirror(mirror, from);
+        explain_scratch_log(scratch, from);
     if (listing != NULL)
         closedir(listing);
     return made;
 }
 
-bool mirror_open(struct mirror *mirror, const struct data_dir *dir, const char *name)
+bool scratch_log_open(struct scratch_log *scratch, const struct data_dir *dir, const char *name)
 {
     struct log_env env = {.clock = &real_clock,
                           .files = &dry_files,
-                          .workers = mirror->workers,
-                          .syncers = mirror->workers,
-                          .replicated = mirror->is_replica};
+                          .workers = scratch->workers,
+                          .syncers = scratch->workers,
+                          .replicated = scratch->is_replica};
     struct log_opening opening = data_dir_opening(dir, name);
     char real[PATH_MAX], path[PATH_MAX];
     const char *reason;
     char *text;
 
-    buf_init(&mirror->notes, 2 * NOTES_BYTES_MAX);
-    if (!make_scratch(mirror) ||
-        !link_partition(mirror, tree_path(dir->path, name, real), tree_path(mirror->scratch, name, path)))
+    buf_init(&scratch->notes, 2 * NOTES_BYTES_MAX);
+    if (!make_scratch(scratch) ||
+        !link_partition(scratch, tree_path(dir->path, name, real), tree_path(scratch->path, name, path)))
         return false;
     opening.path = path;
-    opening_mirror = mirror;
-    mirror->status = log_open(&env, NULL, &opening, mirror->config, &mirror->log, &text);
-    opening_mirror = NULL;
-    reason = text != NULL ? text : pst_status_text(mirror->status);
+    opening_scratch_log = scratch;
+    scratch->status = log_open(&env, NULL, &opening, scratch->config, &scratch->log, &text);
+    opening_scratch_log = NULL;
+    reason = text != NULL ? text : pst_status_text(scratch->status);
     if (text_starts_with(reason, path))
-        reason += strlen(mirror->scratch) + 1;
-    snprintf(mirror->reason, sizeof mirror->reason, "%s", reason);
+        reason += strlen(scratch->path) + 1;
+    snprintf(scratch->reason, sizeof scratch->reason, "%s", reason);
     free(text);
     return true;
 }
 
-void mirror_close(struct mirror *mirror)
+void scratch_log_close(struct scratch_log *scratch)
 {
-    if (mirror->log != NULL)
-        mirror->status = log_close(mirror->log);
-    mirror->log = NULL;
-    if (mirror->scratch[0] != '\0')
-        tree_remove(mirror->scratch);
-    mirror->scratch[0] = '\0';
-    buf_free(&mirror->notes);
+    if (scratch->log != NULL)
+        scratch->status = log_close(scratch->log);
+    scratch->log = NULL;
+    if (scratch->path[0] != '\0')
+        tree_remove(scratch->path);
+    scratch->path[0] = '\0';
+    buf_free(&scratch->notes);
 }
 
-struct workers *mirror_start_workers(const struct cli *cli)
+struct workers *scratch_log_start_workers(const struct cli *cli)
 {
     struct workers *workers;
 
