@@ -2,6 +2,8 @@
 #ifndef PENSTOCK_PROTOCOL_MIRROR_STATE_H
 #define PENSTOCK_PROTOCOL_MIRROR_STATE_H
 
+#define MIRROR_DESCRIBE_VERSION 3 /* of DescribeLogDirs: the first with a top-level error */
+
 /* The numbers are part of the protocol. */
 enum mirror_partition_state {
     MIRROR_PARTITION_STARTING = 0, /* the leader has not yet compared its last batch with the source's */
@@ -9,6 +11,7 @@ enum mirror_partition_state {
     MIRROR_PARTITION_STOPPED = 2,   /* the copy cannot stay exact */
     MIRROR_PARTITION_PROMOTING = 3, /* the leader ends the open transactions and clears the producers */
     MIRROR_PARTITION_READY = 4,     /* those records are committed, so the topic may become writable */
+    MIRROR_PARTITION_WAITING = 5,   /* something that may pass is in the way, and the leader tries again */
 };
 
 #endif

@@ -7,6 +7,8 @@ message DescribeLogDirsRequest request 35 0-5 flexible 2+ {
     WantsMirror bool 2+ tag 1000 ignorable # asks for the state of the mirror instead of the log directories
     RefreshesMirror bool 2+ tag 1001 ignorable # the broker copies the groups' offsets now; the response does not wait for that
     WantsSourceAccess bool 2+ tag 1002 ignorable # with WantsMirror: asks for the source's ACLs and users
+    OnlyMirrorPartitions bool 2+ tag 1003 ignorable # with WantsMirror: asks only for the states and offsets of MirrorPartitions
+    WantsAttachable bool 2+ tag 1004 ignorable # with WantsMirror: asks for MirrorAttachable
 }
 
 message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
@@ -79,6 +81,11 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         LagMs int64 2+ default -1 # -1: not known
         IsUnchecked bool 2+ # the source no longer had the last batch, so the position could not be compared
         Problem string 2+ # why the copy has stopped or waits, with the remedy; empty: no problem
+        StopCause string 2+ # a word for programs, such as "diverged"; empty unless the copy has stopped
+        IsAtRisk bool 2+ # a compacted copy is behind by half of delete.retention.ms, or more
+        SourcePartitionCount int32 2+ default -1 # of the topic; -1: not known
+        CutOffset int64 2+ default -1 # the log's end when this leader began the promotion; -1: it has not
+        AbortedCount int32 2+ # of the transactions that this leader has aborted since
         OpenTransactions []DescribeLogDirsMirrorTransaction 2+ {
             ProducerId int64 2+
             FirstOffset int64 2+
@@ -87,7 +94,6 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
     MirrorRefusedTopics []DescribeLogDirsMirrorRefusedTopic 2+ tag 1024 ignorable { # they match the pattern, but are not copied
         Name string 2+
         Reason string 2+
-        Setting string 2+ # the penstock.mirror that would make the existing topic a copy; empty: none would
     }
     # Each broker copies the offsets of the groups that it coordinates.
     MirrorGroupsAgeMs int64 2+ tag 1025 default -1 ignorable # of the last round in which nothing failed
@@ -99,7 +105,13 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         Topic string 2+
         HasSourceMembers bool 2+
         HasMoved bool 2+ # it has members or later offsets here, and keeps those offsets
-        IsBehind bool 2+ # an offset here is still below the source's, because the copy lacks those records
+        IsBehind bool 2+ # an offset is not copied yet, because the copy lacks records or a transaction is open
+        RepeatsRecords bool 2+ # it has moved, and an offset here is below the source's
+    }
+    MirrorGroupsEpoch int64 2+ tag 1034 ignorable # of that round; equal on two brokers if they saw the same coordinators
+    MirrorAttachable []DescribeLogDirsMirrorAttachable 2+ tag 1035 ignorable { # topics of both clusters that are no copies; one broker lists them
+        Name string 2+
+        Setting string 2+ # the value of penstock.mirror that makes it a copy
     }
     # For WantsSourceAccess. The codes are the source's.
     SourceAclsErrorCode int16 2+ tag 1030 ignorable
