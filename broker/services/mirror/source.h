@@ -59,6 +59,8 @@ const char *source_address(const struct mirror_source *source);
 const char *source_cluster_id(const struct mirror_source *source);
 /* Returns why the latest attempt to get metadata has failed, as a sentence without secrets, or NULL. */
 const char *source_problem(const struct mirror_source *source);
+/* Returns a number that changes whenever all topics have been listed. */
+uint64_t source_listing(const struct mirror_source *source);
 /* Returns NULL if the source has said nothing about the topic. Call source_refresh then. */
 const struct source_topic *source_find_topic(const struct mirror_source *source, struct str name);
 /* Iterates over the topics, from *cursor = 0. Returns NULL at the end. */

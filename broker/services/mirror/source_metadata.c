@@ -39,6 +39,11 @@ const char *source_cluster_id(const struct mirror_source *source)
     return source->cluster_id;
 }
 
+uint64_t source_listing(const struct mirror_source *source)
+{
+    return source->listing_count;
+}
+
 const char *source_problem(const struct mirror_source *source)
 {
     return source->problem[0] == '\0' ? NULL : source->problem;

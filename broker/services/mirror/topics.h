@@ -10,13 +10,11 @@
 struct api_env;
 struct mirror_topics;
 
-/* Checks the value of penstock.mirror.topics. Any thread. */
-MUST_CHECK enum pst_status mirror_topics_check_pattern(const char *pattern, struct buf *reason);
 /* Starts to work when the source's metadata arrives. Borrows all but the pattern. Returns NULL if memory
  * runs out. */
 struct mirror_topics *mirror_topics_new(const struct api_env *api, struct reactor *reactor,
                                         struct mirror_source *source, const char *pattern);
-/* Call it after source_stop, while the reactor runs. It waits for a change of the metadata that is under way.
+/* Call it after source_stop, while the reactor runs. It ends the thread.
  * Any thread but the reactor's and the control thread. Accepts NULL. */
 void mirror_topics_stop(struct mirror_topics *topics);
 /* Any thread, after the reactor has stopped. Accepts NULL. */
@@ -27,5 +25,9 @@ void mirror_topics_free(struct mirror_topics *topics);
  * the one with the lowest id report nothing. `fn` runs under a lock. Any thread. */
 void mirror_topics_each_problem(struct mirror_topics *topics,
                                 void (*fn)(void *arg, struct str topic, const char *reason), void *arg);
+/* Appends the value of penstock.mirror with which a local topic that has records, or was promoted, would
+ * become a copy. Returns false if it cannot, and on other brokers than the one with the lowest id. Any
+ * thread. */
+bool mirror_topics_attach_value(struct mirror_topics *topics, struct str topic, struct buf *out);
 
 #endif

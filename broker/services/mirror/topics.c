@@ -1,0 +1,792 @@
+/* Each listing of the source's topics begins a pass, which a thread of its own works through in batches. A
+ * pass only compares the two clusters, so any broker can continue after any failure. */
+#include "broker/services/mirror/topics.h"
+
+#include "broker/core/metadata/configs/closed_topics.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
+#include "broker/core/metadata/own_topics.h"
+#include "broker/core/options/options.h"
+#include "broker/services/mirror/topic_calls.h"
+#include "common/os/logger.h"
+#include "common/text/regex.h"
+#include "protocol/message_array.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define BATCH_TOPICS          200
+#define BATCH_PARTITIONS      2000  /* a controller takes at most 10,000 records in one operation */
+#define DESCRIBE_PER_TOPIC_US 10000 /* so the settings of 10,000 topics are compared every 100 seconds */
+#define PASS_ARENA_BYTES      ((size_t)1 << 30)
+#define PROBLEM_BYTES         700
+#define ATTACH_HINT           "to continue it from the source, run penstock mirror attach -t %.*s"
+
+/* The source's values in effect replace the defaults of this cluster, which could delete records sooner, or
+ * refuse what the source's producers send. The last three are only read. */
+static const enum config_id described[] = {TOPIC_MAX_MESSAGE_BYTES,
+                                           TOPIC_CLEANUP_POLICY,
+                                           TOPIC_RETENTION_MS,
+                                           TOPIC_RETENTION_BYTES,
+                                           TOPIC_DELETE_RETENTION_MS,
+                                           TOPIC_MIN_COMPACTION_LAG_MS,
+                                           TOPIC_MAX_COMPACTION_LAG_MS,
+                                           TOPIC_MIN_CLEANABLE_DIRTY_RATIO,
+                                           TOPIC_MESSAGE_TIMESTAMP_TYPE,
+                                           TOPIC_MESSAGE_TIMESTAMP_BEFORE_MAX_MS,
+                                           TOPIC_MESSAGE_TIMESTAMP_AFTER_MAX_MS,
+                                           TOPIC_QUEUE,
+                                           TOPIC_DELIVER_TO,
+                                           TOPIC_MIRROR};
+#define DESCRIBED_COUNT (sizeof described / sizeof described[0])
+#define FOLLOWED_COUNT  (DESCRIBED_COUNT - 3)
+
+/* What is remembered between passes about a topic of the source. Only the pass changes it. */
+struct topic_note {
+    char *problem;      /* NULL if there is none. The lock guards this and the next. */
+    char *attach_value; /* NULL unless the local topic may be attached */
+    uint64_t pass;
+    int64_t described_us;
+    struct uuid written_id; /* of a local topic in which records were found */
+    char name[];
+};
+
+struct listed_topic {
+    struct str name;
+    struct uuid id;
+    int16_t error;
+    int32_t partition_count;
+};
+
+struct mirror_topics {
+    struct source_watcher watcher;
+    struct topic_batch model;
+    struct regex *pattern; /* NULL for the default */
+    _Atomic bool is_stopping;
+
+    struct workers *thread;
+    uint64_t listing; /* the one that began the latest pass; the reactor's */
+
+    /* the pass's, while is_busy */
+    _Atomic bool is_busy;
+    struct worker_job job;
+    struct arena *arena;
+    struct str cluster_id;
+    struct listed_topic *listed;
+    size_t listed_count;
+    uint64_t pass;
+
+    pthread_mutex_t lock; /* guards the rest, for which the pass needs no lock to read */
+    struct hashmap *notes;
+    char *problem; /* of all topics */
+};
+
+enum topic_step {
+    STEP_NONE,
+    STEP_CREATE, /* there is no local topic */
+    STEP_CLOSE,  /* the local topic is empty, and gets the setting */
+    STEP_FOLLOW, /* it is a copy */
+};
+
+/* One topic of a batch. */
+struct topic_plan {
+    const struct listed_topic *listed;
+    struct topic_note *note;
+    struct str name;
+    struct str values[DESCRIBED_COUNT]; /* null if the source has no such setting */
+    enum topic_step step;
+    struct uuid local_id;
+    bool is_new; /* it became a copy in this batch */
+    bool may_attach;
+    char problem[PROBLEM_BYTES];
+};
+
+/* ---- problems ---- */
+
+static void refuse_plan(struct topic_plan *plan, const char *format, ...) PRINTF_LIKE(2, 3);
+static void refuse_plan(struct topic_plan *plan, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(plan->problem, sizeof plan->problem, format, arguments);
+    va_end(arguments);
+    plan->step = STEP_NONE;
+}
+
+/* Returns true if the text has changed. An empty text is stored as NULL. */
+static bool replace_noted_text(struct mirror_topics *topics, char **kept, struct str text)
+{
+    if (text.length == 0 ? *kept == NULL : str_equal_text(text, *kept))
+        return false;
+    pthread_mutex_lock(&topics->lock);
+    free(*kept);
+    *kept = text.length == 0 ? NULL : str_dup(text);
+    pthread_mutex_unlock(&topics->lock);
+    return true;
+}
+
+static void note_general_problem(struct mirror_topics *topics, const char *problem)
+{
+    if (replace_noted_text(topics, &topics->problem, str_of(problem)) && problem[0] != '\0')
+        LOG_WARN("mirror.topics_problem", "reason=\"%s\"", problem);
+}
+
+static struct str copying_value(const struct mirror_topics *topics, const struct listed_topic *listed,
+                                char room[MIRROR_SETTING_BYTES_MAX])
+{
+    return mirror_setting_format(
+        &(struct mirror_setting){MIRROR_STAGE_COPYING, topics->cluster_id, listed->id}, room);
+}
+
+static void note_plan(struct mirror_topics *topics, const struct topic_plan *plan)
+{
+    char room[MIRROR_SETTING_BYTES_MAX];
+
+    replace_noted_text(topics, &plan->note->attach_value,
+                       plan->may_attach ? copying_value(topics, plan->listed, room) : str_null());
+    if (replace_noted_text(topics, &plan->note->problem, str_of(plan->problem)) && plan->problem[0] != '\0')
+        LOG_WARN("mirror.topic_problem", "topic=%.*s reason=\"%s\"", STR_FORMAT(plan->name), plan->problem);
+}
+
+static void free_topic_note(struct topic_note *note)
+{
+    free(note->problem);
+    free(note->attach_value);
+    free(note);
+}
+
+/* Returns NULL if memory runs out. */
+static struct topic_note *find_topic_note(struct mirror_topics *topics, struct str name)
+{
+    struct topic_note *note = hashmap_get(topics->notes, name);
+    enum pst_status status;
+
+    if (note != NULL || (note = calloc(1, sizeof *note + name.length + 1)) == NULL)
+        return note;
+    memcpy(note->name, name.at, name.length);
+    pthread_mutex_lock(&topics->lock);
+    status = hashmap_put(topics->notes, name, note);
+    pthread_mutex_unlock(&topics->lock);
+    if (status == PST_OK)
+        return note;
+    free(note);
+    return NULL;
+}
+
+static void drop_old_topic_notes(struct mirror_topics *topics)
+{
+    struct topic_note **old = arena_array(topics->arena, hashmap_count(topics->notes), sizeof *old);
+    size_t cursor = 0, count = 0;
+    struct str name;
+    void *note;
+
+    while (old != NULL && hashmap_next(topics->notes, &cursor, &name, &note)) {
+        if (((struct topic_note *)note)->pass != topics->pass)
+            old[count++] = note;
+    }
+    pthread_mutex_lock(&topics->lock);
+    for (size_t i = 0; i < count; i++)
+        free_topic_note(hashmap_remove(topics->notes, str_of(old[i]->name)));
+    pthread_mutex_unlock(&topics->lock);
+}
+
+void mirror_topics_each_problem(struct mirror_topics *topics,
+                                void (*fn)(void *arg, struct str topic, const char *reason), void *arg)
+{
+    size_t cursor = 0;
+    struct str name;
+    void *value;
+
+    pthread_mutex_lock(&topics->lock);
+    if (topics->problem != NULL)
+        fn(arg, str_null(), topics->problem);
+    while (hashmap_next(topics->notes, &cursor, &name, &value)) {
+        const struct topic_note *note = value;
+
+        if (note->problem != NULL)
+            fn(arg, name, note->problem);
+    }
+    pthread_mutex_unlock(&topics->lock);
+}
+
+bool mirror_topics_attach_value(struct mirror_topics *topics, struct str topic, struct buf *out)
+{
+    const struct topic_note *note;
+    bool may_attach;
+
+    pthread_mutex_lock(&topics->lock);
+    note = hashmap_get(topics->notes, topic);
+    may_attach = note != NULL && note->attach_value != NULL;
+    if (may_attach)
+        buf_append_text(out, note->attach_value);
+    pthread_mutex_unlock(&topics->lock);
+    return may_attach;
+}
+
+/* ---- the source's settings ---- */
+
+static struct str described_value(const struct topic_plan *plan, enum config_id which)
+{
+    for (size_t i = 0; i < DESCRIBED_COUNT; i++) {
+        if (described[i] == which)
+            return plan->values[i];
+    }
+    return str_null();
+}
+
+static void read_described_topic(struct topic_plan *plan,
+                                 const struct describe_configs_response_result *result)
+{
+    plan->problem[0] = '\0';
+    if (result->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+        refuse_plan(plan, "its settings cannot be read; at the source, give the mirror's user the permission "
+                          "DescribeConfigs on the topic");
+    else if (result->error_code != KAFKA_NONE)
+        refuse_plan(plan, "its settings cannot be read at the source: %s",
+                    kafka_error_text(result->error_code));
+    for (int32_t k = 0; k < result->configs_count; k++) {
+        for (size_t i = 0; i < DESCRIBED_COUNT; i++) {
+            if (str_equal_text(result->configs[k].name, config_rows[described[i]].name))
+                plan->values[i] = result->configs[k].value;
+        }
+    }
+    if (result->error_code == KAFKA_NONE && (str_is_null(described_value(plan, TOPIC_MAX_MESSAGE_BYTES)) ||
+                                             str_is_null(described_value(plan, TOPIC_CLEANUP_POLICY))))
+        refuse_plan(plan, "the source does not report its cleanup.policy and max.message.bytes");
+}
+
+static bool describe_plans(struct topic_batch *batch, struct topic_plan *plans, unsigned count)
+{
+    struct describe_configs_request *body = arena_alloc_zero(batch->arena, sizeof *body);
+    struct str *keys = arena_array(batch->arena, DESCRIBED_COUNT, sizeof *keys);
+    const struct describe_configs_response *response;
+    const char *fault;
+
+    if (body == NULL || keys == NULL || !MESSAGE_ARRAY(batch->arena, body->resources, count))
+        return false;
+    for (size_t i = 0; i < DESCRIBED_COUNT; i++)
+        keys[i] = str_of(config_rows[described[i]].name);
+    for (unsigned i = 0; i < count; i++)
+        body->resources[i] = (struct describe_configs_request_resource){METADATA_RESOURCE_TOPIC,
+                                                                        plans[i].name, keys, DESCRIBED_COUNT};
+    if (!topic_batch_describe(batch, body, &response, &fault))
+        return false;
+    for (unsigned i = 0; i < count; i++) {
+        refuse_plan(&plans[i], "its settings cannot be read at the source: %s",
+                    fault != NULL ? fault : "the response lacks them");
+        /* The results are usually in the order of the request. */
+        for (int32_t k = 0; fault == NULL && k < response->results_count; k++) {
+            const struct describe_configs_response_result *result =
+                &response->results[((int32_t)i + k) % response->results_count];
+
+            if (str_equal(result->resource_name, plans[i].name)) {
+                read_described_topic(&plans[i], result);
+                break;
+            }
+        }
+    }
+    return true;
+}
+
+/* ---- what a topic needs ---- */
+
+static bool is_copy_of_listed(const struct mirror_topics *topics, struct mirror_setting setting,
+                              const struct listed_topic *listed)
+{
+    return setting.stage == MIRROR_STAGE_COPYING && str_equal(setting.cluster_id, topics->cluster_id) &&
+           uuid_equal(&setting.topic_id, &listed->id);
+}
+
+/* Returns NULL, or why the source's topic cannot have a copy. */
+static const char *source_topic_fault(const struct topic_batch *batch, const struct topic_plan *plan)
+{
+    struct mirror_setting theirs;
+
+    if (described_value(plan, TOPIC_QUEUE).length > 0)
+        return "it is part of a queue, and queues cannot be mirrored; leave it out of penstock.mirror.topics";
+    if (described_value(plan, TOPIC_DELIVER_TO).length > 0)
+        return "it is a delay topic, and delay topics cannot be mirrored; leave it out of "
+               "penstock.mirror.topics";
+    if (mirror_setting_parse(described_value(plan, TOPIC_MIRROR), &theirs) &&
+        mirror_stage_is_copy(theirs.stage) &&
+        str_equal_text(theirs.cluster_id, metadata_cluster_id(batch->api->metadata)))
+        return "the source's topic is itself a copy from this cluster; promote it there first";
+    return NULL;
+}
+
+/* Returns NULL, or why the local topic cannot become a copy. */
+static const char *local_topic_fault(const struct metadata_image *image, const struct metadata_topic *local,
+                                     const struct topic_plan *plan)
+{
+    if (extra_config_stored(image, EXTRA_TOPIC_QUEUE, plan->name).length > 0 ||
+        extra_config_stored(image, EXTRA_TOPIC_DELIVER_TO, plan->name).length > 0 ||
+        extra_config_stored(image, EXTRA_TOPIC_COPY_OF, plan->name).length > 0)
+        return "is part of a queue, a delay topic or a filtered topic";
+    if (extra_topic_is_closed(image, plan->name))
+        return "is being undeleted";
+    return local->partition_count > plan->listed->partition_count ? "has more partitions than the source's"
+                                                                  : NULL;
+}
+
+/* A topic with records may be in use, so only an operator makes it a copy. */
+static bool plan_existing_topic(struct topic_batch *batch, const struct metadata_topic *local,
+                                struct topic_plan *plan)
+{
+    bool has_records = uuid_equal(&plan->note->written_id, &local->id);
+    const char *fault = NULL;
+
+    if (!has_records && !topic_batch_find_records(batch, local, &has_records, &fault))
+        return false;
+    if (fault != NULL) {
+        refuse_plan(plan, "a topic of this name exists here, and may have records: %s", fault);
+    } else if (has_records) {
+        plan->note->written_id = local->id;
+        plan->may_attach = true;
+        refuse_plan(plan,
+                    "a topic of this name has records of its own here; " ATTACH_HINT
+                    "; or delete it, or leave it out of penstock.mirror.topics",
+                    STR_FORMAT(plan->name));
+    } else {
+        plan->step = STEP_CLOSE;
+    }
+    return true;
+}
+
+static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *batch,
+                       const struct metadata_image *image, struct topic_plan *plan)
+{
+    const struct metadata_topic *local = metadata_topic_find(image, plan->name);
+    struct mirror_setting setting = topic_mirror_setting(image, plan->name);
+    const char *fault;
+
+    if (setting.stage == MIRROR_STAGE_PROMOTED) {
+        plan->may_attach = plan->problem[0] == '\0' && source_topic_fault(batch, plan) == NULL &&
+                           local_topic_fault(image, local, plan) == NULL;
+        plan->problem[0] = '\0';
+        if (plan->may_attach && !str_equal(setting.cluster_id, topics->cluster_id))
+            refuse_plan(plan, "the topic here was promoted from another source; " ATTACH_HINT,
+                        STR_FORMAT(plan->name));
+        return true;
+    }
+    if (plan->problem[0] != '\0')
+        return true;
+    if (local != NULL)
+        plan->local_id = local->id;
+    if ((fault = source_topic_fault(batch, plan)) != NULL)
+        refuse_plan(plan, "%s", fault);
+    else if (local == NULL)
+        plan->step = STEP_CREATE;
+    else if (setting.stage != MIRROR_STAGE_NONE)
+        plan->step = is_copy_of_listed(topics, setting, plan->listed) ? STEP_FOLLOW : STEP_NONE;
+    else if ((fault = local_topic_fault(image, local, plan)) != NULL)
+        refuse_plan(plan,
+                    "the topic of this name here %s; delete it, or leave it out of penstock.mirror.topics",
+                    fault);
+    else
+        return plan_existing_topic(batch, local, plan);
+    return true;
+}
+
+/* ---- changes ---- */
+
+static bool reserve_for_plans(struct topic_batch *batch, struct topic_plan *plans, unsigned count)
+{
+    unsigned needed = 0;
+    const char *fault;
+
+    for (unsigned i = 0; i < count; i++)
+        needed += plans[i].step == STEP_CREATE || plans[i].step == STEP_CLOSE;
+    if (!topic_batch_reserve(batch, needed, &fault))
+        return false;
+    for (unsigned i = 0; i < count && fault != NULL; i++) {
+        if (plans[i].step == STEP_CREATE || plans[i].step == STEP_CLOSE)
+            refuse_plan(&plans[i], "it cannot become a copy: %s", fault);
+    }
+    return true;
+}
+
+/* The key of penstock.mirror has the topic's id, so that setting can only follow the creation. Until then,
+ * max.message.bytes=0 keeps every producer out. */
+static bool create_planned_topics(struct topic_batch *batch, struct topic_plan *plans, unsigned count)
+{
+    struct metadata_new_topic *created = arena_array(batch->arena, count, sizeof *created);
+    unsigned used = 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        struct metadata_config *configs;
+
+        if (plans[i].step != STEP_CREATE)
+            continue;
+        if (created == NULL || (configs = arena_array(batch->arena, FOLLOWED_COUNT, sizeof *configs)) == NULL)
+            return false;
+        created[used] =
+            (struct metadata_new_topic){.name = plans[i].name,
+                                        .partition_count = plans[i].listed->partition_count,
+                                        .replication_factor = new_topic_replicas(batch->api->options),
+                                        .configs = configs};
+        for (size_t k = 0; k < FOLLOWED_COUNT; k++) {
+            if (!str_is_null(plans[i].values[k]))
+                configs[created[used].config_count++] = (struct metadata_config){
+                    str_of(config_rows[described[k]].name),
+                    described[k] == TOPIC_MAX_MESSAGE_BYTES ? STR_LITERAL("0") : plans[i].values[k]};
+        }
+        used++;
+    }
+    if (!topic_batch_create(batch, created, used))
+        return false;
+    for (unsigned i = 0; i < count; i++) {
+        if (plans[i].step != STEP_CREATE)
+            continue;
+        plans[i].step = STEP_CLOSE;
+        plans[i].local_id = created->id;
+        if (created->error != KAFKA_NONE)
+            refuse_plan(&plans[i], "it cannot be created here: %s", created->error_text);
+        created++;
+    }
+    return true;
+}
+
+static bool close_planned_topics(const struct mirror_topics *topics, struct topic_batch *batch,
+                                 struct topic_plan *plans, unsigned count)
+{
+    struct metadata_config *configs = arena_array(batch->arena, count, sizeof *configs);
+    unsigned used = 0;
+    const char *fault;
+
+    for (unsigned i = 0; i < count; i++) {
+        char *room;
+
+        if (plans[i].step != STEP_CLOSE)
+            continue;
+        if (configs == NULL ||
+            (room = arena_alloc(batch->arena, EXTRA_KEY_BYTES_MAX + MIRROR_SETTING_BYTES_MAX)) == NULL)
+            return false;
+        configs[used++] = (struct metadata_config){
+            extra_config_key(EXTRA_TOPIC_MIRROR, &plans[i].local_id, str_null(), room),
+            copying_value(topics, plans[i].listed, room + EXTRA_KEY_BYTES_MAX)};
+    }
+    if (!topic_batch_store_extras(batch, configs, used, &fault))
+        return false;
+    for (unsigned i = 0; i < count; i++) {
+        if (plans[i].step != STEP_CLOSE)
+            continue;
+        plans[i].step = STEP_FOLLOW;
+        plans[i].is_new = true;
+        if (fault != NULL)
+            refuse_plan(&plans[i], "it cannot become a copy: %s", fault);
+        else
+            LOG_INFO("mirror.topic_added", "topic=%.*s partitions=%d", STR_FORMAT(plans[i].name),
+                     plans[i].listed->partition_count);
+    }
+    return true;
+}
+
+struct copy_changes {
+    struct metadata_altered_resource altered[BATCH_TOPICS];
+    struct topic_plan *altered_plans[BATCH_TOPICS];
+    unsigned altered_count;
+    struct metadata_more_partitions grown[BATCH_TOPICS];
+    struct topic_plan *grown_plans[BATCH_TOPICS];
+    unsigned grown_count;
+    struct metadata_config_change settings[BATCH_TOPICS][FOLLOWED_COUNT];
+};
+
+static void find_copy_changes(const struct metadata_image *image, struct topic_plan *plan,
+                              struct copy_changes *changes)
+{
+    const struct metadata_topic *local = metadata_topic_find_by_id(image, &plan->local_id);
+    const struct metadata_configs *own = metadata_configs_find(image, METADATA_RESOURCE_TOPIC, plan->name);
+    struct metadata_config_change *settings = changes->settings[changes->altered_count];
+    int32_t count = 0;
+
+    if (local == NULL ||
+        (!plan->is_new && topic_mirror_setting(image, plan->name).stage != MIRROR_STAGE_COPYING))
+        return;
+    for (size_t k = 0; k < FOLLOWED_COUNT; k++) {
+        struct str name = str_of(config_rows[described[k]].name);
+
+        if (!str_is_null(plan->values[k]) && !str_equal(plan->values[k], metadata_config_get(own, name)))
+            settings[count++] = (struct metadata_config_change){name, plan->values[k], METADATA_CONFIG_SET};
+    }
+    if (count > 0) {
+        changes->altered_plans[changes->altered_count] = plan;
+        changes->altered[changes->altered_count++] = (struct metadata_altered_resource){
+            .type = METADATA_RESOURCE_TOPIC, .name = plan->name, .changes = settings, .change_count = count};
+    }
+    if (local->partition_count < plan->listed->partition_count) {
+        changes->grown_plans[changes->grown_count] = plan;
+        changes->grown[changes->grown_count++] = (struct metadata_more_partitions){
+            .name = plan->name, .partition_count = plan->listed->partition_count, .assignment_count = -1};
+    }
+}
+
+static bool update_planned_copies(struct topic_batch *batch, struct topic_plan *plans, unsigned count)
+{
+    struct copy_changes *changes = arena_alloc(batch->arena, sizeof *changes);
+    const struct metadata_image *image;
+
+    if (changes == NULL)
+        return false;
+    changes->altered_count = changes->grown_count = 0;
+    image = metadata_acquire(batch->api->metadata);
+    for (unsigned i = 0; i < count; i++) {
+        if (plans[i].step == STEP_FOLLOW)
+            find_copy_changes(image, &plans[i], changes);
+    }
+    metadata_release(image);
+    if (!topic_batch_alter(batch, changes->altered, changes->altered_count) ||
+        !topic_batch_grow(batch, changes->grown, changes->grown_count))
+        return false;
+    for (unsigned i = 0; i < changes->altered_count; i++) {
+        const struct metadata_altered_resource *altered = &changes->altered[i];
+
+        if (altered->error != KAFKA_NONE)
+            refuse_plan(changes->altered_plans[i], "the source's settings cannot be applied here: %s",
+                        altered->error_text);
+        for (int32_t k = 0;
+             altered->error == KAFKA_NONE && !changes->altered_plans[i]->is_new && k < altered->change_count;
+             k++)
+            LOG_INFO("mirror.setting_changed", "topic=%.*s name=%.*s value=%.*s", STR_FORMAT(altered->name),
+                     STR_FORMAT(altered->changes[k].name), STR_FORMAT(altered->changes[k].value));
+    }
+    for (unsigned i = 0; i < changes->grown_count; i++) {
+        const struct metadata_more_partitions *grown = &changes->grown[i];
+
+        if (grown->error != KAFKA_NONE)
+            refuse_plan(changes->grown_plans[i],
+                        "the source has %d partitions, which cannot be created here: %s",
+                        grown->partition_count, grown->error_text);
+    }
+    return true;
+}
+
+/* ---- a pass ---- */
+
+static bool is_matching_topic(struct mirror_topics *topics, struct str name)
+{
+    return topics->pattern == NULL ? !str_starts_with(name, "__")
+                                   : regex_match(topics->pattern, name) == PST_OK;
+}
+
+/* Returns the topic's note if the source's settings are needed now. */
+static struct topic_note *select_listed_topic(struct mirror_topics *topics,
+                                              const struct metadata_image *image,
+                                              const struct listed_topic *listed, int64_t now_us)
+{
+    const struct metadata_topic *local = metadata_topic_find(image, listed->name);
+    struct mirror_setting setting = topic_mirror_setting(image, listed->name);
+    bool is_copy = is_copy_of_listed(topics, setting, listed), is_settled;
+    struct topic_note *note;
+
+    if ((!is_copy && !is_matching_topic(topics, listed->name)) ||
+        (note = find_topic_note(topics, listed->name)) == NULL)
+        return NULL;
+    note->pass = topics->pass;
+    /* The partitions' tasks report a copy whose source has gone or has been replaced. */
+    if (listed->error != KAFKA_NONE || listed->partition_count == 0 ||
+        (mirror_stage_is_copy(setting.stage) && !is_copy)) {
+        replace_noted_text(topics, &note->problem, str_null());
+        replace_noted_text(topics, &note->attach_value, str_null());
+        return NULL;
+    }
+    if (is_copy)
+        is_settled = note->problem == NULL && local->partition_count >= listed->partition_count;
+    else
+        is_settled = local != NULL &&
+                     (setting.stage == MIRROR_STAGE_PROMOTED || uuid_equal(&note->written_id, &local->id));
+    if (is_settled && note->described_us != 0 &&
+        now_us < note->described_us + DESCRIBE_PER_TOPIC_US * (int64_t)hashmap_count(topics->notes))
+        return NULL;
+    note->described_us = now_us;
+    return note;
+}
+
+/* Fills `plans` with the next topics that need work, and returns their number. */
+static unsigned select_topic_plans(struct mirror_topics *topics, struct topic_batch *batch, size_t *next,
+                                   struct topic_plan *plans)
+{
+    const struct metadata_image *image = metadata_acquire(batch->api->metadata);
+    int64_t now_us = clock_monotonic_us(batch->api->clock), partitions = 0;
+    unsigned count = 0;
+
+    for (; *next < topics->listed_count && count < BATCH_TOPICS && partitions < BATCH_PARTITIONS; ++*next) {
+        const struct listed_topic *listed = &topics->listed[*next];
+        struct topic_note *note = select_listed_topic(topics, image, listed, now_us);
+        const char *name = note == NULL ? NULL : arena_str_dup(batch->arena, listed->name);
+
+        if (name == NULL)
+            continue;
+        plans[count++] = (struct topic_plan){.listed = listed, .note = note, .name = str_of(name)};
+        partitions += listed->partition_count;
+    }
+    metadata_release(image);
+    return count;
+}
+
+static bool run_topic_batch(struct mirror_topics *topics, struct topic_batch *batch, size_t *next)
+{
+    struct topic_plan *plans = arena_alloc(batch->arena, BATCH_TOPICS * sizeof *plans);
+    unsigned count = plans == NULL ? 0 : select_topic_plans(topics, batch, next, plans);
+    const struct metadata_image *image;
+    bool goes_on;
+
+    if (count == 0)
+        return plans != NULL;
+    if (!describe_plans(batch, plans, count))
+        return false;
+    image = metadata_acquire(batch->api->metadata);
+    goes_on = metadata_is_first_active(batch->api->metadata, image);
+    for (unsigned i = 0; i < count && goes_on; i++)
+        goes_on = plan_topic(topics, batch, image, &plans[i]);
+    metadata_release(image);
+    if (!goes_on || !reserve_for_plans(batch, plans, count) || !create_planned_topics(batch, plans, count) ||
+        !close_planned_topics(topics, batch, plans, count) || !update_planned_copies(batch, plans, count))
+        return false;
+    for (unsigned i = 0; i < count; i++)
+        note_plan(topics, &plans[i]);
+    return true;
+}
+
+/* Returns false if the pass has ended early. */
+static bool run_topic_batches(struct mirror_topics *topics)
+{
+    bool goes_on = true;
+
+    for (size_t next = 0; goes_on && next < topics->listed_count;) {
+        struct topic_batch *batch = topic_batch_new(&topics->model);
+
+        if (batch == NULL)
+            return false;
+        goes_on = run_topic_batch(topics, batch, &next);
+        topic_batch_release(batch);
+    }
+    return goes_on;
+}
+
+static void run_topic_pass(struct worker_job *job)
+{
+    struct mirror_topics *topics = CONTAINER_OF(job, struct mirror_topics, job);
+    struct metadata *md = topics->model.api->metadata;
+    const struct metadata_image *image = metadata_acquire(md);
+    bool is_chosen = metadata_is_first_active(md, image);
+    int32_t older = metadata_is_standalone(md) ? -1 : broker_without_mirroring(image);
+    char problem[PROBLEM_BYTES] = "";
+
+    metadata_release(image);
+    topics->pass++;
+    if (is_chosen && older >= 0)
+        snprintf(problem, sizeof problem,
+                 "no copy is created while broker %d runs a release without mirroring; upgrade it, or "
+                 "unregister it",
+                 older);
+    else if (is_chosen && topics->cluster_id.length > MIRROR_CLUSTER_ID_BYTES_MAX)
+        snprintf(problem, sizeof problem, "the source's cluster id is longer than %d bytes",
+                 MIRROR_CLUSTER_ID_BYTES_MAX);
+    if (!is_chosen || problem[0] != '\0' || run_topic_batches(topics)) {
+        drop_old_topic_notes(topics);
+        note_general_problem(topics,
+                             !is_chosen || problem[0] != '\0' || hashmap_count(topics->notes) > 0
+                                 ? problem
+                                 : "the source shows no topic that matches penstock.mirror.topics; it hides "
+                                   "the topics on which the mirror's user has no permission");
+    }
+    arena_clear(topics->arena);
+    topics->is_busy = false;
+}
+
+/* Returns false if memory runs out. */
+static bool copy_source_listing(struct mirror_topics *topics, const struct mirror_source *source)
+{
+    const struct source_topic *topic;
+    size_t cursor = 0, count = 0;
+
+    while (source_next_topic(source, &cursor) != NULL)
+        count++;
+    topics->cluster_id = str_of(arena_str_dup(topics->arena, str_of(source_cluster_id(source))));
+    topics->listed = arena_array(topics->arena, count, sizeof *topics->listed);
+    topics->listed_count = 0;
+    if (topics->listed == NULL || str_is_null(topics->cluster_id))
+        return false;
+    for (cursor = 0; (topic = source_next_topic(source, &cursor)) != NULL;) {
+        struct str name = str_of(arena_str_dup(topics->arena, topic->name));
+
+        if (str_is_null(name))
+            return false;
+        if (!topic->is_internal && !metadata_name_is_internal(name) &&
+            topic->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+            topics->listed[topics->listed_count++] =
+                (struct listed_topic){name, topic->id, topic->error, topic->partition_count};
+    }
+    return true;
+}
+
+static void begin_topic_pass(struct source_watcher *watcher)
+{
+    struct mirror_topics *topics = CONTAINER_OF(watcher, struct mirror_topics, watcher);
+    const struct mirror_source *source = topics->model.source;
+
+    if (topics->is_busy || source_cluster_id(source) == NULL || source_listing(source) == topics->listing)
+        return;
+    topics->listing = source_listing(source);
+    if (!copy_source_listing(topics, source)) {
+        arena_clear(topics->arena);
+        return;
+    }
+    topics->is_busy = true;
+    workers_submit(topics->thread, &topics->job);
+}
+
+/* ---- the start and the stop ---- */
+
+struct mirror_topics *mirror_topics_new(const struct api_env *api, struct reactor *reactor,
+                                        struct mirror_source *source, const char *pattern)
+{
+    struct mirror_topics *topics = calloc(1, sizeof *topics);
+    char error[REGEX_ERROR_BYTES];
+
+    if (topics == NULL)
+        return NULL;
+    topics->watcher.on_metadata = begin_topic_pass;
+    topics->job.run = run_topic_pass;
+    topics->model = (struct topic_batch){
+        .api = api, .reactor = reactor, .source = source, .is_stopping = &topics->is_stopping};
+    pthread_mutex_init(&topics->lock, NULL);
+    topics->notes = hashmap_new();
+    topics->arena = arena_new(PASS_ARENA_BYTES);
+    if (topics->notes == NULL || topics->arena == NULL ||
+        (pattern[0] != '\0' && regex_new(str_of(pattern), &topics->pattern, error) != PST_OK) ||
+        workers_new("mirror-topics", 1, &topics->thread) != PST_OK) {
+        mirror_topics_free(topics);
+        return NULL;
+    }
+    source_watch(source, &topics->watcher);
+    return topics;
+}
+
+void mirror_topics_stop(struct mirror_topics *topics)
+{
+    if (topics == NULL)
+        return;
+    topics->is_stopping = true;
+    workers_close(topics->thread);
+}
+
+void mirror_topics_free(struct mirror_topics *topics)
+{
+    size_t cursor = 0;
+    struct str name;
+    void *note;
+
+    if (topics == NULL)
+        return;
+    workers_free(topics->thread);
+    while (topics->notes != NULL && hashmap_next(topics->notes, &cursor, &name, &note))
+        free_topic_note(note);
+    hashmap_free(topics->notes);
+    arena_free(topics->arena);
+    regex_free(topics->pattern);
+    free(topics->problem);
+    pthread_mutex_destroy(&topics->lock);
+    free(topics);
+}
