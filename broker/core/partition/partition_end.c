@@ -119,7 +119,7 @@ enum pst_status partition_move_empty_log(struct partition *partition, int64_t of
     struct log *log;
     unsigned pin;
 
-    pthread_mutex_lock(&partition->following);
+    partition_begin_applying(partition); /* the role stays as it is */
     log = partition_pin_log(partition, &pin);
     if (log != NULL) {
         struct log_offsets offsets = log_offsets(log);
@@ -132,7 +132,7 @@ enum pst_status partition_move_empty_log(struct partition *partition, int64_t of
             status = offset == offsets.end ? PST_OK : log_restart(log, offset);
         partition_unpin_log(partition, pin);
     }
-    pthread_mutex_unlock(&partition->following);
+    partition_end_applying(partition);
     partition_notify(partition);
     if (partition->env != NULL)
         partition_advance_high_watermark(partition);
