@@ -137,7 +137,7 @@ def a_restore_adds_nothing_to_a_copy():
     make_copy(client, "copy")
     before = broker.batches("copy")
     broker.stop()
-    broker.come_back("--at", broker.look("show").of("round")[-1]["time"])
+    broker.come_back("--at", "now")
     client = broker.client()
     assert stable_and_end(client, "plain")[0] > 1000
     assert stable_and_end(client, "copy") == (1, 2) and broker.batches("copy") == before
