@@ -34,7 +34,7 @@ const struct service_row service_table[] = {
      .topic_settings = "confluent.key.schema.validation, confluent.value.schema.validation",
      .cluster_topic = SCHEMAS_TOPIC},
     {SERVICE(relay), .topic_settings = "penstock.deliver.to, penstock.copy.of"},
-    {SERVICE(mirror), .options = "penstock.mirror.source"},
+    {SERVICE(mirror), .options = "penstock.mirror.source", .topic_settings = "penstock.mirror"},
     {SERVICE(lookup), .topic_settings = "penstock.index"},
     {SERVICE(admin), .options = "schema.registry.url, penstock.protobuf.files"},
     {SERVICE(http), .options = "penstock.http.listener"},

@@ -2,6 +2,9 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
+#include "broker/services/mirror/plan.h"
+#include "broker/services/mirror/source.h"
+#include "broker/services/mirror/topics.h"
 
 #include <stdlib.h>
 
@@ -10,15 +13,20 @@
 /* Creates the parts that need a source. The thread does not run yet. */
 static enum pst_status create_parts(struct mirror *mirror, struct buf *messages)
 {
-    (void)mirror;
-    (void)messages;
-    return PST_OK;
+    const struct api_env *api = mirror->api;
+    enum pst_status status =
+        source_new(api->options->mirror_source, &mirror->reactor, &mirror->source, messages);
+
+    if (status != PST_OK)
+        return status;
+    mirror->topics = mirror_topics_new(api, &mirror->reactor, mirror->source, api->options->mirror_topics);
+    return mirror->topics == NULL ? PST_NOMEM : PST_OK;
 }
 
-/* Tells the parts that mirror->image has changed. The first call starts their work. */
-static void update_parts(struct mirror *mirror)
+/* Starts the work of the parts that need a source, once the broker serves. */
+static void start_parts(struct mirror *mirror)
 {
-    (void)mirror;
+    source_start(mirror->source, metadata_cluster_id(mirror->api->metadata));
 }
 
 /* Ends the requests and timers of the parts. */
@@ -27,12 +35,18 @@ static void stop_parts(void *arg)
     struct mirror *mirror = arg;
 
     mirror->is_stopping = true;
+    mirror_plan_stop(mirror);
+    if (mirror->source != NULL)
+        source_stop(mirror->source);
+    mirror_end_errand(mirror);
 }
 
 /* Frees the parts, some of which may be NULL. No other thread runs. */
 static void free_parts(struct mirror *mirror)
 {
-    (void)mirror;
+    mirror_plan_free(mirror);
+    mirror_topics_free(mirror->topics);
+    source_free(mirror->source);
 }
 
 /* ---- the thread ---- */
@@ -40,28 +54,47 @@ static void free_parts(struct mirror *mirror)
 static void take_new_image(struct mail *mail)
 {
     struct mirror *mirror = CONTAINER_OF(mail, struct mirror, new_image);
+    const struct metadata_image *before = mirror->image;
 
     atomic_store(&mirror->has_new_image, false);
     if (mirror->is_stopping)
         return;
-    metadata_release(mirror->image);
     mirror->image = metadata_acquire(mirror->api->metadata);
-    update_parts(mirror);
+    if (before == NULL && mirror->source != NULL)
+        start_parts(mirror);
+    metadata_release(before);
+    mirror_plan_image(mirror);
+}
+
+void mirror_begin_errand(struct mirror *mirror)
+{
+    mirror->errand_count++;
+}
+
+void mirror_end_errand(struct mirror *mirror)
+{
+    if (--mirror->errand_count > 0)
+        return;
+    mirror_plan_clear(mirror);
+    completion_signal(&mirror->errands_ended);
 }
 
 enum pst_status mirror_new(const struct api_env *api, struct buf *messages, struct mirror **ret)
 {
     struct mirror *mirror = calloc(1, sizeof *mirror);
-    enum pst_status status = PST_OK;
+    enum pst_status status;
 
     if (mirror == NULL)
         return PST_NOMEM;
     mirror->api = api;
     mirror->reactor = (struct reactor){.clock = api->clock, .thread_name = "mirror", .epoll_fd = -1};
     mirror->new_image.deliver = take_new_image;
-    pthread_mutex_init(&mirror->lock, NULL);
-    list_init(&mirror->progress);
-    if (api->options->mirror_source[0] != '\0')
+    mirror->errand_count = 1; /* until the stop */
+    completion_init(&mirror->errands_ended);
+    list_init(&mirror->tasks);
+    list_init(&mirror->fetchers);
+    status = mirror_plan_new(mirror);
+    if (status == PST_OK && api->options->mirror_source[0] != '\0')
         status = create_parts(mirror, messages);
     if (status == PST_OK)
         status = reactor_start(&mirror->reactor);
@@ -82,6 +115,8 @@ void mirror_follow(struct mirror *mirror)
 void mirror_stop(struct mirror *mirror)
 {
     reactor_run(&mirror->reactor, stop_parts, mirror);
+    mirror_topics_stop(mirror->topics);
+    completion_wait(&mirror->errands_ended);
 }
 
 void mirror_free(struct mirror *mirror)
@@ -90,6 +125,5 @@ void mirror_free(struct mirror *mirror)
     free_parts(mirror);
     reactor_close(&mirror->reactor);
     metadata_release(mirror->image);
-    pthread_mutex_destroy(&mirror->lock);
     free(mirror);
 }

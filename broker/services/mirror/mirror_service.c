@@ -1,7 +1,9 @@
 #include "broker/services/mirror/mirror_service.h"
 
 #include "broker/core/options/options.h"
-#include "broker/services/mirror/mirror.h"
+#include "broker/services/mirror/plan.h"
+#include "broker/services/mirror/source.h"
+#include "common/os/logger.h"
 #include "common/text/regex.h"
 
 #include <stdlib.h>
@@ -9,8 +11,10 @@
 /* A copy can outlast penstock.mirror.source, and must still be promoted. So the mirror may start late. */
 struct mirror_holder {
     const struct api_env *api;
+    pthread_mutex_t lock;          /* guards the writes of the rest */
     struct mirror *_Atomic mirror; /* NULL until it is needed */
-    _Atomic bool is_serving;
+    bool is_serving;
+    bool has_stopped;
 };
 
 struct mirror *mirror_of(const struct api_env *api)
@@ -35,6 +39,11 @@ static enum pst_status check_mirror_options(const struct broker_options *options
     return PST_OK;
 }
 
+static enum pst_status check_mirror_files(const struct broker_options *options, struct buf *messages)
+{
+    return options->mirror_source[0] == '\0' ? PST_OK : source_check_file(options->mirror_source, messages);
+}
+
 static enum pst_status open_mirror_service(const struct service_host *host, void **state)
 {
     struct mirror_holder *holder = calloc(1, sizeof *holder);
@@ -44,6 +53,7 @@ static enum pst_status open_mirror_service(const struct service_host *host, void
     if (holder == NULL)
         return PST_NOMEM;
     holder->api = host->api;
+    pthread_mutex_init(&holder->lock, NULL);
     if (host->api->options->mirror_source[0] != '\0')
         status = mirror_new(host->api, host->messages, &mirror);
     holder->mirror = mirror;
@@ -55,11 +65,20 @@ static void follow_mirror_metadata(void *state, const struct metadata_image *ima
                                    const struct metadata_delta *delta)
 {
     struct mirror_holder *holder = state;
+    struct mirror *mirror;
 
-    (void)image;
-    (void)delta;
-    if (holder->mirror != NULL && holder->is_serving)
+    pthread_mutex_lock(&holder->lock);
+    if (holder->mirror == NULL && !holder->has_stopped && (delta == NULL || delta->config_count > 0) &&
+        mirror_image_has_copy(image)) {
+        if (mirror_new(holder->api, NULL, &mirror) == PST_OK)
+            holder->mirror = mirror;
+        else
+            LOG_ERROR("mirror.start.failed",
+                      "reason=\"out of memory or threads\" help=\"restart the broker\"");
+    }
+    if (holder->mirror != NULL && holder->is_serving && !holder->has_stopped)
         mirror_follow(holder->mirror);
+    pthread_mutex_unlock(&holder->lock);
 }
 
 static enum pst_status serve_mirror_service(const struct service_host *host, void **state)
@@ -67,9 +86,11 @@ static enum pst_status serve_mirror_service(const struct service_host *host, voi
     struct mirror_holder *holder = *state;
 
     (void)host;
+    pthread_mutex_lock(&holder->lock);
     holder->is_serving = true;
     if (holder->mirror != NULL)
         mirror_follow(holder->mirror);
+    pthread_mutex_unlock(&holder->lock);
     return PST_OK;
 }
 
@@ -77,7 +98,9 @@ static void stop_mirror_service(void *state)
 {
     struct mirror_holder *holder = state;
 
-    holder->is_serving = false;
+    pthread_mutex_lock(&holder->lock);
+    holder->has_stopped = true;
+    pthread_mutex_unlock(&holder->lock);
     if (holder->mirror != NULL)
         mirror_stop(holder->mirror);
 }
@@ -88,11 +111,13 @@ static void free_mirror_service(void *state)
 
     if (holder->mirror != NULL)
         mirror_free(holder->mirror);
+    pthread_mutex_destroy(&holder->lock);
     free(holder);
 }
 
 const struct service mirror_service = {
     .check = check_mirror_options,
+    .check_files = check_mirror_files,
     .start[SERVICE_OPEN] = open_mirror_service,
     .start[SERVICE_SERVE] = serve_mirror_service,
     .stop[SERVICE_STOP] = stop_mirror_service,

@@ -1,6 +1,6 @@
 /* How far each partition of a copy has come. Only the partition's leader knows that.
  *
- * Thread: any. No function waits for a disk or for the source. */
+ * Thread: any. The functions wait for a turn of the mirror's reactor, but never for a disk or the source. */
 #ifndef PENSTOCK_BROKER_SERVICES_MIRROR_PROGRESS_H
 #define PENSTOCK_BROKER_SERVICES_MIRROR_PROGRESS_H
 
@@ -48,18 +48,16 @@ struct mirror_progress {
     int64_t source_start_offset;
     int64_t source_high_watermark;
     int64_t source_last_stable_offset;
-    int64_t contact_age_ms; /* since that response arrived */
+    int64_t contact_age_ms; /* since the request for that response was sent */
 
     /* Both are unknown unless the source responds. */
     int64_t lag_records; /* source_high_watermark less high_watermark */
     int64_t lag_ms;      /* 0 without lag; otherwise the age of the newest state of the source that is here */
 
     uint64_t copied_bytes; /* by this task */
-};
 
-struct progress_entry {
-    struct list link;
-    struct mirror_progress progress;
+    int64_t cut_offset;    /* the copy's end before this task's step of the promotion */
+    int32_t aborted_count; /* of the transactions that the step has aborted */
 };
 
 /* Returns the progress of all partitions of copies that this broker leads, in no particular order. The caller

@@ -1,0 +1,30 @@
+/* Keeps one task for each partition of a copy that this broker leads, and gives each task to the fetcher of
+ * its leader at the source.
+ *
+ * Thread: the mirror's reactor. */
+#ifndef PENSTOCK_BROKER_SERVICES_MIRROR_PLAN_H
+#define PENSTOCK_BROKER_SERVICES_MIRROR_PLAN_H
+
+#include "broker/services/mirror/mirror.h"
+
+struct mirror_task;
+
+/* Any thread. */
+bool mirror_image_has_copy(const struct metadata_image *image);
+
+/* Sets mirror->plan. Fails only with PST_NOMEM. The thread need not run. */
+MUST_CHECK enum pst_status mirror_plan_new(struct mirror *mirror);
+/* Plans for a new mirror->image. */
+void mirror_plan_image(struct mirror *mirror);
+/* Plans again after this time at the latest, and never within the call. */
+void mirror_plan_after(struct mirror *mirror, int64_t delay_us);
+/* Returns NULL if there is no such task. */
+struct mirror_task *mirror_plan_find(const struct mirror *mirror, const struct uuid *topic_id, int32_t index);
+/* Ends the requests and timers. */
+void mirror_plan_stop(struct mirror *mirror);
+/* Frees the tasks, after the last errand has ended. */
+void mirror_plan_clear(struct mirror *mirror);
+/* Any thread, after the reactor has stopped. */
+void mirror_plan_free(struct mirror *mirror);
+
+#endif

@@ -1,0 +1,438 @@
+#include "broker/services/mirror/task.h"
+
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/services/mirror/plan.h"
+#include "broker/services/mirror/source.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
+#include "protocol/link/backoff.h"
+
+#include "msg/fetch.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PAUSE_FIRST_US  20000
+#define PAUSE_MAX_US    2000000
+#define FAILURES_TO_LOG 8 /* about three seconds, so that an election is not logged */
+
+#define STOP_REMEDY     "Delete the topic here to copy it again, or promote it with --force"
+#define FULL_DISK_TEXT  "the disk of the copy is full; free some space"
+#define OFFLINE_TEXT    "the copy's log cannot be used; see penstock cluster status"
+
+struct mirror_task *mirror_task_new(struct mirror *mirror, const struct metadata_topic *topic, int32_t index,
+                                    const struct mirror_setting *setting)
+{
+    struct mirror_task *task = malloc(sizeof *task);
+
+    if (task == NULL)
+        return NULL;
+    *task = (struct mirror_task){
+        .mirror = mirror,
+        .topic_id = topic->id,
+        .index = index,
+        .topic = str_dup(metadata_topic_name(topic)),
+        .source_cluster_id = str_dup(setting->cluster_id.length > 0 ? setting->cluster_id : STR_LITERAL("")),
+        .source_topic_id = setting->topic_id,
+        .stage = setting->stage,
+        .missing_since_us = MIRROR_NEVER_US,
+        .leader_epoch = -1,
+        .promoted_offset = -1,
+        .cut_offset = -1,
+        .newest_ms = -1,
+        .needs_check = true,
+        .listed_start = -1,
+        .source_epoch_max = -1,
+        .latest.offset = -1,
+        .source_start_offset = -1,
+        .source_stable_offset = -1,
+        .reached_us = MIRROR_NEVER_US,
+        .complete_us = MIRROR_NEVER_US,
+    };
+    list_init(&task->link);
+    if (task->topic != NULL && task->source_cluster_id != NULL)
+        return task;
+    mirror_task_free(task);
+    return NULL;
+}
+
+void mirror_task_free(struct mirror_task *task)
+{
+    list_remove(&task->link);
+    partition_unref(task->partition);
+    free(task->topic);
+    free(task->source_cluster_id);
+    free(task);
+}
+
+/* ---- trouble ---- */
+
+/* A stopped task can be promoted, and its reason stays. */
+static bool keeps_stop_reason(const struct mirror_task *task)
+{
+    return task->stop != MIRROR_STOP_NONE;
+}
+
+static void pause_task(struct mirror_task *task)
+{
+    task->retry_us =
+        reactor_now_us(&task->mirror->reactor) + backoff_us(PAUSE_FIRST_US, PAUSE_MAX_US, task->failures++);
+}
+
+void mirror_task_wait(struct mirror_task *task, const char *format, ...)
+{
+    char reason[MIRROR_REASON_BYTES];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(reason, sizeof reason, format, arguments);
+    va_end(arguments);
+    if (!keeps_stop_reason(task))
+        memcpy(task->reason, reason, sizeof reason);
+    pause_task(task);
+    if (task->failures == FAILURES_TO_LOG)
+        LOG_WARN("mirror.waiting", "topic=%s partition=%d reason=\"%s\"", task->topic, task->index, reason);
+}
+
+/* Such an obstacle is normal for a moment, so the status shows it only if it lasts. */
+static void wait_quietly(struct mirror_task *task, const char *reason)
+{
+    if (task->failures + 1 < FAILURES_TO_LOG)
+        pause_task(task);
+    else
+        mirror_task_wait(task, "%s", reason);
+}
+
+static void end_waiting(struct mirror_task *task)
+{
+    task->failures = 0;
+    if (!keeps_stop_reason(task))
+        task->reason[0] = '\0';
+}
+
+void mirror_task_stop(struct mirror_task *task, enum mirror_stop stop, const char *format, ...)
+{
+    char reason[MIRROR_REASON_BYTES - sizeof ". " STOP_REMEDY];
+    va_list arguments;
+
+    if (task->stop != MIRROR_STOP_NONE)
+        return;
+    va_start(arguments, format);
+    vsnprintf(reason, sizeof reason, format, arguments);
+    va_end(arguments);
+    task->stop = stop;
+    snprintf(task->reason, sizeof task->reason, "%s. " STOP_REMEDY, reason);
+    LOG_ERROR("mirror.stopped", "topic=%s partition=%d kind=%s reason=\"%s\" help=\"" STOP_REMEDY "\"",
+              task->topic, task->index, mirror_stop_name(stop), reason);
+    mirror_plan_after(task->mirror, 0);
+}
+
+void mirror_task_doubt(struct mirror_task *task)
+{
+    task->needs_check = true;
+    task->listed_start = -1;
+    task->question = MIRROR_ASK_RECORDS;
+    task->is_doubted_again = true;
+}
+
+static void take_source_error(struct mirror_task *task, int16_t error)
+{
+    mirror_task_doubt(task);
+    source_refresh(task->mirror->source, str_of(task->topic));
+    if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+        mirror_task_wait(task, "the source refuses to be read; allow the mirror's user READ on the topic");
+    else
+        mirror_task_wait(task, "the source responds with %s", kafka_error_name(error));
+}
+
+/* ---- the copy ---- */
+
+/* The broker opens a partition and takes over its leadership a moment after the metadata says so. */
+bool mirror_task_find_partition(struct mirror_task *task)
+{
+    if (!task->is_busy && (task->partition == NULL || atomic_load(&task->partition->deleted) ||
+                           !partition_is_led(task->partition))) {
+        partition_unref(task->partition);
+        if (partition_table_find_by_id(task->mirror->api->partition_table, &task->topic_id, task->index,
+                                       &task->partition) != PST_OK)
+            task->partition = NULL;
+    }
+    return task->partition != NULL;
+}
+
+static bool find_led_partition(struct mirror_task *task)
+{
+    if (!mirror_task_find_partition(task) || !partition_is_led(task->partition))
+        return false;
+    if (task->leader_epoch != partition_leader_epoch(task->partition)) {
+        task->leader_epoch = partition_leader_epoch(task->partition);
+        task->promoted_offset = -1;
+        task->is_unused = false;
+        mirror_task_doubt(task);
+    }
+    return true;
+}
+
+bool mirror_task_is_ready(struct mirror_task *task, int64_t now_us)
+{
+    struct log_summary log;
+
+    if (task->is_busy || task->is_retired || task->retry_us > now_us)
+        return false;
+    if (!find_led_partition(task)) {
+        wait_quietly(task, "this broker does not serve the partition yet");
+    } else if (!partition_summarize_log(task->partition, &log) || log.is_offline) {
+        mirror_task_wait(task, OFFLINE_TEXT);
+    } else if (partition_is_stalled(task->partition)) {
+        mirror_task_wait(task, "the disk of the copy does not respond");
+    } else if (task->stage == MIRROR_STAGE_COPYING && !log_dir_has_room(log.dir, LOG_CLAIM_CLIENT)) {
+        mirror_task_wait(task, FULL_DISK_TEXT);
+    } else {
+        task->dir = log.dir;
+        task->offsets = log.offsets;
+        task->is_unused |= log.offsets.end == 0;
+        return true;
+    }
+    return false;
+}
+
+/* ---- the lag ---- */
+
+void mirror_task_reach(struct mirror_task *task, int64_t high_watermark)
+{
+    unsigned count = 0;
+
+    while (count < task->sample_count && task->samples[count].offset <= high_watermark)
+        count++;
+    if (count == 0)
+        return;
+    task->reached_us = task->samples[count - 1].received_us;
+    task->complete_us = task->samples[count - 1].sent_us;
+    task->complete_offset = task->samples[count - 1].offset;
+    task->sample_count -= count;
+    memmove(task->samples, task->samples + count, task->sample_count * sizeof *task->samples);
+}
+
+/* A full list loses every second sample, so the rest stay spread over the whole backlog. */
+static void add_latest_sample(struct mirror_task *task)
+{
+    if (task->sample_count > 0 && task->samples[task->sample_count - 1].offset >= task->latest.offset)
+        task->sample_count--;
+    if (task->sample_count == MIRROR_SAMPLES_MAX) {
+        task->sample_count /= 2;
+        for (size_t i = 1; i < task->sample_count; i++)
+            task->samples[i] = task->samples[2 * i];
+    }
+    task->samples[task->sample_count++] = task->latest;
+}
+
+/* ---- responses ---- */
+
+int64_t mirror_task_fetch_offset(const struct mirror_task *task)
+{
+    int64_t end = task->offsets.end;
+
+    if (task->is_unused)
+        return max_i64(end, task->listed_start);
+    return task->needs_check && end > task->offsets.start && end > task->listed_start ? end - 1 : end;
+}
+
+static void begin_copying(struct mirror_task *task, const struct wire_records *records)
+{
+    task->is_doubted_again = false;
+    task->work = (struct mirror_work){
+        .partition = task->partition,
+        .clock = task->mirror->api->clock,
+        .leader_epoch = task->leader_epoch,
+        .checks = task->needs_check,
+        .is_unused = task->is_unused,
+        .records = (uint8_t *)(uintptr_t)records->at, /* only this task has these bytes of the response */
+        .records_bytes = records->length,
+        .source_start_offset = max_i64(task->source_start_offset, task->listed_start),
+        .source_high_watermark = task->latest.offset,
+        .compaction = task->compaction,
+        .complete_us = task->offsets.end >= task->complete_offset ? task->complete_us : MIRROR_NEVER_US,
+    };
+}
+
+static bool lags_source_start(const struct mirror_task *task)
+{
+    if (task->is_unused)
+        return max_i64(task->source_start_offset, task->listed_start) > task->offsets.end;
+    return min_i64(task->source_start_offset, task->offsets.high_watermark) > task->offsets.start;
+}
+
+bool mirror_task_take_fetched(struct mirror_task *task, const struct fetch_response_partition_data *data,
+                              int64_t sent_us, int64_t now_us)
+{
+    struct wire_records records = {0};
+    int64_t high_watermark = data == NULL ? task->latest.offset : data->high_watermark;
+
+    if (data != NULL && data->error_code != KAFKA_NONE && data->error_code != KAFKA_OFFSET_OUT_OF_RANGE) {
+        take_source_error(task, data->error_code);
+        return false;
+    }
+    if ((data != NULL && data->error_code != KAFKA_NONE) || high_watermark < task->offsets.end) {
+        mirror_task_doubt(task);
+        task->question = MIRROR_ASK_START;
+        return false;
+    }
+    task->latest = (struct mirror_sample){high_watermark, sent_us, now_us};
+    task->source_epoch_max = (int32_t)max_i64(task->source_epoch_max, task->source_epoch);
+    if (data != NULL) {
+        task->source_start_offset = data->log_start_offset;
+        task->source_stable_offset = data->last_stable_offset;
+        if (mirror_records_are_usable(data->records.at, data->records.length))
+            records = data->records;
+    }
+    if (task->needs_check && task->asked_offset >= task->offsets.end) { /* there is no batch to compare */
+        task->needs_check = false;
+        task->is_unchecked = !task->is_unused && (task->offsets.start < task->offsets.end ||
+                                                  task->source_start_offset < task->offsets.end);
+    }
+    if (task->is_unused) {
+        task->complete_us = sent_us;
+        task->complete_offset = 0;
+    }
+    if (!task->needs_check) {
+        add_latest_sample(task);
+        mirror_task_reach(task, task->offsets.high_watermark);
+    }
+    if (records.length > 0 || (!task->needs_check && lags_source_start(task))) {
+        begin_copying(task, &records);
+        return true;
+    }
+    if (high_watermark == task->offsets.end)
+        end_waiting(task);
+    return false;
+}
+
+static void take_source_start(struct mirror_task *task, int64_t start)
+{
+    int64_t end = task->offsets.end;
+
+    if (start > end && !task->is_unused)
+        mirror_task_stop(task, MIRROR_STOP_DELETED,
+                         "%" PRId64 " records were deleted before they were copied: the copy ends at offset "
+                         "%" PRId64 ", and the source starts at %" PRId64,
+                         start - end, end, start);
+    task->listed_start = start;
+    task->question = start > task->asked_offset ? MIRROR_ASK_RECORDS : MIRROR_ASK_END;
+}
+
+/* A new leader gives no end until its high watermark is certain. Only a deposed leader, which old metadata
+ * may name, can be behind without a loss. */
+static void take_source_end(struct mirror_task *task, int64_t end)
+{
+    task->question = MIRROR_ASK_RECORDS;
+    if (end >= task->offsets.end) {
+        wait_quietly(task, "the source refuses an offset that is between its start and its end");
+    } else if (task->source_epoch < task->source_epoch_max) {
+        source_refresh(task->mirror->source, str_of(task->topic));
+        mirror_task_wait(task,
+                         "the source's leader ends at offset %" PRId64 ", below the copy, and its leader "
+                         "epoch has fallen from %d to %d",
+                         end, task->source_epoch_max, task->source_epoch);
+    } else {
+        mirror_task_stop(task, MIRROR_STOP_DIVERGED,
+                         "diverged at offset %" PRId64 ": the source ends there, and the copy at %" PRId64,
+                         end, task->offsets.end);
+    }
+}
+
+void mirror_task_take_listed(struct mirror_task *task, int16_t error, int64_t offset)
+{
+    if (error != KAFKA_NONE || offset < 0)
+        take_source_error(task, error != KAFKA_NONE ? error : KAFKA_OFFSET_NOT_AVAILABLE);
+    else if (task->question == MIRROR_ASK_START)
+        take_source_start(task, offset);
+    else
+        take_source_end(task, offset);
+}
+
+/* ---- the results of work ---- */
+
+bool mirror_task_begin_promotion(struct mirror_task *task, int64_t now_us)
+{
+    if (!mirror_task_is_ready(task, now_us) || task->promoted_offset >= 0)
+        return false;
+    task->work = (struct mirror_work){.partition = task->partition,
+                                      .leader_epoch = task->leader_epoch,
+                                      .promotes = true,
+                                      .promotion.copied_end_offset = -1};
+    return true;
+}
+
+static void take_work_stop(struct mirror_task *task, enum mirror_stop stop, int64_t offset)
+{
+    if (stop == MIRROR_STOP_DIVERGED)
+        mirror_task_stop(
+            task, stop,
+            "diverged at offset %" PRId64 " or earlier: the source does not have the copy's batch", offset);
+    else if (stop == MIRROR_STOP_OLD_FORMAT)
+        mirror_task_stop(task, stop,
+                         "the source has messages in format 0 or 1 at offset %" PRId64
+                         ", which Penstock cannot store; they must be deleted there first",
+                         offset);
+    else
+        mirror_task_stop(task, stop,
+                         "the source has compacted offset %" PRId64
+                         " or later ones while the copy was behind "
+                         "by delete.retention.ms, so tombstones or markers may be missing",
+                         offset);
+}
+
+static void take_work_failure(struct mirror_task *task, enum append_outcome outcome)
+{
+    switch (outcome) {
+    case APPEND_STALE_LEADER:
+    case APPEND_MOVING:
+        wait_quietly(task, "the copy's log takes no records at the moment");
+        break;
+    case APPEND_CORRUPT:
+    case APPEND_INVALID_RECORD:
+        mirror_task_wait(task, "the source sends a damaged batch at offset %" PRId64, task->work.end_offset);
+        break;
+    case APPEND_NO_SPACE:
+        mirror_task_wait(task, FULL_DISK_TEXT);
+        break;
+    case APPEND_NOMEM:
+        mirror_task_wait(task, "the broker is out of memory");
+        break;
+    default:
+        mirror_task_wait(task, OFFLINE_TEXT);
+    }
+}
+
+void mirror_task_end_work(struct mirror_task *task)
+{
+    const struct mirror_work *work = &task->work;
+    struct log_offsets offsets;
+
+    task->copied_bytes += work->copied_bytes;
+    task->newest_ms = work->newest_ms;
+    task->aborted_count += (int32_t)work->promotion.aborted_count;
+    if (work->promotes && task->cut_offset < 0)
+        task->cut_offset = work->promotion.copied_end_offset;
+    task->is_unused &= work->copied_bytes == 0;
+    if (work->check != MIRROR_CHECK_UNDECIDED && !task->is_doubted_again) {
+        task->needs_check = false;
+        task->is_unchecked = work->check == MIRROR_CHECK_IMPOSSIBLE;
+        add_latest_sample(task);
+    }
+    if (partition_offsets(task->partition, &offsets))
+        mirror_task_reach(task, offsets.high_watermark);
+    if (work->stop != MIRROR_STOP_NONE) {
+        take_work_stop(task, work->stop, work->stop_offset);
+    } else if (work->outcome != APPEND_OK) {
+        take_work_failure(task, work->outcome);
+    } else {
+        end_waiting(task);
+        if (work->promotes)
+            task->promoted_offset = work->end_offset;
+    }
+}
