@@ -4,22 +4,43 @@
 static const char usage[] =
     "usage: penstock mirror status [TOPIC]... [--max-lag DURATION]\n"
     "       penstock mirror verify [TOPIC]... --source FILE\n"
+    "       penstock mirror promote [TOPIC]... [--idle DURATION | --force] [--timeout DURATION] [--execute]\n"
+    "       penstock mirror attach [TOPIC]... [--execute]\n"
     "\n"
     "A broker with penstock.mirror.source copies the topics of another cluster, with the same offsets.  "
     "Without\n"
-    "a TOPIC, each action takes all copies.\n";
+    "a TOPIC, each action takes all copies.\n"
+    "\n"
+    "promote switches over.  It waits until the copies have all records, no transaction is open and the\n"
+    "groups have left the source.  It then copies the groups' offsets once more, and makes the topics\n"
+    "writable.  If it is interrupted, run it again.\n"
+    "attach is for the way back.  It makes topics that both clusters have into copies, which get only the\n"
+    "source's newer records.  Both only show their plan unless --execute is given.\n";
 
 static const char examples[] = "  penstock mirror status\n"
-                               "  penstock mirror verify orders --source source.properties\n";
+                               "  penstock mirror verify orders --source source.properties\n"
+                               "  penstock mirror promote --execute\n"
+                               "  penstock mirror promote orders --force --execute\n"
+                               "  penstock mirror attach orders --execute\n";
 
 static const struct cli_flag flags[] = {
     {0, "max-lag", "DURATION", CLI_DURATION(struct mirror_command, max_lag_ms, 0, INT32_MAX), "status",
      "also fail if a copy is further behind; 0s demands that every copy has caught up"},
     {0, "source", "FILE", CLI_TEXT(struct mirror_command, source_file), "verify",
      "the client settings for the source, such as the file of penstock.mirror.source"},
+    {0, "idle", "DURATION", CLI_DURATION(struct mirror_command, idle_ms, 0, INT32_MAX), "promote",
+     "how long the source must get no record before its producers count as stopped (default 5s)"},
+    {0, "force", NULL, CLI_SWITCH(struct mirror_command, force), "promote",
+     "do not wait for the source; records that are not copied yet are lost, and open transactions are "
+     "aborted"},
+    {0, "timeout", "DURATION", CLI_DURATION(struct mirror_command, timeout_ms, 0, INT32_MAX), "promote",
+     "fail if the command still waits after this time (default: no limit)"},
+    {0, "execute", NULL, CLI_SWITCH(struct mirror_command, execute), "promote,attach", "carry out the plan"},
 };
 
 static const struct cli_verb verbs[] = {
+    {"promote", "[TOPIC]...", mirror_run_promote},
+    {"attach", "[TOPIC]...", mirror_run_attach},
     {NULL, NULL, NULL},
 };
 
@@ -28,7 +49,7 @@ static const struct cli_syntax syntax = {
 
 int cli_mirror(int argc, char **argv)
 {
-    struct mirror_command command = {.max_lag_ms = -1};
+    struct mirror_command command = {.max_lag_ms = -1, .idle_ms = -1};
     int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
     if (code == CLI_OK)

@@ -10,13 +10,15 @@ struct mirror_command {
     const char *source_file; /* verify: the client settings for the source */
     int64_t max_lag_ms;      /* status: -1 if not given */
     int64_t timeout_ms;      /* promote: 0 if not given */
+    int64_t idle_ms;         /* promote: -1 if not given */
     bool force;              /* promote */
-    bool execute;            /* promote */
+    bool execute;            /* promote and attach */
 };
 
 /* Each takes the struct mirror_command, connects, and returns the exit status. */
 int mirror_run_status(void *arg);
 int mirror_run_verify(void *arg);
 int mirror_run_promote(void *arg);
+int mirror_run_attach(void *arg);
 
 #endif

@@ -1,0 +1,169 @@
+#include "broker/services/mirror/describe.h"
+
+#include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_table.h"
+#include "broker/core/request/call.h"
+#include "broker/services/mirror/groups.h"
+#include "broker/services/mirror/partition_rows.h"
+#include "broker/services/mirror/topics.h"
+#include "common/array.h"
+#include "protocol/message_array.h"
+#include "protocol/mirror_setting.h"
+
+#include "msg/describe_log_dirs.h"
+
+#include <stdlib.h>
+
+typedef struct describe_log_dirs_response_mirror_partition partition_row;
+
+struct mirror_description {
+    struct mirror *mirror;
+    const struct describe_log_dirs_request *request;
+    struct describe_log_dirs_response *response;
+    struct arena *arena;
+    struct describe_log_dirs_response_mirror_refused_topic *refused; /* malloc'ed */
+    size_t refused_capacity;
+    bool has_failed; /* for lack of memory */
+};
+
+static struct str keep_mirror_text(struct mirror_description *description, struct str text)
+{
+    const char *copy = text.length == 0 ? "" : arena_str_dup(description->arena, text);
+
+    description->has_failed |= copy == NULL;
+    return str_of(copy);
+}
+
+/* ---- partitions ---- */
+
+/* A partition whose producers cannot be listed gets an unknown end, so that no promotion passes over them. */
+static void list_open_transactions(struct mirror_description *description, partition_row *row)
+{
+    struct log_producer *producers = NULL;
+    struct partition *partition = NULL;
+    unsigned count = 0, open = 0;
+
+    if (partition_table_find(description->mirror->api->partition_table, row->topic, row->partition_index,
+                             &partition) != PST_OK) {
+        row->end_offset = -1;
+        return;
+    }
+    if (partition_is_stalled(partition) || partition_producers(partition, &producers, &count) != PST_OK)
+        row->end_offset = -1;
+    partition_unref(partition);
+    for (unsigned i = 0; i < count; i++)
+        if (producers[i].txn_first_offset >= 0)
+            producers[open++] = producers[i];
+    description->has_failed |= !MESSAGE_ARRAY(description->arena, row->open_transactions, open);
+    for (int32_t i = 0; i < row->open_transactions_count; i++)
+        row->open_transactions[i] = (struct describe_log_dirs_response_mirror_transaction){
+            .producer_id = producers[i].producer_id, .first_offset = producers[i].txn_first_offset};
+    free(producers);
+}
+
+/* ---- the source ---- */
+
+/* Thread: the reactor's. */
+static void describe_source(void *arg)
+{
+    struct mirror_description *description = arg;
+    struct describe_log_dirs_response *response = description->response;
+    struct mirror_source *source = description->mirror->source;
+
+    if (description->mirror->is_stopping || description->mirror->image == NULL)
+        return;
+    response->mirror_source_problem = keep_mirror_text(description, str_of(source_problem(source)));
+    for (int32_t i = 0; i < response->mirror_partitions_count; i++) {
+        const struct source_topic *topic = source_find_topic(source, response->mirror_partitions[i].topic);
+
+        if (topic != NULL && topic->error == KAFKA_NONE)
+            response->mirror_partitions[i].source_partition_count = topic->partition_count;
+    }
+    if (description->request->refreshes_mirror)
+        source_refresh(source, str_null());
+}
+
+static void add_refused_topic(void *arg, struct str topic, const char *reason)
+{
+    struct mirror_description *description = arg;
+    int32_t *count = &description->response->mirror_refused_topics_count;
+
+    if (!ARRAY_RESERVE(description->refused, description->refused_capacity, (size_t)*count + 1)) {
+        description->has_failed = true;
+        return;
+    }
+    description->refused[(*count)++] = (struct describe_log_dirs_response_mirror_refused_topic){
+        .name = keep_mirror_text(description, topic),
+        .reason = keep_mirror_text(description, str_of(reason))};
+    description->response->mirror_refused_topics = description->refused;
+}
+
+static bool add_attachable_topic(void *arg, const struct metadata_topic *topic)
+{
+    struct mirror_description *description = arg;
+    struct describe_log_dirs_response *response = description->response;
+    struct buf value;
+
+    buf_init(&value, MIRROR_SETTING_BYTES_MAX + 1);
+    if (mirror_topics_attach_value(description->mirror->topics, metadata_topic_name(topic), &value))
+        response->mirror_attachable[response->mirror_attachable_count++] =
+            (struct describe_log_dirs_response_mirror_attachable){
+                .name = keep_mirror_text(description, metadata_topic_name(topic)),
+                .setting = keep_mirror_text(description, buf_view(&value))};
+    description->has_failed |= value.status != PST_OK;
+    buf_free(&value);
+    return true;
+}
+
+static void list_attachable_topics(struct mirror_description *description)
+{
+    const struct metadata_image *image = metadata_acquire(description->mirror->api->metadata);
+    struct describe_log_dirs_response *response = description->response;
+
+    response->mirror_attachable =
+        arena_array(description->arena, metadata_topic_count(image), sizeof *response->mirror_attachable);
+    if (response->mirror_attachable != NULL)
+        metadata_topic_each(image, add_attachable_topic, description);
+    else
+        description->has_failed = true;
+    metadata_release(image);
+}
+
+static void describe_whole_mirror(struct mirror_description *description)
+{
+    struct describe_log_dirs_response *response = description->response;
+    struct mirror *mirror = description->mirror;
+
+    for (int32_t i = 0; i < response->mirror_partitions_count; i++)
+        list_open_transactions(description, &response->mirror_partitions[i]);
+    if (mirror->source == NULL)
+        return;
+    response->mirror_source = str_of(source_address(mirror->source));
+    reactor_run(&mirror->reactor, describe_source, description);
+    mirror_topics_each_problem(mirror->topics, add_refused_topic, description);
+    if (description->request->wants_attachable)
+        list_attachable_topics(description);
+    if (description->request->refreshes_mirror)
+        mirror_groups_refresh(mirror->groups);
+    description->has_failed |= !mirror_groups_describe(mirror->groups, description->arena, response);
+}
+
+void mirror_describe(struct call *call)
+{
+    struct mirror_description description = {mirror_of(call->env), call->request, .arena = call->arena};
+
+    CALL_RESPONSE(describe_log_dirs_response, response);
+    response.reports_mirror = true;
+    description.response = &response;
+    if (description.mirror != NULL) {
+        description.has_failed = !mirror_list_partition_rows(description.mirror, call->arena, &response);
+        if (!description.has_failed && !description.request->only_mirror_partitions)
+            describe_whole_mirror(&description);
+    }
+    if (description.has_failed)
+        call_fail(call, "out of memory");
+    else
+        call_respond(call, &response);
+    free(description.refused);
+}

@@ -1,0 +1,84 @@
+/* One round of the groups' copy: groups.c runs it, groups_read.c asks the source, and groups_write.c commits.
+ *
+ * Thread: that of the rounds. The functions block. */
+#ifndef PENSTOCK_BROKER_SERVICES_MIRROR_GROUPS_INTERNAL_H
+#define PENSTOCK_BROKER_SERVICES_MIRROR_GROUPS_INTERNAL_H
+
+#include "broker/core/metadata/configs/mirrored_topics.h"
+#include "broker/services/mirror/groups.h"
+#include "common/hashmap.h"
+
+#define GROUPS_PER_BATCH     100 /* share a request to the source, and their commits overlap */
+#define GROUPS_PROBLEM_BYTES 320
+#define GROUPS_ARENA_BYTES   (256u << 20)
+
+/* What a round leaves for the next one, about one offset of a group. */
+struct offset_history {
+    struct uuid topic_id; /* of the copy */
+    int32_t partition;
+    int64_t source;  /* the source's offset when it was last compared; -1: never */
+    int64_t written; /* the offset that the mirror has last committed here, or found equal; -1: none */
+};
+
+struct copied_offset {
+    struct offset_history history; /* must be first */
+    struct str topic;
+    struct str metadata;
+    int64_t source;  /* -1 if an open transaction at the source may change it */
+    int64_t wanted;  /* `source`, at most the copy's high watermark; -1: it cannot be copied in this round */
+    bool is_behind;  /* the offset here is not yet the one at which the group has to go on */
+    bool has_moved;  /* the group keeps an offset of its own */
+    bool is_written; /* in this round */
+};
+
+struct copied_group {
+    struct str id;
+    int32_t source_broker; /* its coordinator; -1 if it was not listed, and is known from an earlier round */
+    bool is_share;
+    bool has_source_members;
+    bool is_read; /* `offsets` has all of its offsets in copies */
+    struct copied_offset *offsets;
+    size_t count;
+};
+
+/* Where the copy of a partition stands, according to its leader. */
+struct copy_position {
+    bool is_copying;
+    int64_t high_watermark;
+    int64_t source_high_watermark;
+};
+
+struct group_round {
+    struct mirror *mirror;
+    const struct metadata_image *image;
+    struct arena *arena;       /* for the whole round */
+    struct arena *batch_arena; /* for one batch of groups */
+    struct hashmap *copies;    /* by topic name: a struct copy_position for each partition in `image` */
+    struct copied_group *groups;
+    size_t count;
+    size_t capacity;
+    char problem[GROUPS_PROBLEM_BYTES]; /* the first failure; empty: none */
+};
+
+/* Notes a failure. The round goes on with the other groups. */
+void group_round_fail(struct group_round *round, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Adds a group to the round, and copies its id. */
+void group_round_add(struct group_round *round, struct copied_group group);
+
+/* Any thread. */
+static inline bool is_topic_copying(const struct metadata_image *image, struct str topic)
+{
+    return topic_mirror_setting(image, topic).stage == MIRROR_STAGE_COPYING;
+}
+
+/* Adds the groups that the source lists, ordered by their coordinators. */
+void list_source_groups(struct group_round *round);
+/* Returns true if the source is known to list all groups to the mirror's user. */
+bool source_lists_all_groups(struct group_round *round);
+/* Reads the offsets of the first groups into the batch's arena. Returns how many it has tried, at least 1. */
+size_t read_source_offsets(struct group_round *round, struct copied_group *groups, size_t count);
+
+/* Commits what has to change here. Updates the history of each offset, unless its group fails. */
+void write_copied_offsets(struct group_round *round, struct copied_group *groups, size_t count);
+
+#endif

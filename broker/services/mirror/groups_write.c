@@ -1,0 +1,336 @@
+/* Commits the source's offsets in this broker's group coordinator, and keeps those of groups that have moved
+ * here. The mirror is no user, so it needs no ACL. */
+#include "broker/core/api/group/group_feature.h"
+#include "broker/core/api/group/share_change_run.h"
+#include "broker/core/coordinator/coordinator.h"
+#include "broker/core/group/core/group.h"
+#include "broker/core/group/core/offset_requests.h"
+#include "broker/core/options/options.h"
+#include "broker/core/peers/in_cluster.h"
+#include "broker/services/mirror/groups_internal.h"
+#include "common/os/completion.h"
+#include "protocol/message_array.h"
+
+#include "msg/offset_commit.h"
+
+#define SHARE_READ_MS  5000
+#define COMMIT_VERSION 9
+
+/* ---- the rule ---- */
+
+/* Decides about an offset of a group without members here. `here` is its offset here, or -1.
+ *
+ * An offset that the mirror has written follows the source. Any other offset is the group's own. The mirror
+ * never lowers that, and raises it only when the group has gone on at the source. After a restart it cannot
+ * know whether the group has, and takes the higher offset, below which the source's consumers have read all.
+ */
+static void judge_offset(struct copied_offset *offset, int64_t here)
+{
+    const struct offset_history *before = &offset->history;
+    bool is_ours = here == before->written;
+
+    if (here < 0)
+        offset->is_written = true;
+    else if (here < offset->wanted)
+        offset->is_written = is_ours || offset->source != before->source;
+    else if (here > offset->wanted)
+        offset->is_written = is_ours && offset->source < here;
+    offset->has_moved = !offset->is_written && !is_ours && here != offset->wanted;
+    if (!offset->is_written)
+        offset->is_behind = here < offset->wanted || (offset->is_behind && here < offset->source);
+}
+
+static void keep_offset_of_members(struct copied_offset *offset, int64_t here)
+{
+    offset->is_written = false;
+    offset->has_moved = true;
+    offset->is_behind = here < offset->wanted;
+}
+
+static void update_offset_histories(struct copied_group *group)
+{
+    for (size_t i = 0; i < group->count; i++) {
+        struct copied_offset *offset = &group->offsets[i];
+
+        if (offset->wanted < 0)
+            continue;
+        offset->history.source = offset->source;
+        if (offset->has_moved)
+            offset->history.written = -1;
+        else if (offset->is_written || offset->history.written < 0)
+            offset->history.written = offset->wanted;
+    }
+}
+
+static void end_group_write(struct group_round *round, struct copied_group *group, enum kafka_error error)
+{
+    if (error == KAFKA_NONE)
+        update_offset_histories(group);
+    else
+        group_round_fail(round, "the offsets of the group %.*s were not committed here: %s",
+                         STR_FORMAT(group->id),
+                         error == KAFKA_GROUP_ID_NOT_FOUND
+                             ? "a group of another type has that name; delete it with penstock groups delete"
+                         : error == KAFKA_OFFSET_METADATA_TOO_LARGE ? "raise offset.metadata.max.bytes"
+                                                                    : kafka_error_text(error));
+}
+
+/* ---- classic, consumer and streams groups ---- */
+
+/* Owner: the group's shard, from the submission until `done`. */
+struct group_commit {
+    struct shard_request request;
+    struct copied_group *group;
+    struct offset_commit_request body;
+    struct completion done;
+    enum kafka_error error;
+};
+
+/* An offset that has not changed is committed again if its metadata has, and before it expires. */
+static bool needs_new_commit(const struct shard *shard, const struct copied_offset *offset,
+                             const struct committed *here)
+{
+    int64_t retention_ms = OPTION_NOW(shard->env->options, offsets_retention_minutes) * INT64_C(60000);
+
+    return here->offset == offset->wanted &&
+           ((here->offset == offset->history.written && here->leader_epoch < 0 &&
+             !str_equal(here->metadata, offset->metadata)) ||
+            shard_now_ms(shard) - here->commit_ms >= retention_ms / 4);
+}
+
+static void judge_group_offsets(const struct shard *shard, struct copied_group *group)
+{
+    const struct group *local = group_find(shard, group->id);
+    bool has_members = local != NULL && (!local->protocol->is_empty(local) || !list_is_empty(&local->txns));
+
+    for (size_t i = 0; i < group->count; i++) {
+        struct copied_offset *offset = &group->offsets[i];
+        const struct committed *here =
+            local == NULL ? NULL : offsets_find(&local->offsets, offset->topic, offset->history.partition);
+
+        if (shard->image == NULL || !is_topic_copying(shard->image, offset->topic))
+            offset->wanted = -1;
+        if (offset->wanted < 0)
+            continue;
+        if (has_members) {
+            keep_offset_of_members(offset, here == NULL ? -1 : here->offset);
+            continue;
+        }
+        judge_offset(offset, here == NULL ? -1 : here->offset);
+        offset->is_written |= here != NULL && needs_new_commit(shard, offset, here);
+    }
+}
+
+/* The leader epoch is -1, because a consumer that gets one of the source's waits for this cluster to reach
+ * it. */
+static bool build_group_commit(struct group_commit *commit)
+{
+    const struct copied_group *group = commit->group;
+    struct offset_commit_request *body = &commit->body;
+    struct offset_commit_request_partition *next =
+        arena_array(commit->request.arena, group->count, sizeof *next);
+    struct offset_commit_request_topic *topic = NULL;
+
+    message_init(&offset_commit_request_schema, body);
+    body->group_id = group->id;
+    body->topics = arena_array(commit->request.arena, group->count, sizeof *body->topics);
+    if (next == NULL || body->topics == NULL)
+        return false;
+    for (size_t i = 0; i < group->count; i++) {
+        const struct copied_offset *offset = &group->offsets[i];
+
+        if (!offset->is_written)
+            continue;
+        if (topic == NULL || !str_equal(topic->name, offset->topic)) {
+            topic = &body->topics[body->topics_count++];
+            *topic = (struct offset_commit_request_topic){
+                .name = offset->topic, .topic_id = offset->history.topic_id, .partitions = next};
+        }
+        *next++ = (struct offset_commit_request_partition){.partition_index = offset->history.partition,
+                                                           .committed_offset = offset->wanted,
+                                                           .committed_leader_epoch = -1,
+                                                           .commit_timestamp = -1,
+                                                           .committed_metadata = offset->metadata};
+        topic->partitions_count++;
+    }
+    return true;
+}
+
+static void run_group_commit(struct shard *shard, struct shard_request *request)
+{
+    struct group_commit *commit = CONTAINER_OF(request, struct group_commit, request);
+
+    judge_group_offsets(shard, commit->group);
+    if (!build_group_commit(commit))
+        shard_refuse(shard, request, KAFKA_UNKNOWN_SERVER_ERROR);
+    else if (commit->body.topics_count == 0)
+        shard_done(shard, request);
+    else
+        offset_commit(shard, request);
+}
+
+static void read_group_commit_response(struct shard_request *request, const void *message)
+{
+    const struct offset_commit_response *response = message;
+
+    for (int32_t i = 0; i < response->topics_count; i++)
+        for (int32_t k = 0; k < response->topics[i].partitions_count; k++)
+            if (response->topics[i].partitions[k].error_code != KAFKA_NONE)
+                CONTAINER_OF(request, struct group_commit, request)->error =
+                    response->topics[i].partitions[k].error_code;
+}
+
+static void group_commit_ended(struct shard_request *request, enum kafka_error error)
+{
+    struct group_commit *commit = CONTAINER_OF(request, struct group_commit, request);
+
+    if (error != KAFKA_NONE)
+        commit->error = error;
+    completion_signal(&commit->done);
+}
+
+static void begin_group_commit(struct coordinator *coordinator, struct copied_group *group,
+                               struct group_commit *commit)
+{
+    enum kafka_error error = KAFKA_UNKNOWN_SERVER_ERROR;
+
+    *commit = (struct group_commit){.request = {.run = run_group_commit,
+                                                .body = &commit->body,
+                                                .version = COMMIT_VERSION,
+                                                .arena = arena_new(GROUPS_ARENA_BYTES),
+                                                .on_response = read_group_commit_response,
+                                                .sent = group_commit_ended},
+                                    .group = group};
+    completion_init(&commit->done);
+    if (commit->request.arena != NULL)
+        error = coordinator_submit(coordinator, coordinator_partition_of(coordinator, group->id),
+                                   &commit->request);
+    if (error != KAFKA_NONE)
+        group_commit_ended(&commit->request, error);
+}
+
+/* ---- share groups ---- */
+
+struct share_copy {
+    struct share_state_call summary;
+    struct share_change_run reset;
+    struct completion done;
+    enum kafka_error error;
+};
+
+static void share_summary_ended(struct share_state_call *call)
+{
+    completion_signal(&CONTAINER_OF(call, struct share_copy, summary)->done);
+}
+
+static void share_reset_ended(struct share_change_run *run, enum kafka_error error)
+{
+    struct share_copy *copy = CONTAINER_OF(run, struct share_copy, reset);
+
+    copy->error = error;
+    completion_signal(&copy->done);
+}
+
+static enum kafka_error first_share_item_error(const struct share_state_item *items, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (items[i].error != KAFKA_NONE)
+            return items[i].error;
+    return KAFKA_NONE;
+}
+
+static enum kafka_error run_share_reset(struct share_copy *copy)
+{
+    const struct share_change *change = &copy->reset.change;
+    enum kafka_error error;
+
+    completion_init(&copy->done);
+    error = share_change_start(&copy->reset);
+    if (error != KAFKA_NONE)
+        return error;
+    completion_wait(&copy->done);
+    return copy->error != KAFKA_NONE ? copy->error
+                                     : first_share_item_error(change->items, change->item_count);
+}
+
+/* The source tells only the start offset, so records above it that were acknowledged are delivered again. */
+static enum kafka_error write_share_offsets(struct group_round *round, struct copied_group *group)
+{
+    const struct api_env *api = round->mirror->api;
+    struct share_state_item *here = arena_array(round->batch_arena, 2 * group->count, sizeof *here);
+    struct share_copy copy = {.summary = {.operation = SHARE_STATE_SUMMARIZE,
+                                          .group_id = group->id,
+                                          .items = here,
+                                          .timeout_ms = SHARE_READ_MS,
+                                          .done = share_summary_ended},
+                              .reset = {.change = {.kind = SHARE_CHANGE_RESET, .group_id = group->id},
+                                        .env = api,
+                                        .arena = round->batch_arena,
+                                        .done = share_reset_ended}};
+    struct share_change *change = &copy.reset.change;
+    enum kafka_error error;
+
+    if (here == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    for (size_t i = 0; i < group->count; i++)
+        if (group->offsets[i].wanted >= 0)
+            here[copy.summary.item_count++] =
+                (struct share_state_item){.topic_id = group->offsets[i].history.topic_id,
+                                          .partition = group->offsets[i].history.partition};
+    completion_init(&copy.done);
+    share_state_submit(api->shares, &copy.summary);
+    completion_wait(&copy.done);
+    error = first_share_item_error(here, copy.summary.item_count);
+    if (error != KAFKA_NONE)
+        return error;
+
+    change->items = here + group->count;
+    for (size_t i = 0, item = 0; i < group->count; i++) {
+        struct copied_offset *offset = &group->offsets[i];
+
+        if (offset->wanted >= 0)
+            judge_offset(offset, here[item++].start_offset);
+        if (offset->is_written)
+            change->items[change->item_count++] =
+                (struct share_state_item){.topic_id = offset->history.topic_id,
+                                          .partition = offset->history.partition,
+                                          .start_offset = offset->wanted};
+    }
+    error = change->item_count == 0 ? KAFKA_NONE : run_share_reset(&copy);
+    if (error != KAFKA_NON_EMPTY_GROUP)
+        return error;
+    for (size_t i = 0, item = 0; i < group->count; i++)
+        if (group->offsets[i].wanted >= 0)
+            keep_offset_of_members(&group->offsets[i], here[item++].start_offset);
+    return KAFKA_NONE;
+}
+
+static void write_share_group(struct group_round *round, struct copied_group *group)
+{
+    if (in_cluster(round->mirror->api->peers) &&
+        metadata_feature_level(round->image, STR_LITERAL(SHARE_FEATURE)) == 0)
+        group_round_fail(round, "the share group %.*s cannot be copied, because " SHARE_FEATURE " is 0 here",
+                         STR_FORMAT(group->id));
+    else
+        end_group_write(round, group, write_share_offsets(round, group));
+}
+
+void write_copied_offsets(struct group_round *round, struct copied_group *groups, size_t count)
+{
+    struct group_commit commits[GROUPS_PER_BATCH];
+    size_t begun = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if (!groups[i].is_read || groups[i].count == 0)
+            continue;
+        if (groups[i].is_share)
+            write_share_group(round, &groups[i]);
+        else
+            begin_group_commit(round->mirror->api->groups, &groups[i], &commits[begun++]);
+    }
+    for (size_t i = 0; i < begun; i++) {
+        completion_wait(&commits[i].done);
+        end_group_write(round, commits[i].group, commits[i].error);
+        arena_free(commits[i].request.arena);
+    }
+}

@@ -1,0 +1,264 @@
+#include "client/cli/mirror/mirror_view.h"
+
+#include "client/cli/ops/cli_sender.h"
+#include "protocol/api.h"
+#include "protocol/message_array.h"
+
+#include "msg/describe_configs.h"
+#include "msg/incremental_alter_configs.h"
+#include "msg/metadata.h"
+
+#include <stdlib.h>
+
+#define VIEW_ARENA_BYTES         (1u << 30)
+#define VIEW_WAIT_MS             5000 /* for one request */
+#define VIEW_METADATA_VERSION    9
+#define VIEW_CONFIGS_VERSION     4
+#define VIEW_ALTER_VERSION       1
+#define VIEW_RESOURCE_TYPE_TOPIC 2
+
+/* Returns NULL if there is a response, and otherwise the reason. */
+static const char *send_for_view(const struct cli *cli, const struct outgoing_request *outgoing)
+{
+    struct cli_sender sender = cli_sender_of(cli, VIEW_WAIT_MS);
+    enum kafka_error error = sender.base.send(&sender.base, outgoing);
+    const char *problem;
+
+    if (error == KAFKA_NONE)
+        return NULL;
+    problem = arena_str_dup(outgoing->arena, str_of(sender.base.problem));
+    return problem != NULL ? problem : kafka_error_text(error);
+}
+
+static enum view_outcome retry_view(struct mirror_view *view, const char *problem)
+{
+    snprintf(view->problem, sizeof view->problem, "%s", problem);
+    return VIEW_RETRY;
+}
+
+static enum view_outcome view_lacks_memory(const struct cli *cli)
+{
+    cli_error(cli, "out of memory");
+    return VIEW_FAILED;
+}
+
+static int compare_viewed_topics(const void *a, const void *b)
+{
+    return str_compare(*(const struct str *)a, *(const struct str *)b);
+}
+
+struct viewed_topic *mirror_view_find(const struct mirror_view *view, struct str name)
+{
+    return view->topic_count == 0
+               ? NULL
+               : bsearch(&name, view->topics, view->topic_count, sizeof *view->topics, compare_viewed_topics);
+}
+
+static bool is_topic_named(const struct cli *cli, struct str topic)
+{
+    for (int i = 1; i < cli->argc; i++)
+        if (str_equal_text(topic, cli->argv[i]))
+            return true;
+    return cli->argc <= 1;
+}
+
+static bool add_viewed_topic(struct mirror_view *view, const struct metadata_response_topic *from)
+{
+    struct viewed_topic *topic = &view->topics[view->topic_count++];
+
+    topic->name = from->name;
+    if (!message_array(view->arena, &topic->partitions, &topic->partition_count,
+                       (size_t)from->partitions_count, sizeof *topic->partitions))
+        return false;
+    for (int32_t i = 0; i < from->partitions_count; i++) {
+        int32_t index = from->partitions[i].partition_index;
+
+        if (index >= 0 && index < topic->partition_count)
+            topic->partitions[index].leader = from->partitions[i].leader_id;
+    }
+    return true;
+}
+
+static enum view_outcome view_topics_and_brokers(const struct cli *cli, struct mirror_view *view)
+{
+    struct metadata_request request = {.topics_count = -1};
+    struct metadata_response response;
+    const char *problem =
+        send_for_view(cli, &(struct outgoing_request){TO_ANY_BROKER, API_METADATA, VIEW_METADATA_VERSION,
+                                                      &request, &response, view->arena});
+
+    if (problem != NULL)
+        return retry_view(view, problem);
+    view->topics = arena_array(view->arena, (size_t)response.topics_count, sizeof *view->topics);
+    view->brokers = arena_array(view->arena, (size_t)response.brokers_count, sizeof *view->brokers);
+    if (view->topics == NULL || view->brokers == NULL)
+        return view_lacks_memory(cli);
+    for (int32_t i = 0; i < response.brokers_count; i++)
+        view->brokers[view->broker_count++].id = response.brokers[i].node_id;
+    for (int32_t i = 0; i < response.topics_count; i++)
+        if (!response.topics[i].is_internal && is_topic_named(cli, response.topics[i].name) &&
+            !add_viewed_topic(view, &response.topics[i]))
+            return view_lacks_memory(cli);
+    qsort(view->topics, view->topic_count, sizeof *view->topics, compare_viewed_topics);
+    for (int i = 1; i < cli->argc; i++) {
+        if (mirror_view_find(view, str_of(cli->argv[i])) == NULL) {
+            cli_error(cli, "%s: there is no such topic, or you may not describe it", cli->argv[i]);
+            return VIEW_FAILED;
+        }
+    }
+    return VIEW_DONE;
+}
+
+static enum view_outcome judge_topic_error(const struct cli *cli, struct mirror_view *view, struct str topic,
+                                           enum kafka_error error, struct str text, const char *needed)
+{
+    if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED || error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+        text = str_of(needed);
+    else if (text.length == 0)
+        text = str_of(kafka_error_text(error));
+    snprintf(view->problem, sizeof view->problem, "%.*s: %.*s", STR_FORMAT(topic), STR_FORMAT(text));
+    if (kafka_error_is_retriable(error))
+        return VIEW_RETRY;
+    cli_error(cli, "%s", view->problem);
+    return VIEW_FAILED;
+}
+
+static enum view_outcome view_mirror_settings(const struct cli *cli, struct mirror_view *view)
+{
+    struct str key = STR_LITERAL(MIRROR_SETTING);
+    struct describe_configs_request request = {0};
+    struct describe_configs_response response;
+    const char *problem;
+
+    if (!MESSAGE_ARRAY(view->arena, request.resources, view->topic_count))
+        return view_lacks_memory(cli);
+    for (size_t i = 0; i < view->topic_count; i++)
+        request.resources[i] =
+            (struct describe_configs_request_resource){.resource_type = VIEW_RESOURCE_TYPE_TOPIC,
+                                                       .resource_name = view->topics[i].name,
+                                                       .configuration_keys = &key,
+                                                       .configuration_keys_count = 1};
+    problem = send_for_view(cli, &(struct outgoing_request){TO_ANY_BROKER, API_DESCRIBE_CONFIGS,
+                                                            VIEW_CONFIGS_VERSION, &request, &response,
+                                                            view->arena});
+    if (problem != NULL)
+        return retry_view(view, problem);
+    for (int32_t i = 0; i < response.results_count; i++) {
+        const struct describe_configs_response_result *result = &response.results[i];
+        struct viewed_topic *topic = mirror_view_find(view, result->resource_name);
+
+        if (result->error_code != KAFKA_NONE)
+            return judge_topic_error(cli, view, result->resource_name, result->error_code,
+                                     result->error_message, "you need DESCRIBE_CONFIGS on the topic");
+        if (topic != NULL && result->configs_count > 0)
+            mirror_setting_parse(result->configs[0].value, &topic->setting);
+    }
+    return VIEW_DONE;
+}
+
+static enum view_outcome view_broker(const struct cli *cli, struct describe_log_dirs_request *request,
+                                     struct mirror_view *view, struct viewed_broker *broker)
+{
+    struct describe_log_dirs_response *response = &broker->response;
+
+    broker->asked_us = cli_now_us();
+    broker->problem = send_for_view(cli, &(struct outgoing_request){broker->id, API_DESCRIBE_LOG_DIRS,
+                                                                    MIRROR_DESCRIBE_VERSION, request,
+                                                                    response, view->arena});
+    if (broker->problem == NULL && response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
+        cli_error(cli, "you need DESCRIBE on the cluster");
+        return VIEW_FAILED;
+    }
+    if (broker->problem == NULL && response->error_code != KAFKA_NONE)
+        broker->problem = kafka_error_text(response->error_code);
+    else if (broker->problem == NULL && !response->reports_mirror)
+        broker->problem = "it runs Apache Kafka, or a release of Penstock that cannot mirror";
+    if (broker->problem != NULL)
+        *response = (struct describe_log_dirs_response){0};
+    for (int32_t i = 0; i < response->mirror_partitions_count; i++) {
+        const struct describe_log_dirs_response_mirror_partition *row = &response->mirror_partitions[i];
+        struct viewed_topic *topic = mirror_view_find(view, row->topic);
+
+        if (topic == NULL && cli->argc <= 1) {
+            snprintf(view->problem, sizeof view->problem,
+                     "the copy %.*s is not listed: it is new, or you need DESCRIBE on it",
+                     STR_FORMAT(row->topic));
+            return VIEW_RETRY;
+        }
+        if (topic != NULL && row->partition_index >= 0 && row->partition_index < topic->partition_count &&
+            topic->partitions[row->partition_index].leader == broker->id)
+            topic->partitions[row->partition_index] =
+                (struct viewed_partition){broker->id, row, broker->asked_us};
+    }
+    return VIEW_DONE;
+}
+
+enum view_outcome mirror_view_take(const struct cli *cli, struct describe_log_dirs_request *request,
+                                   struct mirror_view *view)
+{
+    enum view_outcome outcome;
+
+    mirror_view_free(view);
+    view->arena = arena_new(VIEW_ARENA_BYTES);
+    if (view->arena == NULL)
+        return view_lacks_memory(cli);
+    outcome = view_topics_and_brokers(cli, view);
+    if (outcome == VIEW_DONE && view->topic_count > 0)
+        outcome = view_mirror_settings(cli, view);
+    for (size_t i = 0; i < view->broker_count && outcome == VIEW_DONE; i++)
+        outcome = view_broker(cli, request, view, &view->brokers[i]);
+    return outcome;
+}
+
+void mirror_view_free(struct mirror_view *view)
+{
+    arena_free(view->arena);
+    *view = (struct mirror_view){0};
+}
+
+/* Returns false if memory runs out. */
+static bool add_stage_change(struct arena *arena, const struct viewed_topic *topic, enum mirror_stage stage,
+                             struct incremental_alter_configs_request_alter_configs_resource *ret)
+{
+    struct mirror_setting setting = topic->setting;
+    char *room = arena_alloc(arena, MIRROR_SETTING_BYTES_MAX);
+
+    setting.stage = stage;
+    ret->resource_type = VIEW_RESOURCE_TYPE_TOPIC;
+    ret->resource_name = topic->name;
+    if (room == NULL || !MESSAGE_ARRAY(arena, ret->configs, 1))
+        return false;
+    ret->configs[0].name = STR_LITERAL(MIRROR_SETTING);
+    ret->configs[0].value = mirror_setting_format(&setting, room);
+    return true;
+}
+
+enum view_outcome mirror_view_set_stage(const struct cli *cli, struct mirror_view *view,
+                                        enum mirror_stage stage, bool only_checks)
+{
+    struct incremental_alter_configs_request request = {
+        .resources = arena_array(view->arena, view->topic_count, sizeof *request.resources),
+        .validate_only = only_checks};
+    struct incremental_alter_configs_response response;
+    const char *problem;
+
+    if (request.resources == NULL)
+        return view_lacks_memory(cli);
+    for (size_t i = 0; i < view->topic_count; i++)
+        if (view->topics[i].is_chosen && !add_stage_change(view->arena, &view->topics[i], stage,
+                                                           &request.resources[request.resources_count++]))
+            return view_lacks_memory(cli);
+    if (request.resources_count == 0)
+        return VIEW_DONE;
+    problem =
+        send_for_view(cli, &(struct outgoing_request){TO_ANY_BROKER, API_INCREMENTAL_ALTER_CONFIGS,
+                                                      VIEW_ALTER_VERSION, &request, &response, view->arena});
+    if (problem != NULL)
+        return retry_view(view, problem);
+    for (int32_t i = 0; i < response.responses_count; i++)
+        if (response.responses[i].error_code != KAFKA_NONE)
+            return judge_topic_error(cli, view, response.responses[i].resource_name,
+                                     response.responses[i].error_code, response.responses[i].error_message,
+                                     "you need ALTER on the cluster, and ALTER_CONFIGS on the topic");
+    return VIEW_DONE;
+}

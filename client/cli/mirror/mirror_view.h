@@ -1,0 +1,63 @@
+/* What `promote` and `attach` know of the cluster at one moment: each topic's penstock.mirror, and what the
+ * brokers report of the mirror. They also change that setting here. Main thread. */
+#ifndef PENSTOCK_CLIENT_CLI_MIRROR_MIRROR_VIEW_H
+#define PENSTOCK_CLIENT_CLI_MIRROR_MIRROR_VIEW_H
+
+#include "client/cli/core/cli.h"
+#include "protocol/mirror_setting.h"
+#include "protocol/mirror_state.h"
+
+#include "msg/describe_log_dirs.h"
+
+#define VIEW_PROBLEM_BYTES 400
+
+struct viewed_partition {
+    int32_t leader; /* -1: none */
+    const struct describe_log_dirs_response_mirror_partition
+        *row;         /* NULL unless the leader has reported it */
+    int64_t asked_us; /* when the leader was asked; cli_now_us */
+};
+
+struct viewed_topic {
+    struct str name; /* must be first */
+    struct mirror_setting setting;
+    int32_t partition_count;
+    struct viewed_partition *partitions;
+    bool is_chosen; /* for the caller; false at first */
+};
+
+struct viewed_broker {
+    int32_t id;
+    int64_t asked_us;
+    const char *problem; /* why there is no response; NULL: there is one */
+    struct describe_log_dirs_response response;
+};
+
+/* All data is in the arena. A zeroed view is empty. */
+struct mirror_view {
+    struct arena *arena;
+    struct viewed_topic *topics; /* sorted by name: those of the command line, or else all that are listed */
+    size_t topic_count;
+    struct viewed_broker *brokers;
+    size_t broker_count;
+    char problem[VIEW_PROBLEM_BYTES]; /* after a failure */
+};
+
+enum view_outcome {
+    VIEW_DONE,
+    VIEW_RETRY,  /* a broker or the controller is away; view->problem says which */
+    VIEW_FAILED, /* trying again does not help, and an error was printed */
+};
+
+/* Replaces the view. A broker that does not respond is no failure. `request` goes to each broker. */
+enum view_outcome mirror_view_take(const struct cli *cli, struct describe_log_dirs_request *request,
+                                   struct mirror_view *view);
+void mirror_view_free(struct mirror_view *view);
+/* Returns NULL if the view lacks the topic. */
+struct viewed_topic *mirror_view_find(const struct mirror_view *view, struct str name);
+/* Gives each chosen topic its `setting` with this stage. With `only_checks`, it changes nothing. After a
+ * failure, some of the topics may have changed. */
+enum view_outcome mirror_view_set_stage(const struct cli *cli, struct mirror_view *view,
+                                        enum mirror_stage stage, bool only_checks);
+
+#endif
