@@ -1,7 +1,5 @@
 #include "broker/services/mirror/jobs.h"
 
-#include "broker/services/mirror/plan.h"
-
 #include <stdlib.h>
 
 struct mirror_job {

@@ -19,6 +19,22 @@ struct mirror_plan;
 struct mirror_source;
 struct mirror_topics;
 
+#define MIRROR_REASON_BYTES 256
+
+/* Why a task has stopped. */
+enum mirror_stop {
+    MIRROR_STOP_NONE,
+    MIRROR_STOP_DIVERGED,       /* the source has another last batch, or ends below the copy */
+    MIRROR_STOP_DELETED,        /* the source has deleted records before they were copied */
+    MIRROR_STOP_SOURCE_CHANGED, /* the source's topic is gone, or has another id */
+    MIRROR_STOP_TOO_FAR_BEHIND, /* compaction at the source may have removed tombstones or markers */
+    MIRROR_STOP_OLD_FORMAT,     /* the source has messages in format 0 or 1 */
+    MIRROR_STOP_COUNT
+};
+
+/* Returns a word such as "diverged", which is empty for MIRROR_STOP_NONE. Thread: any. */
+const char *mirror_stop_name(enum mirror_stop stop);
+
 struct mirror {
     /* These do not change, and any thread may read them. */
     const struct api_env *api;
@@ -31,6 +47,8 @@ struct mirror {
     bool is_stopping;                   /* no part may begin new work */
 
     struct mirror_plan *plan;
+    struct timer plan_timer;
+    int64_t plan_due_us;  /* while that timer is armed */
     struct list tasks;    /* struct mirror_task; see plan.h */
     struct list fetchers; /* see fetch.h */
     int64_t notes_due_us; /* when notes.c may write again */
@@ -45,19 +63,10 @@ struct mirror {
 /* Returns NULL if this broker runs no mirror. The result is valid until SERVICE_FREE. Thread: any. */
 struct mirror *mirror_of(const struct api_env *api);
 
+/* Makes plan.c run again after this time at the latest, and never within the call. */
+void mirror_plan_after(struct mirror *mirror, int64_t delay_us);
 /* An errand is work on another thread, whose result comes back as mail. mirror_stop waits for all errands. */
 void mirror_begin_errand(struct mirror *mirror);
 void mirror_end_errand(struct mirror *mirror);
-
-/* ---- for the service's row; thread: main or control ---- */
-
-/* Starts the thread, which does nothing before mirror_follow. A problem with the source's file appends a line
- * to `messages`, which may be NULL without a source. */
-MUST_CHECK enum pst_status mirror_new(const struct api_env *api, struct buf *messages, struct mirror **ret);
-/* Makes the mirror take the newest metadata. Never blocks. */
-void mirror_follow(struct mirror *mirror);
-/* Ends all requests to the source, and all writes. Blocks. */
-void mirror_stop(struct mirror *mirror);
-void mirror_free(struct mirror *mirror);
 
 #endif

@@ -1,6 +1,7 @@
 #include "broker/services/mirror/mirror_service.h"
 
 #include "broker/core/options/options.h"
+#include "broker/services/mirror/lifecycle.h"
 #include "broker/services/mirror/plan.h"
 #include "broker/services/mirror/source.h"
 #include "common/os/logger.h"

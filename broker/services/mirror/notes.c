@@ -2,8 +2,6 @@
 
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/metadata.h"
-#include "broker/services/mirror/plan.h"
-#include "broker/services/mirror/task.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 

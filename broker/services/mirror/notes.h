@@ -8,15 +8,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_MIRROR_NOTES_H
 #define PENSTOCK_BROKER_SERVICES_MIRROR_NOTES_H
 
-#include "broker/services/mirror/progress.h"
-
-struct mirror_task;
-
-struct mirror_note {
-    int64_t complete_offset; /* these two are as in struct mirror_task */
-    int64_t complete_ms;     /* since 1970; 0: unknown */
-    enum mirror_stop stop;
-};
+#include "broker/services/mirror/task.h"
 
 /* Reads the task's note from mirror->image, and applies it. */
 void mirror_note_load(struct mirror_task *task, bool is_new_task);

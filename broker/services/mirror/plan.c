@@ -3,6 +3,7 @@
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/services/mirror/fetch.h"
 #include "broker/services/mirror/jobs.h"
+#include "broker/services/mirror/notes.h"
 #include "broker/services/mirror/source.h"
 #include "common/os/logger.h"
 
@@ -22,8 +23,6 @@ struct mirror_plan {
     bool is_outdated;       /* the tasks do not match the image */
     bool is_watching;
     struct source_watcher watcher;
-    struct timer timer;
-    int64_t due_us; /* of the armed timer */
     struct mirror_jobs promotions;
 };
 
@@ -118,7 +117,7 @@ static struct mirror_compaction compaction_of(const struct mirror *mirror, const
             own_number(TOPIC_MESSAGE_TIMESTAMP_AFTER_MAX_MS, own, DEFAULT_TIMESTAMP_AHEAD_MS)};
 }
 
-static void plan_topic(struct mirror_plan *plan, const struct metadata_topic *topic)
+static void plan_copy(struct mirror_plan *plan, const struct metadata_topic *topic)
 {
     const struct mirror *mirror = plan->mirror;
     struct mirror_setting setting = topic_mirror_setting(mirror->image, metadata_topic_name(topic));
@@ -174,7 +173,7 @@ static void match_tasks_to_image(struct mirror_plan *plan)
         const struct metadata_topic *topic = metadata_topic_find_by_id(image, &entry.topic_id);
 
         if (topic != NULL)
-            plan_topic(plan, topic);
+            plan_copy(plan, topic);
     }
 }
 
@@ -296,23 +295,12 @@ static void run_plan(struct mirror_plan *plan)
 
 static void run_due_plan(struct timer *timer)
 {
-    run_plan(CONTAINER_OF(timer, struct mirror_plan, timer));
+    run_plan(CONTAINER_OF(timer, struct mirror, plan_timer)->plan);
 }
 
 static void plan_for_source(struct source_watcher *watcher)
 {
     mirror_plan_after(CONTAINER_OF(watcher, struct mirror_plan, watcher)->mirror, 0);
-}
-
-void mirror_plan_after(struct mirror *mirror, int64_t delay_us)
-{
-    struct mirror_plan *plan = mirror->plan;
-    int64_t due_us = reactor_now_us(&mirror->reactor) + delay_us;
-
-    if (mirror->is_stopping || (timer_is_armed(&plan->timer) && plan->due_us <= due_us))
-        return;
-    plan->due_us = due_us;
-    reactor_arm(&mirror->reactor, &plan->timer, due_us);
 }
 
 void mirror_plan_image(struct mirror *mirror)
@@ -335,7 +323,7 @@ enum pst_status mirror_plan_new(struct mirror *mirror)
     mirror->plan = plan;
     plan->mirror = plan->promotions.mirror = mirror;
     plan->watcher.on_metadata = plan_for_source;
-    timer_init(&plan->timer, run_due_plan);
+    timer_init(&mirror->plan_timer, run_due_plan);
     list_init(&plan->promotions.all);
     plan->by_key = hashmap_new();
     return plan->by_key == NULL ? PST_NOMEM : PST_OK;
@@ -343,12 +331,14 @@ enum pst_status mirror_plan_new(struct mirror *mirror)
 
 void mirror_plan_stop(struct mirror *mirror)
 {
-    reactor_disarm(&mirror->reactor, &mirror->plan->timer);
+    reactor_disarm(&mirror->reactor, &mirror->plan_timer);
     mirror_fetchers_stop(mirror);
 }
 
-void mirror_plan_clear(struct mirror *mirror)
+void mirror_plan_clear(void *arg)
 {
+    struct mirror *mirror = arg;
+
     LIST_FOR_EACH (link, &mirror->tasks)
         retire_task(mirror->plan, CONTAINER_OF(link, struct mirror_task, link));
     mirror_fetchers_free(mirror);

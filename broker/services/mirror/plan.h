@@ -16,14 +16,12 @@ bool mirror_image_has_copy(const struct metadata_image *image);
 MUST_CHECK enum pst_status mirror_plan_new(struct mirror *mirror);
 /* Plans for a new mirror->image. */
 void mirror_plan_image(struct mirror *mirror);
-/* Plans again after this time at the latest, and never within the call. */
-void mirror_plan_after(struct mirror *mirror, int64_t delay_us);
 /* Returns NULL if there is no such task. */
 struct mirror_task *mirror_plan_find(const struct mirror *mirror, const struct uuid *topic_id, int32_t index);
 /* Ends the requests and timers. */
 void mirror_plan_stop(struct mirror *mirror);
-/* Frees the tasks, after the last errand has ended. */
-void mirror_plan_clear(struct mirror *mirror);
+/* Frees the tasks, after the last errand has ended. `arg` is the mirror. */
+void mirror_plan_clear(void *arg);
 /* Any thread, after the reactor has stopped. */
 void mirror_plan_free(struct mirror *mirror);
 

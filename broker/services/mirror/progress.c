@@ -127,7 +127,7 @@ enum pst_status mirror_progress_list(struct mirror *mirror, struct mirror_progre
     return *ret == NULL ? PST_NOMEM : PST_OK;
 }
 
-static void find_progress(void *arg)
+static void find_task_progress(void *arg)
 {
     struct progress_query *query = arg;
     struct mirror_task *task = mirror_plan_find(query->mirror, query->topic_id, query->partition);
@@ -141,7 +141,7 @@ bool mirror_progress_find(struct mirror *mirror, const struct uuid *topic_id, in
 {
     struct progress_query query = {mirror, topic_id, partition, ret, 0};
 
-    reactor_run(&mirror->reactor, find_progress, &query);
+    reactor_run(&mirror->reactor, find_task_progress, &query);
     return query.count > 0;
 }
 
@@ -154,18 +154,4 @@ const char *mirror_task_state_name(enum mirror_task_state state)
     };
 
     return names[state];
-}
-
-const char *mirror_stop_name(enum mirror_stop stop)
-{
-    static const char *const names[MIRROR_STOP_COUNT] = {
-        [MIRROR_STOP_NONE] = "",
-        [MIRROR_STOP_DIVERGED] = "diverged",
-        [MIRROR_STOP_DELETED] = "records_deleted",
-        [MIRROR_STOP_SOURCE_CHANGED] = "source_changed",
-        [MIRROR_STOP_TOO_FAR_BEHIND] = "too_far_behind",
-        [MIRROR_STOP_OLD_FORMAT] = "old_format",
-    };
-
-    return names[stop];
 }

@@ -6,8 +6,6 @@
 
 #include "broker/services/mirror/mirror.h"
 
-#define MIRROR_REASON_BYTES 256
-
 enum mirror_task_state {
     MIRROR_TASK_CHECKING,  /* the last batch has yet to be compared with the source's */
     MIRROR_TASK_COPYING,   /* the lag may be zero */
@@ -15,17 +13,6 @@ enum mirror_task_state {
     MIRROR_TASK_STOPPED,   /* the copy cannot stay exact, so the task never goes on */
     MIRROR_TASK_PROMOTING, /* the task copies no more, and the leader's step of the promotion is under way */
     MIRROR_TASK_PROMOTED,  /* all in-sync replicas have the records of that step */
-};
-
-/* Why a task has stopped. */
-enum mirror_stop {
-    MIRROR_STOP_NONE,
-    MIRROR_STOP_DIVERGED,       /* the source has another last batch, or ends below the copy */
-    MIRROR_STOP_DELETED,        /* the source has deleted records before they were copied */
-    MIRROR_STOP_SOURCE_CHANGED, /* the source's topic is gone, or has another id */
-    MIRROR_STOP_TOO_FAR_BEHIND, /* compaction at the source may have removed tombstones or markers */
-    MIRROR_STOP_OLD_FORMAT,     /* the source has messages in format 0 or 1 */
-    MIRROR_STOP_COUNT
 };
 
 /* Each number is -1 if it is unknown. */
@@ -68,8 +55,7 @@ MUST_CHECK enum pst_status mirror_progress_list(struct mirror *mirror, struct mi
 bool mirror_progress_find(struct mirror *mirror, const struct uuid *topic_id, int32_t partition,
                           struct mirror_progress *ret);
 
-/* These return a word in lower case, such as "copying" or "diverged". MIRROR_STOP_NONE has an empty one. */
+/* Returns a word in lower case, such as "copying". */
 const char *mirror_task_state_name(enum mirror_task_state state);
-const char *mirror_stop_name(enum mirror_stop stop);
 
 #endif

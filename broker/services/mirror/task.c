@@ -3,7 +3,6 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
-#include "broker/services/mirror/plan.h"
 #include "broker/services/mirror/source.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -164,7 +163,7 @@ bool mirror_task_find_partition(struct mirror_task *task)
     return task->partition != NULL;
 }
 
-static bool find_led_partition(struct mirror_task *task)
+static bool leads_copy(struct mirror_task *task)
 {
     if (!mirror_task_find_partition(task) || !partition_is_led(task->partition))
         return false;
@@ -183,7 +182,7 @@ bool mirror_task_is_ready(struct mirror_task *task, int64_t now_us)
 
     if (task->is_busy || task->is_retired || task->retry_us > now_us)
         return false;
-    if (!find_led_partition(task)) {
+    if (!leads_copy(task)) {
         wait_quietly(task, "this broker does not serve the partition yet");
     } else if (!partition_summarize_log(task->partition, &log) || log.is_offline) {
         mirror_task_wait(task, OFFLINE_TEXT);

@@ -5,7 +5,6 @@
 #ifndef PENSTOCK_BROKER_SERVICES_MIRROR_TASK_H
 #define PENSTOCK_BROKER_SERVICES_MIRROR_TASK_H
 
-#include "broker/services/mirror/notes.h"
 #include "broker/services/mirror/work.h"
 #include "protocol/mirror_setting.h"
 
@@ -23,6 +22,13 @@ struct mirror_sample {
 
 /* What the task needs next from the source. OFFSET_OUT_OF_RANGE does not tell on which side the offset is. */
 enum mirror_question { MIRROR_ASK_RECORDS, MIRROR_ASK_START, MIRROR_ASK_END };
+
+/* See notes.h. */
+struct mirror_note {
+    int64_t complete_offset; /* these two are as in struct mirror_task */
+    int64_t complete_ms;     /* since 1970; 0: unknown */
+    enum mirror_stop stop;
+};
 
 struct mirror_task {
     /* set by the plan */

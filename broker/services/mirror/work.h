@@ -4,7 +4,7 @@
 #define PENSTOCK_BROKER_SERVICES_MIRROR_WORK_H
 
 #include "broker/core/partition/partition_mirror.h"
-#include "broker/services/mirror/progress.h"
+#include "broker/services/mirror/mirror.h"
 
 /* What a copy's settings say about compaction. They follow the source's. */
 struct mirror_compaction {
