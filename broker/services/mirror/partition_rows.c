@@ -44,7 +44,8 @@ static bool fill_partition_row(struct arena *arena, const struct mirror_progress
         .stop_cause = str_of(mirror_stop_name(progress->stop)),
         .is_at_risk = progress->is_at_risk,
         .source_partition_count = -1,
-        .cut_offset = -1};
+        .cut_offset = progress->cut_offset,
+        .aborted_count = progress->aborted_count};
     return !str_is_null(ret->topic) && !str_is_null(ret->problem);
 }
 
