@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
+#include "broker/services/mirror/groups.h"
 #include "broker/services/mirror/plan.h"
 #include "broker/services/mirror/source.h"
 #include "broker/services/mirror/topics.h"
@@ -20,7 +21,8 @@ static enum pst_status create_parts(struct mirror *mirror, struct buf *messages)
     if (status != PST_OK)
         return status;
     mirror->topics = mirror_topics_new(api, &mirror->reactor, mirror->source, api->options->mirror_topics);
-    return mirror->topics == NULL ? PST_NOMEM : PST_OK;
+    mirror->groups = mirror_groups_new(mirror);
+    return mirror->topics == NULL || mirror->groups == NULL ? PST_NOMEM : PST_OK;
 }
 
 /* Starts the work of the parts that need a source, once the broker serves. */
@@ -102,6 +104,7 @@ void mirror_follow(struct mirror *mirror)
 void mirror_stop(struct mirror *mirror)
 {
     reactor_run(&mirror->reactor, stop_parts, mirror);
+    mirror_groups_stop(mirror->groups);
     mirror_topics_stop(mirror->topics);
     completion_wait(&mirror->errands_ended);
     reactor_run(&mirror->reactor, mirror_plan_clear, mirror);
@@ -109,6 +112,7 @@ void mirror_stop(struct mirror *mirror)
 
 void mirror_free(struct mirror *mirror)
 {
+    mirror_groups_free(mirror->groups);
     reactor_stop(&mirror->reactor);
     free_parts(mirror);
     reactor_close(&mirror->reactor);

@@ -1,6 +1,7 @@
 #include "broker/services/mirror/mirror_service.h"
 
 #include "broker/core/options/options.h"
+#include "broker/services/mirror/describe.h"
 #include "broker/services/mirror/lifecycle.h"
 #include "broker/services/mirror/plan.h"
 #include "broker/services/mirror/source.h"
@@ -54,6 +55,7 @@ static enum pst_status open_mirror_service(const struct service_host *host, void
     if (holder == NULL)
         return PST_NOMEM;
     holder->api = host->api;
+    host->api->hooks.describe_mirror = mirror_describe;
     pthread_mutex_init(&holder->lock, NULL);
     if (host->api->options->mirror_source[0] != '\0')
         status = mirror_new(host->api, host->messages, &mirror);
