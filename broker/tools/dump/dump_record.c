@@ -190,11 +190,12 @@ static bool print_decoded(struct buf *json, const char *name, const struct messa
 /* The version is the value's first field, except in an EndTxnMarker, where it precedes the message. */
 static bool print_control(struct buf *json, const struct record *record)
 {
-    static const char *const names[] = {
-        "abort", "commit", "leader-change", "snapshot-header", "snapshot-footer", "kraft-version", "voters"};
+    static const char *const names[] = {"abort",           "commit",          "leader-change",
+                                        "snapshot-header", "snapshot-footer", "kraft-version",
+                                        "voters",          "producer-reset"};
     static const char *const schemas[] = {
         "EndTxnMarker",         "EndTxnMarker",       "LeaderChangeMessage", "SnapshotHeaderRecord",
-        "SnapshotFooterRecord", "KRaftVersionRecord", "VotersRecord"};
+        "SnapshotFooterRecord", "KRaftVersionRecord", "VotersRecord",        NULL};
     struct wire_reader key = wire_reader_of(record->key.at, record->key.length);
     struct wire_reader value = wire_reader_of(record->value.at, record->value.length);
     struct wire_reader peek = value;
@@ -209,7 +210,8 @@ static bool print_control(struct buf *json, const struct record *record)
         json_put_text(json, "control", str_of(names[type]));
     else
         printf("  control %s", names[type]);
-    return print_decoded(json, "decoded", schema_named(schemas[type]), version, type <= 1 ? &peek : &value);
+    return schemas[type] == NULL ||
+           print_decoded(json, "decoded", schema_named(schemas[type]), version, type <= 1 ? &peek : &value);
 }
 
 /* The value consists of the frame version, the type, the version and the message. */

@@ -301,10 +301,12 @@ static void a_promotion_aborts_open_transactions_and_shows_nothing_early(void **
     (void)state;
     assert_int_equal(mirror(0, PRODUCER, 0, true), APPEND_OK);
     assert_int_equal(mirror(1, PRODUCER + 1, 0, true), APPEND_OK);
-    replicate();
+    fetch_once(1);
     assert_int_equal(mirror_bytes(2, commit, size), APPEND_OK);
     assert_int_equal(promote().aborted_count, 1);
+    fetch_once(1);
     assert_int_equal(offsets_of(0).end, 5);
+    assert_int_equal(offsets_of(0).high_watermark, 2);
     assert_int_equal(offsets_of(0).last_stable, 0);
     replicate();
     elect(1);
