@@ -80,6 +80,18 @@ static const struct {
     [CHECK_STORE_FAILING] = {"store_failing", HEALTH_LEVEL_DEGRADED, "broker gets", "brokers get",
                              "errors from the object store, so uploads or reads of old records wait: check "
                              "the store, the network and the credentials"},
+    [CHECK_MIRROR_STOPPED] = {"mirror_stopped", HEALTH_LEVEL_DEGRADED, NULL, NULL,
+                              "the mirror has stopped a copy that could not stay exact: `penstock mirror "
+                              "status` gives the reason and the remedy"},
+    [CHECK_MIRROR_WAITING] =
+        {"mirror_waiting", HEALTH_LEVEL_DEGRADED, NULL, NULL,
+         "the mirror cannot copy for now, so its copies fall behind: see `penstock mirror status`"},
+    [CHECK_MIRROR_BEHIND] =
+        {"mirror_behind", HEALTH_LEVEL_AT_RISK, NULL, NULL,
+         "a compacted copy is so far behind that it will soon stop: raise delete.retention.ms at the source"},
+    [CHECK_MIRROR_INCOMPLETE] = {"mirror_incomplete", HEALTH_LEVEL_AT_RISK, NULL, NULL,
+                                 "the mirror leaves out a topic, its settings or the offsets of groups: see "
+                                 "`penstock mirror status`"},
     [CHECK_ACLS_UNENFORCED] = {"acls_unenforced", HEALTH_LEVEL_AT_RISK, "broker does", "brokers do",
                                "not enforce the stored ACLs, so every client may do everything: set "
                                "authorizer.class.name and super.users, and restart"},

@@ -1,0 +1,295 @@
+/* penstock mirror status. */
+#include "client/cli/mirror/mirror_command.h"
+
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "client/cli/mirror/missing_access.h"
+#include "client/cli/mirror/topic_stages.h"
+#include "client/cli/ops/cli_sender.h"
+
+#include <inttypes.h>
+
+#define STATUS_ARENA_BYTES (256u << 20)
+#define STATUS_WAIT_MS     10000 /* for each broker */
+#define STATUS_BEHIND      3     /* the exit status if only --max-lag is exceeded */
+
+struct status_run {
+    const struct mirror_command *command;
+    const struct cli *cli;
+    struct cli_sender sender;
+    struct mirror_status status;
+    struct topic_stages topics;
+    int32_t source_broker; /* the first that has a source, or -1 */
+    size_t answered;       /* how many brokers */
+    bool has_problem;
+    bool is_behind;
+};
+
+static bool is_topic_asked_for(const struct status_run *run, struct str topic)
+{
+    for (int i = 1; i < run->cli->argc; i++) {
+        if (str_equal_text(topic, run->cli->argv[i]))
+            return true;
+    }
+    return run->cli->argc == 1;
+}
+
+/* ---- reading ---- */
+
+static const char *explain_silent_broker(const struct status_run *run, enum kafka_error error)
+{
+    if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+        return "you need DESCRIBE on the cluster";
+    if (error == KAFKA_UNSUPPORTED_VERSION)
+        return "it runs Apache Kafka, or a release without mirroring; give -b the cluster that has the "
+               "copies";
+    return run->sender.base.problem != NULL ? run->sender.base.problem : kafka_error_text(error);
+}
+
+static bool ask_brokers_about_mirror(struct status_run *run)
+{
+    const struct pst_cluster *cluster;
+    struct pst_error failure;
+
+    if (pst_describe_cluster(run->cli->client, CLI_TIMEOUT_MS, &cluster, &failure) != 0) {
+        cli_report_error(run->cli, "brokers", &failure);
+        return false;
+    }
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        int32_t broker = cluster->brokers[i].id;
+        enum kafka_error error;
+
+        run->sender.base.problem = NULL;
+        error = mirror_status_add_broker(&run->status, broker);
+        if (error != KAFKA_NONE)
+            cli_error(run->cli, "the copies of broker %" PRId32 " are not known: %s", broker,
+                      explain_silent_broker(run, error));
+        run->has_problem |= error != KAFKA_NONE;
+        run->answered += error == KAFKA_NONE;
+        if (run->source_broker < 0 && run->status.source.length > 0)
+            run->source_broker = broker;
+    }
+    pst_result_free(cluster);
+    return run->answered > 0;
+}
+
+static bool has_leaderless_partition(const struct pst_topic_info *topic)
+{
+    for (size_t i = 0; i < topic->partition_count; i++) {
+        if (topic->partitions[i].leader < 0)
+            return true;
+    }
+    return false;
+}
+
+/* If the user may not read a topic's settings, only the leaders of its partitions can tell that it is a copy.
+ */
+static void add_topic_to_status(struct status_run *run, const struct topic_stage *topic)
+{
+    if (topic->code != 0 && has_leaderless_partition(topic->info)) {
+        cli_report_code(run->cli, topic->code, NULL, "%s lacks a leader, and may be a copy",
+                        topic->info->name);
+        run->has_problem = true;
+    }
+    mirror_status_add_topic(&run->status, str_of(topic->info->name), topic->stage,
+                            (int32_t)topic->info->partition_count);
+}
+
+static bool read_mirror_status(struct status_run *run)
+{
+    const struct cli *cli = run->cli;
+
+    if (!topic_stages_read(cli, &run->topics) || !ask_brokers_about_mirror(run))
+        return false;
+    for (size_t i = 0; i < run->topics.count; i++)
+        add_topic_to_status(run, &run->topics.at[i]);
+    if (mirror_status_finish(&run->status))
+        return true;
+    cli_error(cli, "out of memory");
+    return false;
+}
+
+/* Drops the topics that the command line does not name. */
+static void narrow_to_named_topics(struct status_run *run)
+{
+    struct mirror_status *status = &run->status;
+    size_t copies = 0, refused = 0;
+
+    for (size_t i = 0; i < status->copy_count; i++) {
+        if (is_topic_asked_for(run, status->copies[i].topic))
+            status->copies[copies++] = status->copies[i];
+    }
+    for (size_t i = 0; i < status->refused_count; i++) {
+        if (status->refused[i].name.length == 0 || is_topic_asked_for(run, status->refused[i].name))
+            status->refused[refused++] = status->refused[i];
+    }
+    status->copy_count = copies;
+    status->refused_count = refused;
+}
+
+/* ---- judging ---- */
+
+static bool is_topic_in_status(const struct mirror_status *status, const char *topic)
+{
+    for (size_t i = 0; i < status->copy_count; i++) {
+        if (str_equal_text(status->copies[i].topic, topic))
+            return true;
+    }
+    for (size_t i = 0; i < status->refused_count; i++) {
+        if (str_equal_text(status->refused[i].name, topic))
+            return true;
+    }
+    return false;
+}
+
+static void judge_mirror_status(struct status_run *run)
+{
+    const struct mirror_status *status = &run->status;
+    int64_t max_lag_ms = run->command->max_lag_ms;
+
+    run->has_problem |= status->source_problem.length > 0 || status->groups_problem.length > 0 ||
+                        status->refused_count > 0 || status->copy_count == 0;
+    for (size_t i = 0; i < status->copy_count; i++) {
+        const struct copy_status *copy = &status->copies[i];
+
+        run->has_problem |= copy->state > COPY_BEHIND;
+        run->is_behind |= copy->state == COPY_BEHIND && max_lag_ms >= 0 && copy->lag_ms >= max_lag_ms;
+    }
+    for (int i = 1; i < run->cli->argc; i++) {
+        if (is_topic_in_status(status, run->cli->argv[i]))
+            continue;
+        cli_error(run->cli, "%s is not a copy; check that the source has it, and penstock.mirror.topics",
+                  run->cli->argv[i]);
+        run->has_problem = true;
+    }
+}
+
+/* ---- printing ---- */
+
+static struct buf *begin_status_line(const char *type)
+{
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "type", str_of(type));
+    return json;
+}
+
+static void print_status_json(const struct mirror_status *status)
+{
+    struct buf *json = begin_status_line("source");
+
+    json_put_text(json, "source", status->source);
+    json_put_text(json, "problem", status->source_problem);
+    json_put_text(json, "groups_problem", status->groups_problem);
+    json_put_bool(json, "may_hide_groups", status->may_hide_groups);
+    json_line_end(stdout);
+    for (size_t i = 0; i < status->copy_count; i++) {
+        copy_status_put_json(begin_status_line("copy"), &status->copies[i]);
+        json_line_end(stdout);
+    }
+    for (size_t i = 0; i < status->refused_count; i++) {
+        json = begin_status_line("refused");
+        json_put_text(json, "topic",
+                      status->refused[i].name.length > 0 ? status->refused[i].name : str_null());
+        json_put_text(json, "problem", status->refused[i].reason);
+        json_line_end(stdout);
+    }
+}
+
+static void print_copy_row(const struct copy_status *copy, int topic_width)
+{
+    const char *none = copy->state == COPY_PROMOTED || copy->state == COPY_PROMOTING ? "-" : "unknown";
+    char records[24], seconds[32];
+
+    snprintf(records, sizeof records, "%" PRId64, copy->lag_records);
+    snprintf(seconds, sizeof seconds, "%" PRId64 ".%d", copy->lag_ms / 1000,
+             (int)(copy->lag_ms % 1000 / 100));
+    cli_printf(stdout, "%-*.*s  %10" PRId32 "  %11s  %11s  %s\n", topic_width, STR_FORMAT(copy->topic),
+               copy->partition_count, copy->lag_records < 0 ? none : records,
+               copy->lag_ms < 0 ? none : seconds,
+               copy->state == COPY_CAUGHT_UP ? "caught up" : copy_state_name(copy->state));
+}
+
+static void print_copy_notes(const struct copy_status *copy)
+{
+    if (copy->problem.length > 0)
+        cli_printf(stdout, "%.*s-%" PRId32 ": %.*s\n", STR_FORMAT(copy->topic), copy->problem_partition,
+                   STR_FORMAT(copy->problem));
+    else if (copy->state == COPY_PROMOTING)
+        cli_printf(stdout, "%.*s: if no penstock mirror promote is running, run it again\n",
+                   STR_FORMAT(copy->topic));
+    if (copy->unchecked_count > 0)
+        cli_printf(stdout,
+                   "%.*s: in %" PRId32 " of its partitions the source no longer had the copy's last batch, "
+                   "so the two could not be compared\n",
+                   STR_FORMAT(copy->topic), copy->unchecked_count);
+}
+
+static void print_copy_table(const struct mirror_status *status)
+{
+    int width = (int)strlen("TOPIC");
+
+    for (size_t i = 0; i < status->copy_count; i++) {
+        if (status->copies[i].topic.length > (size_t)width)
+            width = (int)status->copies[i].topic.length;
+    }
+    printf("%-*s  PARTITIONS  LAG RECORDS  LAG SECONDS  STATE\n", width, "TOPIC");
+    for (size_t i = 0; i < status->copy_count; i++)
+        print_copy_row(&status->copies[i], width);
+    for (size_t i = 0; i < status->copy_count; i++)
+        print_copy_notes(&status->copies[i]);
+}
+
+static void print_status_text(const struct status_run *run)
+{
+    const struct mirror_status *status = &run->status;
+
+    if (status->source.length == 0)
+        puts("source: none; set penstock.mirror.source to copy the topics of another cluster");
+    else
+        cli_printf(stdout, "source: %.*s\n", STR_FORMAT(status->source));
+    if (status->source_problem.length > 0)
+        cli_printf(stdout, "the source cannot be read: %.*s\n", STR_FORMAT(status->source_problem));
+    if (status->copy_count > 0)
+        print_copy_table(status);
+    else if (status->source.length > 0 && status->source_problem.length == 0 && run->cli->argc == 1)
+        puts("no copies yet; a topic must match penstock.mirror.topics, and the mirror's user must see it");
+    if (status->refused_count > 0)
+        puts("not copied, or not with the source's settings:");
+    for (size_t i = 0; i < status->refused_count; i++)
+        cli_printf(stdout, "  %.*s%s%.*s\n", STR_FORMAT(status->refused[i].name),
+                   status->refused[i].name.length > 0 ? ": " : "", STR_FORMAT(status->refused[i].reason));
+    if (status->groups_problem.length > 0)
+        cli_printf(stdout, "the offsets of groups are not copied: %.*s\n",
+                   STR_FORMAT(status->groups_problem));
+    else if (status->may_hide_groups)
+        puts("the source shows no groups; if it has some, give the mirror's user DESCRIBE on them");
+}
+
+int mirror_run_status(void *arg)
+{
+    struct mirror_command *command = arg;
+    struct status_run run = {.command = command,
+                             .cli = &command->cli,
+                             .sender = cli_sender_of(&command->cli, STATUS_WAIT_MS),
+                             .status = {.sender = &run.sender.base, .arena = arena_new(STATUS_ARENA_BYTES)},
+                             .source_broker = -1};
+    int code = CLI_FAILED;
+
+    if (run.status.arena == NULL) {
+        cli_error(run.cli, "out of memory");
+    } else if (cli_connect(&command->cli) && read_mirror_status(&run)) {
+        narrow_to_named_topics(&run);
+        if (run.cli->json)
+            print_status_json(&run.status);
+        else
+            print_status_text(&run);
+        if (run.source_broker >= 0 && run.cli->argc == 1)
+            missing_access_print(run.cli, &run.status, run.source_broker);
+        judge_mirror_status(&run);
+        code = run.has_problem ? CLI_FAILED : run.is_behind ? STATUS_BEHIND : CLI_OK;
+    }
+    topic_stages_free(&run.topics);
+    arena_free(run.status.arena);
+    return code;
+}
