@@ -389,6 +389,33 @@ groups:
         annotations:
           summary: "The controller rejects the ISR changes of {{ $labels.instance }}"
           action: The logs of the active controller and of this broker say why.
+      - alert: PenstockMirrorStopped
+        expr: penstock_mirror_stopped_partitions > 0
+        labels: {severity: page}
+        annotations:
+          summary: "The copy of {{ $labels.topic }} has stopped, because it could not stay exact"
+          action: Run `penstock mirror status`, which gives the reason and the remedy.
+      - alert: PenstockMirrorWaiting
+        expr: penstock_mirror_source_up == 0 or max without (topic) (penstock_mirror_waiting_partitions) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot copy from the mirror's source"
+          action: Run `penstock mirror status`, and check the source, the network and the login.
+      - alert: PenstockMirrorBehind
+        expr: penstock_mirror_lag_seconds > 60
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The copy of {{ $labels.topic }} is more than a minute behind"
+          action: Unless this is the first copy, check the network, this broker's disk and the source's quotas.
+      - alert: PenstockMirrorIncomplete
+        expr: penstock_health_problems{check=~"mirror_incomplete|mirror_behind"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The mirror fails the check {{ $labels.check }}"
+          action: Run `penstock mirror status`, which names the topics or groups.
       - alert: PenstockDeliveryBlocked
         expr: penstock_delivery_blocked > 0 or penstock_copy_blocked > 0
         for: 5m

@@ -597,6 +597,28 @@ tests:
           - {labels: '{alertname="PenstockUploadBehind", instance="a"}', value: 1}
           - {labels: '{alertname="PenstockBackupBehind", instance="a"}', value: 1}
           - {labels: '{alertname="PenstockStrayObjects", instance="a"}', value: 1}
+  - name: a mirror that has stopped, waits or lags, but not for a moment
+    interval: 1m
+    input_series:
+      - {series: 'penstock_mirror_stopped_partitions{instance="a", topic="t"}', values: 0x9 1}
+      - {series: 'penstock_mirror_source_up{instance="b"}', values: 0x10}
+      - {series: 'penstock_mirror_waiting_partitions{instance="b", topic="t"}', values: 2x10}
+      - {series: 'penstock_mirror_source_up{instance="c"}', values: 1x10}
+      - {series: 'penstock_mirror_waiting_partitions{instance="c", topic="t"}', values: 1x10}
+      - {series: 'penstock_mirror_lag_seconds{instance="d", topic="t"}', values: 61x10}
+      - {series: 'penstock_health_problems{instance="e", check="mirror_incomplete"}', values: 1x10}
+      - {series: 'penstock_mirror_source_up{instance="f"}', values: 1x8 0 0}
+      - {series: 'penstock_mirror_lag_seconds{instance="f", topic="t"}', values: 1x8 90 90}
+      - {series: 'penstock_mirror_stopped_partitions{instance="f", topic="t"}', values: 0x10}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="PenstockMirrorStopped", instance="a"}', value: 1}
+          - {labels: '{alertname="PenstockMirrorWaiting", instance="b"}', value: 1}
+          - {labels: '{alertname="PenstockMirrorWaiting", instance="c"}', value: 1}
+          - {labels: '{alertname="PenstockMirrorBehind", instance="d"}', value: 1}
+          - {labels: '{alertname="PenstockMirrorIncomplete", instance="e"}', value: 1}
   - name: the schema registry and the applied file
     interval: 1m
     input_series:

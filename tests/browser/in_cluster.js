@@ -76,6 +76,9 @@ test('overview, errors, cluster, connections, disk and settings', () =>
     await open(page, 'Disk');
     await row(page, 'page-views').waitFor();
     await look(page, 'disk');
+    await visit(page, 'mirror');
+    await sees(page.locator('main'), 'Set penstock.mirror.source');
+    await look(page, 'mirror');
     await open(page, 'Settings');
     await page.getByLabel('Hide defaults').click();
     await status(page, / of \d+ settings/);

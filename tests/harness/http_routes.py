@@ -63,7 +63,7 @@ JSON_API = below(
     Row("GET /overview", "DESCRIBE Cluster", hides='"disk":{'),
     *(Row("GET " + path, "DESCRIBE Cluster") for path in (
         "/series?names=records", "/dirs", "/losses", "/cluster", "/cluster/controllers", "/connections", "/users", "/acls", "/errors",
-        "/acls/check?principal=User:eve&operation=READ&resource=CLUSTER")),
+        "/mirror", "/acls/check?principal=User:eve&operation=READ&resource=CLUSTER")),
     Row("DELETE /connections/{$connection}", "ALTER Cluster"),
     Row("DELETE /losses/{0}", "ALTER Cluster"),
     Row("GET /settings", "DESCRIBE_CONFIGS Cluster"),

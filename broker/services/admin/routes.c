@@ -12,6 +12,7 @@
 #include "broker/services/admin/rest/api_errors.h"
 #include "broker/services/admin/rest/api_groups.h"
 #include "broker/services/admin/rest/api_losses.h"
+#include "broker/services/admin/rest/api_mirror.h"
 #include "broker/services/admin/rest/api_openapi.h"
 #include "broker/services/admin/rest/api_overview.h"
 #include "broker/services/admin/rest/api_partitions.h"
@@ -41,6 +42,7 @@ static const struct http_route routes[] = {
     {HTTP_GET, "/api/v1/losses", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_losses, "", HTTP_NO_RECORDS},
     {HTTP_DELETE, "/api/v1/losses/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_losses, "",
      HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/mirror", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_mirror, "", HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/cluster", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_cluster, "", HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/cluster/controllers", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_controllers, "",
      HTTP_NO_RECORDS},

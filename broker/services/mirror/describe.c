@@ -4,6 +4,7 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/call.h"
+#include "broker/services/mirror/access.h"
 #include "broker/services/mirror/groups.h"
 #include "broker/services/mirror/partition_rows.h"
 #include "broker/services/mirror/topics.h"
@@ -161,6 +162,8 @@ void mirror_describe(struct call *call)
         if (!description.has_failed && !description.request->only_mirror_partitions)
             describe_whole_mirror(&description);
     }
+    if (description.request->wants_source_access)
+        mirror_access_describe(description.mirror, call->arena, &response);
     if (description.has_failed)
         call_fail(call, "out of memory");
     else

@@ -4,6 +4,7 @@
 #include "broker/services/mirror/describe.h"
 #include "broker/services/mirror/lifecycle.h"
 #include "broker/services/mirror/plan.h"
+#include "broker/services/mirror/report.h"
 #include "broker/services/mirror/source.h"
 #include "common/os/logger.h"
 #include "common/text/regex.h"
@@ -126,4 +127,6 @@ const struct service mirror_service = {
     .stop[SERVICE_STOP] = stop_mirror_service,
     .stop[SERVICE_FREE] = free_mirror_service,
     .on_metadata = follow_mirror_metadata,
+    .node_health = mirror_report_health,
+    .metrics = mirror_report_metrics,
 };

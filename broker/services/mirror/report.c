@@ -28,13 +28,11 @@ static void read_source_problem(void *arg)
     snprintf(check->problem, sizeof check->problem, "%s", problem != NULL ? problem : "");
 }
 
-/* A stalled disk can block the mirror's thread. */
 static struct source_check check_source(struct mirror *mirror)
 {
-    struct source_check check = {mirror->source, "its state is not known while a disk is stalled"};
+    struct source_check check = {.source = mirror->source};
 
-    if (!mirror->api->health->has_stalled_dir)
-        reactor_run(&mirror->reactor, read_source_problem, &check);
+    reactor_run(&mirror->reactor, read_source_problem, &check);
     return check;
 }
 
@@ -90,6 +88,11 @@ void mirror_report_health(const struct api_env *api, struct node_health *health)
 
     if (mirror == NULL)
         return;
+    if (api->health->has_stalled_dir) {
+        node_problem_add(health, CHECK_MIRROR_WAITING,
+                         "the state of the copies is not known while a disk is stalled");
+        return;
+    }
     if (mirror->source != NULL)
         report_source_health(mirror, health);
     if (mirror_progress_list(mirror, &tasks, &count) != PST_OK) {
@@ -166,7 +169,7 @@ static void write_copy_family(const struct mirror_progress *tasks, size_t count,
 
 void mirror_report_metrics(const struct api_env *api, struct buf *to)
 {
-    struct mirror *mirror = mirror_of(api);
+    struct mirror *mirror = api->health->has_stalled_dir ? NULL : mirror_of(api);
     struct mirror_progress *tasks = NULL;
     size_t count = 0;
 

@@ -7,10 +7,14 @@ static const char usage[] =
     "       penstock mirror promote [TOPIC]... [--idle DURATION | --force] [--timeout DURATION] [--execute]\n"
     "       penstock mirror attach [TOPIC]... [--execute]\n"
     "\n"
-    "A broker with penstock.mirror.source copies the topics of another cluster, with the same offsets.  "
-    "Without\n"
-    "a TOPIC, each action takes all copies.\n"
+    "A broker with penstock.mirror.source copies the topics of another cluster, with the same offsets.\n"
+    "Without a TOPIC, each action takes all copies.\n"
     "\n"
+    "status shows each copy's lag and problems.  Without a TOPIC, it also lists the source's ACLs and\n"
+    "users that are missing here.  It exits with 1 if something is not being copied, or its state is not\n"
+    "known, and with 3 if a copy is only too far behind for --max-lag.\n"
+    "verify reads both clusters, also while the mirror runs, and compares the offsets that both have batch\n"
+    "by batch.  It names each partition's first difference, and then exits with 1.\n"
     "promote switches over.  It waits until the copies have all records, no transaction is open and the\n"
     "groups have left the source.  It then copies the groups' offsets once more, and makes the topics\n"
     "writable.  If it is interrupted, run it again.\n"
@@ -18,6 +22,7 @@ static const char usage[] =
     "source's newer records.  Both only show their plan unless --execute is given.\n";
 
 static const char examples[] = "  penstock mirror status\n"
+                               "  until penstock mirror status orders --max-lag 0s; do sleep 5; done\n"
                                "  penstock mirror verify orders --source source.properties\n"
                                "  penstock mirror promote --execute\n"
                                "  penstock mirror promote orders --force --execute\n"
@@ -25,7 +30,7 @@ static const char examples[] = "  penstock mirror status\n"
 
 static const struct cli_flag flags[] = {
     {0, "max-lag", "DURATION", CLI_DURATION(struct mirror_command, max_lag_ms, 0, INT32_MAX), "status",
-     "also fail if a copy is further behind; 0s demands that every copy has caught up"},
+     "exit with 3 if a copy is this far behind; with 0s, every copy must have caught up"},
     {0, "source", "FILE", CLI_TEXT(struct mirror_command, source_file), "verify",
      "the client settings for the source, such as the file of penstock.mirror.source"},
     {0, "idle", "DURATION", CLI_DURATION(struct mirror_command, idle_ms, 0, INT32_MAX), "promote",
@@ -39,6 +44,8 @@ static const struct cli_flag flags[] = {
 };
 
 static const struct cli_verb verbs[] = {
+    {"status", "[TOPIC]...", mirror_run_status},
+    {"verify", "[TOPIC]...", mirror_run_verify},
     {"promote", "[TOPIC]...", mirror_run_promote},
     {"attach", "[TOPIC]...", mirror_run_attach},
     {NULL, NULL, NULL},

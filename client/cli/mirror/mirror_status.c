@@ -152,7 +152,7 @@ static void judge_mirror_status(struct status_run *run)
     for (size_t i = 0; i < status->copy_count; i++) {
         const struct copy_status *copy = &status->copies[i];
 
-        run->has_problem |= copy->state > COPY_BEHIND;
+        run->has_problem |= copy->state > COPY_BEHIND || copy->is_at_risk;
         run->is_behind |= copy->state == COPY_BEHIND && max_lag_ms >= 0 && copy->lag_ms >= max_lag_ms;
     }
     for (int i = 1; i < run->cli->argc; i++) {
@@ -176,22 +176,14 @@ static struct buf *begin_status_line(const char *type)
 
 static void print_status_json(const struct mirror_status *status)
 {
-    struct buf *json = begin_status_line("source");
-
-    json_put_text(json, "source", status->source);
-    json_put_text(json, "problem", status->source_problem);
-    json_put_text(json, "groups_problem", status->groups_problem);
-    json_put_bool(json, "may_hide_groups", status->may_hide_groups);
+    mirror_source_put_json(begin_status_line("source"), status);
     json_line_end(stdout);
     for (size_t i = 0; i < status->copy_count; i++) {
         copy_status_put_json(begin_status_line("copy"), &status->copies[i]);
         json_line_end(stdout);
     }
     for (size_t i = 0; i < status->refused_count; i++) {
-        json = begin_status_line("refused");
-        json_put_text(json, "topic",
-                      status->refused[i].name.length > 0 ? status->refused[i].name : str_null());
-        json_put_text(json, "problem", status->refused[i].reason);
+        refused_topic_put_json(begin_status_line("refused"), &status->refused[i]);
         json_line_end(stdout);
     }
 }
@@ -217,6 +209,11 @@ static void print_copy_notes(const struct copy_status *copy)
                    STR_FORMAT(copy->problem));
     else if (copy->state == COPY_PROMOTING)
         cli_printf(stdout, "%.*s: if no penstock mirror promote is running, run it again\n",
+                   STR_FORMAT(copy->topic));
+    if (copy->is_at_risk && copy->state != COPY_STOPPED)
+        cli_printf(stdout,
+                   "%.*s: the copy is behind by half of delete.retention.ms, and stops at that time; raise "
+                   "the setting at the source\n",
                    STR_FORMAT(copy->topic));
     if (copy->unchecked_count > 0)
         cli_printf(stdout,

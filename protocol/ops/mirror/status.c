@@ -7,8 +7,7 @@
 
 #include <stdlib.h>
 
-#define MIRROR_DESCRIBE_VERSION 3 /* the first with a top-level error */
-#define WHOLE_TOPIC             (-1)
+#define WHOLE_TOPIC (-1)
 
 /* A topic of the metadata, or a partition that a broker has reported. */
 struct copy_row {
@@ -118,9 +117,11 @@ static enum copy_state state_of_partition(const struct describe_log_dirs_respons
 {
     switch (facts->state) {
     case MIRROR_PARTITION_STARTING:
-        return facts->problem.length > 0 ? COPY_WAITING : COPY_STARTING;
+        return COPY_STARTING;
+    case MIRROR_PARTITION_WAITING:
+        return COPY_WAITING;
     case MIRROR_PARTITION_COPYING:
-        if (facts->problem.length > 0 || lag_of_partition(facts) < 0)
+        if (lag_of_partition(facts) < 0)
             return COPY_WAITING;
         return lag_of_partition(facts) == 0 ? COPY_CAUGHT_UP : COPY_BEHIND;
     case MIRROR_PARTITION_STOPPED:
@@ -149,6 +150,9 @@ static void add_partition_to_copy(struct copy_status *copy,
     int64_t lag = lag_of_partition(facts);
 
     raise_copy_state(copy, state_of_partition(facts), facts->partition_index, facts->problem);
+    if (copy->stop_cause.length == 0 && facts->stop_cause.length > 0)
+        copy->stop_cause = facts->stop_cause;
+    copy->is_at_risk |= facts->is_at_risk;
     copy->unchecked_count += facts->is_unchecked;
     if (lag < 0 || copy->lag_records < 0 ||
         __builtin_add_overflow(copy->lag_records, lag, &copy->lag_records))
@@ -249,6 +253,23 @@ void copy_status_put_json(struct buf *to, const struct copy_status *copy)
     json_put_known(to, "lag_records", copy->lag_records);
     json_put_known(to, "lag_ms", copy->lag_ms);
     json_put_number(to, "unchecked_partitions", copy->unchecked_count);
+    json_put_bool(to, "at_risk", copy->is_at_risk);
+    json_put_text(to, "stop_cause", copy->stop_cause);
     json_put_text(to, "problem", copy->problem);
     json_put_known(to, "problem_partition", copy->problem_partition);
+}
+
+void mirror_source_put_json(struct buf *to, const struct mirror_status *status)
+{
+    json_put_text(to, "source", status->source);
+    json_put_text(to, "source_problem", status->source_problem);
+    json_put_text(to, "groups_problem", status->groups_problem);
+    json_put_bool(to, "may_hide_groups", status->may_hide_groups);
+}
+
+void refused_topic_put_json(struct buf *to,
+                            const struct describe_log_dirs_response_mirror_refused_topic *topic)
+{
+    json_put_text(to, "topic", topic->name.length > 0 ? topic->name : str_null());
+    json_put_text(to, "problem", topic->reason);
 }

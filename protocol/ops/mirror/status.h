@@ -32,6 +32,8 @@ struct copy_status {
     int64_t lag_ms;          /* their maximum; likewise */
     struct str problem;      /* of the first partition that has the topic's state; null if there is none */
     int32_t problem_partition;
+    struct str stop_cause; /* a word for programs; null unless the copy has stopped */
+    bool is_at_risk;       /* a compacted copy is behind by half of delete.retention.ms */
 };
 
 /* Set `sender` and `arena`, and leave the rest zero. All data is in the arena. */
@@ -72,7 +74,10 @@ void mirror_status_add_topic(struct mirror_status *status, struct str topic, enu
 MUST_CHECK bool mirror_status_finish(struct mirror_status *status);
 
 const char *copy_state_name(enum copy_state state); /* "caught_up", for programs */
-/* Writes the members of a copy into an open JSON object. */
+/* These write members into an open JSON object. */
+void mirror_source_put_json(struct buf *to, const struct mirror_status *status);
+void refused_topic_put_json(struct buf *to,
+                            const struct describe_log_dirs_response_mirror_refused_topic *topic);
 void copy_status_put_json(struct buf *to, const struct copy_status *copy);
 
 #endif

@@ -33,6 +33,7 @@ const SCREENS = [
   ['security/check', 'acls', 'Check'],
   ['security/quotas', 'quotas', 'Quotas'],
   ['login', 'login', 'Login'],
+  ['mirror', 'mirror', 'Mirror'],
   ['cluster', 'cluster', 'Cluster'],
   ['connections', 'connections', 'Connections'],
   ['disk', 'disk', 'Disk'],
@@ -177,7 +178,7 @@ function App() {
   const joined = daemon.data?.alone === false;
   const isOperator = seesCluster(daemon.data ?? {});
   const seesSettings = mayCluster(daemon.data ?? {}, 'DESCRIBE_CONFIGS');
-  const offered = { schemas: daemon.data?.has_registry !== false, cluster: joined && isOperator, connections: isOperator, security: isOperator || seesSettings, disk: isOperator, settings: seesSettings };
+  const offered = { schemas: daemon.data?.has_registry !== false, mirror: daemon.data?.has_mirror === true && isOperator, cluster: joined && isOperator, connections: isOperator, security: isOperator || seesSettings, disk: isOperator, settings: seesSettings };
   useLayoutEffect(() => {
     for (const [name, is] of Object.entries(offered)) document.querySelector(`header.top nav a[href="#/${name}"]`).hidden = !is;
     document.querySelector('header.top nav').hidden = isLockedOut;

@@ -5,7 +5,7 @@ import { Badge, Empty, Field, Find, FormDialog, Heading, Loaded, Pages, QueueBad
 import { NONE, ago, bytes, count, plural, retention, usesStore } from './text.js';
 
 const columns = (daemon, at, tiered) => [
-  { title: 'Topic', name: 'name', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a><${QueueBadge} of=${t} />${t.internal && html` <${Badge}>internal<//>`}${isRegistryTopic(daemon, t.name) && html` <${Badge}>schema registry<//>`}` },
+  { title: 'Topic', name: 'name', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a><${QueueBadge} of=${t} />${t.mirrored && html` <${Badge}>read-only copy<//>`}${t.internal && html` <${Badge}>internal<//>`}${isRegistryTopic(daemon, t.name) && html` <${Badge}>schema registry<//>`}` },
   { title: 'Partitions', number: true, less: 1, cell: (t) => count(t.partitions) },
   { title: tiered ? 'On disk' : 'Size', name: '-bytes', number: true, cell: (t) => bytes(t.bytes) },
   tiered && { title: 'In the bucket', number: true, less: 2, cell: (t) => bytes(t.remote_bytes) },

@@ -71,6 +71,9 @@ static const char *finding_link(enum health_check check, bool standalone)
         return "#/disk";
     if (check == CHECK_QUEUE_INCOMPLETE || check == CHECK_QUEUE_BLOCKED || check == CHECK_QUEUE_AT_LIMIT)
         return "#/queues";
+    if (check == CHECK_MIRROR_STOPPED || check == CHECK_MIRROR_WAITING || check == CHECK_MIRROR_BEHIND ||
+        check == CHECK_MIRROR_INCOMPLETE)
+        return "#/mirror";
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
         check == CHECK_REQUESTS_FAILING || check == CHECK_NO_INODES || check == CHECK_INODES_LOW ||
         check == CHECK_ACLS_SUSPENDED || check == CHECK_METADATA_UNPROTECTED ||
@@ -211,6 +214,7 @@ void handle_get_overview(struct http_call *call)
                       authorize_any(env->authorizer, call->principal, ACL_CREATE, ACL_TOPIC));
     json_put_bool(to, "can_see_settings", api_may_cluster(call, ACL_DESCRIBE_CONFIGS));
     json_put_bool(to, "shows_records", OPTION_NOW(env->options, http_records));
+    json_put_bool(to, "has_mirror", env->options->mirror_source[0] != '\0');
     json_put_bool(to, "has_registry", OPTION_NOW(env->options, registry_enable));
     json_put_bool(to, "uses_other_registry", call->admin->schemas != NULL);
     if (sums.topics == 0)

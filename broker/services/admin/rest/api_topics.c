@@ -1,5 +1,6 @@
 #include "broker/services/admin/rest/api_topics.h"
 
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/env.h"
@@ -57,6 +58,7 @@ static void put_topic(struct http_call *call, const struct remote_topic *remote)
     json_put_text(to, "id", str_of(id));
     json_put_bool(to, "internal", topic->internal);
     json_put_text(to, "queue", queue_of_topic(image, metadata_topic_name(topic)));
+    json_put_bool(to, "mirrored", topic_is_mirror_copy(image, metadata_topic_name(topic)));
     metadata_release(image);
     json_put_number(to, "partitions", topic->partition_count);
     json_put_number(to, "replication_factor",
