@@ -1,0 +1,206 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
+"""The mirror copies the offsets of groups, and leaves those of a group that has moved."""
+from tests.harness import consumer_protocol, streams_protocol
+from tests.harness.admin import create
+from tests.harness.groups import by_partition, commit_request, encode_subscription
+from tests.harness.messages import ask
+from tests.harness.mirroring import Target, await_copy
+from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.share_client import stored, topic_id
+from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW, copy_groups, groups_of, mirror_report, write
+from tests.harness.teams import TeamBroker, grant
+from tests.harness.transactions import Producer, patient
+
+DAY_MS = 86400000
+source = Broker("source", FAST_GROUPS).start()
+for name in "orders", "done", "private":
+    create(source.client(), name, {"retention.ms": "-1"}, 2)
+    write(source, name, 100)
+target = Target(source, settings=[*FAST_GROUPS, "offsets.retention.check.interval.ms=100"], topics="orders|done", properties=FAST_SOURCE,
+                faults=True).start()
+await_copy(source, target, "orders", "done")
+there = groups_of(source)
+ORDERS = "orders", 0
+
+
+def offset_here(group: str, partition: tuple[str, int] = ORDERS) -> int:
+    copy_groups(target)
+    return groups_of(target).committed(group, [partition])[partition][0]
+
+
+def commit(client, group: str, offset: int, **more) -> None:
+    assert client.commit(group, {ORDERS: offset}, **more) == 0
+
+
+def row_of(group: str) -> dict:
+    (row,) = (row for row in copy_groups(target)["mirrorGroups"] if row["groupId"] == group)
+    return row
+
+
+def offsets_arrive_with_their_metadata_and_without_an_epoch():
+    request = commit_request("billing", {ORDERS: 7, ("private", 0): 3}, "state")
+    for topic in request["topics"]:
+        topic["partitions"][0]["committedLeaderEpoch"] = 7
+    commit(there, "billing", 1)
+    assert not any(part["errorCode"] for part in by_partition(ask(there, "OffsetCommit", 8, request)).values())
+    wait_for(lambda: mirror_report(target)["mirrorGroups"], "a round that nobody has asked for", 60)
+    create(target.client(), "private")
+    copy_groups(target)
+    assert groups_of(target).committed("billing") == {ORDERS: (7, "state")}
+    assert by_partition(ask(target.client(), "OffsetFetch", 7, {"groupId": "billing", "topics": None}))[ORDERS]["committedLeaderEpoch"] == -1
+    commit(there, "billing", 7, metadata="newer")
+    copy_groups(target)
+    assert groups_of(target).committed("billing") == {ORDERS: (7, "newer")}
+
+
+def offsets_follow_the_source_in_both_directions_up_to_the_copys_end():
+    for offset in 20, 50, 10:
+        commit(there, "both", offset)
+        assert offset_here("both") == offset
+    commit(there, "both", 105)
+    assert offset_here("both") == 100 and not row_of("both")["isBehind"]
+    write(source, "orders", 10)
+    await_copy(source, target, "orders")
+    assert offset_here("both") == 105
+
+
+def a_group_that_has_moved_keeps_its_offsets():
+    commit(there, "moved", 30)
+    assert offset_here("moved") == 30
+    here = groups_of(target)
+    error, generation, _, _, member, _ = here.join("moved", offers=(("range", encode_subscription(["orders"])),), session=300000)
+    assert error == 0 and here.sync("moved", generation, member)[0] == 0
+    commit(there, "moved", 35)
+    assert offset_here("moved") == 30 and row_of("moved")["hasMoved"] and row_of("moved")["repeatsRecords"]
+    commit(here, "moved", 60, generation=generation, member=member)
+    assert here.leave("moved", member) == 0
+    assert offset_here("moved") == 60
+    commit(there, "moved", 5)
+    assert offset_here("moved") == 60
+    target.restart()
+    assert offset_here("moved") == 60 and not row_of("moved")["repeatsRecords"]
+    commit(groups_of(target), "moved", 2)  # the operator lets it read the records again
+    assert offset_here("moved") == 2
+    commit(there, "moved", 70)  # it has returned to the source
+    assert offset_here("moved") == 70 and not row_of("moved")["hasMoved"]
+
+
+def consumer_and_streams_groups_go_on_here():
+    def members(broker: Broker) -> tuple:
+        client = streams_protocol.StreamsClient(broker.port)
+        topology = streams_protocol.topology(streams_protocol.subtopology("0", ["orders"]))
+        return consumer_protocol.Member(client, "new", "m", names=["orders"]), streams_protocol.Member(client, "app", "m", topology)
+
+    for member in members(source):
+        assert not any(map(member.beat().get, ("error", "errorCode")))
+        commit(there, member.group, 40, generation=member.epoch, member="m", version=9)
+        assert offset_here(member.group) == 40 and row_of(member.group)["hasSourceMembers"]
+    for member in members(target):
+        assert not any(map(member.beat().get, ("error", "errorCode")))
+        assert offset_here(member.group) == 40
+    for client in (streams_protocol.StreamsClient(broker.port) for broker in (source, target)):
+        client.beat("new", "m", -1)
+        client.streams_beat("app", "m", -1)
+    assert not row_of("new")["hasSourceMembers"]
+
+
+def the_offsets_of_an_open_transaction_are_awaited():
+    commit(there, "exact", 10)
+    assert offset_here("exact") == 10
+    producer = Producer(source.client(), "exact")
+    request = {**producer.who(), **commit_request("exact", {ORDERS: 20}), "generationId": -1}
+    assert patient(lambda: (by_partition(ask(there, "TxnOffsetCommit", 5, request))[ORDERS]["errorCode"],), "the commit") == (0,)
+    assert offset_here("exact") == 10 and row_of("exact")["isBehind"]
+    assert producer.end() == 0
+    wait_for(lambda: not row_of("exact")["isBehind"], "the marker")
+    assert offset_here("exact") == 20
+
+
+def share_groups_get_their_start_offset():
+    def set_start(broker: Broker, offset: int) -> None:
+        request = {"groupId": "jobs", "topics": [{"topicName": "orders", "partitions": [{"partitionIndex": 0, "startOffset": offset}]}]}
+        assert patient(lambda: (ask(broker.client(), "AlterShareGroupOffsets", 0, request)["errorCode"],), "the share group") == (0,)
+
+    def start_here() -> int:
+        copy_groups(target)
+        return stored(target.client(), "jobs", (topic_id(target.client(), "orders"), 0))[0]
+
+    for offset in 15, 25:
+        set_start(source, offset)
+        assert start_here() == offset
+    set_start(target, 80)
+    set_start(source, 30)
+    assert start_here() == 80
+
+
+def many_groups_are_written_only_when_they_change():
+    def written() -> int:
+        return target.client().list_offset("__consumer_offsets", -1)[2]
+
+    for index in range(400):
+        commit(there, "many-%d" % index, index % 100)
+    assert sum(row["groupId"].startswith("many-") for row in copy_groups(target)["mirrorGroups"]) == 400
+    here = groups_of(target)
+    assert all(here.committed("many-%d" % index) == {ORDERS: (index % 100, "")} for index in range(400))
+    before = written()
+    commit(there, "many-7", 99)
+    assert offset_here("many-7") == 99 and offset_here("many-8") == 8 and written() == before + 1
+    assert all(there.delete_group("many-%d" % index) == 0 for index in range(400))
+    assert not any(row["groupId"].startswith("many-") for row in copy_groups(target)["mirrorGroups"])
+
+
+def a_promoted_topic_gets_no_more_offsets():
+    done = "done", 0
+    assert there.commit("late", {done: 5}) == 0
+    target.mirror("promote", "done", *NOW)
+    assert groups_of(target).committed("late") == {done: (5, "")}
+    assert there.commit("late", {done: 9, ORDERS: 9}) == 0
+    assert offset_here("late") == 9 and offset_here("late", done) == 5
+
+
+def offsets_are_committed_again_before_they_expire():
+    commit(there, "idle", 11)
+    assert offset_here("idle") == 11
+    commit(groups_of(target), "idle-witness", 1)
+    target.shift_clock(4 * DAY_MS)
+    copy_groups(target)
+    source.stop()  # no later round can bring an expired offset back
+    target.shift_clock(8 * DAY_MS)
+    here = groups_of(target)
+    wait_for(lambda: not here.committed("idle-witness"), "the expiry")
+    assert here.committed("idle") == {ORDERS: (11, "")}
+    source.start()
+
+
+def missing_permissions_are_reported():
+    strict = TeamBroker("strict", FAST_GROUPS).start()
+    admin = groups_of(strict)
+    create(admin, "orders")
+    write(strict, "orders", 5)
+    commit(admin, "secret", 3)
+    rights = "READ Topic orders", "DESCRIBE_CONFIGS Topic orders"
+    grant(admin, "alice", *rights)
+    login = "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=alice", "sasl.password=secret"
+    copy = Target([strict.port_of("USERS")], "strict-copy", FAST_GROUPS, properties=(*FAST_SOURCE, *login)).start()
+    await_copy(strict, copy, "orders")
+    assert copy_groups(copy)["mirrorGroupsMayBeHidden"]
+    assert "the source shows no groups" in copy.mirror("promote").stderr
+    grant(admin, "alice", *rights, "DESCRIBE Cluster kafka-cluster")
+    wait_for(lambda: "DESCRIBE on that group" in mirror_report(copy, refreshesMirror=True)["mirrorGroupsProblem"], "the problem")
+    assert "DESCRIBE on that group" in copy.mirror("promote", *NOW, "--timeout", "1ms", status=1).stderr
+    grant(admin, "alice", *rights, "DESCRIBE Group secret")
+    report = copy_groups(copy)
+    assert not report["mirrorGroupsMayBeHidden"] and not report["mirrorGroupsProblem"]
+    assert groups_of(copy).committed("secret") == {ORDERS: (3, "")}
+    refused = ask(strict.client_of("bob"), "DescribeLogDirs", 3, {"topics": [], "wantsMirror": True})
+    assert refused["errorCode"] == 31 and "reportsMirror" not in refused
+    copy.stop()
+    strict.stop()
+
+
+run(offsets_arrive_with_their_metadata_and_without_an_epoch, offsets_follow_the_source_in_both_directions_up_to_the_copys_end,
+    a_group_that_has_moved_keeps_its_offsets, consumer_and_streams_groups_go_on_here, the_offsets_of_an_open_transaction_are_awaited,
+    share_groups_get_their_start_offset, many_groups_are_written_only_when_they_change, a_promoted_topic_gets_no_more_offsets,
+    offsets_are_committed_again_before_they_expire, missing_permissions_are_reported)
+target.stop()
+source.stop()
