@@ -91,10 +91,11 @@ static bool needs_new_commit(const struct shard *shard, const struct copied_offs
                              const struct committed *here)
 {
     int64_t retention_ms = OPTION_NOW(shard->env->options, offsets_retention_minutes) * INT64_C(60000);
+    struct str metadata = str_is_null(here->metadata) ? STR_LITERAL("") : here->metadata;
 
     return here->offset == offset->wanted &&
            ((here->offset == offset->history.written && here->leader_epoch < 0 &&
-             !str_equal(here->metadata, offset->metadata)) ||
+             !str_equal(metadata, offset->metadata)) ||
             shard_now_ms(shard) - here->commit_ms >= retention_ms / 4);
 }
 

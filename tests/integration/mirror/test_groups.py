@@ -152,7 +152,7 @@ def many_groups_are_written_only_when_they_change():
 def a_promoted_topic_gets_no_more_offsets():
     done = "done", 0
     assert there.commit("late", {done: 5}) == 0
-    target.mirror("promote", "done", *NOW)
+    target.mirror("promote", "-t", "done", *NOW)
     assert groups_of(target).committed("late") == {done: (5, "")}
     assert there.commit("late", {done: 9, ORDERS: 9}) == 0
     assert offset_here("late") == 9 and offset_here("late", done) == 5
