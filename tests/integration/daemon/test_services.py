@@ -86,7 +86,7 @@ def the_core_refuses_requests() -> None:
     client = broker.client()
     create(client, "false", {"confluent.value.schema.validation": "false"})
     create(client, "t")
-    for key, value, service in [*TOPIC_SETTINGS, ("remote.storage.enable", "true", "tier")]:
+    for key, value, service in [*TOPIC_SETTINGS, ("remote.storage.enable", "true", "tier"), ("penstock.mirror", "copying:other/" + "A" * 22, "mirror")]:
         assert client.create_topic("new", 1, [(key, value)])[0] == INVALID_CONFIG, key
         error, text = alter(client, TOPIC, "t", {key: value})
         assert error == INVALID_CONFIG and needs(key, service) in text, (key, error, text)
