@@ -9,15 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NOTE_PREFIX          "penstock.config.topic.mirror."
-#define NOTE_KEY_BYTES       (sizeof NOTE_PREFIX + UUID_TEXT_LENGTH + sizeof ".-2147483648")
-#define WRITES_MAX           500
-#define WRITE_BYTES_MAX      (4u << 20)
-#define RETRY_US             1000000
-/* A compacted copy's time is stored this often within delete.retention.ms, but at most once in the interval.
- */
-#define NOTES_PER_RETENTION  8
-#define NOTE_INTERVAL_MIN_MS 10000
+#define NOTE_PREFIX         "penstock.config.topic.mirror."
+#define NOTE_KEY_BYTES      (sizeof NOTE_PREFIX + UUID_TEXT_LENGTH + sizeof ".-2147483648")
+#define WRITES_MAX          500
+#define WRITE_BYTES_MAX     (4u << 20)
+#define RETRY_US            1000000
+#define NOTES_PER_RETENTION 8 /* how often a compacted copy's time is stored in delete.retention.ms */
 
 struct note_write {
     struct mirror *mirror;
@@ -156,12 +153,12 @@ static void add_task_note(const struct mirror_task *task, struct note_write **wr
     char key[NOTE_KEY_BYTES], value[MIRROR_REASON_BYTES + 80];
     int length;
 
-    if (task->compaction.is_on && retention_ms > NOTE_INTERVAL_MIN_MS && task->complete_us != MIRROR_NEVER_US)
+    if (mirror_task_notes_time(task) && task->complete_us != MIRROR_NEVER_US)
         complete_ms = clock_wall_ms(clock) - (clock_monotonic_us(clock) - task->complete_us) / 1000;
     if (task->stop == task->note.stop &&
         (complete_ms <= 0 || (task->note.complete_ms > 0 &&
                               llabs(complete_ms - task->note.complete_ms) <
-                                  max_i64(retention_ms / NOTES_PER_RETENTION, NOTE_INTERVAL_MIN_MS))))
+                                  max_i64(retention_ms / NOTES_PER_RETENTION, MIRROR_NOTE_INTERVAL_MIN_MS))))
         return;
     length = snprintf(value, sizeof value, "%" PRId64 " %" PRId64, task->complete_offset, complete_ms);
     if (task->stop != MIRROR_STOP_NONE)

@@ -333,6 +333,9 @@ void mirror_plan_stop(struct mirror *mirror)
 {
     reactor_disarm(&mirror->reactor, &mirror->plan_timer);
     mirror_fetchers_stop(mirror);
+    mirror->notes_due_us = 0; /* no later plan will store a stop that has waited for another write */
+    if (mirror->image != NULL)
+        mirror_notes_store(mirror);
 }
 
 void mirror_plan_clear(void *arg)

@@ -18,7 +18,7 @@ MUST_CHECK enum pst_status mirror_plan_new(struct mirror *mirror);
 void mirror_plan_image(struct mirror *mirror);
 /* Returns NULL if there is no such task. */
 struct mirror_task *mirror_plan_find(const struct mirror *mirror, const struct uuid *topic_id, int32_t index);
-/* Ends the requests and timers. */
+/* Ends the requests and timers, and begins to store the last notes. */
 void mirror_plan_stop(struct mirror *mirror);
 /* Frees the tasks, after the last errand has ended. `arg` is the mirror. */
 void mirror_plan_clear(void *arg);

@@ -44,7 +44,7 @@ static void describe_copying(const struct mirror_task *task, int64_t now_us, str
 {
     bool is_silent = task->latest.offset >= 0 && now_us - task->latest.received_us > SILENCE_MAX_US;
 
-    if (!task->needs_check && !is_silent && to->high_watermark >= 0) {
+    if (!task->needs_check && !is_silent && task->reason[0] == '\0' && to->high_watermark >= 0) {
         to->lag_records = max_i64(task->latest.offset - to->high_watermark, 0);
         to->lag_ms = to->lag_records == 0 ? 0 : lag_ms_of(task, now_us);
     }

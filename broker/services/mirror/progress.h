@@ -37,7 +37,7 @@ struct mirror_progress {
     int64_t source_last_stable_offset;
     int64_t contact_age_ms; /* since the request for that response was sent */
 
-    /* Both are unknown unless the source responds. */
+    /* Both are unknown unless the position is checked, and the source responds. */
     int64_t lag_records; /* source_high_watermark less high_watermark */
     int64_t lag_ms;      /* 0 without lag; otherwise the age of the newest state of the source that is here */
 

@@ -176,6 +176,21 @@ static bool leads_copy(struct mirror_task *task)
     return true;
 }
 
+bool mirror_task_notes_time(const struct mirror_task *task)
+{
+    return task->compaction.is_on && task->compaction.delete_retention_ms > MIRROR_NOTE_INTERVAL_MIN_MS;
+}
+
+/* The first records of a compacted topic may be old. After a kill, only the note could tell that their copy
+ * has just begun. */
+static void await_first_note(struct mirror_task *task, int64_t now_us)
+{
+    task->complete_us = now_us;
+    task->complete_offset = 0;
+    mirror_plan_after(task->mirror, 0);
+    wait_quietly(task, "the broker cannot store the mirror's state in the cluster's metadata");
+}
+
 bool mirror_task_is_ready(struct mirror_task *task, int64_t now_us)
 {
     struct log_summary log;
@@ -190,6 +205,9 @@ bool mirror_task_is_ready(struct mirror_task *task, int64_t now_us)
         mirror_task_wait(task, "the disk of the copy does not respond");
     } else if (task->stage == MIRROR_STAGE_COPYING && !log_dir_has_room(log.dir, LOG_CLAIM_CLIENT)) {
         mirror_task_wait(task, FULL_DISK_TEXT);
+    } else if (task->stage == MIRROR_STAGE_COPYING && log.offsets.end == 0 && mirror_task_notes_time(task) &&
+               task->note.complete_ms == 0) {
+        await_first_note(task, now_us);
     } else {
         task->dir = log.dir;
         task->offsets = log.offsets;

@@ -8,7 +8,8 @@
 #include "broker/services/mirror/work.h"
 #include "protocol/mirror_setting.h"
 
-#define MIRROR_SAMPLES_MAX 8
+#define MIRROR_SAMPLES_MAX          8
+#define MIRROR_NOTE_INTERVAL_MIN_MS 10000
 
 struct fetch_response_partition_data;
 struct mirror_fetcher;
@@ -109,6 +110,8 @@ void mirror_task_stop(struct mirror_task *task, enum mirror_stop stop, const cha
 /* Makes the task compare its last batch with the source's before it appends again. */
 void mirror_task_doubt(struct mirror_task *task);
 
+/* Whether the task's note must tell when the copy was last complete. */
+bool mirror_task_notes_time(const struct mirror_task *task);
 /* Sets `partition`, and returns false if the broker does not have it. */
 bool mirror_task_find_partition(struct mirror_task *task);
 /* Returns whether the task is free to act, and its log can be written. Updates `offsets` and `dir`. */

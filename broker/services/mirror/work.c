@@ -45,17 +45,25 @@ static bool has_all_records(const struct record_batch_info *batch)
     return batch->record_count > batch->last_offset_delta;
 }
 
-/* Each side compacts at its own time. That changes a batch's CRC, but not its offsets or its producer. */
-static bool is_same_batch(const struct record_batch_info *ours, const struct record_batch_info *theirs,
-                          bool is_compacted)
+static bool may_be_rewritten(const struct record_batch_info *batch)
 {
-    bool is_rewritten =
-        is_compacted && (!has_all_records(ours) || !has_all_records(theirs) ||
-                         ((ours->attributes | theirs->attributes) & RECORD_BATCH_DELETE_HORIZON) != 0);
+    return !has_all_records(batch) || (batch->attributes & RECORD_BATCH_DELETE_HORIZON) != 0;
+}
 
-    return ours->base_offset == theirs->base_offset && ours->last_offset == theirs->last_offset &&
-           ours->producer_id == theirs->producer_id && ours->producer_epoch == theirs->producer_epoch &&
-           ours->base_sequence == theirs->base_sequence && (is_rewritten || ours->crc == theirs->crc);
+/* Each side compacts at its own time. That changes a batch's CRC, but not its offsets or its producer.
+ * Offsets alone prove nothing. */
+static void compare_batches(struct mirror_work *work, const struct record_batch_info *ours,
+                            const struct record_batch_info *theirs)
+{
+    bool has_same_crc = ours->crc == theirs->crc;
+    bool is_rewritten = work->compaction.is_on && (may_be_rewritten(ours) || may_be_rewritten(theirs));
+
+    if (ours->base_offset != theirs->base_offset || ours->last_offset != theirs->last_offset ||
+        ours->producer_id != theirs->producer_id || ours->producer_epoch != theirs->producer_epoch ||
+        ours->base_sequence != theirs->base_sequence || !(has_same_crc || is_rewritten))
+        stop_work(work, MIRROR_STOP_DIVERGED, ours->base_offset);
+    else
+        work->check = has_same_crc || ours->producer_id >= 0 ? MIRROR_CHECK_PASSED : MIRROR_CHECK_IMPOSSIBLE;
 }
 
 /* Returns PST_EOF if no batch holds the log's last offset. */
@@ -88,10 +96,8 @@ static void compare_last_batch(struct mirror_work *work, const struct record_bat
         work->outcome = status == PST_BUSY || status == PST_AGAIN ? APPEND_MOVING : APPEND_OFFLINE;
     else if (status == PST_EOF || (is_missing && work->compaction.is_on && !log_is_gap_marker(theirs)))
         work->check = MIRROR_CHECK_IMPOSSIBLE;
-    else if (is_same_batch(&ours, theirs, work->compaction.is_on))
-        work->check = MIRROR_CHECK_PASSED;
     else
-        stop_work(work, MIRROR_STOP_DIVERGED, ours.base_offset);
+        compare_batches(work, &ours, theirs);
 }
 
 /* ---- compaction at the source ---- */

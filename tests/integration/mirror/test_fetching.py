@@ -1,0 +1,320 @@
+"""How a copy follows its source, and each reason for which it waits or stops.
+
+The source is a script, so that a test decides what the source has lost, compacted or refused. test_real_source.py has a broker as the source."""
+import contextlib
+import itertools
+import socketserver
+import struct
+import threading
+import time
+
+from tests.harness.batches import CONTROL, batch, raw_batches, record
+from tests.harness.messages import MESSAGES, ask, decode, encode, uuid_text
+from tests.harness.mirroring import Target, read_log, when_available
+from tests.harness.penstock import run, wait_for
+
+COPYING, STOPPED = 1, 2
+OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_ALLOWED, NO_SESSION = 1, 3, 29, 70
+TOPIC_NUMBERS = itertools.count()
+HOUR_MS = 3600000
+LONG_AGO_MS = 1600000000000
+COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": str(24 * HOUR_MS)}
+SETTINGS = {"cleanup.policy": "delete", "retention.ms": "-1", "max.message.bytes": "9000000"}
+
+
+def at(offset: int, *values: bytes, **more) -> bytes:
+    return batch(list(values), base_offset=offset, **{"timestamp": LONG_AGO_MS, **more})
+
+
+def end_of(data: bytes) -> int:
+    return struct.unpack_from(">q", data)[0] + 1 + (struct.unpack_from(">i", data, 23)[0] if data[16] == 2 else 0)
+
+
+class Topic:
+    """Has one partition."""
+
+    def __init__(self, *batches: bytes, start: int = 0, settings: dict[str, str] | None = None) -> None:
+        self.batches, self.start, self.settings = list(batches), start, {**SETTINGS, **(settings or {})}
+        self.id, self.epoch, self.error = uuid_text(struct.pack(">qq", 1, next(TOPIC_NUMBERS))), 5, 0
+
+    @property
+    def end(self) -> int:
+        return end_of(self.batches[-1]) if self.batches else self.start
+
+
+class Connection(socketserver.StreamRequestHandler):
+    def handle(self) -> None:
+        generation = self.server.generation
+        with contextlib.suppress(OSError):
+            while size := self.rfile.read(4):
+                frame = self.rfile.read(int.from_bytes(size, "big"))
+                key, version, _, name_bytes = struct.unpack_from(">hhih", frame)
+                api = next(api for api in self.server.versions if int(MESSAGES[api + "Request"].key) == key)
+                tags = b"\0" if version in MESSAGES[api + "Request"].flexible else b""
+                request = decode(api + "Request", version, frame[10 + name_bytes + len(tags):])
+                with self.server.lock:
+                    if generation != self.server.generation:
+                        return
+                    body = encode(api + "Response", version, getattr(self.server, api)(request))
+                response = frame[4:8] + (b"" if api == "ApiVersions" else tags) + body
+                self.wfile.write(struct.pack(">i", len(response)) + response)
+
+
+class Source(socketserver.ThreadingTCPServer):
+    """A broker that responds at once. It repeats all partitions of its one fetch session in each response."""
+    daemon_threads = True
+
+    def __init__(self, fetch_version: int = 17, **topics: Topic) -> None:
+        super().__init__(("127.0.0.1", 0), Connection)
+        self.port, self.topics, self.cluster_id = self.server_address[1], topics, "scripted"
+        self.versions = {"ApiVersions": 4, "Metadata": 12, "DescribeConfigs": 4, "ListOffsets": 7, "Fetch": fetch_version}
+        self.lock, self.generation, self.session, self.fetches, self.throttles = threading.Lock(), 0, None, [], False
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    @contextlib.contextmanager
+    def restarted(self):
+        with self.lock:
+            self.generation += 1
+            yield
+
+    def await_fetches(self) -> None:
+        count = len(self.fetches)
+        wait_for(lambda: len(self.fetches) >= count + 3, "further fetches", 60)
+
+    def ApiVersions(self, _):
+        return {"apiKeys": [{"apiKey": int(MESSAGES[api + "Request"].key), "minVersion": 0, "maxVersion": version} for api, version in self.versions.items()]}
+
+    def Metadata(self, request):
+        def describe(name):
+            if name not in self.topics:
+                return {"name": name, "errorCode": UNKNOWN_TOPIC}
+            partition = {"leaderId": 1, "leaderEpoch": self.topics[name].epoch, "replicaNodes": [1], "isrNodes": [1]}
+            return {"name": name, "topicId": self.topics[name].id, "partitions": [partition]}
+        names = self.topics if request["topics"] is None else [topic["name"] for topic in request["topics"]]
+        return {"brokers": [{"nodeId": 1, "host": "127.0.0.1", "port": self.port}], "clusterId": self.cluster_id, "controllerId": 1,
+                "topics": list(map(describe, names))}
+
+    def DescribeConfigs(self, request):
+        return {"results": [{"resourceType": 2, "resourceName": one["resourceName"], "configs": [
+            {"name": key, "value": value} for key, value in self.topics.get(one["resourceName"], Topic()).settings.items()]} for one in request["resources"]]}
+
+    def ListOffsets(self, request):
+        return {"topics": [{"name": one["name"], "partitions": [{"offset": getattr(
+            self.topics[one["name"]], "start" if one["partitions"][0]["timestamp"] == -2 else "end")}]} for one in request["topics"]]}
+
+    def Fetch(self, request):
+        def key_of(topic):
+            return topic.get("topic") or topic["topicId"]
+        self.fetches.append(request)
+        if request.get("sessionEpoch", -1) <= 0:
+            self.session = {}
+        elif self.session is None:
+            return {"errorCode": NO_SESSION}
+        self.session.update({key_of(topic): topic["partitions"][0] for topic in request["topics"]})
+        for topic in request.get("forgottenTopicsData", []):
+            del self.session[key_of(topic)]
+        if self.throttles:
+            return {"sessionId": 7, "throttleTimeMs": 5}
+        return {"sessionId": 7, "responses": [{"topicId" if self.versions["Fetch"] > 12 else "topic": key, "partitions": [self.read(key, asked)]}
+                                              for key, asked in self.session.items()]}
+
+    def read(self, key, asked):
+        topic = next((topic for name, topic in self.topics.items() if key in (name, topic.id)), None)
+        if topic is None or topic.error:
+            return {"errorCode": topic.error if topic else UNKNOWN_TOPIC}
+        if asked.get("currentLeaderEpoch", -1) not in (-1, topic.epoch):
+            return {"errorCode": 74 if asked["currentLeaderEpoch"] < topic.epoch else 75}
+        if not topic.start <= asked["fetchOffset"] <= topic.end:
+            return {"errorCode": OUT_OF_RANGE, "highWatermark": -1}
+        return {"highWatermark": topic.end, "logStartOffset": topic.start,
+                "records": b"".join(data for data in topic.batches if end_of(data) > asked["fetchOffset"])}
+
+
+class Copy(Target):
+    def __init__(self, source: Source, name: str, **more) -> None:
+        super().__init__(source, name, properties=("metadata.max.age.ms=100",), **more)
+        self.source = source
+
+    def row(self, topic: str) -> dict:
+        with contextlib.closing(self.client()) as client:
+            rows = ask(client, "DescribeLogDirs", 4, {"topics": [], "wantsMirror": True}).get("mirrorPartitions", [])
+        return next((row for row in rows if row["topic"] == topic), {})
+
+    def await_row(self, topic: str, problem: str = "", **fields) -> dict:
+        def matches():
+            rows[:] = [row := self.row(topic)]
+            return row and fields.items() <= row.items() and (problem in row["problem"] if problem else not row["problem"])
+        rows = []
+        try:
+            wait_for(matches, f"{fields} and {problem!r} for {topic}", 60)
+        except AssertionError as error:
+            raise AssertionError(f"{error}; the last state: {rows}") from None
+        return rows[0]
+
+    def await_equal(self, *topics: str, unchecked: bool = False) -> None:
+        for name in topics:
+            topic = self.source.topics[name]
+            self.await_row(name, state=COPYING, highWatermark=topic.end, lagMs=0, isUnchecked=unchecked)
+            log = when_available(lambda name=name, topic=topic: (log := read_log(self, name)).start == topic.start and log, "the source's start")
+            theirs = {raw.base: raw.data[16:] for raw in raw_batches(b"".join(topic.batches)) if raw.end > topic.start}
+            assert theirs.items() <= {raw.base: raw.data[16:] for raw in log.batches}.items() or topic.settings["cleanup.policy"] == "compact"
+
+    def await_stop(self, topic: str, problem: str, end: int) -> None:
+        row = self.await_row(topic, problem, state=STOPPED)
+        assert (row["endOffset"], row["lagMs"]) == (end, -1) and "Delete the topic" in row["problem"], row
+
+
+def a_copy_begins_where_the_source_does_and_follows_its_start():
+    for version in (4, 12, 17):
+        source = Source(version, inside=Topic(at(100, b"a", b"b", b"c"), start=101), empty=Topic(start=50), far=Topic(at(1 << 40, b"a"), start=1 << 40))
+        copy = Copy(source, f"start{version}").start()
+        copy.await_equal("inside", "empty", "far")
+        with source.lock:
+            source.topics["empty"].batches += [at(50, b"d"), at(51, b"e")]
+            source.topics["inside"].batches.append(at(103, b"f"))
+        copy.await_equal("inside", "empty", "far")
+        with source.lock:
+            source.topics["empty"].start = 51 if version > 4 else 50  # a response of version 4 has no log start
+            source.session = None
+        copy.await_equal("empty")
+        assert all(request["isolationLevel"] == 0 and request.get("replicaId", -1) == -1 for request in source.fetches)
+        copy.stop()
+
+
+def a_source_that_has_lost_records_stops_only_their_copies():
+    gap_marker = batch([b"\0\0\0\0\0\0"], keys=[b"\0\0\0\1"], attributes=CONTROL, base_offset=1999999)
+    after = {"reused": [at(0, b"a"), at(1, b"x"), at(2, b"y")], "longer": [at(0, b"a"), at(1, b"b", b"y")], "shorter": [at(0, b"a")], "emptied": [],
+             "gap": [at(0, b"a"), gap_marker], "compacted.reused": [at(0, b"a"), at(1, b"x")], "compacted.gap": [at(0, b"a"), gap_marker],
+             "gap.above": [at(0, b"a"), at(1, b"b"), gap_marker, at(2000000, b"c")]}
+    source = Source(**{name: Topic(at(0, b"a"), at(1, b"b"), settings=COMPACTED if "compacted" in name else {}) for name in [*after, "elected"]})
+    copy = Copy(source, "lost").start()
+    copy.await_equal(*source.topics)
+    with source.lock:  # an election keeps the connection
+        source.topics["elected"].batches, source.topics["elected"].epoch = after["reused"], 6
+    copy.await_stop("elected", "diverged at offset 1", 2)
+    with source.restarted():
+        for name, batches in after.items():
+            source.topics[name].batches = batches
+    stopped = after.keys() - {"gap.above"}
+    for name in stopped:
+        copy.await_stop(name, "diverged at offset %d" % (name != "emptied"), 2)
+    copy.await_equal("gap.above")
+
+    # Nothing but the stored stop now keeps the copies from going on.
+    with source.lock:
+        for name in stopped:
+            source.topics[name].batches = [at(0, b"a"), at(1, b"b"), at(2, b"c")]
+    copy.stop()
+    copy.start().await_equal("gap.above")
+    source.await_fetches()
+    for name in stopped:
+        copy.await_stop(name, "diverged at offset", 2)
+    assert copy.client().delete_topic("reused") == 0
+    copy.await_equal("reused")
+    copy.stop()
+
+
+def records_that_were_deleted_before_they_were_copied_stop_the_copy():
+    source = Source(late=Topic(at(0, b"a")), just=Topic(at(0, b"a")))
+    copy = Copy(source, "deleted").start()
+    copy.await_equal("late", "just")
+    with source.restarted():
+        source.topics["late"].batches, source.topics["late"].start = [at(4, b"e")], 4
+        source.topics["just"].batches, source.topics["just"].start = [at(1, b"b")], 1
+    copy.await_stop("late", "3 records were deleted before they were copied", 1)
+    assert copy.client().read_all("late") == [b"a"]
+    copy.await_equal("just", unchecked=True)
+    copy.stop()
+
+
+def another_topic_or_cluster_stops_the_copy_until_the_original_is_back():
+    source = Source(**{name: Topic(at(0, b"a")) for name in ("gone", "recreated", "kept")})
+    originals, copy = dict(source.topics), Copy(source, "changed").start()
+    copy.await_equal(*originals)
+    source.topics = {"kept": originals["kept"], "recreated": Topic(at(0, b"a"), at(1, b"x"))}
+    copy.await_stop("recreated", "has another id", 1)
+    copy.await_stop("gone", "no longer has the topic", 1)
+    with source.restarted():
+        source.cluster_id = "${other}"
+    copy.await_stop("kept", "names cluster ${other}", 1)
+    copy.stop()
+    copy.start().await_stop("kept", "names cluster ?{other}", 1)
+    with source.restarted():
+        source.cluster_id, source.topics = "scripted", originals
+        originals["gone"].batches.append(at(1, b"b"))
+    copy.await_equal(*originals)
+    copy.stop()
+
+
+def an_old_message_format_stops_the_copy_after_the_batches_before_it():
+    source = Source(old=Topic(at(0, b"a"), struct.pack(">qiIbbii", 1, 14, 0, 0, 0, -1, -1)))
+    copy = Copy(source, "old").start()
+    copy.await_stop("old", "format 0 or 1 at offset 1", 1)
+    copy.stop()
+
+
+def a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone():
+    def with_holes():
+        return Topic(at(3, b"a"), at(7, b"b"), settings=COMPACTED)
+    source = Source(**{name: with_holes() for name in ("hole", "thinned", "whole", "short")}, last=with_holes())
+    copy = Copy(source, "compacted", faults=True).start()
+    copy.await_equal(*source.topics)  # however old the records are
+    copy.kill()
+    source.topics["short"].batches.append(at(10, b"c"))
+    source.topics["last"].batches[1] = at(9, b"c")
+    copy.shift_clock(23 * HOUR_MS)
+    copy.start().await_equal("short")
+    copy.await_equal("last", unchecked=True)
+
+    copy.kill()
+    source.topics["hole"].batches += [at(8, b"c"), at(10, b"d")]
+    source.topics["thinned"].batches.append(at(8, b"c", records=record(1, b"k", b"c"), last_delta=1))
+    source.topics["whole"].batches.append(at(8, b"c"))
+    copy.shift_clock(48 * HOUR_MS)
+    copy.start().await_stop("hole", "compacted offset 9", 9)
+    copy.await_stop("thinned", "compacted offset 8", 8)
+    copy.await_equal("whole")
+    copy.stop()
+
+
+def a_failing_partition_waits_and_delays_no_other():
+    source = Source(**{name: Topic(at(0, b"a")) for name in ("refused", "damaged", "deposed", "good")})
+    copy = Copy(source, "failing").start()
+    copy.await_equal(*source.topics)
+    refused, damaged, deposed, good = source.topics.values()
+    with source.lock:
+        refused.error = NOT_ALLOWED
+        damaged.batches.append(at(1, b"b", crc=1))
+        deposed.batches, deposed.epoch = [], 4
+    assert copy.await_row("refused", "allow the mirror's user READ")["lagMs"] == -1
+    assert copy.await_row("damaged", "damaged batch at offset 1")["endOffset"] == 1
+    assert copy.await_row("deposed", "epoch has fallen from 5 to 4")["state"] != STOPPED
+    good.batches.append(at(1, b"b"))
+    copy.await_equal("good")
+    with source.lock:
+        refused.error, damaged.batches[1], deposed.batches, deposed.epoch = 0, at(1, b"b"), [at(0, b"a")], 5
+    copy.await_equal(*source.topics)
+    copy.stop()
+
+
+def a_throttled_response_says_nothing_about_the_end():
+    source = Source(t=Topic(at(0, b"a")))
+    copy = Copy(source, "throttled").start()
+    copy.await_equal("t")
+    with source.lock:
+        source.throttles = True
+        source.topics["t"].batches.append(at(1, b"b"))
+    since = time.monotonic()
+    source.await_fetches()
+    passed_ms = (time.monotonic() - since) * 1000
+    assert copy.row("t")["sourceAgeMs"] >= int(passed_ms)
+    source.throttles = False
+    copy.await_equal("t")
+    assert source.fetches[-1]["sessionEpoch"] > 3
+    copy.stop()
+
+
+run(a_copy_begins_where_the_source_does_and_follows_its_start, a_source_that_has_lost_records_stops_only_their_copies,
+    records_that_were_deleted_before_they_were_copied_stop_the_copy, another_topic_or_cluster_stops_the_copy_until_the_original_is_back,
+    an_old_message_format_stops_the_copy_after_the_batches_before_it, a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone,
+    a_failing_partition_waits_and_delays_no_other, a_throttled_response_says_nothing_about_the_end)
