@@ -2,6 +2,7 @@
 
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/group/core/table.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/request/peer_calls.h"
 #include "broker/core/security/audit.h"
@@ -54,7 +55,9 @@ struct mirror_groups {
     _Atomic bool is_stopping; /* set under the lock */
 
     /* These belong to the rounds' thread. */
-    struct hashmap *known; /* by id: a malloc'ed struct known_group */
+    struct hashmap *known;  /* by id: a malloc'ed struct known_group */
+    struct hashmap *copies; /* of the last round */
+    int64_t looked_ms;      /* the wall clock before `copies` was listed */
     uint64_t round;
 
     pthread_mutex_t lock; /* guards the rest; times are those of real_clock */
@@ -88,28 +91,70 @@ void group_round_add(struct group_round *round, struct copied_group group)
 
 /* ---- the copies ---- */
 
-static bool add_copy_to_round(void *arg, const struct metadata_topic *topic)
-{
-    struct group_round *round = arg;
-    struct copy_position *positions;
+struct copy_listing {
+    const struct mirror_groups *groups;
+    const struct metadata_image *image;
+    struct hashmap *copies;
+    bool has_failed;
+};
 
-    if (!is_topic_copying(round->image, metadata_topic_name(topic)))
+static void free_map_and_values(struct hashmap *map)
+{
+    struct str key;
+    void *value;
+
+    for (size_t cursor = 0; map != NULL && hashmap_next(map, &cursor, &key, &value);)
+        free(value);
+    hashmap_free(map);
+}
+
+static bool add_listed_copy(void *arg, const struct metadata_topic *topic)
+{
+    struct copy_listing *listing = arg;
+    struct str name = metadata_topic_name(topic);
+    const struct round_copy *before;
+    struct round_copy *copy;
+
+    if (!topic_is_mirror_copy(listing->image, name))
         return true;
-    positions = arena_array(round->arena, (size_t)topic->partition_count, sizeof *positions);
-    if (positions == NULL || hashmap_put(round->copies, metadata_topic_name(topic), positions) != PST_OK)
-        group_round_fail(round, "out of memory");
-    return true;
+    before = listing->groups->copies == NULL ? NULL : hashmap_get(listing->groups->copies, name);
+    copy = calloc(1, sizeof *copy + (size_t)topic->partition_count * sizeof *copy->positions);
+    listing->has_failed = copy == NULL || hashmap_put(listing->copies, name, copy) != PST_OK;
+    if (listing->has_failed)
+        free(copy);
+    else
+        copy->since_ms = before != NULL ? before->since_ms : listing->groups->looked_ms;
+    return !listing->has_failed;
+}
+
+/* Replaces groups->copies, and returns the image that it has used. Returns NULL if memory runs out. */
+static const struct metadata_image *list_current_copies(struct mirror_groups *groups)
+{
+    int64_t now_ms = clock_wall_ms(groups->mirror->api->clock);
+    struct copy_listing listing = {groups, metadata_acquire(groups->mirror->api->metadata), hashmap_new()};
+
+    if (listing.copies != NULL)
+        metadata_topic_each(listing.image, add_listed_copy, &listing);
+    if (listing.copies == NULL || listing.has_failed) {
+        free_map_and_values(listing.copies);
+        metadata_release(listing.image);
+        return NULL;
+    }
+    free_map_and_values(groups->copies);
+    groups->copies = listing.copies;
+    groups->looked_ms = now_ms;
+    return listing.image;
 }
 
 static void take_copy_positions(struct group_round *round, const struct describe_log_dirs_response *response)
 {
     for (int32_t i = 0; i < response->mirror_partitions_count; i++) {
         const struct describe_log_dirs_response_mirror_partition *row = &response->mirror_partitions[i];
-        struct copy_position *positions = hashmap_get(round->copies, row->topic);
+        struct round_copy *copy = hashmap_get(round->copies, row->topic);
 
-        if (positions != NULL && row->state == MIRROR_PARTITION_COPYING && row->high_watermark >= 0 &&
+        if (copy != NULL && row->state == MIRROR_PARTITION_COPYING && row->high_watermark >= 0 &&
             metadata_has_partition(round->image, row->topic, row->partition_index))
-            positions[row->partition_index] =
+            copy->positions[row->partition_index] =
                 (struct copy_position){true, row->high_watermark, row->source_high_watermark};
     }
 }
@@ -246,7 +291,7 @@ static void recall_group(const struct mirror_groups *groups, struct copied_group
         const struct offset_history *found = bsearch(&group->offsets[i].history, known->offsets, known->count,
                                                      sizeof *found, compare_offset_histories);
 
-        if (found != NULL)
+        if (found != NULL && found->copy_since_ms == group->offsets[i].history.copy_since_ms)
             group->offsets[i].history = *found;
     }
 }
@@ -365,22 +410,19 @@ static void publish_group_round(struct mirror_groups *groups, const struct group
 static void run_group_round(struct mirror_groups *groups, int64_t began_us)
 {
     struct group_round round = {.mirror = groups->mirror,
-                                .image = metadata_acquire(groups->mirror->api->metadata),
+                                .image = list_current_copies(groups),
                                 .arena = arena_new(GROUPS_ARENA_BYTES),
-                                .batch_arena = arena_new(GROUPS_ARENA_BYTES),
-                                .copies = hashmap_new()};
+                                .batch_arena = arena_new(GROUPS_ARENA_BYTES)};
     struct groups_report report = {.arena = arena_new(GROUPS_ARENA_BYTES)};
 
     groups->round++;
-    if (round.arena == NULL || round.batch_arena == NULL || round.copies == NULL || report.arena == NULL)
+    round.copies = groups->copies;
+    if (round.arena == NULL || round.batch_arena == NULL || round.image == NULL || report.arena == NULL)
         group_round_fail(&round, "out of memory");
-    else
-        metadata_topic_each(round.image, add_copy_to_round, &round);
-    if (round.problem[0] == '\0' && hashmap_count(round.copies) > 0)
+    else if (hashmap_count(round.copies) > 0)
         copy_all_groups(groups, &round, &report);
     publish_group_round(groups, &round, &report, began_us);
     free(round.groups);
-    hashmap_free(round.copies);
     arena_free(round.batch_arena);
     arena_free(round.arena);
     metadata_release(round.image);
@@ -429,6 +471,7 @@ static int64_t tick_mirror_groups(void *arg)
 struct mirror_groups *mirror_groups_new(struct mirror *mirror)
 {
     struct mirror_groups *groups = calloc(1, sizeof *groups);
+    const struct metadata_image *image;
 
     if (groups == NULL)
         return NULL;
@@ -439,7 +482,9 @@ struct mirror_groups *mirror_groups_new(struct mirror *mirror)
                                      .arg = groups,
                                      .due_us = clock_monotonic_us(&real_clock) + ROUND_PAUSE_US};
     pthread_mutex_init(&groups->lock, NULL);
-    if (groups->known != NULL && ticker_start(&groups->ticker, "mirror-groups"))
+    image = list_current_copies(groups);
+    metadata_release(image);
+    if (image != NULL && groups->known != NULL && ticker_start(&groups->ticker, "mirror-groups"))
         return groups;
     mirror_groups_free(groups);
     return NULL;
@@ -457,15 +502,11 @@ void mirror_groups_stop(struct mirror_groups *groups)
 
 void mirror_groups_free(struct mirror_groups *groups)
 {
-    struct str id;
-    void *known;
-
     if (groups == NULL)
         return;
     ticker_stop(&groups->ticker);
-    for (size_t cursor = 0; groups->known != NULL && hashmap_next(groups->known, &cursor, &id, &known);)
-        free(known);
-    hashmap_free(groups->known);
+    free_map_and_values(groups->known);
+    free_map_and_values(groups->copies);
     free_groups_report(&groups->report);
     pthread_mutex_destroy(&groups->lock);
     free(groups);

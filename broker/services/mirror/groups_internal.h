@@ -4,7 +4,6 @@
 #ifndef PENSTOCK_BROKER_SERVICES_MIRROR_GROUPS_INTERNAL_H
 #define PENSTOCK_BROKER_SERVICES_MIRROR_GROUPS_INTERNAL_H
 
-#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/services/mirror/groups.h"
 #include "common/hashmap.h"
 
@@ -16,8 +15,9 @@
 struct offset_history {
     struct uuid topic_id; /* of the copy */
     int32_t partition;
-    int64_t source;  /* the source's offset when it was last compared; -1: never */
-    int64_t written; /* the offset that the mirror has last committed here, or found equal; -1: none */
+    int64_t copy_since_ms; /* as in struct round_copy */
+    int64_t source;        /* the source's offset when it was last compared; -1: never */
+    int64_t written;       /* the offset that the mirror has last committed here, or found equal; -1: none */
 };
 
 struct copied_offset {
@@ -48,12 +48,18 @@ struct copy_position {
     int64_t source_high_watermark;
 };
 
+struct round_copy {
+    /* The topic was no copy at this time of the wall clock; 0 if it has been one since the broker's start. */
+    int64_t since_ms;
+    struct copy_position positions[]; /* one for each partition in the round's image */
+};
+
 struct group_round {
     struct mirror *mirror;
     const struct metadata_image *image;
     struct arena *arena;       /* for the whole round */
     struct arena *batch_arena; /* for one batch of groups */
-    struct hashmap *copies;    /* by topic name: a struct copy_position for each partition in `image` */
+    struct hashmap *copies;    /* by topic name: a malloc'ed struct round_copy */
     struct copied_group *groups;
     size_t count;
     size_t capacity;
@@ -64,12 +70,6 @@ struct group_round {
 void group_round_fail(struct group_round *round, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Adds a group to the round, and copies its id. */
 void group_round_add(struct group_round *round, struct copied_group group);
-
-/* Any thread. */
-static inline bool is_topic_copying(const struct metadata_image *image, struct str topic)
-{
-    return topic_mirror_setting(image, topic).stage == MIRROR_STAGE_COPYING;
-}
 
 /* Adds the groups that the source lists, ordered by their coordinators. */
 void list_source_groups(struct group_round *round);

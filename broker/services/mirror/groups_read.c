@@ -169,24 +169,26 @@ static bool begin_group_offsets(struct group_round *round, struct copied_group *
 static void add_group_offset(struct group_round *round, struct copied_group *group, struct str topic,
                              int32_t partition, int64_t offset, struct str metadata, int16_t error)
 {
-    const struct copy_position *positions = hashmap_get(round->copies, topic);
+    const struct round_copy *found = hashmap_get(round->copies, topic);
     const struct metadata_topic *copy = metadata_topic_find(round->image, topic);
     struct copied_offset *to = &group->offsets[group->count];
 
-    if (positions == NULL || partition < 0 || (offset < 0 && error == KAFKA_NONE))
+    if (found == NULL || partition < 0 || (offset < 0 && error == KAFKA_NONE))
         return;
     if (error != KAFKA_NONE && error != KAFKA_UNSTABLE_OFFSET_COMMIT)
         group_round_fail(round, "the source has not given the offset of the group %.*s in %.*s-%d: %s",
                          STR_FORMAT(group->id), STR_FORMAT(topic), (int)partition, kafka_error_text(error));
-    *to = (struct copied_offset){.history = {copy->id, partition, .source = -1, .written = -1},
-                                 .topic = topic,
-                                 .metadata = str_is_null(metadata) ? STR_LITERAL("") : metadata,
-                                 .source = error == KAFKA_NONE ? offset : -1,
-                                 .wanted = -1,
-                                 .is_behind = true};
+    *to =
+        (struct copied_offset){.history = {copy->id, partition, found->since_ms, .source = -1, .written = -1},
+                               .topic = topic,
+                               .metadata = str_is_null(metadata) ? STR_LITERAL("") : metadata,
+                               .source = error == KAFKA_NONE ? offset : -1,
+                               .wanted = -1,
+
+                               .is_behind = true};
     group->count++;
-    if (error == KAFKA_NONE && partition < copy->partition_count && positions[partition].is_copying) {
-        const struct copy_position *position = &positions[partition];
+    if (error == KAFKA_NONE && partition < copy->partition_count && found->positions[partition].is_copying) {
+        const struct copy_position *position = &found->positions[partition];
 
         to->wanted = offset < position->high_watermark ? offset : position->high_watermark;
         /* A group may commit an offset beyond the end of the source's log, which the copy never reaches. */

@@ -5,6 +5,7 @@
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/offset_requests.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/options/options.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/services/mirror/groups_internal.h"
@@ -109,7 +110,8 @@ static void judge_group_offsets(const struct shard *shard, struct copied_group *
         const struct committed *here =
             local == NULL ? NULL : offsets_find(&local->offsets, offset->topic, offset->history.partition);
 
-        if (shard->image == NULL || !is_topic_copying(shard->image, offset->topic))
+        if (shard->image == NULL ||
+            topic_mirror_setting(shard->image, offset->topic).stage != MIRROR_STAGE_COPYING)
             offset->wanted = -1;
         if (offset->wanted < 0)
             continue;
@@ -117,6 +119,9 @@ static void judge_group_offsets(const struct shard *shard, struct copied_group *
             keep_offset_of_members(offset, here == NULL ? -1 : here->offset);
             continue;
         }
+        /* On the way back, the group still has the offset at which it left this cluster. */
+        if (here != NULL && here->commit_ms < offset->history.copy_since_ms && offset->history.source < 0)
+            offset->history.written = here->offset;
         judge_offset(offset, here == NULL ? -1 : here->offset);
         offset->is_written |= here != NULL && needs_new_commit(shard, offset, here);
     }

@@ -12,6 +12,7 @@
 
 #define TURN_PAUSE_US   200000
 #define WAIT_REPEAT_US  10000000 /* a wait is printed again after this time */
+#define FIRST_LOOK_US   3000000  /* the plan waits this long at most for the source's groups */
 #define IDLE_DEFAULT_MS 5000
 
 typedef struct describe_log_dirs_response_mirror_partition partition_row;
@@ -23,7 +24,8 @@ struct promotion {
     struct mirror_view before;  /* the last complete view before `view` */
     struct mirror_view at_cut;  /* the view on which this run has first set `promoting`; may be empty */
     struct promote_waits waits; /* of this turn */
-    int64_t settled_us;         /* since when the copies are complete and unchanged; 0: they are not */
+    int64_t began_us;
+    int64_t settled_us; /* since when the copies are complete and unchanged; 0: they are not */
     int64_t printed_us[WAIT_CAUSES];
     bool has_shown_plan;
     bool has_shown_result;
@@ -175,16 +177,6 @@ static void warn_of_omissions(const struct promotion *promotion)
             if (topic->name.length > 0 && (cli->argc <= 1 || mirror_view_find(view, topic->name) != NULL))
                 cli_error(cli, "warning: %.*s: %.*s", STR_FORMAT(topic->name), STR_FORMAT(topic->reason));
         }
-        for (int32_t k = 0; k < response->mirror_groups_count; k++) {
-            const struct describe_log_dirs_response_mirror_group *group = &response->mirror_groups[k];
-
-            if (group->repeats_records && mirror_view_find(view, group->topic) != NULL)
-                cli_error(
-                    cli,
-                    "warning: the group %.*s has moved here and keeps its offsets in %.*s, which are below "
-                    "those at the source",
-                    STR_FORMAT(group->group_id), STR_FORMAT(group->topic));
-        }
     }
     if (may_be_hidden)
         cli_error(cli,
@@ -197,6 +189,24 @@ static void warn_of_omissions(const struct promotion *promotion)
         cli_error(cli,
                   "warning: the groups' offsets were copied %" PRId64 " s ago; groups may read records again",
                   age_ms / 1000);
+}
+
+static void warn_of_moved_groups(const struct cli *cli, const struct mirror_view *view)
+{
+    for (size_t i = 0; i < view->broker_count; i++) {
+        const struct describe_log_dirs_response *response = &view->brokers[i].response;
+
+        for (int32_t k = 0; k < response->mirror_groups_count; k++) {
+            const struct describe_log_dirs_response_mirror_group *group = &response->mirror_groups[k];
+
+            if (group->repeats_records && mirror_view_find(view, group->topic) != NULL)
+                cli_error(
+                    cli,
+                    "warning: the group %.*s has moved here and keeps its offsets in %.*s, which are below "
+                    "those at the source",
+                    STR_FORMAT(group->group_id), STR_FORMAT(group->topic));
+        }
+    }
 }
 
 static void print_topic_names(const struct promotion *promotion, const char *what)
@@ -285,6 +295,7 @@ static enum view_outcome cut_copies(struct promotion *promotion)
         promotion->has_shown_plan = true;
         if (command->force)
             print_cuts(promotion, false);
+        warn_of_omissions(promotion);
     }
     if (!command->force)
         find_planned_waits(promotion);
@@ -292,7 +303,7 @@ static enum view_outcome cut_copies(struct promotion *promotion)
         return VIEW_DONE;
     outcome = mirror_view_set_stage(promotion->cli, &promotion->view, MIRROR_STAGE_PROMOTING, false);
     if (outcome == VIEW_DONE && promotion->at_cut.arena == NULL) {
-        warn_of_omissions(promotion);
+        warn_of_moved_groups(promotion->cli, &promotion->view);
         promotion->at_cut = promotion->view;
         promotion->view = (struct mirror_view){0};
     }
@@ -356,6 +367,7 @@ static int preview_promotion(struct promotion *promotion)
             find_copy_waits(&promotion->view, &promotion->before, &promotion->waits);
         print_waits(promotion);
         warn_of_omissions(promotion);
+        warn_of_moved_groups(promotion->cli, &promotion->view);
     }
     cli_executes(promotion->cli, false);
     return CLI_OK;
@@ -371,6 +383,10 @@ static int take_promotion_turn(struct promotion *promotion)
     if (outcome == VIEW_DONE) {
         if (!check_named_topics(promotion))
             return CLI_FAILED;
+        if (choose_stage(view, MIRROR_STAGE_COPYING) > 0 && !promotion->has_shown_plan &&
+            cli_now_us() - promotion->began_us < FIRST_LOOK_US &&
+            are_groups_pending(view, promotion->began_us))
+            return -1;
         if (choose_stage(view, MIRROR_STAGE_COPYING) + choose_stage(view, MIRROR_STAGE_PROMOTING) > 0 &&
             !promotion->command->execute)
             return preview_promotion(promotion);
@@ -408,16 +424,18 @@ int mirror_run_promote(void *arg)
 {
     struct mirror_command *command = arg;
     struct promotion promotion = {.command = command, .cli = &command->cli};
-    int64_t began_us = cli_now_us();
     int code;
 
     if (command->force && command->idle_ms >= 0)
         return cli_usage(&command->cli, "--force does not wait for the source, so it takes no --idle");
     if (!cli_connect(&command->cli))
         return CLI_FAILED;
+    promotion.began_us = cli_now_us();
     while ((code = take_promotion_turn(&promotion)) < 0) {
-        if (!command->execute || (command->timeout_ms > 0 && promotion.waits.total > 0 &&
-                                  (cli_now_us() - began_us) / 1000 >= command->timeout_ms)) {
+        bool is_late =
+            command->timeout_ms > 0 && (cli_now_us() - promotion.began_us) / 1000 >= command->timeout_ms;
+
+        if (promotion.waits.total > 0 && (is_late || !command->execute)) {
             code = fail_waiting_promotion(&promotion);
             break;
         }

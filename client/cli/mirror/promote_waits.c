@@ -156,3 +156,15 @@ void find_stale_facts(const struct mirror_view *view, int64_t since_us, struct p
         }
     }
 }
+
+bool are_groups_pending(const struct mirror_view *view, int64_t since_us)
+{
+    for (size_t i = 0; i < view->broker_count; i++) {
+        const struct describe_log_dirs_response *response = &view->brokers[i].response;
+
+        if (response->mirror_source.length > 0 && response->mirror_source_problem.length == 0 &&
+            !is_fact_as_new(view->brokers[i].asked_us, response->mirror_groups_age_ms, since_us))
+            return true;
+    }
+    return false;
+}

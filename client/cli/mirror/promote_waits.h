@@ -39,5 +39,7 @@ bool find_copy_waits(const struct mirror_view *view, const struct mirror_view *b
 /* Adds a wait unless all that the view says of the source's ends and groups was true at `since_us` or later.
  */
 void find_stale_facts(const struct mirror_view *view, int64_t since_us, struct promote_waits *waits);
+/* Returns true if a broker that reaches the source has not yet looked at its groups since `since_us`. */
+bool are_groups_pending(const struct mirror_view *view, int64_t since_us);
 
 #endif

@@ -160,12 +160,14 @@ def the_way_back_copies_only_new_records():
         wait_for(lambda active=active: values(active, "trips") == expected, "the marker")
         end = end_offsets(active, "trips")[0]
         assert groups_of(active).commit("riders", {("trips", 0): end}) == 0
+        assert groups_of(active).commit("replay", {("trips", 0): 1 - turn % 2}) == 0  # it was reset while the other side had no copy
         if turn > 0:
             attach(standby)
         await_copy(active, standby, "trips")
         wait_for(lambda active=active: "cannot be attached" in Target.mirror(active, "attach", "trips", status=None).stderr, "the refusal", 60)
         Target.mirror(standby, "promote", *NOW)
         assert values(standby, "trips") == expected and groups_of(standby).committed("riders") == {("trips", 0): (end, "")}
+        assert groups_of(standby).committed("replay") == {("trips", 0): (1 - turn % 2, "")}
         active, standby = standby, active
 
     attach(standby)
