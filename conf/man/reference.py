@@ -35,6 +35,7 @@ SECTIONS = {
     "Consumer groups": r"group\.|offsets?\.",
     "Transactions": r"transaction|add\.partitions|producer\.id",
     "Object store": r"penstock\.tier|remote\.",
+    "Mirroring": r"penstock\.mirror",
     "Schemas": r"penstock\.registry|(penstock\.)?schema",
     "Queues": r"(group\.)?share\.|errors\.",
     "Quotas": r"(controller\.)?quota",
