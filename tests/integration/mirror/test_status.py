@@ -5,12 +5,16 @@ import subprocess
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
+from tests.harness.http_api import AUTHORIZER
+from tests.harness.metrics import scrape
 from tests.harness.mirroring import Target, await_copy, mirror_settings
+from tests.harness.openapi import Description
 from tests.harness.penstock import Broker, run, wait_for
-from tests.harness.teams import TeamBroker, grant
+from tests.harness.teams import SECURITY, TeamBroker, grant
 
 QUICK = ("metadata.max.age.ms=200", "reconnect.backoff.max.ms=100")
 SMALL = ["offsets.topic.num.partitions=1"]
+SECURED = [*SMALL, *SECURITY, AUTHORIZER]
 LOGIN = ("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=alice", "sasl.password=secret")
 
 
@@ -26,9 +30,7 @@ def await_state(target: Target, topic: str, state: str) -> dict:
 
 
 def samples(target: Broker) -> dict[str, float]:
-    with target.send("/metrics") as response:
-        lines = response.read().decode().splitlines()
-    return {name: float(value) for name, _, value in (line.rpartition(" ") for line in lines if "mirror" in line and line[0] != "#")}
+    return {name: value for name, value in scrape(target).items() if "mirror" in name}
 
 
 def failed_checks(target: Broker) -> set[str]:
@@ -72,6 +74,7 @@ def each_state_reaches_the_operator():
     assert "gone-0: " + stopped["problem"] in target.mirror("status", "gone", status=1).stdout
     assert samples(target)['penstock_mirror_stopped_partitions{topic="gone"}'] == 1 and "mirror_stopped" in failed_checks(target)
     assert "#/mirror" in [finding["link"] for finding in target.get("/overview")["health"]]
+    Description(target.get("/openapi.json")).check(target.get("/mirror"), {"$ref": "#/components/schemas/Mirror"}, "/mirror")
     assert target.get("/mirror")["copies"][0] == {key: value for key, value in stopped.items() if key != "type"}
 
     source.stop()
@@ -88,7 +91,7 @@ def each_state_reaches_the_operator():
 
 
 def missing_acls_and_users_are_named():
-    source = TeamBroker("secured-source", SMALL).start()
+    source = Broker("secured-source", SECURED).start()
     create(source.client(), "t")
     reads = ("READ Topic t", "DESCRIBE_CONFIGS Topic t")
     grant(source.client(), "alice", *reads)
@@ -96,7 +99,7 @@ def missing_acls_and_users_are_named():
     for user in "carol", "dave":
         source.cli("users", "add", user, stdin="a long password\n")
     settings = mirror_settings(source.dir + ".properties", [source.port_of("USERS")], properties=LOGIN + QUICK)
-    target = TeamBroker("secured-target", SMALL + settings).start()
+    target = Broker("secured-target", SECURED + settings).start()
     grant(target.client(), "bob", "READ Topic t")
     target.cli("users", "add", "carol", stdin="a long password\n")
     await_copy(source, target, "t")
@@ -111,7 +114,7 @@ def missing_acls_and_users_are_named():
     assert "  allow bob write topic t --host 127.0.0.1\n" in Target.mirror(target, "status", status=None).stdout
 
     try:
-        raise AssertionError(target.command_of("bob", "mirror", "status"))
+        raise AssertionError(TeamBroker.command_of(target, "bob", "mirror", "status"))
     except subprocess.CalledProcessError as refusal:
         assert "you need DESCRIBE on the cluster" in refusal.stderr and not refusal.stdout
     target.stop()
