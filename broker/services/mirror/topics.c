@@ -9,6 +9,7 @@
 #include "broker/services/mirror/topic_calls.h"
 #include "common/os/logger.h"
 #include "common/text/regex.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/message_array.h"
 
 #include <stdarg.h>
@@ -35,6 +36,7 @@ static const enum config_id described[] = {TOPIC_MAX_MESSAGE_BYTES,
                                            TOPIC_MESSAGE_TIMESTAMP_TYPE,
                                            TOPIC_MESSAGE_TIMESTAMP_BEFORE_MAX_MS,
                                            TOPIC_MESSAGE_TIMESTAMP_AFTER_MAX_MS,
+                                           TOPIC_FLUSH_MESSAGES,
                                            TOPIC_QUEUE,
                                            TOPIC_DELIVER_TO,
                                            TOPIC_MIRROR};
@@ -235,6 +237,14 @@ static struct str described_value(const struct topic_plan *plan, enum config_id 
     return str_null();
 }
 
+/* Each cluster decides when it syncs. Only for _schemas does flush.messages=1 say more: it marks the topic as
+ * the built-in registry's. */
+static bool is_taken_value(const struct topic_plan *plan, enum config_id which, struct str value)
+{
+    return which != TOPIC_FLUSH_MESSAGES ||
+           (str_equal_text(plan->name, SCHEMAS_TOPIC) && str_equal_text(value, "1"));
+}
+
 static void read_described_topic(struct topic_plan *plan,
                                  const struct describe_configs_response_result *result)
 {
@@ -247,7 +257,8 @@ static void read_described_topic(struct topic_plan *plan,
                     kafka_error_text(result->error_code));
     for (int32_t k = 0; k < result->configs_count; k++) {
         for (size_t i = 0; i < DESCRIBED_COUNT; i++) {
-            if (str_equal_text(result->configs[k].name, config_rows[described[i]].name))
+            if (str_equal_text(result->configs[k].name, config_rows[described[i]].name) &&
+                is_taken_value(plan, described[i], result->configs[k].value))
                 plan->values[i] = result->configs[k].value;
         }
     }

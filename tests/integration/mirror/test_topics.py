@@ -1,0 +1,173 @@
+"""Which topics of the source get a copy, and how its partitions and settings follow the source."""
+import contextlib
+import time
+
+from tests.harness.admin import TOPIC, alter, create, own_settings
+from tests.harness.batches import batch
+from tests.harness.messages import ask
+from tests.harness.mirroring import Target, await_copy, describe
+from tests.harness.penstock import Broker, run, wait_for
+
+POLICY_VIOLATION = 44
+QUICK = ("metadata.max.age.ms=100",)
+source = Broker("source", ["log.retention.ms=-1", "message.max.bytes=3000000", "log.cleaner.delete.retention.ms=7777777"]).start()
+
+
+def names(broker: Broker) -> set[str]:
+    with contextlib.closing(broker.client()) as client:
+        return {topic["name"] for topic in ask(client, "Metadata", 9, {"topics": None})["topics"] if not topic["isInternal"]}
+
+
+def setting(broker: Broker, topic: str, name: str = "penstock.mirror") -> str:
+    resource = {"resourceType": TOPIC, "resourceName": topic, "configurationKeys": [name]}
+    with contextlib.closing(broker.client()) as client:
+        (result,) = ask(client, "DescribeConfigs", 4, {"resources": [resource]})["results"]
+    return "".join(one["value"] or "" for one in result["configs"])
+
+
+def await_setting(broker: Broker, topic: str, name: str, value: str) -> None:
+    wait_for(lambda: setting(broker, topic, name) == value, f"{name}={value} for {topic}", 60)
+
+
+def await_closed(broker: Broker, topic: str) -> None:
+    wait_for(lambda: setting(broker, topic).startswith("copying:"), "the copy of " + topic, 60)
+
+
+def await_passes(target: Target, prefix: str) -> None:
+    """A pass has ended when the next one has found a new topic. So the second of these passes has run wholly after the call."""
+    for _ in range(3):
+        name = f"{prefix}.pass{len(names(source))}"
+        create(source.client(), name)
+        await_closed(target, name)
+
+
+def await_problem(target: Target, topic: str, words: str) -> None:
+    wait_for(lambda: any(topic in line and words in line for line in target.mirror("status", "--json", status=None).stdout.replace("},", "\n").splitlines()),
+             f"'{words}' about {topic} in the status", 60)
+
+
+def a_copy_has_the_settings_in_effect_and_follows_them():
+    create(source.client(), "a.orders", {"cleanup.policy": "compact", "message.timestamp.type": "LogAppendTime", "min.insync.replicas": "1"}, 2)
+    create(source.client(), "unmatched")
+    source.cli("produce", "-t", "a.orders", "-K", ":", stdin="k:1\nl:2\n")
+    target = Target(source, "follows", ["log.retention.ms=1000"], r"a\..*", QUICK).start()
+    await_setting(target, "a.orders", "max.message.bytes", "3000000")
+    own = own_settings(target.client(), TOPIC, "a.orders")
+    expected = {"retention.ms": "-1", "delete.retention.ms": "7777777", "cleanup.policy": "compact", "message.timestamp.type": "LogAppendTime"}
+    assert {key: own[key] for key in expected} == expected and "min.insync.replicas" not in own
+    await_copy(source, target, "a.orders")
+
+    assert alter(source.client(), TOPIC, "a.orders", {"retention.bytes": 123456789, "message.timestamp.type": None})[0] == 0
+    ask(source.client(), "CreatePartitions", 3, {"topics": [{"name": "a.orders", "count": 5, "assignments": None}], "timeoutMs": 60000})
+    await_setting(target, "a.orders", "retention.bytes", "123456789")
+    await_setting(target, "a.orders", "message.timestamp.type", "CreateTime")
+    wait_for(lambda: len(describe(target, "a.orders")) == 5, "the new partitions", 60)
+
+    target.client().delete_topic("a.orders")
+    await_copy(source, target, "a.orders")
+    assert names(target) == {"a.orders"}
+    target.stop()
+
+
+def only_a_local_topic_that_never_had_records_is_closed():
+    target = Target(source, "existing", topics=r"b\..*", properties=QUICK).start()
+    for name, partitions in (("b.empty", 1), ("b.live", 2), ("b.emptied", 1), ("b.wide", 3)):
+        create(target.client(), name, {"retention.ms": "99999999"}, partitions)
+    target.cli("produce", "-t", "b.live", "-p", "1", stdin="local\n")
+    target.cli("produce", "-t", "b.emptied", stdin="local\n")
+    target.client().delete_records("b.emptied", 1)
+    for name in ("b.empty", "b.live", "b.emptied", "b.wide"):
+        create(source.client(), name, {"retention.ms": "5000000"}, 2)
+    source.cli("produce", "-t", "b.empty", "-p", "1", stdin="remote\n")
+    await_copy(source, target, "b.empty")
+    await_setting(target, "b.empty", "retention.ms", "5000000")
+    for name, words in (("b.live", "mirror attach -t b.live"), ("b.emptied", "records of its own"), ("b.wide", "more partitions")):
+        await_problem(target, name, words)
+        assert (setting(target, name), setting(target, name, "retention.ms")) == ("", "99999999")
+        target.cli("produce", "-t", name, stdin="still writable\n")
+    assert len(describe(target, "b.emptied")) == 1
+    target.stop()
+
+
+def no_producer_gets_into_a_new_copy():
+    target = Target(source, "raced", topics=r"f\..*", properties=QUICK).start()
+    client, data = target.client(), batch([b"early"])
+    for name in ("f.1", "f.2", "f.3"):
+        create(source.client(), name)
+        deadline = time.monotonic() + 60
+        while (error := client.produce(name, data)[0]) != POLICY_VIOLATION:
+            assert error != 0 and time.monotonic() < deadline
+    target.stop()
+
+
+def a_promoted_topic_is_left_alone():
+    create(source.client(), "c.moved")
+    target = Target(source, "promoted", topics=r"c\..*", properties=QUICK).start()
+    await_setting(target, "c.moved", "max.message.bytes", "3000000")
+    ids = setting(target, "c.moved").removeprefix("copying:")
+    for stage in ("promoting:", "promoted:"):
+        wait_for(lambda stage=stage: alter(target.client(), TOPIC, "c.moved", {"penstock.mirror": stage + ids})[0] == 0, stage, 60)
+    assert alter(source.client(), TOPIC, "c.moved", {"retention.ms": 1})[0] == 0
+    target.restart()
+    await_passes(target, "c")
+    assert (setting(target, "c.moved"), setting(target, "c.moved", "retention.ms")) == ("promoted:" + ids, "-1")
+    target.stop()
+
+
+def queues_and_delay_topics_are_refused_by_name():
+    source.cli("queues", "create", "d.jobs")
+    create(source.client(), "d.due")
+    create(source.client(), "d.waiting", {"penstock.deliver.to": "d.due"})
+    target = Target(source, "refuses", topics=r"d\..*", properties=QUICK).start()
+    for name, words in (("d.jobs", "part of a queue"), ("d.jobs.later", "part of a queue"), ("d.waiting", "delay topic")):
+        await_problem(target, name, words)
+    assert names(target) == {"d.due"}
+    target.stop()
+
+
+def the_source_gets_no_topic_and_a_replaced_one_changes_no_copy():
+    for name in ("e.gone", "e.replaced"):
+        create(source.client(), name)
+    target = Target(source, "kept", topics=r"e\..*", properties=QUICK).start()
+    for name in ("e.gone", "e.replaced"):
+        await_setting(target, name, "max.message.bytes", "3000000")
+        source.client().delete_topic(name)
+    create(source.client(), "e.replaced", {"retention.ms": "1"}, 3)
+    await_passes(target, "e")
+    assert "e.gone" not in names(source) and "e.gone" in names(target)
+    assert (setting(target, "e.replaced", "retention.ms"), len(describe(target, "e.replaced"))) == ("-1", 1)
+    target.stop()
+
+
+def two_brokers_that_mirror_each_other_keep_the_original_open():
+    first = Broker("first").start()
+    create(first.client(), "unused")
+    second = Target(first, "second", properties=QUICK).start()
+    await_closed(second, "unused")
+    first.stop()
+    again = Target(second, "first", properties=QUICK).start(first.port)
+    await_problem(again, "unused", "itself a copy")
+    again.cli("produce", "-t", "unused", stdin="1\n")
+    await_copy(again, second, "unused")
+    again.stop()
+    second.stop()
+
+
+def the_copy_of_the_schemas_stays_the_registry_s_own():
+    registry = Broker("registry").start()
+    create(registry.client(), "_schemas", {"cleanup.policy": "compact", "flush.messages": "1"})
+    create(registry.client(), "synced", {"flush.messages": "1"})
+    create(registry.client(), "__vendor")
+    target = Target(registry, "standby", properties=QUICK).start()
+    for name in ("_schemas", "synced"):
+        await_setting(target, name, "max.message.bytes", "1048588")
+    assert setting(target, "_schemas", "flush.messages") == "1" != setting(target, "synced", "flush.messages")
+    assert names(target) == {"_schemas", "synced"}
+    target.stop()
+    registry.stop()
+
+
+run(a_copy_has_the_settings_in_effect_and_follows_them, only_a_local_topic_that_never_had_records_is_closed, a_promoted_topic_is_left_alone,
+    no_producer_gets_into_a_new_copy, queues_and_delay_topics_are_refused_by_name, the_source_gets_no_topic_and_a_replaced_one_changes_no_copy,
+    two_brokers_that_mirror_each_other_keep_the_original_open, the_copy_of_the_schemas_stays_the_registry_s_own)
+source.stop()
