@@ -278,6 +278,9 @@ class Broker:
 def run(*tests):
     """If $PENSTOCK_CASE is set, only the test function of that name runs."""
     explain_assertions(sys.modules["__main__"])
+    # A shell's background job ignores Ctrl-C, and the commands that a test interrupts would inherit that.
+    if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
     for test in tests:
         if os.environ.get("PENSTOCK_CASE", test.__name__) != test.__name__:
             continue

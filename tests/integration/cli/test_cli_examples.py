@@ -33,6 +33,7 @@ def here(line):
     line = line.replace("127.0.0.1:9092", ADDRESS).replace("/var/lib/penstock", broker.dir)
     line = line.replace("127.0.0.1:8081", "127.0.0.1:%d" % REGISTRY.getsockname()[1])
     line = line.replace("127.0.0.1:9644", "127.0.0.1:%d" % broker.http_port)
+    line = line.replace("drain 4 --undo", "drain 1 --undo")  # the broker must be online
     own = "http://127.0.0.1:%d/registry" % broker.http_port
     if " -r " not in line:  # only a broker on the default port has a default registry
         line = line.replace("value=avro", "value=avro -r " + own)

@@ -45,8 +45,9 @@ def odd_requests_get_an_answer():
         assert done.returncode == 1 and advice in done.stderr, done
 
 
-def a_page_selects_only_the_test_of_the_manual():
-    assert select_tests(["broker/core/log/README.md", "broker/docs/health.md"]) == ["tests/integration/packaging/test_docs.py"]
+def a_page_selects_only_the_tests_of_the_manual():
+    assert select_tests(["broker/core/log/README.md", "broker/docs/health.md"]) == ["tests/integration/packaging/test_docs.py",
+                                                                                    "tests/integration/packaging/test_migration_guide.py"]
 
 
 class ToyProject:
@@ -95,7 +96,7 @@ def a_test_that_passes_alone_still_counts_as_failed():
         assert done.returncode == 1 and verdict in done.stdout and done.stdout.endswith("0 passed, 1 failed, 0 skipped\n")
 
 
-run(a_source_file_selects_its_folder_and_its_simulations, shared_code_of_tests_selects_the_tests_that_use_it, a_page_selects_only_the_test_of_the_manual,
+run(a_source_file_selects_its_folder_and_its_simulations, shared_code_of_tests_selects_the_tests_that_use_it, a_page_selects_only_the_tests_of_the_manual,
     deleted_files_and_the_data_of_tests_select_tests_too, odd_requests_get_an_answer,
     a_stale_program_is_refused, the_flags_of_a_build_do_not_make_it_stale, one_failure_among_repetitions_fails_the_run,
     a_test_that_passes_alone_still_counts_as_failed)
