@@ -50,8 +50,8 @@ class Promotion:
     """A running `penstock mirror promote`."""
 
     def __init__(self, port: int, *arguments: str) -> None:
-        self.process = subprocess.Popen([Path(BUILD, "penstock"), "mirror", "promote", "--json", *arguments, "-b", "127.0.0.1:%d" % port],
-                                        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        command = [Path(BUILD, "penstock"), "mirror", "promote", "--json", "--timeout", "2m", *arguments, "-b", "127.0.0.1:%d" % port]
+        self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
 
     def waits_for(self, cause: str) -> str:
         """Reads the output until the command says that it waits for that, and returns its words."""
