@@ -27,7 +27,8 @@ AREAS = {
     "codec": Area("common/codec", "fuzz/fuzz_codecs.c */test_record_batch.c */test_strict_codecs.py */test_large_batches.py */test_client_producer.c"),
     "json": Area("common/json", "fuzz/fuzz_json_record.c unit/protocol/decode */test_api.py */test_route_bodies.py */test_cli_output.py"),
     "auth": Area("common/auth common/http protocol/settings",
-                 LOGINS + "unit/client/core */test_tls_* */test_http_proxy.py fuzz/fuzz_pkcs12.c fuzz/fuzz_certificates.c fuzz/fuzz_http.c fuzz/fuzz_jwks_*"),
+                 LOGINS + """unit/client/core */test_source_logins.py */test_tls_* */test_http_proxy.py fuzz/fuzz_pkcs12.c fuzz/fuzz_certificates.c
+                 fuzz/fuzz_http.c fuzz/fuzz_jwks_*"""),
     "store": Area("common/store", "integration/tier unit/sim/test_bucket_* fuzz/fuzz_s3_response.c"),
     "protocol": Area("protocol/*.[ch] protocol/*.def protocol/schema",
                      """unit/protocol integration/protocol fuzz/fuzz_message.c fuzz/fuzz_record_batch.c fuzz/fuzz_request.c */test_client_fetch.c

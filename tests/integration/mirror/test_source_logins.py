@@ -180,7 +180,8 @@ def check_config_reads_the_file_and_shows_no_secret():
     status, text = check_config(start + f"sasl.pasword={SECRET}\n{SECRET}\nssl.{SECRET}=1\n")
     assert status == 0 and ":2: " in text and "did you mean sasl.password?" in text and ":4: " in text
     for text, words in ((None, "not found"), ("", "bootstrap.servers is not set"), (start.encode("utf-16"), "UTF-8"),
-                        (start + "security.protocol=TLS\n", ":2: security.protocol=TLS"), (start + f"sasl.password={SECRET}\n", "security.protocol is not"),
+                        (start + "security.protocol=TLS\n", ":2: security.protocol=TLS"),
+                        (start + f"sasl.password={SECRET}\n", "security.protocol is not"),
                         (start + "security.protocol=SSL\nssl.ca.location=missing.pem\n", "missing.pem"),
                         (sasl + f'sasl.jaas.config={MODULES}plain.PlainLoginModule required username="u" password="{SECRET}\n', "sasl.jaas.config"),
                         (sasl + f'sasl.jaas.config={MODULES}plain.PlainLoginModule required username="u" "{SECRET}";\n', "sasl.jaas.config")):

@@ -42,8 +42,10 @@ def await_passes(target: Target, prefix: str) -> None:
 
 
 def await_problem(target: Target, topic: str, words: str) -> None:
-    wait_for(lambda: any(topic in line and words in line for line in target.mirror("status", "--json", status=None).stdout.replace("},", "\n").splitlines()),
-             f"'{words}' about {topic} in the status", 60)
+    def is_shown() -> bool:
+        objects = target.mirror("status", "--json", status=None).stdout.replace("},", "\n").splitlines()
+        return any(f'"{topic}"' in one and words in one for one in objects)
+    wait_for(is_shown, f"'{words}' about {topic} in the status", 60)
 
 
 def a_copy_has_the_settings_in_effect_and_follows_them():
