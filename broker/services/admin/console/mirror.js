@@ -9,6 +9,7 @@ const ROWS_MAX = 500;
 const STATES = { stopped: 'bad', unknown: 'warn', waiting: 'warn', starting: '', promoting: '', behind: '', caught_up: 'ok', promoted: '' };
 const ORDER = Object.keys(STATES);
 
+/** @type {(copy: Api['MirrorCopy'], value: number | null, say: (value: number) => string) => string} */
 const lag = (copy, value, say) => (value != null ? say(value) : copy.state.startsWith('promot') ? NONE : 'unknown');
 
 /** @type {{title: string, wide?: boolean, number?: boolean, less?: number, cell: (copy: Api['MirrorCopy']) => unknown}[]} */
@@ -20,10 +21,19 @@ const COLUMNS = [
   { title: 'Lag in time', number: true, cell: (copy) => lag(copy, copy.lag_ms, span) },
 ];
 
+/** @typedef {{topic: string | null, problem: string | null, problem_partition?: number | null}} Problem */
+
+/** @type {{title: string, wide?: boolean, most?: boolean, cell: (row: Problem) => unknown}[]} */
 const PROBLEM_COLUMNS = [
   { title: 'Topic', wide: true, cell: (row) => row.topic ?? 'All topics' },
   { title: 'Problem', wide: true, most: true, cell: (row) => (row.problem_partition == null ? row.problem : `Partition ${row.problem_partition}: ${row.problem}`) },
 ];
+
+/** @param {Problem} row */
+const keyOf = (row) => `${row.topic} ${row.problem}`;
+
+/** @param {Api['MirrorCopy']} copy */
+const topicOf = (copy) => copy.topic;
 
 /** @param {Api['Mirror']} mirror */
 function show({ source, source_problem, groups_problem, may_hide_groups, copies, refused, complete }) {
@@ -36,12 +46,12 @@ function show({ source, source_problem, groups_problem, may_hide_groups, copies,
     ${may_hide_groups && html`<p class="note">The source shows no groups. If it has some, give the mirror's user DESCRIBE on them.</p>`}
     ${!complete && html`<p class="note">A broker does not respond, so the state of its partitions is not known.</p>`}
     ${rows.length > 0
-      ? html`<${Table} caption="Copies" columns=${COLUMNS} rows=${rows} id=${(copy) => copy.topic} />`
+      ? html`<${Table} caption="Copies" columns=${COLUMNS} rows=${rows} id=${topicOf} />`
       : html`<${Empty}>${source ? 'There are no copies yet.' : 'Set penstock.mirror.source to copy the topics of another cluster.'}<//>`}
     ${copies.length > rows.length && html`<p class="dim">penstock mirror status also lists the other ${plural(copies.length - rows.length, 'copy', 'copies')}.</p>`}
     ${problems.length > 0 && html`<section>
       <h2>Problems</h2>
-      <${Table} caption="Problems" columns=${PROBLEM_COLUMNS} rows=${problems} id=${(row) => `${row.topic} ${row.problem}`} />
+      <${Table} caption="Problems" columns=${PROBLEM_COLUMNS} rows=${problems} id=${keyOf} />
     </section>`}`;
 }
 
