@@ -48,20 +48,20 @@ static bool is_task_waiting(const struct mirror_progress *task)
 static void report_task_health(const struct mirror_progress *task, struct node_health *health)
 {
     if (task->state == MIRROR_TASK_STOPPED)
-        node_problem_add(health, CHECK_MIRROR_STOPPED, "%s-%" PRId32 ": %s", task->topic, task->partition,
-                         task->reason);
+        node_problem_add(health, CHECK_MIRROR_STOPPED, "the copy %s-%" PRId32 ": %s", task->topic,
+                         task->partition, task->reason);
     else if (is_task_waiting(task))
-        node_problem_add(health, CHECK_MIRROR_WAITING, "%s-%" PRId32 ": %s", task->topic, task->partition,
-                         task->reason[0] != '\0' ? task->reason : "its lag is not known");
+        node_problem_add(health, CHECK_MIRROR_WAITING, "the copy %s-%" PRId32 ": %s", task->topic,
+                         task->partition, task->reason[0] != '\0' ? task->reason : "its lag is not known");
     else if (task->is_at_risk)
         node_problem_add(health, CHECK_MIRROR_BEHIND,
-                         "%s-%" PRId32 " is behind by half of delete.retention.ms", task->topic,
+                         "the copy %s-%" PRId32 " is behind by half of delete.retention.ms", task->topic,
                          task->partition);
 }
 
 static void report_topic_health(void *health, struct str topic, const char *reason)
 {
-    node_problem_add(health, CHECK_MIRROR_INCOMPLETE, "%.*s%s%s", STR_FORMAT(topic),
+    node_problem_add(health, CHECK_MIRROR_INCOMPLETE, "the mirror: %.*s%s%s", STR_FORMAT(topic),
                      topic.length > 0 ? ": " : "", reason);
 }
 
@@ -71,13 +71,13 @@ static void report_source_health(struct mirror *mirror, struct node_health *heal
     char problem[MIRROR_REASON_BYTES];
 
     if (check.problem[0] != '\0') {
-        node_problem_add(health, CHECK_MIRROR_WAITING, "the source %s: %s", source_address(mirror->source),
-                         check.problem);
+        node_problem_add(health, CHECK_MIRROR_WAITING, "the mirror's source %s: %s",
+                         source_address(mirror->source), check.problem);
         return;
     }
     mirror_topics_each_problem(mirror->topics, report_topic_health, health);
     if (mirror_groups_problem(mirror->groups, problem, sizeof problem))
-        node_problem_add(health, CHECK_MIRROR_INCOMPLETE, "the offsets of groups: %s", problem);
+        node_problem_add(health, CHECK_MIRROR_INCOMPLETE, "the mirror of the groups: %s", problem);
 }
 
 void mirror_report_health(const struct api_env *api, struct node_health *health)
