@@ -101,7 +101,7 @@ def everything_with_a_broker():
     commands = re.findall(r"^  ([a-z]+) ", output("penstock --help").split("Commands:")[1].split("\n\n")[0], re.M)
     assert len(commands) > 10
     for command in commands:
-        if command in ("topics", "recover", "restore", "undelete", "bucket"):
+        if command in ("topics", "recover", "restore", "undelete", "bucket", "mirror"):  # mirror/test_status.py runs the last
             continue
         for line in examples(output("penstock %s --help" % command)):
             if "cluster promote" in line:

@@ -29,7 +29,7 @@ def rules_and_alerts_do_what_they_say():
 
 def the_dashboard_is_valid():
     board = dashboard()
-    assert len(board["panels"]) == 40
+    assert len(board["panels"]) == 43
     rules = [{"record": "panel:%d:%s" % (panel["id"], target["refId"]), "expr": target["expr"].replace("$__rate_interval", "1m")}
              for panel in board["panels"] for target in panel["targets"]]
     path = os.path.join(os.environ["PENSTOCK_TMP"], "panels.yml")

@@ -1,6 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """What an operator sees of the mirror: `penstock mirror status`, the health checks, the metrics and the JSON API."""
 import json
+import os
 import subprocess
 
 from tests.harness.admin import create
@@ -9,7 +10,7 @@ from tests.harness.http_api import AUTHORIZER
 from tests.harness.metrics import scrape
 from tests.harness.mirroring import Target, await_copy, mirror_settings
 from tests.harness.openapi import Description
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.teams import SECURITY, TeamBroker, grant
 
 QUICK = ("metadata.max.age.ms=200", "reconnect.backoff.max.ms=100")
@@ -121,4 +122,21 @@ def missing_acls_and_users_are_named():
     source.stop()
 
 
-run(a_broker_without_a_mirror_says_so, each_state_reaches_the_operator, missing_acls_and_users_are_named)
+def the_examples_of_the_help_work():
+    source = Broker("example-source", SMALL).start()
+    source.cli("produce", "-t", "orders", stdin="one\n")
+    target = Target(source, "example-target", SMALL, properties=QUICK).start()
+    await_copy(source, target, "orders")
+    wait_for(lambda: status_lines(target)[0] == 0, "a good status", 60)
+    examples = target.mirror("--help").stdout.split("Examples:\n")[1].replace("source.properties", target.dir + ".source.properties")
+    environment = dict(os.environ, PENSTOCK_BROKER="127.0.0.1:%d" % target.port, PATH=os.path.abspath(BUILD) + ":" + os.environ["PATH"])
+    for line in examples.splitlines():
+        if " attach " in line:  # the broker offers the topic after its next look at the source
+            wait_for(lambda: "would attach" in target.mirror("attach", "orders", status=None).stdout, "the offer", 60)
+        done = subprocess.run(["bash", "-ec", line], env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=180)
+        assert done.returncode == 0, done
+    target.stop()
+    source.stop()
+
+
+run(a_broker_without_a_mirror_says_so, each_state_reaches_the_operator, missing_acls_and_users_are_named, the_examples_of_the_help_work)
