@@ -49,8 +49,7 @@ static bool take_note_number(struct str *value, int64_t *ret)
     return str_next_part(value, ' ', &word) && str_parse_i64(word, ret) && *ret >= 0;
 }
 
-/* Leaves the reason in *value. A stop of an unknown kind is a stop all the same. */
-static struct mirror_note parse_note(struct str *value)
+struct mirror_note mirror_note_parse(struct str *value)
 {
     struct mirror_note note = {0};
     struct str word;
@@ -76,7 +75,7 @@ void mirror_note_load(struct mirror_task *task, bool is_new_task)
     struct str value = metadata_config_get(all_notes(task->mirror), note_key_of(task, key));
     int64_t age_ms;
 
-    task->note = str_is_null(value) ? (struct mirror_note){0} : parse_note(&value);
+    task->note = str_is_null(value) ? (struct mirror_note){0} : mirror_note_parse(&value);
     age_ms = clock_wall_ms(clock) - task->note.complete_ms;
     if (task->complete_us == MIRROR_NEVER_US && task->note.complete_ms > 0 && age_ms >= 0) {
         task->complete_us = clock_monotonic_us(clock) - age_ms * 1000;

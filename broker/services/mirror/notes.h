@@ -10,6 +10,8 @@
 
 #include "broker/services/mirror/task.h"
 
+/* Leaves the reason in *value. A stop of an unknown kind is a stop all the same. Thread: any. */
+struct mirror_note mirror_note_parse(struct str *value);
 /* Reads the task's note from mirror->image, and applies it. */
 void mirror_note_load(struct mirror_task *task, bool is_new_task);
 /* Stores the notes that are out of date, and removes those of topics that are no copies. The plan runs again

@@ -18,7 +18,7 @@ INVALID_CONFIG = 40
 OPTIONS = {"penstock.tier.url=file://" + TMP: "tier", "penstock.tier.backup=true": "backup", "penstock.registry.enable=true": "schemas",
            "penstock.registry.listener=127.0.0.1:0": "schemas", "penstock.http.listener=127.0.0.1:0": "http",
            "schema.registry.url=http://127.0.0.1:1": "admin", "penstock.protobuf.files=a.proto": "admin",
-           "penstock.apply.file=a.yaml": "apply", "penstock.create.topics=t": "apply",
+           "penstock.apply.file=a.yaml": "apply", "penstock.create.topics=t": "apply", "penstock.mirror.source=a.properties": "mirror",
            "process.roles=broker,controller controller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2": "controller"}
 # The linked topic has the name "false", which must not be taken for a switch.
 TOPIC_SETTINGS = [("confluent.key.schema.validation", "true", "schemas"), ("confluent.value.schema.validation", "TRUE", "schemas"),

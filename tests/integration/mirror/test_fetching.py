@@ -82,7 +82,8 @@ class Source(socketserver.ThreadingTCPServer):
         wait_for(lambda: len(self.fetches) >= count + 3, "further fetches", 60)
 
     def ApiVersions(self, _):
-        return {"apiKeys": [{"apiKey": int(MESSAGES[api + "Request"].key), "minVersion": 0, "maxVersion": version} for api, version in self.versions.items()]}
+        return {"apiKeys": [{"apiKey": int(MESSAGES[api + "Request"].key), "minVersion": 0, "maxVersion": version}
+                            for api, version in self.versions.items()]}
 
     def Metadata(self, request):
         def describe(name):
@@ -96,7 +97,8 @@ class Source(socketserver.ThreadingTCPServer):
 
     def DescribeConfigs(self, request):
         return {"results": [{"resourceType": 2, "resourceName": one["resourceName"], "configs": [
-            {"name": key, "value": value} for key, value in self.topics.get(one["resourceName"], Topic()).settings.items()]} for one in request["resources"]]}
+            {"name": key, "value": value} for key, value in self.topics.get(one["resourceName"], Topic()).settings.items()]}
+            for one in request["resources"]]}
 
     def ListOffsets(self, request):
         return {"topics": [{"name": one["name"], "partitions": [{"offset": getattr(
