@@ -293,6 +293,22 @@ static void give_fetched(struct mirror_fetcher *fetcher, struct mirror_task *tas
     }
 }
 
+/* A session leaves out the partitions whose offsets have not changed. After an error the task does not know
+ * those offsets, so it needs a new session. */
+static void give_unchanged(struct mirror_fetcher *fetcher, int64_t now_us)
+{
+    LIST_FOR_EACH (link, &fetcher->tasks) {
+        struct mirror_task *task = task_at(link);
+
+        if (!task->is_asked || task->stop != MIRROR_STOP_NONE)
+            continue;
+        if (task->is_described)
+            give_fetched(fetcher, task, NULL, now_us);
+        else
+            fetcher->session_epoch = 0;
+    }
+}
+
 static bool is_session_error(int16_t error)
 {
     return error == KAFKA_FETCH_SESSION_ID_NOT_FOUND || error == KAFKA_INVALID_FETCH_SESSION_EPOCH ||
@@ -323,14 +339,8 @@ static void take_mirror_fetch(struct mirror_fetcher *fetcher, const struct fetch
                 give_fetched(fetcher, task, &topic->partitions[k], now_us);
         }
     }
-    /* A session leaves out what has not changed, but a throttled response leaves out everything. */
-    LIST_FOR_EACH (link, &fetcher->tasks) {
-        struct mirror_task *task = task_at(link);
-
-        if (is_incremental && response->throttle_time_ms <= 0 && task->is_asked && task->is_described &&
-            task->stop == MIRROR_STOP_NONE)
-            give_fetched(fetcher, task, NULL, now_us);
-    }
+    if (is_incremental && response->throttle_time_ms <= 0) /* a throttled response leaves out everything */
+        give_unchanged(fetcher, now_us);
     if (fetcher->request.frame->length >= SMALL_RESPONSE_BYTES)
         fetcher->next_us = now_us;
     mirror_jobs_start(&fetcher->jobs);

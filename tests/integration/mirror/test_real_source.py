@@ -48,6 +48,15 @@ def a_batch_above_the_fetch_size_is_copied_beside_others():
     target.stop()
 
 
+def a_copy_of_an_emptied_topic_begins_at_its_end():
+    create(source.client(), "emptied")
+    produce("emptied", 3)
+    assert source.client().delete_records("emptied", 3)[0] == 0
+    target = Target(source, "emptied", topics="emptied", properties=QUICK).start()
+    assert await_copy(source, target, "emptied")[0].start == 3
+    target.stop()
+
+
 def either_side_loses_its_end():
     for topic in ("lost.copied", "lost.later", "lost.here"):
         create(source.client(), topic)
@@ -117,6 +126,6 @@ def the_step_of_a_promotion_needs_no_source_and_can_be_repeated():
     target.stop()
 
 
-run(a_batch_above_the_fetch_size_is_copied_beside_others, either_side_loses_its_end, a_full_or_stalled_disk_holds_up_only_its_own_partitions,
-    the_step_of_a_promotion_needs_no_source_and_can_be_repeated)
+run(a_batch_above_the_fetch_size_is_copied_beside_others, a_copy_of_an_emptied_topic_begins_at_its_end, either_side_loses_its_end,
+    a_full_or_stalled_disk_holds_up_only_its_own_partitions, the_step_of_a_promotion_needs_no_source_and_can_be_repeated)
 source.stop()
