@@ -43,7 +43,7 @@ static void end_mirror_job(struct mail *mail)
     free(job);
     if (jobs->on_done != NULL)
         jobs->on_done(jobs);
-    mirror_end_errand(jobs->mirror);
+    mirror_end_pending(jobs->mirror);
 }
 
 static struct mirror_job *find_mirror_job(struct mirror_jobs *jobs, const struct log_dir *dir,
@@ -90,7 +90,7 @@ void mirror_jobs_start(struct mirror_jobs *jobs)
             continue;
         job->has_started = true;
         job->started_us = reactor_now_us(&jobs->mirror->reactor);
-        mirror_begin_errand(jobs->mirror);
+        mirror_begin_pending(jobs->mirror);
         workers_submit(jobs->mirror->api->workers, &job->job);
     }
 }

@@ -40,7 +40,7 @@ static void stop_parts(void *arg)
     mirror_plan_stop(mirror);
     if (mirror->source != NULL)
         source_stop(mirror->source);
-    mirror_end_errand(mirror);
+    mirror_end_pending(mirror);
 }
 
 /* Frees the parts, some of which may be NULL. No other thread runs. */
@@ -78,8 +78,8 @@ enum pst_status mirror_new(const struct api_env *api, struct buf *messages, stru
     mirror->api = api;
     mirror->reactor = (struct reactor){.clock = api->clock, .thread_name = "mirror", .epoll_fd = -1};
     mirror->new_image.deliver = take_new_image;
-    mirror->errand_count = 1; /* until the stop */
-    completion_init(&mirror->errands_ended);
+    mirror->pending_count = 1; /* until the stop */
+    completion_init(&mirror->has_no_pending);
     list_init(&mirror->tasks);
     list_init(&mirror->fetchers);
     status = mirror_plan_new(mirror);
@@ -106,7 +106,7 @@ void mirror_stop(struct mirror *mirror)
     reactor_run(&mirror->reactor, stop_parts, mirror);
     mirror_groups_stop(mirror->groups);
     mirror_topics_stop(mirror->topics);
-    completion_wait(&mirror->errands_ended);
+    completion_wait(&mirror->has_no_pending);
     reactor_run(&mirror->reactor, mirror_plan_clear, mirror);
 }
 

@@ -1,14 +1,14 @@
 #include "broker/services/mirror/mirror.h"
 
-void mirror_begin_errand(struct mirror *mirror)
+void mirror_begin_pending(struct mirror *mirror)
 {
-    mirror->errand_count++;
+    mirror->pending_count++;
 }
 
-void mirror_end_errand(struct mirror *mirror)
+void mirror_end_pending(struct mirror *mirror)
 {
-    if (--mirror->errand_count == 0)
-        completion_signal(&mirror->errands_ended);
+    if (--mirror->pending_count == 0)
+        completion_signal(&mirror->has_no_pending);
 }
 
 void mirror_plan_after(struct mirror *mirror, int64_t delay_us)

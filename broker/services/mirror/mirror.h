@@ -54,8 +54,8 @@ struct mirror {
     int64_t notes_due_us; /* when notes.c may write again */
 
     /* private */
-    unsigned errand_count;
-    struct completion errands_ended; /* during the stop */
+    unsigned pending_count;
+    struct completion has_no_pending; /* during the stop */
     struct mail new_image;
     _Atomic bool has_new_image; /* `new_image` is in the mailbox */
 };
@@ -65,8 +65,8 @@ struct mirror *mirror_of(const struct api_env *api);
 
 /* Makes plan.c run again after this time at the latest, and never within the call. */
 void mirror_plan_after(struct mirror *mirror, int64_t delay_us);
-/* An errand is work on another thread, whose result comes back as mail. mirror_stop waits for all errands. */
-void mirror_begin_errand(struct mirror *mirror);
-void mirror_end_errand(struct mirror *mirror);
+/* These count the work on other threads whose result comes back as mail. mirror_stop waits for all of it. */
+void mirror_begin_pending(struct mirror *mirror);
+void mirror_end_pending(struct mirror *mirror);
 
 #endif

@@ -110,7 +110,7 @@ static void end_note_write(struct mail *mail)
     free_note_write(write);
     mirror->notes_due_us = reactor_now_us(&mirror->reactor) + pause_us;
     mirror_plan_after(mirror, pause_us);
-    mirror_end_errand(mirror);
+    mirror_end_pending(mirror);
 }
 
 /* Thread: control, like the next. */
@@ -213,6 +213,6 @@ void mirror_notes_store(struct mirror *mirror)
     write->op.done = post_note_result;
     write->done.deliver = end_note_write;
     mirror->notes_due_us = INT64_MAX;
-    mirror_begin_errand(mirror);
+    mirror_begin_pending(mirror);
     workers_submit(mirror->api->control, &write->job);
 }

@@ -20,7 +20,7 @@ void mirror_plan_image(struct mirror *mirror);
 struct mirror_task *mirror_plan_find(const struct mirror *mirror, const struct uuid *topic_id, int32_t index);
 /* Ends the requests and timers, and begins to store the last notes. */
 void mirror_plan_stop(struct mirror *mirror);
-/* Frees the tasks, after the last errand has ended. `arg` is the mirror. */
+/* Frees the tasks, once no work is pending. `arg` is the mirror. */
 void mirror_plan_clear(void *arg);
 /* Any thread, after the reactor has stopped. */
 void mirror_plan_free(struct mirror *mirror);
