@@ -258,14 +258,14 @@ def install_libraries(name):
 
 
 def install_tiered_plugin():
-    """Kafka's LocalTieredStorage is in the tests' jar of its storage module."""
+    """Kafka's LocalTieredStorage is among the test fixtures of its storage module."""
     need("mvn")
     folder = os.path.join(CACHE, "tiered-plugin")
     libs = os.path.join(folder, "libs")
-    installed("tiered-plugin", [JARS], [
+    installed("tiered-plugin", [JARS, "install.py"], [
         (["rm", "-rf", libs], None),
         (["mvn", "-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy",
-          "-Dartifact=org.apache.kafka:kafka-storage:%s:jar:test" % KAFKA_VERSION, "-DoutputDirectory=" + libs], folder)])
+          "-Dartifact=org.apache.kafka:kafka-storage:%s:jar:test-fixtures" % KAFKA_VERSION, "-DoutputDirectory=" + libs], folder)])
 
 
 INSTALL = {name: Once(step) for name, step in (
