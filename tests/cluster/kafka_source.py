@@ -1,9 +1,9 @@
-"""Apache Kafka as the source of a mirror: three brokers with TLS, SCRAM and ACLs, or one broker with ZooKeeper."""
+"""Apache Kafka as the source of a mirror: three brokers with TLS, SCRAM and ACLs, a tiered broker, or a broker with ZooKeeper."""
 import re
 import subprocess
 from pathlib import Path
 
-from tests.clients.install import tail
+from tests.clients.install import CACHE, INSTALL, tail
 from tests.clients.kafka import START_SECONDS, KafkaProcess
 from tests.cluster.nodes import COMMON, TOPICS, eventually, free_ports
 from tests.cluster.releases import java_of
@@ -12,7 +12,7 @@ from tests.harness import seeding
 from tests.harness.client import kafka_responds
 from tests.harness.mirroring import describe
 from tests.harness.penstock import BUILD, TMP
-from tests.harness.permissions import creation
+from tests.harness.permissions import acl_filter, creation
 
 CLUSTER_ID = "sourceAAAAAAAAAAAAAAAA"
 PASSWORD = "reads-only"
@@ -79,11 +79,12 @@ class Source(seeding.Brokers):
 
 class KRaftSource(Source):
     """Node 1 is also the only controller. The mirror logs in as the user `mirror`."""
+    node_ids = 1, 2, 3
 
     def set_up(self) -> None:
         subprocess.run([Path(BUILD, "penstock"), "certs", self.folder / "tls", "--host", "127.0.0.1", "-q"], check=True)
         (controller_port,) = free_ports(1)
-        for node_id in 1, 2, 3:
+        for node_id in self.node_ids:
             self.add(node_id, controller_port)
         formatting = [node.run("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", node.config,
                                "--add-scram", "SCRAM-SHA-512=[name=mirror,password=%s]" % PASSWORD) for node in self.nodes.values()]
@@ -104,7 +105,8 @@ class KRaftSource(Source):
             "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
             "listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
             "ssl.keystore.type=PEM", "ssl.keystore.location=%s/tls/broker.pem" % self.folder,
-            *("%s.replication.factor=3" % topic for topic in INTERNAL_TOPICS), *("%s.min.isr=1" % topic for topic in INTERNAL_TOPICS[1:]),
+            *("%s.replication.factor=%d" % (topic, len(self.node_ids)) for topic in INTERNAL_TOPICS),
+            *("%s.min.isr=1" % topic for topic in INTERNAL_TOPICS[1:]),
             "broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=1000", "auto.leader.rebalance.enable=false",
             "metadata.max.idle.interval.ms=0", "log.retention.check.interval.ms=1000", "log.cleaner.backoff.ms=500"])
         node.port, node.sasl_port, node.tls_port = ports
@@ -113,10 +115,29 @@ class KRaftSource(Source):
         results = self.ask_any("CreateAcls", 3, {"creations": [creation(right, "*") | {"principal": "User:mirror"} for right in RIGHTS]})["results"]
         assert not any(one["errorCode"] for one in results), results
 
+    def revoke_rights(self) -> None:
+        (result,) = self.ask_any("DeleteAcls", 3, {"filters": [acl_filter(None) | {"principalFilter": "User:mirror"}]})["filterResults"]
+        assert len(result["matchingAcls"]) == len(RIGHTS), result
+
     def denied_changes(self) -> list[str]:
         """Returns each request of the mirror that needed more than a permission to describe. With RIGHTS, all requests that write are among them."""
         denials = [found for node in self.nodes.values() for found in DENIAL.finditer(Path(node.log).read_text(errors="replace"))]
         return [found[0] for found in denials if not found[1].upper().startswith("DESCRIBE")]
+
+
+class TieredSource(KRaftSource):
+    """A single node whose remote storage is a folder."""
+    node_ids = (1,)
+
+    def add(self, node_id: int, controller_port: int) -> None:
+        INSTALL["tiered-plugin"]()
+        super().add(node_id, controller_port)
+        (self.folder / "remote").mkdir()
+        self.nodes[node_id].configure([
+            "remote.log.storage.system.enable=true", "remote.log.metadata.manager.listener.name=PLAINTEXT", "remote.log.manager.task.interval.ms=500",
+            "remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
+            "remote.log.storage.manager.class.path=%s/tiered-plugin/libs/*" % CACHE, "rsm.config.dir=%s/remote" % self.folder,
+            *("rlmm.config.remote.log.metadata.topic.%s=1" % name for name in ("replication.factor", "min.isr", "num.partitions"))])
 
 
 class ZooKeeperSource(Source):

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.clients.install import KAFKA_VERSION
-from tests.cluster.kafka_source import PASSWORD, UNCLEAN, KRaftSource, Source, ZooKeeperSource, await_in_sync, elect
+from tests.cluster.kafka_source import PASSWORD, UNCLEAN, KRaftSource, Source, TieredSource, ZooKeeperSource, await_in_sync, elect
 from tests.cluster.nodes import Cluster, eventually
 from tests.cluster.routes import GROUP, Producer
 from tests.harness import admin, ageing, seeding
@@ -31,6 +31,7 @@ from tests.harness.penstock import TMP, Broker, reserve_port, run
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.scram_client import scram
 from tests.harness.seeding import Brokers
+from tests.harness.tiering import EARLIEST_LOCAL, listed_offset
 
 OLD_RELEASE = "3.9.1"
 POLICY_VIOLATION = 44
@@ -89,15 +90,19 @@ def routes_to(target: Target) -> Brokers:
     return Brokers({1: target})
 
 
-def await_stop(target: Target, topic: str, reason: str, kept: list) -> None:
-    """The copy stops, the status fails with the reason, and the copy still has exactly the batches `kept`."""
-    def has_stopped() -> bool:
+def await_state(target: Target, topic: str, state: str, reason: str) -> None:
+    def has_state() -> bool:
         lines = [json.loads(line) for line in target.mirror("status", "-J", status=None).stdout.splitlines()]
-        assert any((line.get("topic"), line.get("state")) == (topic, "stopped") for line in lines), lines
+        assert any((line.get("topic"), line.get("state")) == (topic, state) for line in lines), lines
         return True
-    eventually(has_stopped, 60, "the stop of " + topic)
+    eventually(has_state, 60, "the state %s of %s" % (state, topic))
     status = target.mirror("status", topic, status=1)
     assert re.search(reason, status.stdout + status.stderr), status
+
+
+def await_stop(target: Target, topic: str, reason: str, kept: list) -> None:
+    """The copy stops, the status fails with the reason, and the copy still has exactly the batches `kept`."""
+    await_state(target, topic, "stopped", reason)
     assert [raw.data for raw in read_log(target, topic).batches] == [raw.data for raw in kept], topic
 
 
@@ -316,6 +321,21 @@ def a_quota_only_slows_the_copy(case: Case) -> None:
     finally:
         set_quota(True)
     assert_exact(source, target, topic)
+
+
+def withdrawn_permissions_only_pause_the_copy(case: Case) -> None:
+    """Kafka then hides the topic from the list of all topics, as if it had been deleted."""
+    source, topic, target = case.source, case.topic("orders"), case.target()
+    case.write(topic, b"before")
+    await_copy(source, target, topic)
+    source.revoke_rights()
+    for _ in range(2):
+        await_state(target, topic, "waiting", "READ")
+        case.write(topic, b"meanwhile")
+        assert "READ" in target.mirror("promote", "--execute", "--timeout", "5s", status=1).stderr
+        target.restart()
+    source.grant_rights()
+    await_copy(source, target, topic)
 
 
 def interleaved_transactions(case: Case) -> None:
@@ -596,7 +616,27 @@ def the_mirror_never_tried_to_write(case: Case) -> None:
     assert eventually(source.denied_changes)
 
 
-# ---- ZooKeeper ----
+# ---- tiered storage and ZooKeeper ----
+
+def history_comes_from_remote_storage(case: Case) -> None:
+    """The target's own topic is not tiered, so it must not get the source's local retention."""
+    def is_tiered() -> bool:
+        return all(listed_offset(source.any(), topic, EARLIEST_LOCAL, partition) > 4 for partition in range(3))
+
+    source = case.source
+    topic = case.topic("history", [[1]] * 3, {"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.bytes": "1048576"})
+    producer = case.producer("history")
+    for outcome in True, False, True, False, True, True:
+        for partition in range(3):
+            producer.send(topic, partition, [os.urandom(600000)])
+        case.end(producer, outcome)
+    eventually(is_tiered, 120, "the deletion of the local segments")
+    target = case.target()
+    await_copy(source, target, topic)
+    ageing.let_retention_run(target)
+    assert all(log.start == 0 and len(log.committed) == 4 for log in assert_exact(source, target, topic).values())
+    target.mirror("verify", "--source", target.dir + ".source.properties")
+
 
 def topics_without_ids_move(case: Case) -> None:
     source, topic, anew = case.source, case.topic("orders"), case.topic("anew")
@@ -650,10 +690,11 @@ CASES = (the_source_stays_unchanged, every_codec_and_a_large_batch, old_records_
          batches_that_kafka_has_emptied, a_quota_only_slows_the_copy, interleaved_transactions, deleted_records_stop_the_copy,
          another_topic_stops_the_copy, another_cluster_stops_the_copy, a_lost_tombstone_stops_the_copy, new_producers_write_after_a_promotion,
          a_forced_promotion_aborts_what_is_open, an_open_transaction_outlives_restarts_and_a_restore, kills_and_elections_at_the_source,
-         an_unclean_election_stops_the_copy)
+         an_unclean_election_stops_the_copy, withdrawn_permissions_only_pause_the_copy)
 
 if __name__ == "__main__":
     run_cases(KRaftSource(KAFKA_VERSION, "kafka-" + KAFKA_VERSION), a_seeded_installation_moves, *CASES, kills_and_elections_on_both_sides,
               the_mirror_never_tried_to_write)
     run_cases(KRaftSource(OLD_RELEASE, "kafka-" + OLD_RELEASE), *CASES, the_mirror_never_tried_to_write)
+    run_cases(TieredSource(KAFKA_VERSION, "tiered"), history_comes_from_remote_storage)
     run_cases(ZooKeeperSource(OLD_RELEASE, "zookeeper"), topics_without_ids_move, an_old_message_format_stops_the_copy)
