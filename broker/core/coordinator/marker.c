@@ -31,12 +31,6 @@ enum append_outcome marker_write(struct partition *partition, const struct txn_m
         return ack_for_sync(partition, ret_ack);
     txn_marker_encode(marker, clock_wall_ms(clock), batch);
     partition_append_blocking(partition, &append);
-    /* A copy has refused the producer's batches, so there is nothing to end, and its coordinator must go on.
-     */
-    if (append.outcome == APPEND_MIRRORED) {
-        *ret_ack = (struct pending_ack){.leader_epoch = append.leader_epoch};
-        return APPEND_OK;
-    }
     *ret_ack = pending_ack_of(&append);
     ret_ack->synced |= marker->sync == MARKER_SYNC_ALWAYS;
     ret_ack->deadline_us = clock_monotonic_us(clock) + REPLICATION_TIMEOUT_US;

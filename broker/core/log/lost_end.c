@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/producer_reset.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_internal.h"
 #include "common/minmax.h"
@@ -153,12 +154,14 @@ static int64_t offset_after_gap(int64_t reached)
  * without a producer, because every client steps over markers, while KafkaJS stays in front of an empty
  * batch. Kafka's cleaner cannot rewrite a transactional batch without a producer, so it lacks that attribute.
  */
-static void encode_gap_marker(int64_t offset, int32_t leader_epoch, int64_t now_ms,
+static void encode_gap_marker(int64_t offset, int32_t leader_epoch, int64_t now_ms, bool resets_producers,
                               uint8_t to[TXN_MARKER_BYTES])
 {
     const struct txn_marker marker = {.producer_id = NO_PRODUCER_ID, .producer_epoch = -1, .commit = true};
 
     txn_marker_encode(&marker, now_ms, to);
+    if (resets_producers)
+        producer_reset_from_marker(to);
     store_be16(to + RECORD_BATCH_ATTRIBUTES_AT, RECORD_BATCH_CONTROL);
     store_be32(to + offsetof(struct record_batch_header, crc), record_batch_crc(to, TXN_MARKER_BYTES));
     record_batch_set_offsets(to, offset, leader_epoch);
@@ -180,6 +183,14 @@ bool log_ends_with_gap(const struct log *log)
            log_is_gap_marker(&batch);
 }
 
+/* A promotion syncs its reset record. A log that has lost synced records may have lost that one too, and then
+ * knows the source's producers again. */
+static bool may_lack_reset(const struct log *log)
+{
+    return log_mirror_stage(log) == MIRROR_STAGE_PROMOTED &&
+           (log->end.is_unknown || !log->end.has_all_synced);
+}
+
 static enum pst_status append_gap_marker(struct log *log, int64_t offset)
 {
     uint8_t marker[TXN_MARKER_BYTES];
@@ -187,7 +198,7 @@ static enum pst_status append_gap_marker(struct log *log, int64_t offset)
         .bytes = marker, .size_bytes = sizeof marker, .leader_epoch = INT32_MAX, .is_internal = true};
     int32_t epoch = (int32_t)max_i64(max_i64(log_latest_epoch(log), log->end.leader_epoch), 0);
 
-    encode_gap_marker(offset, epoch, clock_wall_ms(log->env.clock), marker);
+    encode_gap_marker(offset, epoch, clock_wall_ms(log->env.clock), may_lack_reset(log), marker);
     log_append_replicated(log, &append);
     return append_outcome_status(append.outcome);
 }
@@ -231,8 +242,8 @@ void log_repeat_gap(struct log *log, int64_t next_offset)
 
 static bool needs_gap(const struct log *log)
 {
-    if (log_mirror_stage(log) ==
-        MIRROR_STAGE_COPYING) /* the source has the same records at the same offsets */
+    /* The source has the same records at the same offsets. */
+    if (log_mirror_stage(log) == MIRROR_STAGE_COPYING)
         return false;
     return log->end.reached_offset > log->end_offset || log->end.next_offset > 0 ||
            (log->end.is_unknown && log->end_offset > 0 && !log->end.has_left_gap);

@@ -120,6 +120,8 @@ static enum pst_status finish_export(struct export *export, int32_t epoch, struc
         .image = export->change.next, .epoch = epoch, .builder = record_batch_builder_new()};
     enum pst_status status = source.builder == NULL ? PST_NOMEM : export->status;
 
+    if (status == PST_OK) /* controllers would refuse it, and a single node sets it again */
+        status = change_set_feature(&export->change, STR_LITERAL(FEATURE_MIRRORING), 0);
     if (status == PST_OK)
         status = metadata_encode_snapshot(&source, out);
     buf_append_text(reason, export->change.text);

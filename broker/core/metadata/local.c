@@ -1,5 +1,6 @@
 #include "broker/core/metadata/local.h"
 
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/image/batch.h"
 #include "broker/core/metadata/image/unused_producer_id.h"
 #include "common/minmax.h"
@@ -91,18 +92,39 @@ static void local_write_abandon(struct local_write *write)
     write->begun = false;
 }
 
+/* Apache Kafka and earlier releases would write to a copy. They refuse metadata with an unknown feature, so a
+ * node finalizes FEATURE_MIRRORING together with its first copy. */
+static bool is_closed_to_older(const struct metadata_image *image)
+{
+    return metadata_feature_level(image, STR_LITERAL(FEATURE_MIRRORING)) > 0;
+}
+
+static void add_mirroring_level(struct local_write *write, int16_t level)
+{
+    struct feature_level_record feature;
+
+    message_init(&feature_level_record_schema, &feature);
+    feature.name = STR_LITERAL(FEATURE_MIRRORING);
+    feature.feature_level = level;
+    local_write_add(write, RECORD_FEATURE_LEVEL, 0, &feature_level_record_schema, &feature);
+}
+
 /* Appends the batch, syncs it, publishes the image and notifies the subscribers. Writes nothing if no
  * record was added. Ends the write in either case. */
 static enum pst_status local_write_commit(struct local_write *write)
 {
     struct metadata *md = write->md;
     struct local_metadata *local = local_metadata_of(md);
-    enum pst_status status = write->status;
+    enum pst_status status;
     struct str batch;
     int32_t count;
 
     if (!write->begun)
-        return status;
+        return write->status;
+    if (write->status == PST_OK && !is_closed_to_older(write->change.next) &&
+        image_has_mirror_copy(write->change.next))
+        add_mirroring_level(write, 1);
+    status = write->status;
     count = record_batch_builder_count(local->builder);
     if (status == PST_OK && count == 0)
         goto end;
@@ -481,10 +503,31 @@ static void local_allocate_producer_ids(struct metadata *md, int64_t *ret_first,
 
 /* ---- lifecycle ---- */
 
+/* An older broker ignores the reset record of a promotion. But a broker that stops has saved the producer
+ * state of each log, so that record is not read again. The snapshot hides the feature's earlier level. */
+static void reopen_to_older(struct metadata *md)
+{
+    struct local_write write;
+    enum pst_status status;
+
+    if (!is_closed_to_older(md->image) || image_has_mirror_copy(md->image))
+        return;
+    md->subscription_count = 0; /* the subscribers have stopped */
+    local_write_begin(md, &write);
+    add_mirroring_level(&write, 0);
+    status = local_write_commit(&write);
+    if (status == PST_OK)
+        status = local_snapshot(md);
+    if (status != PST_OK)
+        LOG_WARN("metadata.snapshot", "reason=\"%s\"", pst_status_text(status));
+}
+
 static void local_close(struct metadata *md)
 {
     struct local_metadata *local = local_metadata_of(md);
 
+    if (local->is_open && metadata_broker_epoch(md) >= 0) /* an offline command opens no logs */
+        reopen_to_older(md);
     if (local->is_open)
         local_check_files(local);
     local_log_close(local->log);

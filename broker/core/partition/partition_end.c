@@ -1,9 +1,11 @@
 #include "broker/core/partition/partition_end.h"
 
+#include "broker/core/log/files/producer_reset.h"
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/truncation.h"
 #include "broker/core/partition/partition_internal.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <stdlib.h>
@@ -165,6 +167,29 @@ static enum pst_status doubt_open_txns(struct log *log)
         log_doubt_txn(log, &open[i], true);
     free(open);
     return status;
+}
+
+void partition_repeat_reset(const struct partition *partition, struct log *log, int32_t leader_epoch)
+{
+    uint8_t reset[PRODUCER_RESET_BYTES];
+    struct log_replicated append = {
+        .bytes = reset, .size_bytes = sizeof reset, .leader_epoch = leader_epoch, .is_internal = true};
+    enum pst_status status;
+
+    if (log_mirror_stage(log) != MIRROR_STAGE_PROMOTED)
+        return;
+    producer_reset_encode(clock_wall_ms(partition->env->clock), reset);
+    record_batch_set_offsets(reset, log_offsets(log).end, leader_epoch);
+    log_append_replicated(log, &append);
+    status = append_outcome_status(append.outcome);
+    if (status == PST_OK)
+        status = doubt_open_txns(log);
+    if (status != PST_OK)
+        LOG_ERROR(
+            "partition.failed",
+            "topic=%s partition=%d reason=\"the producers of the mirror's source cannot be forgotten: %s\" "
+            "effect=\"a new producer's record may be taken for a retry\"",
+            partition->topic, partition->index, pst_status_text(status));
 }
 
 enum pst_status partition_settle_end(struct partition *partition)

@@ -31,6 +31,9 @@ MUST_CHECK enum append_outcome partition_install(struct partition *partition, ui
 /* The same for partition_mirror.c, which sets all inputs of `append` but the bytes. */
 void partition_install_batches(struct partition *partition, struct log_replicated *append, uint8_t *bytes,
                                size_t size_bytes);
+/* For partition_leading.c, before the new leader serves: appends the reset record to a promoted log that may
+ * end before its promotion, and puts its open transactions in doubt. Does nothing for other logs. Blocks. */
+void partition_repeat_reset(const struct partition *partition, struct log *log, int32_t leader_epoch);
 /* Lets the leader's empty log begin at a higher offset. The followers then find theirs out of range, and do
  * the same. Returns PST_INVALID if the log has records or ends higher, and PST_AGAIN on a follower. Blocks.
  */

@@ -2,6 +2,7 @@
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/partition/isr_counts.h"
+#include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_internal.h"
 #include "common/os/assertions.h"
 #include "common/os/logger.h"
@@ -173,6 +174,22 @@ static void apply_role_to_log(struct partition *partition, enum role_change role
         log_become_follower(log);
 }
 
+/* An unclean election among all replicas chooses the best log. One that leaves out a replica may not. */
+static bool was_elected_without_a_replica(const struct partition *partition,
+                                          const struct metadata_partition *assigned)
+{
+    const struct isr_env *env = &partition->env->replicas;
+
+    if (assigned->unclean_epoch == 0 || assigned->unclean_epoch != assigned->leader_epoch)
+        return false;
+    for (int32_t i = 0; i < assigned->replica_count; i++) {
+        if (assigned->replicas[i] != env->node_id &&
+            env->find_broker(env->arg, assigned->replicas[i]).epoch < 0)
+            return true;
+    }
+    return false;
+}
+
 /* The caller holds `lock`, and has called isr_assign. */
 static void note_assignment(struct partition *partition, const struct metadata_partition *assigned,
                             struct log *log)
@@ -206,6 +223,9 @@ static enum partition_event assign_role(struct partition *partition,
     if (role_change != ROLE_UNCHANGED)
         partition->owner = NULL;
     apply_role_to_log(partition, role_change, log);
+    if (role_change == ROLE_BECOMES_LEADER && log != NULL &&
+        was_elected_without_a_replica(partition, assigned))
+        partition_repeat_reset(partition, log, replication->leader_epoch);
     note_assignment(partition, assigned, log);
     if (log != NULL) {
         set_assigned_high_watermark(replication, log, was_sole);

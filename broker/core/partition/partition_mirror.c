@@ -169,17 +169,19 @@ static enum append_outcome end_copied_producers(const struct promotion *promotio
 {
     struct log_producer *producers = NULL;
     uint8_t reset[PRODUCER_RESET_BYTES];
+    bool has_producers = false;
     unsigned count = 0;
     enum append_outcome outcome = outcome_of_status(log_producers(promotion->log, &producers, &count));
 
     for (unsigned i = 0; i < count && outcome == APPEND_OK; i++) {
+        has_producers |= !producer_outlasts_reset(producers[i].producer_id, producers[i].coordinator_epoch);
         if (producers[i].txn_first_offset < 0)
             continue;
         outcome = abort_copied_txn(promotion, &producers[i]);
         *aborted_count += outcome == APPEND_OK;
     }
     free(producers);
-    if (outcome != APPEND_OK || (count == 0 && !needs_reset(promotion)))
+    if (outcome != APPEND_OK || (!has_producers && !needs_reset(promotion)))
         return outcome;
     producer_reset_encode(promotion->now_ms, reset);
     return append_at_end(promotion, reset, sizeof reset);

@@ -1,20 +1,25 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""What the core does for a topic with penstock.mirror. No mirror runs here: the tests write the records first, and then make the topic a copy."""
+"""What the core does for a topic with penstock.mirror. No mirror has a source here: the tests write the records first, and then make the topic a copy."""
 import os
+import subprocess
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create, own_settings, replace
 from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.messages import ask
-from tests.harness.penstock import Broker, run, wait_for
-from tests.harness.restoring import BackedUpBroker
+from tests.harness.penstock import BUILD, Broker, run, wait_for
+from tests.harness.relaying import RelayBroker, read, read_until, values
+from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.restoring import FREQUENT, BackedUpBroker
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.teams import TeamBroker, grant
 from tests.harness.transactions import Producer, fetch, patient
 
 SETTING, SOURCE = "penstock.mirror", ":other/cluster/" + "A" * 21 + "Q"
 OUT_OF_RANGE, CLUSTER_DENIED, INVALID_CONFIG, POLICY = 1, 31, 40, 44
+OF_CLIENT, OF_OUTBOX = (batch([b"a"], producer=(producer, 0, 0)) for producer in (7, (2 << 60) + 7))
+AFTER_GAP = 2000000
 SMALL = ["transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1"]
 
 
@@ -53,6 +58,9 @@ def clients_cannot_change_a_copy():
     assert ask(client, "CreatePartitions", 3, growth)["results"][0]["errorCode"] == POLICY
     for link in "penstock.deliver.to", "penstock.copy.of":
         assert alter(client, TOPIC, "copy", {link: "other"})[0] == POLICY
+    abort = {"producerId": producer.id, "producerEpoch": 100, "transactionResult": False, "coordinatorEpoch": 100,
+             "topics": [{"name": "copy", "partitionIndexes": [0]}]}
+    assert ask(client, "WriteTxnMarkers", 1, {"markers": [abort]})["markers"][0]["topics"][0]["partitions"][0]["errorCode"] == POLICY
     # The copy takes no marker, but the coordinator still ends the transaction, or the next one could not begin.
     assert producer.end(commit=False) == 0
     assert patient(lambda: producer.send("plain", [b"next"]), "the next transaction")[0] == 0
@@ -79,7 +87,7 @@ def only_a_promotion_opens_a_copy():
     assert owner.produce("t", batch([b"a"]))[0] == POLICY
     assert set_stage(admin, "t", "promoted") == 0
     assert owner.produce("t", batch([b"a"]))[0] == 0
-    assert set_stage(admin, "t", None) == 0
+    assert set_stage(admin, "t", None) == POLICY
     broker.stop()
 
 
@@ -145,6 +153,103 @@ def a_restore_adds_nothing_to_a_copy():
     broker.stop()
 
 
+def promote(client: Client, topic: str) -> None:
+    assert [set_stage(client, topic, stage) for stage in ("copying", "promoting", "promoted")] == [0] * 3
+
+
+def write_old_producers(client: Client, *topics: str) -> None:
+    """The topic "promoted" is promoted while it is empty, so it has no reset record, as if it had lost it."""
+    for topic in topics:
+        create(client, topic)
+        if topic == "promoted":
+            promote(client, topic)
+        assert [client.produce(topic, data)[0] for data in (OF_CLIENT, OF_OUTBOX, batch([b"lost"]))] == [0] * 3
+
+
+def assert_only_the_promoted_log_forgets(client: Client) -> None:
+    assert stable_and_end(client, "promoted")[1] == stable_and_end(client, "plain")[1] == AFTER_GAP
+    assert client.produce("plain", OF_CLIENT) == (0, 0)
+    assert client.produce("promoted", OF_OUTBOX) == (0, 1)
+    assert client.produce("promoted", OF_CLIENT) == (0, AFTER_GAP)
+
+
+def a_promoted_log_that_loses_synced_records_forgets_its_producers():
+    broker = Broker("shortened", SMALL).start()
+    write_old_producers(broker.client(), "promoted", "plain")
+    broker.stop()
+    broker.start().lose_power()
+    for topic in "promoted", "plain":
+        os.truncate(Path(broker.dir, topic + "-0", "%020d.log" % 0), len(OF_CLIENT + OF_OUTBOX))
+    assert_only_the_promoted_log_forgets(broker.start().client())
+    broker.stop()
+
+
+def a_restored_promoted_log_forgets_its_producers():
+    broker = BackedUpBroker("turned-back")
+    broker.keeps_gaps = True
+    write_old_producers(broker.start().client(), "promoted", "plain")
+    broker.stop()
+    broker.come_back("--at", "now")
+    assert_only_the_promoted_log_forgets(broker.client())
+    broker.stop()
+
+
+def an_undeleted_copy_is_an_ordinary_topic_without_the_sources_producers():
+    broker = BackedUpBroker("undeleted", FREQUENT).start()
+    write_old_producers(broker.client(), "copy")
+    make_copy(broker.client(), "copy")
+    broker.wait_for_round()
+    assert broker.client().delete_topic("copy") == 0
+    broker.wait_for_round()
+    broker.undelete("copy")
+    assert broker.client().produce("copy", OF_CLIENT) == (0, 3)
+    broker.stop()
+
+
+def the_previous_release_starts_only_without_copies():
+    if not has_commit(PREVIOUS_RELEASE):
+        return
+    broker = Broker("older", SMALL).start()
+    newest, older = broker.program, os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd")
+
+    def assert_older_refuses() -> None:
+        broker.program = older
+        broker.launch()
+        wait_for(lambda: not broker.is_alive() or " daemon.ready " in broker.text(broker.log_offset), "the start")
+        assert "feature penstock.mirroring is at level 1" in broker.text(broker.log_offset) and broker.process.wait() != 0
+        broker.program = newest
+
+    write_old_producers(broker.client(), "copy", "deleted")
+    for topic in "copy", "deleted":
+        make_copy(broker.client(), topic)
+    broker.stop()
+    assert_older_refuses()
+    for command in ["recover", broker.dir], ["dump", os.path.join(broker.dir, "copy-0")]:
+        subprocess.run([Path(BUILD, "penstock"), *command], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=True, timeout=120)
+    promote(broker.start().client(), "copy")
+    assert broker.client().delete_topic("deleted") == 0
+    broker.kill()
+    assert_older_refuses()  # it would replay the log, and ignore the reset record
+    broker.start().stop()
+    broker.program = older
+    assert broker.start().client().produce("copy", batch([b"new"]))[0] == 0
+    broker.stop()
+
+
+def a_delayed_record_waits_until_its_target_is_promoted():
+    broker = RelayBroker("relay", SMALL).start()
+    client = broker.client()
+    create(client, "copy")
+    create(client, "waiting", {"penstock.deliver.to": "copy"})
+    make_copy(client, "copy")
+    assert client.produce("waiting", batch([b"due"]))[0] == 0
+    broker.wait_for_event("penstock mirror promote")
+    assert read(client, "copy") == []
+    promote(client, "copy")
+    assert values(read_until(client, "copy", b"due")) == [b"due"]
+    broker.stop()
+
+
 def the_registry_reads_a_copy_and_refuses_changes():
     broker = Broker("registry", ["penstock.registry.enable=true", "penstock.http.write=true"], http=True).start()
     first = Schemas(broker).register("a-value", avro_record("A", "x"))
@@ -157,4 +262,7 @@ def the_registry_reads_a_copy_and_refuses_changes():
 
 
 run(clients_cannot_change_a_copy, only_a_promotion_opens_a_copy, the_transaction_watch_leaves_a_copy_alone,
-    a_lost_end_gets_no_gap_and_consumers_wait_for_it, a_restore_adds_nothing_to_a_copy, the_registry_reads_a_copy_and_refuses_changes)
+    a_lost_end_gets_no_gap_and_consumers_wait_for_it, a_restore_adds_nothing_to_a_copy, a_promoted_log_that_loses_synced_records_forgets_its_producers,
+    a_restored_promoted_log_forgets_its_producers, an_undeleted_copy_is_an_ordinary_topic_without_the_sources_producers,
+    the_previous_release_starts_only_without_copies, a_delayed_record_waits_until_its_target_is_promoted,
+    the_registry_reads_a_copy_and_refuses_changes)

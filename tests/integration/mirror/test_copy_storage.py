@@ -7,13 +7,15 @@ from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.client import produce_request, produce_results
 from tests.harness.messages import ask
-from tests.harness.mirroring import Target, await_copy, committed_records, end_offsets, mirror_settings, read_log
+from tests.harness.mirroring import Target, await_copy, committed_records, end_offsets, mirror_settings, read_log, when_available
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.restoring import BackedUpBroker
+from tests.harness.tiering import EARLIEST_LOCAL, TIERED, TieredBroker, value_at
 from tests.harness.transactions import TRANSACTIONAL, Producer, patient
 
 SETTING = "penstock.mirror"
 SMALL = ["transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1"]
+UNVERIFIED = "transaction.partition.verification.enable=false"
 source = Broker("source", SMALL).start()
 source.fixed_port = source.port
 writer = source.client()
@@ -70,36 +72,76 @@ def the_mirror_goes_on_after_a_restore_with_an_open_transaction():
     target.stop()
 
 
+def commit_as(target: Broker, topic: str, producer_id: int, key: bytes) -> int:
+    """Writes and commits a transaction in epoch 0, without a coordinator. Returns the record's offset."""
+    client, data = target.client(), batch([key], keys=[key], producer=(producer_id, 0, 0), attributes=TRANSACTIONAL)
+    (result,) = produce_results(ask(client, "Produce", 9, {**produce_request(topic, data), "transactionalId": "new"}))
+    marker = {"producerId": producer_id, "producerEpoch": 0, "transactionResult": True, "coordinatorEpoch": 0,
+              "topics": [{"name": topic, "partitionIndexes": [0]}]}
+    (ended,) = ask(client, "WriteTxnMarkers", 1, {"markers": [marker]})["markers"][0]["topics"][0]["partitions"]
+    assert result["errorCode"] == ended["errorCode"] == 0
+    return result["baseOffset"]
+
+
+def promote_with_an_open_transaction(target: Broker, topic: str) -> int:
+    """Returns the offset after the reset record."""
+    opens_at = end_offsets(target, topic)[0] + 2
+    set_stage(target, topic, "promoting")
+    wait_for(lambda: end_offsets(target, topic)[0] == opens_at, "the abort marker and the reset record")
+    set_stage(target, topic, "promoted")
+    return opens_at
+
+
+def compact(target: Broker, topic: str, *gone: bytes) -> None:
+    assert alter(target.client(), TOPIC, topic, {"max.compaction.lag.ms": 1, "delete.retention.ms": 0, "min.cleanable.dirty.ratio": 0})[0] == 0
+    when_available(lambda: not any(key in raw.data for raw in read_log(target, topic).batches for key in gone), "the compaction")
+
+
 def old_producers_hide_nothing_after_compaction_and_a_kill():
-    create(writer, "table", {"cleanup.policy": "compact"})
-    old = Producer(writer, "old")
+    topics, old = ("table", "mixed"), Producer(writer, "old")
+    for topic in topics:
+        create(writer, topic, {"cleanup.policy": "compact"})
     for key, commit in (b"kept", True), (b"aborted", False), (b"open", None):
-        send(old, "table", key)
+        for topic in topics:
+            send(old, topic, key)
         if commit is not None:
             end(old, commit)
-    target = Target(source, "table", [*SMALL, "log.cleaner.backoff.ms=50", "transaction.partition.verification.enable=false"], "table").start()
-    await_copy(source, target, "table")
-    cut = end_offsets(target, "table")[0]
-    set_stage(target, "table", "promoting")
-    wait_for(lambda: end_offsets(target, "table")[0] == cut + 2, "the abort marker and the reset record")
-    set_stage(target, "table", "promoted")
-    client = target.client()
-    assert alter(client, TOPIC, "table", {"max.compaction.lag.ms": 1, "delete.retention.ms": 0, "min.cleanable.dirty.ratio": 0})[0] == 0
-    wait_for(lambda: not any(b"aborted" in raw.data or b"open" in raw.data for raw in read_log(target, "table").batches), "the compaction", 60)
+    target = Target(source, "table", [*SMALL, "log.cleaner.backoff.ms=50", UNVERIFIED], "table|mixed").start()
+    await_copy(source, target, *topics)
+    opens_at = [promote_with_an_open_transaction(target, topic) for topic in topics]
+    # The new producer has the old one's id and a lower epoch, which the log would fence if it remembered the old one.
+    assert commit_as(target, "mixed", old.id, b"new") == opens_at[1]
+    assert values_of(target, "mixed") == [b"kept", b"new"]
+    for topic in topics:
+        compact(target, topic, b"aborted", b"open")
     target.kill()
     for path in Path(target.dir, "table-0").glob("*.snapshot"):
         path.unlink()
-    client = target.start().client()
-    # This producer has the old one's id and a lower epoch, which the log would fence if it remembered the old one.
-    data = batch([b"new"], keys=[b"new"], producer=(old.id, 0, 0), attributes=TRANSACTIONAL)
-    (result,) = produce_results(ask(client, "Produce", 9, {**produce_request("table", data), "transactionalId": "new"}))
-    assert (result["errorCode"], result["baseOffset"]) == (0, cut + 2)
-    marker = {"producerId": old.id, "producerEpoch": 0, "transactionResult": True, "coordinatorEpoch": 0,
-              "topics": [{"name": "table", "partitionIndexes": [0]}]}
-    ask(client, "WriteTxnMarkers", 1, {"markers": [marker]})
-    assert values_of(target, "table") == [b"kept", b"new"]
+    assert commit_as(target.start(), "table", old.id, b"new") == opens_at[0]
+    assert values_of(target, "table") == values_of(target, "mixed") == [b"kept", b"new"]
     target.stop()
 
 
-run(a_lost_end_is_fetched_again, the_mirror_goes_on_after_a_restore_with_an_open_transaction, old_producers_hide_nothing_after_compaction_and_a_kill)
+def a_tiered_copy_can_be_promoted():
+    create(writer, "tiered")
+    old = Producer(writer, "tiered")
+    target = TieredBroker("tiered", [*SMALL, UNVERIFIED])
+    target.settings += mirror_settings(target.dir + ".properties", source, "tiered")
+    await_copy(source, target.start(), "tiered")
+    assert alter(target.client(), TOPIC, "tiered", TIERED)[0] == 0
+    for index in range(12):
+        assert patient(lambda index=index: old.send("tiered", [value_at(index)]), "a record")[0] == 0
+        if index < 11:
+            end(old, index % 2 == 0)
+    wait_for(lambda: end_offsets(target, "tiered") == end_offsets(source, "tiered"), "the copy")
+    target.wait_for_offset("tiered", EARLIEST_LOCAL, 4)
+    opens_at = promote_with_an_open_transaction(target, "tiered")
+    assert commit_as(target, "tiered", old.id, b"new") == opens_at
+    wanted = [*map(value_at, range(0, 11, 2)), b"new"]
+    when_available(lambda: values_of(target, "tiered") == wanted, "the records from the bucket")
+    target.stop()
+
+
+run(a_lost_end_is_fetched_again, the_mirror_goes_on_after_a_restore_with_an_open_transaction, old_producers_hide_nothing_after_compaction_and_a_kill,
+    a_tiered_copy_can_be_promoted)
 source.stop()

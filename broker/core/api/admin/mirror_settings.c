@@ -6,12 +6,13 @@
 #include "protocol/error_codes.h"
 
 /* A topic becomes writable only through a promotion, because a new producer could otherwise be taken for one
- * of the source's, and lose its records. */
+ * of the source's, and lose its records. The setting stays afterwards, because a log that loses its
+ * end must forget those producers again. */
 static bool stage_may_follow(enum mirror_stage before, enum mirror_stage after)
 {
     switch (after) {
     case MIRROR_STAGE_NONE:
-        return !mirror_stage_is_copy(before);
+        return before == MIRROR_STAGE_NONE;
     case MIRROR_STAGE_COPYING:
         return true;
     case MIRROR_STAGE_PROMOTING:
@@ -64,6 +65,9 @@ static enum kafka_error check_new_stage(struct call *call, const struct metadata
         *ret_text = mirror_stage_is_copy(before)
                         ? "The topic is a copy of another cluster's topic. To make it writable, run penstock "
                           "mirror promote."
+                    : after.stage == MIRROR_STAGE_NONE
+                        ? "A promoted topic keeps penstock.mirror, because a restore needs it. The topic is "
+                          "writable, and the mirror leaves it alone."
                         : "The topic is no copy of another cluster's topic, so it cannot be promoted.";
         return KAFKA_POLICY_VIOLATION;
     }

@@ -34,6 +34,11 @@ void producer_reset_encode(int64_t now_ms, uint8_t to[PRODUCER_RESET_BYTES])
     store_be32(&header->crc, record_batch_crc(to, PRODUCER_RESET_BYTES));
 }
 
+void producer_reset_from_marker(uint8_t *marker)
+{
+    memcpy(marker + RECORD_BATCH_HEADER_BYTES + RESET_KEY_AT, reset_record + RESET_KEY_AT, RESET_KEY_BYTES);
+}
+
 /* A later version may have a longer value, so only the key counts. Finding it allocates nothing, and thus
  * cannot fail on one replica and succeed on another. */
 bool batch_resets_producers(const struct record_batch_info *batch, const uint8_t *bytes)

@@ -229,7 +229,7 @@ void producer_state_reset(struct producer_state *state)
     LIST_FOR_EACH (link, &state->producers) {
         struct producer *producer = CONTAINER_OF(link, struct producer, link);
 
-        if (producer->txn == NULL)
+        if (producer->txn == NULL && !producer_outlasts_reset(producer->id, producer->coordinator_epoch))
             forget(state, producer);
     }
 }

@@ -13,6 +13,8 @@ static inline bool topic_is_mirror_copy(const struct metadata_image *image, stru
     return mirror_stage_is_copy(topic_mirror_setting(image, topic).stage);
 }
 
+bool image_has_mirror_copy(const struct metadata_image *image);
+
 /* Returns the id of a registered broker that would let clients write to a copy, because it runs Apache Kafka
  * or an older release, or -1. Call it only in a cluster. */
 int32_t broker_without_mirroring(const struct metadata_image *image);

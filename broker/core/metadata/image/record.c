@@ -333,6 +333,7 @@ static const struct {
     {"group.version", 1},
     {"kraft.version", 1},
     {"metadata.version", METADATA_VERSION_MAX},
+    {FEATURE_MIRRORING, 1},
     {"share.version", 2},
     {"streams.version", 1},
     {"transaction.version", 2},

@@ -24,11 +24,12 @@ static struct partition *partitions[REPLICAS];
 static struct partition_env envs[REPLICAS];
 static int32_t ids[REPLICAS] = {0, 1};
 static struct metadata_partition assigned;
+static int32_t absent_id;
 
-static struct replica_broker all_live(void *arg, int32_t broker_id)
+static struct replica_broker find_test_broker(void *arg, int32_t broker_id)
 {
     (void)arg;
-    return (struct replica_broker){.epoch = broker_id};
+    return (struct replica_broker){.epoch = broker_id == absent_id ? -1 : broker_id};
 }
 
 static void ignore_proposal(void *arg, struct partition *partition)
@@ -65,15 +66,16 @@ static void attach(int node)
 static int set_up(void **state)
 {
     (void)state;
+    absent_id = -1;
     assigned = (struct metadata_partition){
         .replica_count = REPLICAS, .isr_count = REPLICAS, .replicas = ids, .isr = ids};
     for (int i = 0; i < REPLICAS; i++) {
         log_fixture_init(&logs[i]);
         log_fixture_open(&logs[i], true, 0);
-        envs[i] =
-            (struct partition_env){.replicas = {.node_id = i, .lag_max_ms = 30000, .find_broker = all_live},
-                                   .clock = &logs[0].clock.clock,
-                                   .isr_wanted = ignore_proposal};
+        envs[i] = (struct partition_env){
+            .replicas = {.node_id = i, .lag_max_ms = 30000, .find_broker = find_test_broker},
+            .clock = &logs[0].clock.clock,
+            .isr_wanted = ignore_proposal};
         attach(i);
     }
     set_stage(MIRROR_STAGE_COPYING);
@@ -262,8 +264,7 @@ static void each_writer_has_its_own_stage_and_epoch(void **state)
     for (int stage = MIRROR_STAGE_COPYING; stage <= MIRROR_STAGE_PROMOTING; stage++) {
         set_stage((enum mirror_stage)stage);
         assert_int_equal(produce(0, 0), APPEND_MIRRORED);
-        assert_int_equal(marker_write(leader(), &marker, envs[0].clock, &ack), APPEND_OK);
-        assert_false(pending_ack_must_wait(&ack));
+        assert_int_equal(marker_write(leader(), &marker, envs[0].clock, &ack), APPEND_MIRRORED);
         assert_int_equal(log_open_txns(logs[0].log, &open, &count), PST_OK);
         assert_int_equal(count, 0);
     }
@@ -357,6 +358,33 @@ static void a_truncation_replays_the_reset_record(void **state)
     assert_int_equal(produce(PRODUCER, 0), APPEND_OK);
 }
 
+static void elect_uncleanly(int leader)
+{
+    assigned.unclean_epoch = assigned.leader_epoch + 1;
+    elect(leader);
+}
+
+static void a_leader_that_has_missed_the_promotion_forgets_the_producers(void **state)
+{
+    (void)state;
+    assert_int_equal(mirror(0, PRODUCER, 0, false), APPEND_OK);
+    assert_int_equal(mirror(1, PRODUCER + 1, 0, true), APPEND_OK);
+    replicate();
+    (void)promote();
+    set_stage(MIRROR_STAGE_PROMOTED);
+    absent_id = 0;
+    elect_uncleanly(1);
+    assert_int_equal(produce(PRODUCER, 0), APPEND_OK);
+    assert_int_equal(produce(PRODUCER + 1, 0), APPEND_TXN_IN_DOUBT);
+    absent_id = -1;
+    replicate();
+    elect_uncleanly(0); /* among all replicas, so retries are still known */
+    assert_int_equal(produce(PRODUCER, 0), APPEND_DUPLICATE);
+    absent_id = 0;
+    elect(1);
+    assert_int_equal(produce(PRODUCER, 0), APPEND_DUPLICATE);
+}
+
 static void reopen_leader(bool is_clean)
 {
     partition_unref(partitions[0]);
@@ -414,6 +442,7 @@ int main(void)
         COPY_TEST(only_a_log_that_has_had_producers_gets_the_reset_record),
         COPY_TEST(no_replica_takes_a_new_producer_for_an_old_one),
         COPY_TEST(a_truncation_replays_the_reset_record),
+        COPY_TEST(a_leader_that_has_missed_the_promotion_forgets_the_producers),
         COPY_TEST(recovery_replays_the_reset_record),
         COPY_TEST(the_search_for_earlier_batches_ends_at_the_reset_record),
         COPY_TEST(a_copied_reset_record_counts_too),
