@@ -98,7 +98,7 @@ class Apps:
         self.all = self.services + self.batch_jobs
 
     def urls(self) -> list[str]:
-        return [self.site.http_url(node_id) for node_id in NODES]
+        return [self.site.http_url(self.site.http_ports[node_id]) for node_id in NODES]
 
     def login(self) -> list[str]:
         return ["-b", self.site.addresses(), *(["-F", "tls/client.properties"] if self.site.is_secured else [])]
@@ -137,9 +137,11 @@ class Apps:
             app.keep_running()
 
     def stop(self, apps: list[App], number: signal.Signals = signal.SIGTERM) -> None:
-        """Like a service manager, this kills a process that does not stop in time."""
+        """Like a service manager, this kills a process that does not stop in time.
+
+        It kills kcat at once. After SIGTERM, kcat drops the record that it is just getting, and then commits the offset after it."""
         for app in apps:
-            app.signal(number)
+            app.signal(signal.SIGKILL if app.name == "audit" else number)
         for app in (app for app in apps if app.process):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 app.process.wait(3)

@@ -42,10 +42,12 @@ def produce(settings: dict[str, str], *partitions: str) -> None:
 
 
 def transact(settings: dict[str, str], topic: str) -> None:
-    """Each transaction writes to both partitions, and every fourth one is aborted."""
+    """Each transaction writes to both partitions, and every fourth one is aborted. SIGTERM ends the program between two of them."""
     producer = Producer({**settings, "transactional.id": topic})
     producer.init_transactions()
-    for turn in itertools.count(1):
+    signals = []
+    signal.signal(signal.SIGTERM, lambda number, _: signals.append(number))
+    for turn in itertools.takewhile(lambda _: not signals, itertools.count(1)):
         written = []
         producer.begin_transaction()
         try:

@@ -43,4 +43,14 @@ def draw(seed: int) -> list[Step]:
         for argument in ACCIDENTS.get(name, ("after",) if name == "upgrade" else ()):
             arguments[argument] = chance.choice(CHOICES[argument])
         steps.append(Step(name, arguments))
-    return steps
+    return with_move(steps, seed)
+
+
+def with_move(steps: list[Step], seed: int) -> list[Step]:
+    """Two lives in three move to a new installation, after the upgrade and as a single node. A generator of its own leaves the other steps as they are."""
+    chance, names = random.Random("mirror %d" % seed), [step.name for step in steps]
+    if chance.random() < 1 / 3:
+        return steps
+    place = chance.randint(names.index("upgrade") + 1, names.index("promote") if "promote" in names else len(names) - 1)
+    move = Step("move", {"first": chance.choice(("consumers", "producers")), "copy": chance.choice(("runs", "killed"))})
+    return [*steps[:place], move, *steps[place:]]

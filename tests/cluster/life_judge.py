@@ -127,16 +127,28 @@ class Judge:
         self.names[partition] = names
         self.reused[partition].clear()
 
+    def note_commits(self, committed: dict[Partition, int]) -> None:
+        """The groups' members have stopped at these offsets. They must not get an earlier record again."""
+        self.listen()
+        for partition, end in committed.items():
+            self.finished[partition] |= {value for at, value in self.names[partition].items() if at < end} & self.delivered[partition]
+
+    def note_new_queue(self, partition: Partition) -> None:
+        """An empty queue takes the place of one that the operator has drained. A job that no worker has got is still owed."""
+        self.listen()
+        self.owed[partition] = {value: line for value, line in self.owed[partition].items() if value not in self.delivered[partition]}
+        self.names[partition] = {}
+
     def note_outage(self, partition: Partition, remedy: str) -> None:
         """The operator has followed the manual, and yet had to do more before the partition could be read."""
         self.outages.append(Finding("record", "%s-%d could not be read until the operator %s" % (*partition, remedy)))
 
     # ---- the verdict ----
 
-    def demand_progress(self, since: int) -> bool:
+    def demand_progress(self, since: int, partitions: list[Partition] = PARTITIONS) -> bool:
         """Raises AssertionError until each partition has acknowledged a record that was sent after `since`, and its group has got one."""
         self.listen()
-        for partition in PARTITIONS:
+        for partition in partitions:
             assert any(sent_at(line.value) > since for line in self.owed[partition].values()), "%s-%d acknowledges no records" % partition
             assert any(sent_at(value) > since for value in self.delivered[partition]), "the group of %s-%d gets no new records" % partition
         return True

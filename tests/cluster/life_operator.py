@@ -174,10 +174,13 @@ class LifeOperator(Operator):
         self.start()
         for topic, flags in TOPICS.items():
             self.must(("penstock topics create %s %s" % (topic, flags)).strip())
-        for queue in QUEUES:
-            self.follow("queues.md", "penstock queues create", mail=queue + " --lock 3s --backoff 100ms --max-attempts 10")
+        self.create_queues()
         self.apps.import_history()
         self.apps.configure()
+
+    def create_queues(self) -> None:
+        for queue in QUEUES:
+            self.follow("queues.md", "penstock queues create", mail=queue + " --lock 3s --backoff 100ms --max-attempts 10")
 
     def upgrade(self, after: str) -> None:
         self.site.programs = os.path.abspath(penstock.BUILD)

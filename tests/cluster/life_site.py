@@ -32,10 +32,11 @@ HASTE = [*accident_trial.SETTINGS, "share.coordinator.state.topic.num.partitions
 class Node(penstock.Broker):
     """A machine. The command line has only what differs between machines on one host, and the file has the rest."""
 
-    def __init__(self, site: "Site", node_id: int) -> None:
-        super().__init__("%s-node%d" % (site.name, node_id), faults=not site.has_loop_devices)
+    def __init__(self, site: "Site", node_id: int, name: str, port: int, http_port: int) -> None:
+        super().__init__("%s-%s" % (site.name, name), faults=not site.has_loop_devices)
         self.site, self.node_id, self.expected = site, node_id, False
-        self.port, self.file, self.disks = site.ports[node_id], site.path("node%d.properties" % node_id), [os.path.join(self.dir, "data")]
+        self.port, self.fixed_http_port = port, http_port
+        self.file, self.disks = site.path(name + ".properties"), [os.path.join(self.dir, "data")]
         self.drive = LoopDrive(self) if site.has_loop_devices else FolderDrive(self, "no synced topic")
         self.environment.update(site.store_variables)
         os.makedirs(self.disks[0])
@@ -48,7 +49,7 @@ class Node(penstock.Broker):
         return program if os.path.exists(program) else os.path.join(self.site.programs, "penstockd")
 
     def command(self, port: int = 0) -> list[str]:
-        settings = [*HASTE, "log.dirs=" + self.disks[0], "penstock.http.listener=" + self.site.http_url(self.node_id),
+        settings = [*HASTE, "log.dirs=" + self.disks[0], "penstock.http.listener=" + self.site.http_url(self.fixed_http_port),
                     *(combined.controller_settings(self.daemon()) if self.site.is_combined else [])]
         return [self.daemon(), "-c", self.file, *(word for line in settings for word in ("--set", line))]
 
@@ -88,8 +89,10 @@ class Site(Testbed):
         self.http_ports = dict(zip(NODES, free_ports(len(NODES))))
         self.store = SeaweedFS(tls=False).__enter__() if has_seaweedfs else None
         self.bucket = self.store.url if self.store else "file://" + self.path("bucket")
+        self.next_bucket = self.bucket + ("/moved" if self.store else "-moved")  # of the installation to which this one may move
         self.store_variables = {name: value for name, value in (self.store.environment() if self.store else {}).items() if name.startswith("AWS_")}
         self.daemons: dict[int, Node] = {}
+        self.machines: list[Node] = []  # the daemons, and those of the installation before or after a move
         self.workers, self.routes = [], SiteRoutes(self)
         self.is_combined = self.is_secured = False
         os.makedirs(self.path("bucket"))
@@ -98,8 +101,20 @@ class Site(Testbed):
         return os.path.join(self.folder, name)
 
     def add_node(self, node_id: int) -> Node:
-        self.daemons[node_id] = Node(self, node_id)
+        self.daemons[node_id] = Node(self, node_id, "node%d" % node_id, self.ports[node_id], self.http_ports[node_id])
+        self.machines.append(self.daemons[node_id])
         return self.daemons[node_id]
+
+    def add_successor(self) -> Node:
+        """Returns the single node of a new installation. The site's addresses and bucket stay the old ones until move_to()."""
+        os.makedirs(self.path("bucket-moved"))
+        self.machines.append(Node(self, 1, "node1-moved", free_port_range(), *free_ports(1)))
+        return self.machines[-1]
+
+    def move_to(self, node: Node) -> None:
+        self.daemons[1], self.ports[1], self.http_ports[1], self.bucket = node, node.port, node.fixed_http_port, self.next_bucket
+        node.expected = True
+        self.routes.forget()
 
     @property
     def has_backup(self) -> bool:
@@ -108,8 +123,8 @@ class Site(Testbed):
     def addresses(self, node_ids: tuple[int, ...] = ()) -> str:
         return ",".join("127.0.0.1:%d" % self.ports[node_id] for node_id in node_ids or self.daemons)
 
-    def http_url(self, node_id: int) -> str:
-        return "%s://127.0.0.1:%d" % ("https" if self.is_secured else "http", self.http_ports[node_id])
+    def http_url(self, port: int) -> str:
+        return "%s://127.0.0.1:%d" % ("https" if self.is_secured else "http", port)
 
     def environment(self) -> dict[str, str]:
         inherited = {name: value for name, value in os.environ.items()
@@ -152,7 +167,7 @@ class Site(Testbed):
                 steps.callback(shutil.rmtree, self.store.folder)
             if self.store:
                 steps.push(self.store)
-            for node in self.daemons.values():
+            for node in self.machines:
                 steps.callback(node.drive.close, keep)
                 if node.process:
                     steps.callback(node.kill)

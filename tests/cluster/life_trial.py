@@ -21,6 +21,7 @@ from tests.cluster.life_accidents import Accidents
 from tests.cluster.life_apps import PARTITIONS, Apps
 from tests.cluster.life_history import ACCIDENTS, Step
 from tests.cluster.life_judge import Finding, Judge
+from tests.cluster.life_move import Move
 from tests.cluster.life_operator import LifeOperator
 from tests.cluster.life_site import Site
 from tests.cluster.testbed import Violation, sanitizer_reports
@@ -56,7 +57,8 @@ class Life:
         """If the installation or its operator is stuck, the life is over."""
         self.operator.begin_step()
         try:
-            getattr(Accidents(self.operator, chance) if step.name in ACCIDENTS else self.operator, step.name)(**step.arguments)
+            actor = Accidents(self.operator, chance) if step.name in ACCIDENTS else Move(self.operator) if step.name == "move" else self.operator
+            getattr(actor, step.name)(**step.arguments)
             return self.settle()
         except Violation as violation:
             self.is_over = True
@@ -90,7 +92,7 @@ class Life:
         """Returns the reports of sanitizers."""
         self.apps.stop(self.apps.all, signal.SIGKILL)
         self.site.close(keep)
-        reports = sanitizer_reports(node.log for node in self.site.daemons.values())
+        reports = sanitizer_reports(node.log for node in self.site.machines)
         for path in [] if keep or reports else [self.site.folder, *glob.glob(self.site.folder + "-node*")]:
             (shutil.rmtree if os.path.isdir(path) else os.remove)(path)
         return reports
