@@ -1,5 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """What the core does for a topic with penstock.mirror. No mirror has a source here: the tests write the records first, and then make the topic a copy."""
+import json
 import os
 import subprocess
 from pathlib import Path
@@ -236,6 +237,16 @@ def the_previous_release_starts_only_without_copies():
     broker.stop()
 
 
+def the_controllers_of_a_grown_node_get_no_unknown_feature():
+    broker = Broker("grown", SMALL).start()
+    create(broker.client(), "copy")
+    make_copy(broker.client(), "copy")
+    broker.stop()
+    done = subprocess.run([Path(BUILD, "penstock"), "cluster", "promote", "-J", broker.dir], stdout=subprocess.PIPE, check=True, timeout=120)
+    bootstrap = Path(json.loads(done.stdout)["bootstrap"]).read_bytes()
+    assert b"copying:" in bootstrap and b"penstock.mirroring" not in bootstrap
+
+
 def a_delayed_record_waits_until_its_target_is_promoted():
     broker = RelayBroker("relay", SMALL).start()
     client = broker.client()
@@ -265,4 +276,4 @@ run(clients_cannot_change_a_copy, only_a_promotion_opens_a_copy, the_transaction
     a_lost_end_gets_no_gap_and_consumers_wait_for_it, a_restore_adds_nothing_to_a_copy, a_promoted_log_that_loses_synced_records_forgets_its_producers,
     a_restored_promoted_log_forgets_its_producers, an_undeleted_copy_is_an_ordinary_topic_without_the_sources_producers,
     the_previous_release_starts_only_without_copies, a_delayed_record_waits_until_its_target_is_promoted,
-    the_registry_reads_a_copy_and_refuses_changes)
+    the_controllers_of_a_grown_node_get_no_unknown_feature, the_registry_reads_a_copy_and_refuses_changes)
