@@ -13,4 +13,6 @@ message OffsetCommitValue value 1 0-4 flexible 4+ {
     topicId uuid 4+ tag 0 ignorable
     # A Penstock extension: the partition's log on this broker had reached the offset when it was committed.
     wasReached bool 4+ tag 1000 ignorable
+    # A Penstock extension: a client committed it while the topic was a mirror's copy.
+    overridesMirror bool 4+ tag 1001 ignorable
 }

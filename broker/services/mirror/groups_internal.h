@@ -17,7 +17,7 @@ struct offset_history {
     int32_t partition;
     int64_t copy_since_ms; /* as in struct round_copy */
     int64_t source;        /* the source's offset when it was last compared; -1: never */
-    int64_t written;       /* the offset that the mirror has last committed here, or found equal; -1: none */
+    int64_t written;       /* for share groups: what the mirror has last set here, or found equal; -1: none */
 };
 
 struct copied_offset {

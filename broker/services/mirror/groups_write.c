@@ -21,22 +21,19 @@
 
 /* Decides about an offset of a group without members here. `here` is its offset here, or -1.
  *
- * An offset that the mirror has written follows the source. Any other offset is the group's own. The mirror
- * never lowers that, and raises it only when the group has gone on at the source. After a restart it cannot
- * know whether the group has, and takes the higher offset, below which the source's consumers have read all.
- */
-static void judge_offset(struct copied_offset *offset, int64_t here)
+ * An offset follows the source, unless it is the group's own. The mirror never lowers the group's own offset,
+ * and raises it only when it sees the group go on at the source. */
+static void judge_offset(struct copied_offset *offset, int64_t here, bool is_own)
 {
-    const struct offset_history *before = &offset->history;
-    bool is_ours = here == before->written;
+    int64_t before = offset->history.source;
 
     if (here < 0)
         offset->is_written = true;
     else if (here < offset->wanted)
-        offset->is_written = is_ours || offset->source != before->source;
+        offset->is_written = !is_own || (before >= 0 && offset->source > before);
     else if (here > offset->wanted)
-        offset->is_written = is_ours && offset->source < here;
-    offset->has_moved = !offset->is_written && !is_ours && here != offset->wanted;
+        offset->is_written = !is_own && offset->source < here;
+    offset->has_moved = !offset->is_written && is_own && here != offset->source;
     if (!offset->is_written)
         offset->is_behind = here < offset->wanted || (offset->is_behind && here < offset->source);
 }
@@ -87,16 +84,16 @@ struct group_commit {
     enum kafka_error error;
 };
 
-/* An offset that has not changed is committed again if its metadata has, and before it expires. */
+/* An offset that has not changed is committed again if its metadata has, and before it expires. A client's
+ * offset that equals the source's is committed again too, so that it follows the source from now on. */
 static bool needs_new_commit(const struct shard *shard, const struct copied_offset *offset,
                              const struct committed *here)
 {
     int64_t retention_ms = OPTION_NOW(shard->env->options, offsets_retention_minutes) * INT64_C(60000);
     struct str metadata = str_is_null(here->metadata) ? STR_LITERAL("") : here->metadata;
 
-    return here->offset == offset->wanted &&
-           ((here->offset == offset->history.written && here->leader_epoch < 0 &&
-             !str_equal(metadata, offset->metadata)) ||
+    return here->offset == offset->wanted && !offset->has_moved &&
+           (here->overrides_mirror || !str_equal(metadata, offset->metadata) ||
             shard_now_ms(shard) - here->commit_ms >= retention_ms / 4);
 }
 
@@ -119,10 +116,10 @@ static void judge_group_offsets(const struct shard *shard, struct copied_group *
             keep_offset_of_members(offset, here == NULL ? -1 : here->offset);
             continue;
         }
-        /* On the way back, the group still has the offset at which it left this cluster. */
-        if (here != NULL && here->commit_ms < offset->history.copy_since_ms && offset->history.source < 0)
-            offset->history.written = here->offset;
-        judge_offset(offset, here == NULL ? -1 : here->offset);
+        /* On the way back, the group may still have its own offset from an earlier time as a copy. */
+        judge_offset(offset, here == NULL ? -1 : here->offset,
+                     here != NULL && here->overrides_mirror &&
+                         here->commit_ms >= offset->history.copy_since_ms);
         offset->is_written |= here != NULL && needs_new_commit(shard, offset, here);
     }
 }
@@ -172,7 +169,7 @@ static void run_group_commit(struct shard *shard, struct shard_request *request)
     else if (commit->body.topics_count == 0)
         shard_done(shard, request);
     else
-        offset_commit(shard, request);
+        offset_commit_mirrored(shard, request);
 }
 
 static void read_group_commit_response(struct shard_request *request, const void *message)
@@ -259,6 +256,16 @@ static enum kafka_error run_share_reset(struct share_copy *copy)
                                      : first_share_item_error(change->items, change->item_count);
 }
 
+/* A share group's state does not record who has set it. In the first round after a restart or an election,
+ * the lower of the two start offsets therefore wins, so that no record is skipped. An offset from before the
+ * topic became a copy follows the source. */
+static bool is_own_share_offset(const struct copied_offset *offset, int64_t here)
+{
+    if (offset->history.source >= 0)
+        return here != offset->history.written;
+    return offset->history.copy_since_ms == 0 && here < offset->wanted;
+}
+
 /* The source tells only the start offset, so records above it that were acknowledged are delivered again. */
 static enum kafka_error write_share_offsets(struct group_round *round, struct copied_group *group)
 {
@@ -294,8 +301,11 @@ static enum kafka_error write_share_offsets(struct group_round *round, struct co
     for (size_t i = 0, item = 0; i < group->count; i++) {
         struct copied_offset *offset = &group->offsets[i];
 
-        if (offset->wanted >= 0)
-            judge_offset(offset, here[item++].start_offset);
+        if (offset->wanted >= 0) {
+            int64_t start = here[item++].start_offset;
+
+            judge_offset(offset, start, is_own_share_offset(offset, start));
+        }
         if (offset->is_written)
             change->items[change->item_count++] =
                 (struct share_state_item){.topic_id = offset->history.topic_id,

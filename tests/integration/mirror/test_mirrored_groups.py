@@ -37,6 +37,12 @@ def row_of(group: str) -> dict:
     return row
 
 
+def restart_until_copying() -> None:
+    """Starts the target. A partition gets no offsets until its position is checked."""
+    target.start()
+    wait_for(lambda: [row["lagMs"] for row in mirror_report(target)["mirrorPartitions"]] == [0] * 4, "the position checks", 60)
+
+
 def offsets_arrive_with_their_metadata_and_without_an_epoch():
     request = commit_request("billing", {ORDERS: 7, ("private", 0): 3}, "state")
     for topic in request["topics"]:
@@ -77,12 +83,29 @@ def a_group_that_has_moved_keeps_its_offsets():
     assert offset_here("moved") == 60
     commit(there, "moved", 5)
     assert offset_here("moved") == 60
-    target.restart()
+    target.stop()
+    restart_until_copying()
     assert offset_here("moved") == 60 and not row_of("moved")["repeatsRecords"]
     commit(groups_of(target), "moved", 2)  # the operator lets it read the records again
     assert offset_here("moved") == 2
+    target.stop()
+    restart_until_copying()
+    assert offset_here("moved") == 2 and row_of("moved")["repeatsRecords"]
+    commit(there, "moved", 4)
+    assert offset_here("moved") == 2
     commit(there, "moved", 70)  # it has returned to the source
     assert offset_here("moved") == 70 and not row_of("moved")["hasMoved"]
+
+
+def the_source_is_followed_after_a_restart():
+    for group in "reset", "advanced":
+        commit(there, group, 50)
+    assert offset_here("reset") == 50
+    target.kill()
+    commit(there, "reset", 10)
+    commit(there, "advanced", 60)
+    restart_until_copying()
+    assert offset_here("advanced") == 60 and offset_here("reset") == 10 and not row_of("reset")["hasMoved"]
 
 
 def consumer_and_streams_groups_go_on_here():
@@ -131,6 +154,14 @@ def share_groups_get_their_start_offset():
     set_start(target, 80)
     set_start(source, 30)
     assert start_here() == 80
+    target.stop()
+    set_start(source, 20)
+    restart_until_copying()
+    assert start_here() == 20  # nothing shows any longer who has set the offset here
+    set_start(target, 5)
+    target.stop()
+    restart_until_copying()
+    assert start_here() == 5 and row_of("jobs")["repeatsRecords"]
 
 
 def many_groups_are_written_only_when_they_change():
@@ -199,7 +230,8 @@ def missing_permissions_are_reported():
 
 
 run(offsets_arrive_with_their_metadata_and_without_an_epoch, offsets_follow_the_source_in_both_directions_up_to_the_copys_end,
-    a_group_that_has_moved_keeps_its_offsets, consumer_and_streams_groups_go_on_here, the_offsets_of_an_open_transaction_are_awaited,
+    a_group_that_has_moved_keeps_its_offsets, the_source_is_followed_after_a_restart, consumer_and_streams_groups_go_on_here,
+    the_offsets_of_an_open_transaction_are_awaited,
     share_groups_get_their_start_offset, many_groups_are_written_only_when_they_change, a_promoted_topic_gets_no_more_offsets,
     offsets_are_committed_again_before_they_expire, missing_permissions_are_reported)
 target.stop()

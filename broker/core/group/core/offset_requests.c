@@ -3,6 +3,7 @@
 #include "broker/core/coordinator/marker.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/txn_offsets.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/options.h"
 #include "protocol/error_codes.h"
@@ -66,6 +67,7 @@ static void write_commit(struct shard *shard, struct str group, struct str topic
     value.commit_timestamp = committed->commit_ms;
     value.expire_timestamp = committed->expire_ms;
     value.topic_id = committed->topic_id;
+    value.overrides_mirror = committed->overrides_mirror;
     value.was_reached =
         shard->env->has_reached != NULL && shard->env->has_reached(shard->env->arg, &committed->topic_id,
                                                                    committed->partition, committed->offset);
@@ -89,6 +91,7 @@ static enum pst_status decode_offset_value(struct shard *shard, struct str bytes
     ret->commit_ms = value.commit_timestamp;
     ret->expire_ms = value.expire_timestamp;
     ret->topic_id = value.topic_id;
+    ret->overrides_mirror = value.overrides_mirror;
     return PST_OK;
 }
 
@@ -199,8 +202,13 @@ static enum kafka_error find_committing_group(struct shard *shard, const struct 
     return *ret == NULL ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_NONE;
 }
 
+static bool commit_overrides_mirror(const struct shard *shard, struct str topic, bool is_mirrored)
+{
+    return !is_mirrored && shard->image != NULL && topic_is_mirror_copy(shard->image, topic);
+}
+
 static struct committed committed_of(const struct uuid *topic_id, const commit_partition *partition,
-                                     int64_t now_ms, int64_t retention_ms)
+                                     int64_t now_ms, int64_t retention_ms, bool overrides_mirror)
 {
     int64_t expire_ms;
 
@@ -214,6 +222,7 @@ static struct committed committed_of(const struct uuid *topic_id, const commit_p
                               .partition = partition->partition_index,
                               .leader_epoch = partition->committed_leader_epoch,
                               .topic_id = *topic_id,
+                              .overrides_mirror = overrides_mirror,
                               .metadata = str_is_null(partition->committed_metadata)
                                               ? STR_LITERAL("")
                                               : partition->committed_metadata};
@@ -221,7 +230,7 @@ static struct committed committed_of(const struct uuid *topic_id, const commit_p
 
 /* Writes the records and fills the response. Returns false if memory runs out. */
 static bool write_commits(struct shard *shard, const struct shard_request *request,
-                          const struct offset_commit_request *commit, int64_t now_ms,
+                          const struct offset_commit_request *commit, bool is_mirrored, int64_t now_ms,
                           struct offset_commit_response *response)
 {
     size_t metadata_max = (size_t)OPTION_NOW(shard->env->options, offset_metadata_max_bytes);
@@ -232,14 +241,15 @@ static bool write_commits(struct shard *shard, const struct shard_request *reque
         const struct offset_commit_request_topic *topic = &commit->topics[i];
         struct offset_commit_response_topic *to = &response->topics[i];
         struct offset_topic now = find_offset_topic(shard, topic->name, topic->topic_id);
+        bool overrides_mirror = commit_overrides_mirror(shard, topic->name, is_mirrored);
 
         to->name = topic->name;
         to->topic_id = now.id;
         if (!MESSAGE_ARRAY(request->arena, to->partitions, topic->partitions_count))
             return false;
         for (int32_t k = 0; k < topic->partitions_count; k++) {
-            struct committed committed =
-                committed_of(&now.id, &topic->partitions[k], now_ms, commit->retention_time_ms);
+            struct committed committed = committed_of(&now.id, &topic->partitions[k], now_ms,
+                                                      commit->retention_time_ms, overrides_mirror);
 
             to->partitions[k].partition_index = committed.partition;
             if (now.is_id_unknown)
@@ -258,14 +268,16 @@ static bool write_commits(struct shard *shard, const struct shard_request *reque
 /* Updates the offsets in memory. Their records are written, or will be before the response is sent. A
  * producer_id of -1 means that the commit is not transactional and takes effect at once. */
 static void apply_commits(struct shard *shard, struct group *group,
-                          const struct offset_commit_request *commit, int64_t producer_id, int64_t now_ms,
-                          const struct offset_commit_response *response)
+                          const struct offset_commit_request *commit, bool is_mirrored, int64_t producer_id,
+                          int64_t now_ms, const struct offset_commit_response *response)
 {
     for (int32_t i = 0; i < commit->topics_count; i++) {
+        bool overrides_mirror = commit_overrides_mirror(shard, commit->topics[i].name, is_mirrored);
+
         for (int32_t k = 0; k < commit->topics[i].partitions_count; k++) {
             struct committed committed =
                 committed_of(&response->topics[i].topic_id, &commit->topics[i].partitions[k], now_ms,
-                             commit->retention_time_ms);
+                             commit->retention_time_ms, overrides_mirror);
 
             if (response->topics[i].partitions[k].error_code != KAFKA_NONE)
                 continue;
@@ -292,7 +304,7 @@ static enum kafka_error end_commit(struct shard *shard, const struct offset_comm
 
 static void commit_group_offsets(struct shard *shard, struct shard_request *request,
                                  const struct offset_commit_request *commit,
-                                 const struct offset_commit_in_txn *txn)
+                                 const struct offset_commit_in_txn *txn, bool is_mirrored)
 {
     int64_t now_ms = shard_now_ms(shard);
     struct offset_commit_response response;
@@ -304,14 +316,15 @@ static void commit_group_offsets(struct shard *shard, struct shard_request *requ
     message_init(&offset_commit_response_schema, &response);
     if (error == KAFKA_NONE && group != NULL && !shard_is_writable(shard))
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (error == KAFKA_NONE && !write_commits(shard, request, commit, now_ms, &response)) {
+    if (error == KAFKA_NONE && !write_commits(shard, request, commit, is_mirrored, now_ms, &response)) {
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR); /* some records may already be in the outbox */
         error = KAFKA_UNKNOWN_SERVER_ERROR;
     }
     if (error == KAFKA_NONE)
         error = end_commit(shard, txn);
     if (error == KAFKA_NONE) {
-        apply_commits(shard, group, commit, txn == NULL ? -1 : txn->producer_id, now_ms, &response);
+        apply_commits(shard, group, commit, is_mirrored, txn == NULL ? -1 : txn->producer_id, now_ms,
+                      &response);
         shard_respond(shard, request, &response);
     } else {
         shard_refuse(shard, request, error);
@@ -322,14 +335,19 @@ static void commit_group_offsets(struct shard *shard, struct shard_request *requ
 
 void offset_commit(struct shard *shard, struct shard_request *request)
 {
-    commit_group_offsets(shard, request, request->body, NULL);
+    commit_group_offsets(shard, request, request->body, NULL, false);
+}
+
+void offset_commit_mirrored(struct shard *shard, struct shard_request *request)
+{
+    commit_group_offsets(shard, request, request->body, NULL, true);
 }
 
 void offset_commit_in_txn(struct shard *shard, struct shard_request *request)
 {
     const struct offset_commit_in_txn *txn = request->body;
 
-    commit_group_offsets(shard, request, txn->commit, txn);
+    commit_group_offsets(shard, request, txn->commit, txn, false);
 }
 
 void offset_write_marker(struct shard *shard, struct shard_request *request)

@@ -20,6 +20,8 @@ struct offset_fetch_request_group;
 
 /* Body: struct offset_commit_request. Responds with an offset_commit_response. */
 void offset_commit(struct shard *shard, struct shard_request *request);
+/* The same for the offsets that the mirror has read at its source. They do not get `overrides_mirror`. */
+void offset_commit_mirrored(struct shard *shard, struct shard_request *request);
 
 /* The body of offset_commit_in_txn, which also responds with an offset_commit_response. */
 struct offset_commit_in_txn {

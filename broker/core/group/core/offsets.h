@@ -18,9 +18,10 @@ struct committed {
     int64_t expire_ms; /* -1: offsets.retention.minutes applies */
     int64_t order;     /* sequence number among the shard's commits */
     int32_t partition;
-    int32_t leader_epoch; /* -1: none */
-    struct uuid topic_id; /* the topic's id when the record was written; zero: unknown */
-    struct str metadata;  /* the client's string; owned by this table */
+    int32_t leader_epoch;  /* -1: none */
+    struct uuid topic_id;  /* the topic's id when the record was written; zero: unknown */
+    struct str metadata;   /* the client's string; owned by this table */
+    bool overrides_mirror; /* a client committed it while the topic was a mirror's copy */
 };
 
 struct offsets_topic {
