@@ -112,7 +112,9 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
     MirrorAttachable []DescribeLogDirsMirrorAttachable 2+ tag 1035 ignorable { # topics of both clusters that are no copies; one broker lists them
         Name string 2+
         Setting string 2+ # the value of penstock.mirror that makes it a copy
+        IsRelated bool 2+ # one of the two topics was promoted as a copy of the other
     }
+    MirrorTopicsAgeMs int64 2+ tag 1036 default -1 ignorable # of the last list of the source's topics that was worked through; one broker has it
     # For WantsSourceAccess. The codes are the source's.
     SourceAclsErrorCode int16 2+ tag 1030 ignorable
     SourceAcls []DescribeLogDirsSourceAcl 2+ tag 1031 ignorable {

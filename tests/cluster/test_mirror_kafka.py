@@ -136,7 +136,7 @@ def position(side: Brokers, group: str, topic: str) -> tuple[int, int, str]:
 
 def promote(side: Brokers, *flags: str) -> str:
     side.forget()
-    return side.cli("mirror", "promote", "--execute", *(flags if "--force" in flags else ("--idle", "1s", *flags)))
+    return side.cli("mirror", "promote", "--execute", *(flags if "--force" in flags else ("--idle", "1s", "--allow-no-groups", *flags)))
 
 
 def write_as_old_producers(case: Case, topic: str, ids: range) -> None:

@@ -81,6 +81,9 @@ static void describe_source(void *arg)
         if (topic != NULL && topic->error == KAFKA_NONE)
             response->mirror_partitions[i].source_partition_count = topic->partition_count;
     }
+    response->mirror_topics_age_ms = mirror_topics_age_ms(description->mirror->topics);
+    if (description->request->refreshes_mirror && description->request->wants_attachable)
+        mirror_topics_refresh_attachable(description->mirror->topics);
     if (description->request->refreshes_mirror)
         source_refresh(source, str_null());
 }
@@ -105,13 +108,16 @@ static bool add_attachable_topic(void *arg, const struct metadata_topic *topic)
     struct mirror_description *description = arg;
     struct describe_log_dirs_response *response = description->response;
     struct buf value;
+    bool is_related;
 
     buf_init(&value, MIRROR_SETTING_BYTES_MAX + 1);
-    if (mirror_topics_attach_value(description->mirror->topics, metadata_topic_name(topic), &value))
+    if (mirror_topics_attach_value(description->mirror->topics, metadata_topic_name(topic), &value,
+                                   &is_related))
         response->mirror_attachable[response->mirror_attachable_count++] =
             (struct describe_log_dirs_response_mirror_attachable){
                 .name = keep_mirror_text(description, metadata_topic_name(topic)),
-                .setting = keep_mirror_text(description, buf_view(&value))};
+                .setting = keep_mirror_text(description, buf_view(&value)),
+                .is_related = is_related};
     description->has_failed |= value.status != PST_OK;
     buf_free(&value);
     return true;

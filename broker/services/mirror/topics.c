@@ -7,12 +7,14 @@
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/options/options.h"
 #include "broker/services/mirror/topic_calls.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/text/regex.h"
 #include "protocol/access/topic_name.h"
 #include "protocol/message_array.h"
 
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -45,8 +47,9 @@ static const enum config_id described[] = {TOPIC_MAX_MESSAGE_BYTES,
 
 /* What is remembered between passes about a topic of the source. Only the pass changes it. */
 struct topic_note {
-    char *problem;      /* NULL if there is none. The lock guards this and the next. */
+    char *problem;      /* NULL if there is none. The lock guards this and the next two. */
     char *attach_value; /* NULL unless the local topic may be attached */
+    bool is_related;    /* one of the two topics was promoted as a copy of the other */
     uint64_t pass;
     int64_t described_us;
     struct uuid written_id; /* of a local topic in which records were found */
@@ -65,6 +68,8 @@ struct mirror_topics {
     struct topic_batch model;
     struct regex *pattern; /* NULL for the default */
     _Atomic bool is_stopping;
+    _Atomic bool wants_attachable; /* a command has asked since the latest pass began */
+    _Atomic int64_t compared_us;   /* listed_us of the last complete pass; 0 if there is none */
 
     struct workers *thread;
     uint64_t listing; /* the one that began the latest pass; the reactor's */
@@ -76,6 +81,8 @@ struct mirror_topics {
     struct str cluster_id;
     struct listed_topic *listed;
     size_t listed_count;
+    int64_t listed_us; /* the reactor's time before the source was asked */
+    bool renews_attachable;
     uint64_t pass;
 
     pthread_mutex_t lock; /* guards the rest, for which the pass needs no lock to read */
@@ -100,6 +107,7 @@ struct topic_plan {
     struct uuid local_id;
     bool is_new; /* it became a copy in this batch */
     bool may_attach;
+    bool is_related;
     char problem[PROBLEM_BYTES];
 };
 
@@ -145,6 +153,9 @@ static void note_plan(struct mirror_topics *topics, const struct topic_plan *pla
 {
     char room[MIRROR_SETTING_BYTES_MAX];
 
+    pthread_mutex_lock(&topics->lock);
+    plan->note->is_related = plan->is_related;
+    pthread_mutex_unlock(&topics->lock);
     replace_noted_text(topics, &plan->note->attach_value,
                        plan->may_attach ? copying_value(topics, plan->listed, room) : str_null());
     if (replace_noted_text(topics, &plan->note->problem, str_of(plan->problem)) && plan->problem[0] != '\0')
@@ -212,7 +223,20 @@ void mirror_topics_each_problem(struct mirror_topics *topics,
     pthread_mutex_unlock(&topics->lock);
 }
 
-bool mirror_topics_attach_value(struct mirror_topics *topics, struct str topic, struct buf *out)
+int64_t mirror_topics_age_ms(const struct mirror_topics *topics)
+{
+    int64_t compared_us = topics->compared_us;
+
+    return compared_us == 0 ? -1 : (reactor_now_us(topics->model.reactor) - compared_us + 999) / 1000;
+}
+
+void mirror_topics_refresh_attachable(struct mirror_topics *topics)
+{
+    topics->wants_attachable = true;
+}
+
+bool mirror_topics_attach_value(struct mirror_topics *topics, struct str topic, struct buf *out,
+                                bool *ret_is_related)
 {
     const struct topic_note *note;
     bool may_attach;
@@ -220,6 +244,7 @@ bool mirror_topics_attach_value(struct mirror_topics *topics, struct str topic, 
     pthread_mutex_lock(&topics->lock);
     note = hashmap_get(topics->notes, topic);
     may_attach = note != NULL && note->attach_value != NULL;
+    *ret_is_related = may_attach && note->is_related;
     if (may_attach)
         buf_append_text(out, note->attach_value);
     pthread_mutex_unlock(&topics->lock);
@@ -364,13 +389,26 @@ static bool plan_existing_topic(struct topic_batch *batch, const struct metadata
     return true;
 }
 
+static bool was_promoted_from(struct mirror_setting setting, struct str cluster_id,
+                              const struct uuid *topic_id)
+{
+    return setting.stage == MIRROR_STAGE_PROMOTED && str_equal(setting.cluster_id, cluster_id) &&
+           uuid_equal(&setting.topic_id, topic_id);
+}
+
 static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *batch,
                        const struct metadata_image *image, struct topic_plan *plan)
 {
     const struct metadata_topic *local = metadata_topic_find(image, plan->name);
     struct mirror_setting setting = topic_mirror_setting(image, plan->name);
+    struct mirror_setting theirs;
     const char *fault;
 
+    mirror_setting_parse(described_value(plan, TOPIC_MIRROR), &theirs);
+    plan->is_related =
+        local != NULL &&
+        (was_promoted_from(setting, topics->cluster_id, &plan->listed->id) ||
+         was_promoted_from(theirs, str_of(metadata_cluster_id(batch->api->metadata)), &local->id));
     if (setting.stage == MIRROR_STAGE_PROMOTED) {
         plan->may_attach = plan->problem[0] == '\0' && source_topic_fault(batch, plan) == NULL &&
                            local_topic_fault(image, local, plan) == NULL;
@@ -604,7 +642,7 @@ static struct topic_note *select_listed_topic(struct mirror_topics *topics,
     if (is_copy)
         is_settled = note->problem == NULL && local->partition_count >= listed->partition_count;
     else
-        is_settled = local != NULL &&
+        is_settled = local != NULL && !topics->renews_attachable &&
                      (setting.stage == MIRROR_STAGE_PROMOTED || uuid_equal(&note->written_id, &local->id));
     if (is_settled && note->described_us != 0 &&
         now_us < note->described_us + DESCRIBE_PER_TOPIC_US * (int64_t)hashmap_count(topics->notes))
@@ -696,6 +734,7 @@ static void run_topic_pass(struct worker_job *job)
                  MIRROR_CLUSTER_ID_BYTES_MAX);
     if (!is_chosen || problem[0] != '\0' || run_topic_batches(topics)) {
         drop_old_topic_notes(topics);
+        topics->compared_us = is_chosen ? topics->listed_us : 0;
         note_general_problem(topics,
                              !is_chosen || problem[0] != '\0' || hashmap_count(topics->notes) > 0
                                  ? problem
@@ -712,8 +751,9 @@ static bool copy_source_listing(struct mirror_topics *topics, const struct mirro
     const struct source_topic *topic;
     size_t cursor = 0, count = 0;
 
-    while (source_next_topic(source, &cursor) != NULL)
-        count++;
+    topics->listed_us = reactor_now_us(topics->model.reactor);
+    for (; (topic = source_next_topic(source, &cursor)) != NULL; count++)
+        topics->listed_us = min_i64(topics->listed_us, topic->asked_us);
     topics->cluster_id = str_of(arena_str_dup(topics->arena, str_of(source_cluster_id(source))));
     topics->listed = arena_array(topics->arena, count, sizeof *topics->listed);
     topics->listed_count = 0;
@@ -744,6 +784,7 @@ static void begin_topic_pass(struct source_watcher *watcher)
         arena_clear(topics->arena);
         return;
     }
+    topics->renews_attachable = atomic_exchange(&topics->wants_attachable, false);
     topics->is_busy = true;
     workers_submit(topics->thread, &topics->job);
 }

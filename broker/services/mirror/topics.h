@@ -25,9 +25,14 @@ void mirror_topics_free(struct mirror_topics *topics);
  * the one with the lowest id report nothing. `fn` runs under a lock. Any thread. */
 void mirror_topics_each_problem(struct mirror_topics *topics,
                                 void (*fn)(void *arg, struct str topic, const char *reason), void *arg);
+/* Returns the age of the source's last listing that this broker has worked through, or -1. */
+int64_t mirror_topics_age_ms(const struct mirror_topics *topics);
+/* Makes the next pass read the source's settings of every topic that may be attached. Any thread. */
+void mirror_topics_refresh_attachable(struct mirror_topics *topics);
 /* Appends the value of penstock.mirror with which a local topic that has records, or was promoted, would
- * become a copy. Returns false if it cannot, and on other brokers than the one with the lowest id. Any
- * thread. */
-bool mirror_topics_attach_value(struct mirror_topics *topics, struct str topic, struct buf *out);
+ * become a copy. Returns false if it cannot, and on other brokers than the one with the lowest id.
+ * *ret_is_related says whether one of the two topics was promoted as a copy of the other. Any thread. */
+bool mirror_topics_attach_value(struct mirror_topics *topics, struct str topic, struct buf *out,
+                                bool *ret_is_related);
 
 #endif

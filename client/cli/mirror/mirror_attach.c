@@ -2,27 +2,48 @@
  * switch. Each leader then compares its last batch with the source's, and copies only what follows. */
 #include "client/cli/core/print.h"
 #include "client/cli/mirror/mirror_command.h"
-#include "client/cli/mirror/mirror_view.h"
+#include "client/cli/mirror/promote_waits.h"
+#include "client/cli/ops/cli_sender.h"
 
-/* Chooses the topics that a broker has listed as attachable, and gives them the setting that they need. */
-static size_t choose_attachable_topics(struct mirror_view *view)
+#define LOOK_PAUSE_US 100000
+#define LOOK_MAX_US   60000000
+
+/* Chooses the topics that a broker has listed as attachable, and gives them the setting that they need.
+ *
+ * A topic gets the source's retention before its records are compared. So a topic that may share only its
+ * name with the source's needs --force. Returns false after printing an error. */
+static bool choose_attachable_topics(const struct mirror_command *command, struct mirror_view *view,
+                                     size_t *ret_count)
 {
-    size_t count = 0;
+    const struct cli *cli = &command->cli;
 
+    *ret_count = 0;
     for (size_t i = 0; i < view->broker_count; i++) {
         const struct describe_log_dirs_response *response = &view->brokers[i].response;
 
         for (int32_t k = 0; k < response->mirror_attachable_count; k++) {
-            struct viewed_topic *topic = mirror_view_find(view, response->mirror_attachable[k].name);
+            const struct describe_log_dirs_response_mirror_attachable *offer =
+                &response->mirror_attachable[k];
+            struct viewed_topic *topic = mirror_view_find(view, offer->name);
 
-            if (topic != NULL && !mirror_stage_is_copy(topic->setting.stage)) {
-                topic->is_chosen =
-                    mirror_setting_parse(response->mirror_attachable[k].setting, &topic->setting);
-                count += topic->is_chosen;
+            if (topic == NULL || mirror_stage_is_copy(topic->setting.stage))
+                continue;
+            if (offer->is_related || command->force) {
+                topic->is_chosen = mirror_setting_parse(offer->setting, &topic->setting);
+                *ret_count += topic->is_chosen;
+                continue;
             }
+            cli_error(
+                cli,
+                "%s%.*s is not attached, because neither it nor the source's topic was a copy of the other, "
+                "and "
+                "the source's retention could delete its records; if both have the same records, add --force",
+                cli->argc > 1 ? "" : "warning: ", STR_FORMAT(topic->name));
+            if (cli->argc > 1)
+                return false;
         }
     }
-    return count;
+    return true;
 }
 
 /* Returns false after printing an error. */
@@ -65,10 +86,10 @@ static bool check_attached_topics(const struct cli *cli, const struct mirror_vie
 static int attach_viewed_topics(const struct mirror_command *command, struct mirror_view *view)
 {
     const struct cli *cli = &command->cli;
-    size_t count = choose_attachable_topics(view);
     enum view_outcome outcome;
+    size_t count;
 
-    if (!check_attaching_brokers(cli, view) || !check_attached_topics(cli, view))
+    if (!choose_attachable_topics(command, view, &count) || !check_attached_topics(cli, view))
         return CLI_FAILED;
     if (count == 0 && !cli->quiet && !cli->json)
         puts("There is no topic to attach.");
@@ -95,21 +116,40 @@ static int attach_viewed_topics(const struct mirror_command *command, struct mir
     return CLI_OK;
 }
 
+/* The brokers' last look at the source may be older than an attach there, and both topics would then refuse
+ * producers. So this waits for a new look. Returns false after printing an error. */
+static bool take_fresh_view(const struct cli *cli, struct mirror_view *view)
+{
+    struct describe_log_dirs_request request = {
+        .wants_mirror = true, .refreshes_mirror = true, .wants_attachable = true};
+    int64_t since_us = 0;
+
+    for (;;) {
+        enum view_outcome outcome = mirror_view_take(cli, &request, view);
+
+        if (outcome == VIEW_RETRY)
+            cli_error(cli, "%s", view->problem);
+        if (outcome != VIEW_DONE || !check_attaching_brokers(cli, view))
+            return false;
+        if (since_us == 0)
+            since_us = cli_now_us();
+        if (are_topics_compared(view, since_us))
+            return true;
+        if (cli_now_us() - since_us > LOOK_MAX_US) {
+            cli_error(cli, "the source has not listed its topics; see penstock mirror status");
+            return false;
+        }
+        cli_sender_wait(NULL, LOOK_PAUSE_US);
+    }
+}
+
 int mirror_run_attach(void *arg)
 {
     struct mirror_command *command = arg;
-    struct describe_log_dirs_request request = {
-        .wants_mirror = true, .refreshes_mirror = true, .wants_attachable = true};
     struct mirror_view view = {0};
-    enum view_outcome outcome;
     int code = CLI_FAILED;
 
-    if (!cli_connect(&command->cli))
-        return CLI_FAILED;
-    outcome = mirror_view_take(&command->cli, &request, &view);
-    if (outcome == VIEW_RETRY)
-        cli_error(&command->cli, "%s", view.problem);
-    else if (outcome == VIEW_DONE)
+    if (cli_connect(&command->cli) && take_fresh_view(&command->cli, &view))
         code = attach_viewed_topics(command, &view);
     mirror_view_free(&view);
     return code;

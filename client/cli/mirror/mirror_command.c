@@ -4,8 +4,9 @@
 static const char usage[] =
     "usage: penstock mirror status [TOPIC]... [--max-lag DURATION]\n"
     "       penstock mirror verify [TOPIC]... --source FILE\n"
-    "       penstock mirror promote [TOPIC]... [--idle DURATION | --force] [--timeout DURATION] [--execute]\n"
-    "       penstock mirror attach [TOPIC]... [--execute]\n"
+    "       penstock mirror promote [TOPIC]... [--idle DURATION | --force] [--allow-no-groups]\n"
+    "                               [--timeout DURATION] [--execute]\n"
+    "       penstock mirror attach [TOPIC]... [--force] [--execute]\n"
     "\n"
     "A broker with penstock.mirror.source copies the topics of another cluster, with the same offsets.\n"
     "Without a TOPIC, each action takes all copies.\n"
@@ -35,9 +36,12 @@ static const struct cli_flag flags[] = {
      "the client settings for the source, such as the file of penstock.mirror.source"},
     {0, "idle", "DURATION", CLI_DURATION(struct mirror_command, idle_ms, 0, INT32_MAX), "promote",
      "how long the source must get no record before its producers count as stopped (default 5s)"},
-    {0, "force", NULL, CLI_SWITCH(struct mirror_command, force), "promote",
-     "do not wait for the source; records that are not copied yet are lost, and open transactions are "
-     "aborted"},
+    {0, "force", NULL, CLI_SWITCH(struct mirror_command, force), "promote,attach",
+     "promote: do not wait for the source; records that are not copied yet are lost, and open transactions "
+     "are "
+     "aborted; attach: also take a topic if neither side was a copy of the other"},
+    {0, "allow-no-groups", NULL, CLI_SWITCH(struct mirror_command, allows_no_groups), "promote",
+     "go on if the source shows no groups, although the mirror's user may only lack the permission"},
     {0, "timeout", "DURATION", CLI_DURATION(struct mirror_command, timeout_ms, 0, INT32_MAX), "promote",
      "fail if the command still waits after this time (default: no limit)"},
     {0, "execute", NULL, CLI_SWITCH(struct mirror_command, execute), "promote,attach", "carry out the plan"},

@@ -11,7 +11,8 @@ struct mirror_command {
     int64_t max_lag_ms;      /* status: -1 if not given */
     int64_t timeout_ms;      /* promote: 0 if not given */
     int64_t idle_ms;         /* promote: -1 if not given */
-    bool force;              /* promote */
+    bool allows_no_groups;   /* promote */
+    bool force;              /* promote and attach */
     bool execute;            /* promote and attach */
 };
 

@@ -154,18 +154,24 @@ static void print_cuts(const struct promotion *promotion, bool is_cut)
     fflush(stdout);
 }
 
+static bool may_groups_be_hidden(const struct mirror_view *view)
+{
+    for (size_t i = 0; i < view->broker_count; i++)
+        if (view->brokers[i].response.mirror_groups_may_be_hidden)
+            return true;
+    return false;
+}
+
 /* Warns of what the promotion does not wait for, although the operator may expect it. */
 static void warn_of_omissions(const struct promotion *promotion)
 {
     const struct mirror_view *view = &promotion->view;
     const struct cli *cli = promotion->cli;
-    bool may_be_hidden = false;
     int64_t age_ms = 0;
 
     for (size_t i = 0; i < view->broker_count; i++) {
         const struct describe_log_dirs_response *response = &view->brokers[i].response;
 
-        may_be_hidden |= response->mirror_groups_may_be_hidden;
         if (view->brokers[i].problem != NULL || response->mirror_groups_age_ms < 0)
             age_ms = -1;
         else if (age_ms >= 0 && response->mirror_groups_age_ms > age_ms)
@@ -178,7 +184,7 @@ static void warn_of_omissions(const struct promotion *promotion)
                 cli_error(cli, "warning: %.*s: %.*s", STR_FORMAT(topic->name), STR_FORMAT(topic->reason));
         }
     }
-    if (may_be_hidden)
+    if (may_groups_be_hidden(view) && (promotion->command->force || promotion->command->allows_no_groups))
         cli_error(cli,
                   "warning: the source shows no groups, so no offsets are copied; if it has groups, give the "
                   "mirror's user DESCRIBE on them");
@@ -266,6 +272,16 @@ static bool check_stopped_copies(const struct promotion *promotion)
     return !has_stopped;
 }
 
+/* No offset is copied after the promotion, and a group without one begins at the log's end by default. */
+static void find_hidden_groups(struct promotion *promotion)
+{
+    if (may_groups_be_hidden(&promotion->view) && !promotion->command->allows_no_groups)
+        promote_wait_add(
+            &promotion->waits, WAIT_SOURCE,
+            "the source shows no groups, and may hide them; give the mirror's user DESCRIBE on the "
+            "groups and on the cluster, or add --allow-no-groups if there are none");
+}
+
 static void find_planned_waits(struct promotion *promotion)
 {
     int64_t idle_ms = promotion->command->idle_ms < 0 ? IDLE_DEFAULT_MS : promotion->command->idle_ms;
@@ -274,6 +290,7 @@ static void find_planned_waits(struct promotion *promotion)
         promotion->settled_us = 0;
     else if (promotion->settled_us == 0)
         promotion->settled_us = cli_now_us();
+    find_hidden_groups(promotion);
     if (promotion->waits.total == 0)
         find_stale_facts(&promotion->view,
                          (promotion->settled_us != 0 ? promotion->settled_us : cli_now_us()) + idle_ms * 1000,
@@ -361,10 +378,12 @@ static int preview_promotion(struct promotion *promotion)
         if (!promotion->command->force && !check_stopped_copies(promotion))
             return CLI_FAILED;
         print_topic_names(promotion, "would promote");
-        if (promotion->command->force)
+        if (promotion->command->force) {
             print_cuts(promotion, false);
-        else
+        } else {
             find_copy_waits(&promotion->view, &promotion->before, &promotion->waits);
+            find_hidden_groups(promotion);
+        }
         print_waits(promotion);
         warn_of_omissions(promotion);
         warn_of_moved_groups(promotion->cli, &promotion->view);

@@ -131,6 +131,18 @@ static bool is_fact_as_new(int64_t asked_us, int64_t age_ms, int64_t since_us)
     return age_ms >= 0 && (asked_us - since_us) / 1000 >= age_ms && asked_us >= since_us;
 }
 
+bool are_topics_compared(const struct mirror_view *view, int64_t since_us)
+{
+    for (size_t i = 0; i < view->broker_count; i++) {
+        const struct viewed_broker *broker = &view->brokers[i];
+
+        if (broker->problem == NULL &&
+            is_fact_as_new(broker->asked_us, broker->response.mirror_topics_age_ms, since_us))
+            return true;
+    }
+    return false;
+}
+
 void find_stale_facts(const struct mirror_view *view, int64_t since_us, struct promote_waits *waits)
 {
     for (size_t i = 0; i < view->topic_count; i++) {
@@ -155,6 +167,9 @@ void find_stale_facts(const struct mirror_view *view, int64_t since_us, struct p
             return;
         }
     }
+    if (!are_topics_compared(view, since_us))
+        promote_wait_add(waits, WAIT_IDLE,
+                         "the source has to confirm that it has no new topics or partitions");
 }
 
 bool are_groups_pending(const struct mirror_view *view, int64_t since_us)

@@ -36,9 +36,13 @@ const char *wait_cause_name(enum wait_cause cause);
  * complete and have not changed since then. */
 bool find_copy_waits(const struct mirror_view *view, const struct mirror_view *before,
                      struct promote_waits *waits);
-/* Adds a wait unless all that the view says of the source's ends and groups was true at `since_us` or later.
+/* Adds a wait unless all that the view says of the source's topics, ends and groups was true at `since_us` or
+ * later.
  */
 void find_stale_facts(const struct mirror_view *view, int64_t since_us, struct promote_waits *waits);
+/* Returns true if the cluster has compared its topics with a list that the source gave at `since_us` or
+ * later. */
+bool are_topics_compared(const struct mirror_view *view, int64_t since_us);
 /* Returns true if a broker that reaches the source has not yet looked at its groups since `since_us`. */
 bool are_groups_pending(const struct mirror_view *view, int64_t since_us);
 

@@ -215,7 +215,12 @@ def missing_permissions_are_reported():
     copy = Target([strict.port_of("USERS")], "strict-copy", FAST_GROUPS, properties=(*FAST_SOURCE, *login)).start()
     await_copy(strict, copy, "orders")
     assert copy_groups(copy)["mirrorGroupsMayBeHidden"]
-    assert "the source shows no groups" in copy.mirror("promote").stderr
+    assert "--allow-no-groups" in copy.mirror("promote", *NOW, "--timeout", "1ms", status=1).stderr
+    create(admin, "unread")
+    rights += "READ Topic unread", "DESCRIBE_CONFIGS Topic unread"
+    grant(admin, "alice", *rights)
+    await_copy(strict, copy, "unread")
+    assert "promoted unread" in copy.mirror("promote", "unread", "--allow-no-groups", *NOW).stdout
     grant(admin, "alice", *rights, "DESCRIBE Cluster kafka-cluster")
     wait_for(lambda: "DESCRIBE on that group" in mirror_report(copy, refreshesMirror=True)["mirrorGroupsProblem"], "the problem")
     assert "DESCRIBE on that group" in copy.mirror("promote", *NOW, "--timeout", "1ms", status=1).stderr

@@ -164,7 +164,7 @@ def the_way_back_copies_only_new_records():
         if turn > 0:
             attach(standby)
         await_copy(active, standby, "trips")
-        wait_for(lambda active=active: "cannot be attached" in Target.mirror(active, "attach", "trips", status=None).stderr, "the refusal", 60)
+        assert "cannot be attached" in Target.mirror(active, "attach", "trips", status=1).stderr
         Target.mirror(standby, "promote", *NOW)
         assert values(standby, "trips") == expected and groups_of(standby).committed("riders") == {("trips", 0): (end, "")}
         assert groups_of(standby).committed("replay") == {("trips", 0): (1 - turn % 2, "")}
@@ -182,6 +182,33 @@ def the_way_back_copies_only_new_records():
     wait_for(lambda: row_of(active, "trips")["stopCause"] == "diverged", "the stop", 60)
     copy_groups(active)
     assert values(active, "trips") == [*expected, b"v0"] and groups_of(active).committed("riders") == {("trips", 0): (end, "")}
+    first.stop()
+    second.stop()
+
+
+def the_commands_take_a_new_look_at_the_source():
+    first = Broker("old", FAST_GROUPS).start()
+    second = Broker("new", FAST_GROUPS).start()
+    first.fixed_port, second.fixed_port = first.port, second.port
+    for broker, other, retention in (first, second, "-1"), (second, first, "5000000"):
+        create(broker.client(), "namesake", {"retention.ms": retention})
+        write(broker, "namesake", 3)
+        broker.settings += mirror_settings(broker.dir + ".properties", other)
+        broker.restart()
+    wait_for(lambda: "--force" in Target.mirror(first, "attach", "namesake", "--execute", status=1).stderr, "the refusal", 60)
+    assert "no topic to attach" in Target.mirror(first, "attach", "--execute").stdout and not setting_of(first, "namesake")
+    wait_for(lambda: "would attach" in Target.mirror(second, "attach", "--force", status=None).stdout, "the offer", 60)
+    Target.mirror(second, "attach", "namesake", "--force", "--execute")
+    assert "cannot be attached" in Target.mirror(first, "attach", "namesake", "--force", "--execute", status=1).stderr
+    Target.mirror(second, "promote", "--force", "--execute")
+    assert values(second, "namesake") == [b"v0", b"v1", b"v2"]
+
+    create(first.client(), "early")
+    await_copy(first, second, "early")
+    create(first.client(), "late")
+    write(first, "late", 2)
+    Target.mirror(second, "promote", *NOW)
+    assert write(second, "late", 1) == 2
     first.stop()
     second.stop()
 
@@ -207,6 +234,7 @@ def only_an_administrator_promotes():
 
 
 run(a_plan_and_a_wrong_topic_change_nothing, a_planned_switch_waits_for_transactions_and_members, the_last_records_offsets_and_partitions_come_along,
-    an_interrupted_promotion_goes_on_without_the_source, a_stopped_copy_needs_force, the_way_back_copies_only_new_records, only_an_administrator_promotes)
+    an_interrupted_promotion_goes_on_without_the_source, a_stopped_copy_needs_force, the_way_back_copies_only_new_records,
+    the_commands_take_a_new_look_at_the_source, only_an_administrator_promotes)
 target.stop()
 source.stop()
