@@ -73,7 +73,8 @@ void source_refresh(struct mirror_source *source, struct str name);
 
 /* ---- requests ---- */
 
-#define SOURCE_ANY_BROKER (-1)
+#define SOURCE_ANY_BROKER           (-1)
+#define SOURCE_METADATA_VERSION_MIN 4 /* with an older request, a broker may create the topic */
 
 /* Each broker has one connection for each lane, so that a long poll delays no other request. */
 enum source_lane { SOURCE_LANE_OTHERS, SOURCE_LANE_FETCH, SOURCE_LANES };

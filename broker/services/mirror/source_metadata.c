@@ -2,24 +2,26 @@
  * single topics keep a change of leader cheap. */
 #include "broker/services/mirror/source_internal.h"
 
+#include "broker/core/metadata/configs/extra_configs.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/link/backoff.h"
 #include "protocol/message_array.h"
+#include "protocol/mirror_setting.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LIST_EVERY_US        5000000
-#define LIST_PER_TOPIC_US    2000 /* so 10,000 topics are listed every 25 seconds */
-#define PAUSE_US             100000
-#define PAUSE_PER_TOPIC_US   200
-#define RETRY_MAX_US         3000000
-#define METADATA_TIMEOUT_MS  10000
-#define REQUEST_ARENA_BYTES  ((size_t)64 << 20)
-#define VERSION_NOT_CREATING 4 /* with an older Metadata request, a broker may create the topic */
+#define LIST_EVERY_US       5000000
+#define LIST_PER_TOPIC_US   2000 /* so 10,000 topics are listed every 25 seconds */
+#define PAUSE_US            100000
+#define PAUSE_PER_TOPIC_US  200
+#define RETRY_MAX_US        3000000
+#define METADATA_TIMEOUT_MS 10000
+#define REQUEST_ARENA_BYTES ((size_t)64 << 20)
 
 struct known_topic {
     struct source_topic topic;
@@ -190,6 +192,16 @@ static void forget_source_cluster(struct mirror_source *source)
     source->list_at_us = 0;
 }
 
+/* The id becomes a part of penstock.mirror. */
+static bool is_storable_cluster_id(struct str id)
+{
+    for (size_t i = 0; i < id.length; i++) {
+        if ((unsigned char)id.at[i] < ' ')
+            return false;
+    }
+    return id.length <= MIRROR_CLUSTER_ID_BYTES_MAX && !extra_value_has_reference(id);
+}
+
 /* Returns NULL, or why the response is of no use. */
 static const char *store_source_metadata(struct mirror_source *source,
                                          const struct metadata_response *response)
@@ -202,6 +214,9 @@ static const char *store_source_metadata(struct mirror_source *source,
         return "the source reports no cluster id or no broker";
     if (!str_equal_text(response->cluster_id, source->cluster_id)) {
         forget_source_cluster(source);
+        if (!is_storable_cluster_id(response->cluster_id))
+            return "the source's cluster id cannot be stored: it is too long, or has a control character or "
+                   "${";
         if (str_equal_text(response->cluster_id, source->own_cluster_id))
             return "the source has the id of this very cluster; set bootstrap.servers in the file "
                    "penstock.mirror.source to another cluster";
@@ -220,7 +235,7 @@ static const char *store_source_metadata(struct mirror_source *source,
     }
     source->listing_count += is_listing;
     for (int32_t i = 0; i < response->topics_count; i++) {
-        if (!str_is_null(response->topics[i].name) &&
+        if (topic_name_is_valid(response->topics[i].name) &&
             !store_source_topic(source, &response->topics[i], !is_listing))
             return "out of memory";
     }
@@ -284,7 +299,7 @@ bool source_metadata_init(struct mirror_source *source)
     list_init(&source->watchers);
     timer_init(&source->metadata_timer, ask_source_metadata);
     source->request = (struct source_request){.api_key = API_METADATA,
-                                              .version_min = VERSION_NOT_CREATING,
+                                              .version_min = SOURCE_METADATA_VERSION_MIN,
                                               .version_max = message_version_max(&metadata_request_schema),
                                               .body = &source->body,
                                               .on_response = take_source_metadata};

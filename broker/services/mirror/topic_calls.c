@@ -104,38 +104,57 @@ static void keep_topic_response(struct topic_call *call, int16_t api_key, int16_
     end_topic_call(call, fault);
 }
 
-static void take_described_topics(struct source_request *request, link_err_t error, const char *text,
-                                  const void *response)
+static void take_source_topic_response(struct source_request *request, link_err_t error, const char *text,
+                                       const void *response)
 {
     keep_topic_response(CONTAINER_OF(request, struct topic_call, to_source), request->api_key,
                         request->version, error == LINK_ERR_NONE ? response : NULL, text);
 }
 
-static void send_topic_description(struct mail *mail)
+static void send_source_topic_request(struct mail *mail)
 {
     struct topic_call *call = CONTAINER_OF(mail, struct topic_call, mail);
 
     source_send(call->batch->source, SOURCE_ANY_BROKER, &call->to_source);
 }
 
-bool topic_batch_describe(struct topic_batch *batch, const struct describe_configs_request *request,
-                          const struct describe_configs_response **ret, const char **ret_fault)
+/* Returns the call that has ended, or NULL. `request` has the API, the versions and the body. */
+static struct topic_call *ask_topic_source(struct topic_batch *batch, struct source_request request,
+                                           const char **ret_fault)
 {
     struct topic_call *call = begin_topic_call(batch);
 
     if (call == NULL)
-        return false;
-    call->to_source = (struct source_request){.api_key = API_DESCRIBE_CONFIGS,
-                                              .version_min = 1,
-                                              .version_max = 4,
-                                              .body = request,
-                                              .on_response = take_described_topics};
-    call->mail.deliver = send_topic_description;
+        return NULL;
+    call->to_source = request;
+    call->to_source.on_response = take_source_topic_response;
+    call->mail.deliver = send_source_topic_request;
     reactor_post(batch->reactor, &call->mail);
-    if (!await_topic_call(call, ret_fault))
-        return false;
-    *ret = call->response;
-    return true;
+    return await_topic_call(call, ret_fault) ? call : NULL;
+}
+
+bool topic_batch_describe(struct topic_batch *batch, const struct describe_configs_request *request,
+                          const struct describe_configs_response **ret, const char **ret_fault)
+{
+    struct source_request sent = {
+        .api_key = API_DESCRIBE_CONFIGS, .version_min = 1, .version_max = 4, .body = request};
+    const struct topic_call *call = ask_topic_source(batch, sent, ret_fault);
+
+    *ret = call == NULL ? NULL : call->response;
+    return call != NULL;
+}
+
+bool topic_batch_look_up(struct topic_batch *batch, const struct metadata_request *request,
+                         const struct metadata_response **ret, const char **ret_fault)
+{
+    struct source_request sent = {.api_key = API_METADATA,
+                                  .version_min = SOURCE_METADATA_VERSION_MIN,
+                                  .version_max = message_version_max(&metadata_request_schema),
+                                  .body = request};
+    const struct topic_call *call = ask_topic_source(batch, sent, ret_fault);
+
+    *ret = call == NULL ? NULL : call->response;
+    return call != NULL;
 }
 
 static void take_peer_topic_response(struct peer_request *request, link_err_t error, const char *text,

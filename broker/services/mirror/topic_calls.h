@@ -12,6 +12,7 @@
 #include "broker/services/mirror/source.h"
 
 #include "msg/describe_configs.h"
+#include "msg/metadata.h"
 
 struct topic_batch {
     const struct api_env *api;
@@ -28,10 +29,12 @@ void topic_batch_release(struct topic_batch *batch); /* any thread */
 
 /* In these functions, *ret_fault is NULL after a success, and otherwise says why the call has failed. */
 
-/* Sends the request to any broker of the source. */
+/* These two send the request to any broker of the source. */
 MUST_CHECK bool topic_batch_describe(struct topic_batch *batch,
                                      const struct describe_configs_request *request,
                                      const struct describe_configs_response **ret, const char **ret_fault);
+MUST_CHECK bool topic_batch_look_up(struct topic_batch *batch, const struct metadata_request *request,
+                                    const struct metadata_response **ret, const char **ret_fault);
 /* Asks the leaders here whether a partition of the topic has ever had a record. */
 MUST_CHECK bool topic_batch_find_records(struct topic_batch *batch, const struct metadata_topic *topic,
                                          bool *ret_has_records, const char **ret_fault);

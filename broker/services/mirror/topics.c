@@ -325,6 +325,42 @@ static bool describe_plans(struct topic_batch *batch, struct topic_plan *plans, 
     return true;
 }
 
+static bool shows_listed_topic(const struct metadata_response *response, const struct listed_topic *listed)
+{
+    for (int32_t i = 0; i < response->topics_count; i++) {
+        if (str_equal(response->topics[i].name, listed->name))
+            return response->topics[i].error_code == KAFKA_NONE &&
+                   uuid_equal(&response->topics[i].topic_id, &listed->id);
+    }
+    return false;
+}
+
+/* DescribeConfigs knows only names. If a topic was replaced after the listing, the new one's retention could
+ * empty the copy of the old one. So the ids are read once more. */
+static bool confirm_described_plans(const struct mirror_topics *topics, struct topic_batch *batch,
+                                    struct topic_plan *plans, unsigned count)
+{
+    struct metadata_request *body = arena_alloc_zero(batch->arena, sizeof *body);
+    const struct metadata_response *response;
+    const char *fault;
+
+    if (body == NULL || !MESSAGE_ARRAY(batch->arena, body->topics, count))
+        return false;
+    body->allow_auto_topic_creation = false;
+    for (unsigned i = 0; i < count; i++)
+        body->topics[i].name = plans[i].name;
+    if (!topic_batch_look_up(batch, body, &response, &fault))
+        return false;
+    for (unsigned i = 0; i < count; i++) {
+        if (plans[i].problem[0] == '\0' &&
+            (fault != NULL || !str_equal(response->cluster_id, topics->cluster_id) ||
+             !shows_listed_topic(response, plans[i].listed)))
+            refuse_plan(&plans[i], "its settings cannot be read at the source: %s",
+                        fault != NULL ? fault : "the topic has just been deleted or replaced");
+    }
+    return true;
+}
+
 /* ---- what a topic needs ---- */
 
 static bool is_copy_of_listed(const struct mirror_topics *topics, struct mirror_setting setting,
@@ -365,24 +401,40 @@ static const char *local_topic_fault(const struct metadata_image *image, const s
                                                                   : NULL;
 }
 
-/* A topic with records may be in use, so only an operator makes it a copy. */
-static bool plan_existing_topic(struct topic_batch *batch, const struct metadata_topic *local,
-                                struct topic_plan *plan)
+/* Returns NULL, or what this cluster itself writes to the topic. */
+static const char *local_topic_use(const struct metadata_image *image, struct str name)
+{
+    struct extra_entry link;
+
+    if (extra_config_number(image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, name) != 0)
+        return "accepts dead letters";
+    for (unsigned cursor = 0; extra_relay_link_next(image, &cursor, &link);) {
+        if (link.which == EXTRA_TOPIC_DELIVER_TO && str_equal(link.value, name) &&
+            !str_is_null(extra_entry_owner(image, &link)))
+            return "is the target of a delay topic";
+    }
+    return NULL;
+}
+
+/* Only an operator makes a copy of a topic that may be in use. */
+static bool plan_existing_topic(struct topic_batch *batch, const struct metadata_image *image,
+                                const struct metadata_topic *local, struct topic_plan *plan)
 {
     bool has_records = uuid_equal(&plan->note->written_id, &local->id);
-    const char *fault = NULL;
+    const char *fault = NULL, *use;
 
     if (!has_records && !topic_batch_find_records(batch, local, &has_records, &fault))
         return false;
     if (fault != NULL) {
         refuse_plan(plan, "a topic of this name exists here, and may have records: %s", fault);
-    } else if (has_records) {
-        plan->note->written_id = local->id;
+    } else if ((use = has_records ? "has records of its own" : local_topic_use(image, plan->name)) != NULL) {
+        if (has_records)
+            plan->note->written_id = local->id;
         plan->may_attach = true;
         refuse_plan(plan,
-                    "a topic of this name has records of its own here; " ATTACH_HINT
+                    "a topic of this name %s here; " ATTACH_HINT
                     "; or delete it, or leave it out of penstock.mirror.topics",
-                    STR_FORMAT(plan->name));
+                    use, STR_FORMAT(plan->name));
     } else {
         plan->step = STEP_CLOSE;
     }
@@ -433,7 +485,7 @@ static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *b
                     "the topic of this name here %s; delete it, or leave it out of penstock.mirror.topics",
                     fault);
     else
-        return plan_existing_topic(batch, local, plan);
+        return plan_existing_topic(batch, image, local, plan);
     return true;
 }
 
@@ -456,7 +508,7 @@ static bool reserve_for_plans(struct topic_batch *batch, struct topic_plan *plan
 }
 
 /* The key of penstock.mirror has the topic's id, so that setting can only follow the creation. Until then,
- * max.message.bytes=0 keeps every producer out. */
+ * max.message.bytes=0 keeps every producer out. A promotion removes that value if it is still there. */
 static bool create_planned_topics(struct topic_batch *batch, struct topic_plan *plans, unsigned count)
 {
     struct metadata_new_topic *created = arena_array(batch->arena, count, sizeof *created);
@@ -682,14 +734,16 @@ static bool run_topic_batch(struct mirror_topics *topics, struct topic_batch *ba
 
     if (count == 0)
         return plans != NULL;
-    if (!describe_plans(batch, plans, count))
+    if (!describe_plans(batch, plans, count) || !confirm_described_plans(topics, batch, plans, count))
         return false;
     image = metadata_acquire(batch->api->metadata);
     goes_on = metadata_is_first_active(batch->api->metadata, image);
     for (unsigned i = 0; i < count && goes_on; i++)
         goes_on = plan_topic(topics, batch, image, &plans[i]);
     metadata_release(image);
-    if (!goes_on || !reserve_for_plans(batch, plans, count) || !create_planned_topics(batch, plans, count) ||
+    /* A creation can take seconds, in which an empty topic could get a record. So those are closed first. */
+    if (!goes_on || !reserve_for_plans(batch, plans, count) ||
+        !close_planned_topics(topics, batch, plans, count) || !create_planned_topics(batch, plans, count) ||
         !close_planned_topics(topics, batch, plans, count) || !update_planned_copies(batch, plans, count))
         return false;
     for (unsigned i = 0; i < count; i++)
@@ -729,9 +783,6 @@ static void run_topic_pass(struct worker_job *job)
                  "no copy is created while broker %d runs a release without mirroring; upgrade it, or "
                  "unregister it",
                  older);
-    else if (is_chosen && topics->cluster_id.length > MIRROR_CLUSTER_ID_BYTES_MAX)
-        snprintf(problem, sizeof problem, "the source's cluster id is longer than %d bytes",
-                 MIRROR_CLUSTER_ID_BYTES_MAX);
     if (!is_chosen || problem[0] != '\0' || run_topic_batches(topics)) {
         drop_old_topic_notes(topics);
         topics->compared_us = is_chosen ? topics->listed_us : 0;

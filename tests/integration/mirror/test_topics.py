@@ -1,6 +1,9 @@
 """Which topics of the source get a copy, and how its partitions and settings follow the source."""
 import contextlib
+import socket
+import threading
 import time
+from collections.abc import Callable
 
 from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import batch
@@ -9,8 +12,39 @@ from tests.harness.mirroring import Target, await_copy, describe
 from tests.harness.penstock import Broker, run, wait_for
 
 POLICY_VIOLATION = 44
+METADATA, DESCRIBE_CONFIGS = 3, 32
 QUICK = ("metadata.max.age.ms=100",)
 source = Broker("source", ["log.retention.ms=-1", "message.max.bytes=3000000", "log.cleaner.delete.retention.ms=7777777"]).start()
+
+
+class Bootstrap:
+    """Forwards to the source. As its bootstrap address, it gets the mirror's requests for metadata and settings, but no fetch."""
+
+    def __init__(self) -> None:
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self.listener.getsockname()[1]
+        self.before: dict[int, Callable[[], None]] = {}  # by API key; each runs once
+        self.replaced = (b"", b"")  # in Metadata responses
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        while True:
+            threading.Thread(target=self.carry, args=(self.listener.accept()[0],), daemon=True).start()
+
+    def carry(self, client: socket.socket) -> None:
+        def frame_of(peer: socket.socket) -> bytes:
+            size = peer.recv(4, socket.MSG_WAITALL)
+            if len(size) < 4:
+                raise ConnectionError
+            return size + peer.recv(int.from_bytes(size, "big"), socket.MSG_WAITALL)
+
+        with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", source.port)) as broker:
+            while request := frame_of(client):
+                key = int.from_bytes(request[4:6], "big")
+                self.before.pop(key, lambda: None)()
+                broker.sendall(request)
+                response = frame_of(broker)
+                client.sendall(response.replace(*self.replaced) if key == METADATA else response)
 
 
 def names(broker: Broker) -> set[str]:
@@ -141,6 +175,72 @@ def the_source_gets_no_topic_and_a_replaced_one_changes_no_copy():
     target.stop()
 
 
+def a_topic_that_is_replaced_just_after_the_listing_changes_no_copy():
+    def replace() -> None:
+        source.client().delete_topic("g.replaced")
+        create(source.client(), "g.replaced", {"retention.ms": "1"})
+        is_replaced.set()
+
+    create(source.client(), "g.replaced")
+    bootstrap, is_replaced = Bootstrap(), threading.Event()
+    target = Target(bootstrap, "stale", topics=r"g\..*", properties=QUICK).start()
+    await_setting(target, "g.replaced", "max.message.bytes", "3000000")
+    bootstrap.before[DESCRIBE_CONFIGS] = replace
+    assert is_replaced.wait(60)
+    await_passes(target, "g")
+    assert setting(target, "g.replaced", "retention.ms") == "-1"
+    target.stop()
+
+
+def a_topic_that_this_broker_writes_to_is_not_closed():
+    target = Target(source, "written", topics=r"h\..*", properties=QUICK).start()
+    create(target.client(), "h.dead", {"errors.deadletterqueue.group.enable": "true"})
+    create(target.client(), "h.due")
+    create(target.client(), "waiting", {"penstock.deliver.to": "h.due"})
+    for name, words in (("h.dead", "dead letters"), ("h.due", "delay topic")):
+        create(source.client(), name)
+        await_problem(target, name, words)
+        assert setting(target, name) == ""
+    target.mirror("attach", "h.dead", "--execute")
+    await_closed(target, "h.dead")
+    target.stop()
+
+
+def a_copy_that_never_got_its_size_limit_is_writable_after_the_promotion():
+    """A kill leaves such a copy if it comes just after the mirror has stored penstock.mirror."""
+    alone = Broker("interrupted").start()
+    for name, limit in (("new", "0"), ("settled", "5000")):
+        create(alone.client(), name, {"max.message.bytes": limit})
+        assert alter(alone.client(), TOPIC, name, {"penstock.mirror": "copying:lost/q1Sh-9_ISia_zwGINzRvyQ"})[0] == 0
+    alone.cli("mirror", "promote", "--force", "--execute")
+    assert "max.message.bytes" not in own_settings(alone.client(), TOPIC, "new")
+    assert setting(alone, "settled", "max.message.bytes") == "5000"
+    alone.cli("produce", "-t", "new", stdin="1\n")
+    alone.stop()
+
+
+def a_name_that_no_topic_can_have_is_ignored():
+    create(source.client(), "i.broken")
+    bootstrap = Bootstrap()
+    bootstrap.replaced = b"i.broken", b"i.br\0ken"
+    target = Target(bootstrap, "names", topics=r"i\..*", properties=QUICK).start()
+    await_passes(target, "i")
+    assert "i.br" not in target.text()
+    target.stop()
+
+
+def a_cluster_id_that_cannot_be_stored_is_refused():
+    create(source.client(), "j.orders")
+    real = ask(source.client(), "Metadata", 9, {"topics": []})["clusterId"].encode()
+    for number, start in enumerate((b"${a:b}", b"a\nb")):
+        bootstrap = Bootstrap()
+        bootstrap.replaced = real, start + real[len(start):]
+        target = Target(bootstrap, f"ids{number}", topics=r"j\..*", properties=QUICK).start()
+        wait_for(lambda target=target: "cluster id cannot be stored" in target.mirror("status", status=None).stdout, "the refusal", 60)
+        assert not names(target)
+        target.stop()
+
+
 def two_brokers_that_mirror_each_other_keep_the_original_open():
     first = Broker("first").start()
     create(first.client(), "unused")
@@ -171,5 +271,8 @@ def the_copy_of_the_schemas_stays_the_registry_s_own():
 
 run(a_copy_has_the_settings_in_effect_and_follows_them, only_a_local_topic_that_never_had_records_is_closed, a_promoted_topic_is_left_alone,
     no_producer_gets_into_a_new_copy, queues_and_delay_topics_are_refused_by_name, the_source_gets_no_topic_and_a_replaced_one_changes_no_copy,
-    two_brokers_that_mirror_each_other_keep_the_original_open, the_copy_of_the_schemas_stays_the_registry_s_own)
+    two_brokers_that_mirror_each_other_keep_the_original_open, the_copy_of_the_schemas_stays_the_registry_s_own,
+    a_topic_that_is_replaced_just_after_the_listing_changes_no_copy, a_topic_that_this_broker_writes_to_is_not_closed,
+    a_copy_that_never_got_its_size_limit_is_writable_after_the_promotion, a_name_that_no_topic_can_have_is_ignored,
+    a_cluster_id_that_cannot_be_stored_is_refused)
 source.stop()
