@@ -15,6 +15,8 @@
 #define VIEW_METADATA_VERSION    9
 #define VIEW_CONFIGS_VERSION     4
 #define VIEW_ALTER_VERSION       1
+#define SIZE_LIMIT_SETTING       "max.message.bytes"
+#define VIEW_OPERATION_DELETE    1
 #define VIEW_RESOURCE_TYPE_TOPIC 2
 
 /* Returns NULL if there is a response, and otherwise the reason. */
@@ -125,7 +127,7 @@ static enum view_outcome judge_topic_error(const struct cli *cli, struct mirror_
 
 static enum view_outcome view_mirror_settings(const struct cli *cli, struct mirror_view *view)
 {
-    struct str key = STR_LITERAL(MIRROR_SETTING);
+    struct str keys[] = {STR_LITERAL(MIRROR_SETTING), STR_LITERAL(SIZE_LIMIT_SETTING)};
     struct describe_configs_request request = {0};
     struct describe_configs_response response;
     const char *problem;
@@ -136,8 +138,8 @@ static enum view_outcome view_mirror_settings(const struct cli *cli, struct mirr
         request.resources[i] =
             (struct describe_configs_request_resource){.resource_type = VIEW_RESOURCE_TYPE_TOPIC,
                                                        .resource_name = view->topics[i].name,
-                                                       .configuration_keys = &key,
-                                                       .configuration_keys_count = 1};
+                                                       .configuration_keys = keys,
+                                                       .configuration_keys_count = 2};
     problem = send_for_view(cli, &(struct outgoing_request){TO_ANY_BROKER, API_DESCRIBE_CONFIGS,
                                                             VIEW_CONFIGS_VERSION, &request, &response,
                                                             view->arena});
@@ -150,8 +152,12 @@ static enum view_outcome view_mirror_settings(const struct cli *cli, struct mirr
         if (result->error_code != KAFKA_NONE)
             return judge_topic_error(cli, view, result->resource_name, result->error_code,
                                      result->error_message, "you need DESCRIBE_CONFIGS on the topic");
-        if (topic != NULL && result->configs_count > 0)
-            mirror_setting_parse(result->configs[0].value, &topic->setting);
+        for (int32_t k = 0; topic != NULL && k < result->configs_count; k++) {
+            if (str_equal_text(result->configs[k].name, MIRROR_SETTING))
+                mirror_setting_parse(result->configs[k].value, &topic->setting);
+            else if (str_equal_text(result->configs[k].name, SIZE_LIMIT_SETTING))
+                topic->has_zero_size_limit = str_equal_text(result->configs[k].value, "0");
+        }
     }
     return VIEW_DONE;
 }
@@ -222,14 +228,19 @@ static bool add_stage_change(struct arena *arena, const struct viewed_topic *top
 {
     struct mirror_setting setting = topic->setting;
     char *room = arena_alloc(arena, MIRROR_SETTING_BYTES_MAX);
+    bool removes_limit = stage == MIRROR_STAGE_PROMOTED && topic->has_zero_size_limit;
 
     setting.stage = stage;
     ret->resource_type = VIEW_RESOURCE_TYPE_TOPIC;
     ret->resource_name = topic->name;
-    if (room == NULL || !MESSAGE_ARRAY(arena, ret->configs, 1))
+    if (room == NULL || !MESSAGE_ARRAY(arena, ret->configs, removes_limit ? 2 : 1))
         return false;
     ret->configs[0].name = STR_LITERAL(MIRROR_SETTING);
     ret->configs[0].value = mirror_setting_format(&setting, room);
+    if (removes_limit) {
+        ret->configs[1].name = STR_LITERAL(SIZE_LIMIT_SETTING);
+        ret->configs[1].config_operation = VIEW_OPERATION_DELETE;
+    }
     return true;
 }
 

@@ -21,6 +21,7 @@ struct viewed_partition {
 struct viewed_topic {
     struct str name; /* must be first */
     struct mirror_setting setting;
+    bool has_zero_size_limit; /* max.message.bytes=0, with which the mirror creates a copy */
     int32_t partition_count;
     struct viewed_partition *partitions;
     bool is_chosen; /* for the caller; false at first */
@@ -56,7 +57,7 @@ void mirror_view_free(struct mirror_view *view);
 /* Returns NULL if the view lacks the topic. */
 struct viewed_topic *mirror_view_find(const struct mirror_view *view, struct str name);
 /* Gives each chosen topic its `setting` with this stage. With `only_checks`, it changes nothing. After a
- * failure, some of the topics may have changed. */
+ * failure, some of the topics may have changed. MIRROR_STAGE_PROMOTED also removes a size limit of zero. */
 enum view_outcome mirror_view_set_stage(const struct cli *cli, struct mirror_view *view,
                                         enum mirror_stage stage, bool only_checks);
 
