@@ -2,7 +2,6 @@
  * single topics keep a change of leader cheap. */
 #include "broker/services/mirror/source_internal.h"
 
-#include "broker/core/metadata/configs/extra_configs.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/access/topic_name.h"
@@ -10,7 +9,6 @@
 #include "protocol/error_codes.h"
 #include "protocol/link/backoff.h"
 #include "protocol/message_array.h"
-#include "protocol/mirror_setting.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -192,16 +190,6 @@ static void forget_source_cluster(struct mirror_source *source)
     source->list_at_us = 0;
 }
 
-/* The id becomes a part of penstock.mirror. */
-static bool is_storable_cluster_id(struct str id)
-{
-    for (size_t i = 0; i < id.length; i++) {
-        if ((unsigned char)id.at[i] < ' ')
-            return false;
-    }
-    return id.length <= MIRROR_CLUSTER_ID_BYTES_MAX && !extra_value_has_reference(id);
-}
-
 /* Returns NULL, or why the response is of no use. */
 static const char *store_source_metadata(struct mirror_source *source,
                                          const struct metadata_response *response)
@@ -214,9 +202,6 @@ static const char *store_source_metadata(struct mirror_source *source,
         return "the source reports no cluster id or no broker";
     if (!str_equal_text(response->cluster_id, source->cluster_id)) {
         forget_source_cluster(source);
-        if (!is_storable_cluster_id(response->cluster_id))
-            return "the source's cluster id cannot be stored: it is too long, or has a control character or "
-                   "${";
         if (str_equal_text(response->cluster_id, source->own_cluster_id))
             return "the source has the id of this very cluster; set bootstrap.servers in the file "
                    "penstock.mirror.source to another cluster";

@@ -767,6 +767,16 @@ static bool run_topic_batches(struct mirror_topics *topics)
     return goes_on;
 }
 
+/* The id becomes a part of penstock.mirror. */
+static bool is_storable_cluster_id(struct str id)
+{
+    for (size_t i = 0; i < id.length; i++) {
+        if ((unsigned char)id.at[i] < ' ')
+            return false;
+    }
+    return id.length <= MIRROR_CLUSTER_ID_BYTES_MAX && !extra_value_has_reference(id);
+}
+
 static void run_topic_pass(struct worker_job *job)
 {
     struct mirror_topics *topics = CONTAINER_OF(job, struct mirror_topics, job);
@@ -783,6 +793,10 @@ static void run_topic_pass(struct worker_job *job)
                  "no copy is created while broker %d runs a release without mirroring; upgrade it, or "
                  "unregister it",
                  older);
+    else if (is_chosen && !is_storable_cluster_id(topics->cluster_id))
+        snprintf(
+            problem, sizeof problem,
+            "the source's cluster id cannot be stored: it is too long, or has a control character or ${");
     if (!is_chosen || problem[0] != '\0' || run_topic_batches(topics)) {
         drop_old_topic_notes(topics);
         topics->compared_us = is_chosen ? topics->listed_us : 0;
