@@ -55,18 +55,20 @@ class Node(kafka.KafkaProcess):
     def __init__(self, folder: str, settings: str, jvm: Iterable[str] = QUICK_JVM) -> None:
         super().__init__(folder, settings + COMMON + "log.dirs=%s\n" % os.path.join(folder, "data"), jvm, "log")
 
-    def format(self, features: Iterable[str], arguments: Iterable[str] = ()) -> None:
-        self.format_storage(CLUSTER_ID, features, arguments)
+    def format(self, features: Iterable[str], arguments: Iterable[str] = (), cluster_id: str = CLUSTER_ID) -> None:
+        self.format_storage(cluster_id, features, arguments)
 
 
 class Cluster:
-    """Starts the controllers. The test then adds brokers by node id."""
+    """Starts the controllers. The test then adds brokers by node id. A `name` gives it an id and folders that differ from another cluster's."""
     controller_responds = staticmethod(kafka_responds)
+    name, cluster_id = "", CLUSTER_ID
 
     def __init__(self, folder: str | None = None, controllers: int = 1, features: Iterable[str] = (),
-                 session_ms: int = SESSION_MS) -> None:
+                 session_ms: int = SESSION_MS, name: str = "") -> None:
         INSTALL["java"]()
-        self.folder = folder or os.path.join(penstock.TMP, "cluster")
+        self.name, self.cluster_id = name, name.ljust(len(CLUSTER_ID), "A") if name else CLUSTER_ID
+        self.folder = folder or os.path.join(penstock.TMP, name or "cluster")
         self.ports = free_ports(controllers)
         self.features = ["share.version=0", "streams.version=0", *features]
         voters = ",".join("%d@127.0.0.1:%d" % (3001 + i, port) for i, port in enumerate(self.ports))
@@ -82,7 +84,7 @@ class Cluster:
 
     def start(self) -> "Cluster":
         for node in self.controllers:
-            node.format(self.features)
+            node.format(self.features, cluster_id=self.cluster_id)
             node.start()
         for node, port in zip(self.controllers, self.ports):
             penstock.wait_for(lambda port=port: self.controller_responds(port), "controller at %d: %s" % (port, tail(node.log)), START_SECONDS)
@@ -101,7 +103,7 @@ class Cluster:
             "controller.quorum.voters=%s\n") % (node_id, port, self.voters) +
             "".join("%s=%s\n" % pair for pair in TOPICS.items()) + "".join(line + "\n" for line in settings), jvm)
         node.port = port
-        node.format(self.features)
+        node.format(self.features, cluster_id=self.cluster_id)
         node.start()
         self.apache[node_id] = node
         penstock.wait_for(lambda: kafka_responds(port), "Apache broker %d: %s" % (node_id, tail(node.log)), START_SECONDS)
@@ -142,7 +144,7 @@ class Broker(penstock.Broker):
     """A penstockd that joins the cluster.  It keeps its port across restarts, because the metadata has it."""
 
     def __init__(self, cluster: Cluster, node_id: int, settings: Iterable[str] = (), faults: bool = False) -> None:
-        super().__init__("b%d" % node_id, [
+        super().__init__(os.path.join(cluster.name, "b%d" % node_id), [
             "process.roles=broker", "node.id=%d" % node_id, "controller.quorum.bootstrap.servers=" + cluster.servers(),
             "penstock.http.listener=", "broker.heartbeat.interval.ms=500", *("%s=%s" % pair for pair in TOPICS.items()), *settings], faults=faults)
         self.fixed_port, self.inner_port = free_ports(2)
