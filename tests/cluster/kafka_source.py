@@ -17,7 +17,7 @@ from tests.harness.permissions import acl_filter, creation
 CLUSTER_ID = "sourceAAAAAAAAAAAAAAAA"
 PASSWORD = "reads-only"
 RIGHTS = ("READ Topic *", "DESCRIBE_CONFIGS Topic *", "DESCRIBE Group *")  # all that the manual asks for
-DENIAL = re.compile(r"Principal = User:mirror is Denied operation = (\w+) .*")
+DENIAL = re.compile(r"Principal = User:mirror is Denied operation = (\w+) .* on resource = (\w+):.*")
 INTERNAL_TOPICS = ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")
 PREFERRED, UNCLEAN = 0, 1
 
@@ -120,9 +120,9 @@ class KRaftSource(Source):
         assert len(result["matchingAcls"]) == len(RIGHTS), result
 
     def denied_changes(self) -> list[str]:
-        """Returns each request of the mirror that needed more than a permission to describe. With RIGHTS, all requests that write are among them."""
+        """Returns each request of the mirror that needed more than to describe, or to read a topic. With RIGHTS, all that write are among them."""
         denials = [found for node in self.nodes.values() for found in DENIAL.finditer(Path(node.log).read_text(errors="replace"))]
-        return [found[0] for found in denials if not found[1].upper().startswith("DESCRIBE")]
+        return [found[0] for found in denials if not found[1].upper().startswith("DESCRIBE") and (found[1].upper(), found[2]) != ("READ", "Topic")]
 
 
 class TieredSource(KRaftSource):

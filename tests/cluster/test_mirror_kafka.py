@@ -288,6 +288,8 @@ def batches_that_kafka_has_emptied(case: Case) -> None:
 
     source, topic = case.source, case.topic("table", settings=COMPACTED | {"delete.retention.ms": "500"})
     case.write(topic, b"replaced", producer=(123456, 0, 0))
+    case.producer("fenced").send(topic, 0, [b"fenced"])
+    case.producer("fenced")  # Kafka 3.9 keeps an empty marker only if it has raised the producer's epoch
     for name, outcomes in ("committed", [False, True]), ("aborted", [True, False]), ("last", [True]):
         producer = case.producer(name)
         for outcome in outcomes:
