@@ -9,6 +9,7 @@ The judge only sends a consumer's requests, and shares no code with the product.
 """
 import contextlib
 import subprocess
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -232,6 +233,7 @@ def when_available(function, what: str, seconds: int = 60):
             return function()
         except (Unavailable, OSError, Closed) as error:
             errors[:] = [error]
+            time.sleep(0.05)  # each attempt opens connections to both sides
             return None
     try:
         return wait_for(attempt, what, seconds)
