@@ -26,7 +26,7 @@
 #define ATTACH_HINT           "to continue it from the source, run penstock mirror attach -t %.*s"
 
 /* The source's values in effect replace the defaults of this cluster, which could delete records sooner, or
- * refuse what the source's producers send. The last three are only read. */
+ * refuse what the source's producers send. The last four are only read. */
 static const enum config_id described[] = {TOPIC_MAX_MESSAGE_BYTES,
                                            TOPIC_CLEANUP_POLICY,
                                            TOPIC_RETENTION_MS,
@@ -41,9 +41,10 @@ static const enum config_id described[] = {TOPIC_MAX_MESSAGE_BYTES,
                                            TOPIC_FLUSH_MESSAGES,
                                            TOPIC_QUEUE,
                                            TOPIC_DELIVER_TO,
+                                           TOPIC_TTL_MS,
                                            TOPIC_MIRROR};
 #define DESCRIBED_COUNT (sizeof described / sizeof described[0])
-#define FOLLOWED_COUNT  (DESCRIBED_COUNT - 3)
+#define FOLLOWED_COUNT  (DESCRIBED_COUNT - 4)
 
 /* What is remembered between passes about a topic of the source. Only the pass changes it. */
 struct topic_note {
@@ -374,12 +375,16 @@ static bool is_copy_of_listed(const struct mirror_topics *topics, struct mirror_
 static const char *source_topic_fault(const struct topic_batch *batch, const struct topic_plan *plan)
 {
     struct mirror_setting theirs;
+    int64_t ttl_ms;
 
     if (described_value(plan, TOPIC_QUEUE).length > 0)
         return "it is part of a queue, and queues cannot be mirrored; leave it out of penstock.mirror.topics";
     if (described_value(plan, TOPIC_DELIVER_TO).length > 0)
         return "it is a delay topic, and delay topics cannot be mirrored; leave it out of "
                "penstock.mirror.topics";
+    if (str_parse_i64(described_value(plan, TOPIC_TTL_MS), &ttl_ms) && ttl_ms > 0)
+        return "it has penstock.ttl.ms, which hides records and transaction markers from the mirror; remove "
+               "that setting at the source, or leave the topic out of penstock.mirror.topics";
     if (mirror_setting_parse(described_value(plan, TOPIC_MIRROR), &theirs) &&
         mirror_stage_is_copy(theirs.stage) &&
         str_equal_text(theirs.cluster_id, metadata_cluster_id(batch->api->metadata)))

@@ -152,10 +152,12 @@ def a_promoted_topic_is_left_alone():
 
 def queues_and_delay_topics_are_refused_by_name():
     source.cli("queues", "create", "d.jobs")
-    create(source.client(), "d.due")
+    create(source.client(), "d.due", {"penstock.ttl.ms": "0"})
+    create(source.client(), "d.expiring", {"penstock.ttl.ms": "60000"})
     create(source.client(), "d.waiting", {"penstock.deliver.to": "d.due"})
     target = Target(source, "refuses", topics=r"d\..*", properties=QUICK).start()
-    for name, words in (("d.jobs", "part of a queue"), ("d.jobs.later", "part of a queue"), ("d.waiting", "delay topic")):
+    for name, words in (("d.jobs", "part of a queue"), ("d.jobs.later", "part of a queue"), ("d.waiting", "delay topic"),
+                        ("d.expiring", "penstock.ttl.ms")):
         await_problem(target, name, words)
     assert names(target) == {"d.due"}
     target.stop()
