@@ -203,7 +203,7 @@ def a_topic_that_this_broker_writes_to_is_not_closed():
         create(source.client(), name)
         await_problem(target, name, words)
         assert setting(target, name) == ""
-    target.mirror("attach", "h.dead", "--execute")
+    target.mirror("attach", "h.dead", "--force", "--execute")
     await_closed(target, "h.dead")
     target.stop()
 
