@@ -150,17 +150,21 @@ static void take_source_error(struct mirror_task *task, int16_t error)
 
 /* ---- the copy ---- */
 
-/* The broker opens a partition and takes over its leadership a moment after the metadata says so. */
+/* The broker opens a partition and takes over its leadership a moment after the metadata says so. A task
+ * keeps a partition that is gone, because a pending response may still begin work on it. */
 bool mirror_task_find_partition(struct mirror_task *task)
 {
-    if (!task->is_busy && (task->partition == NULL || atomic_load(&task->partition->deleted) ||
-                           !partition_is_led(task->partition))) {
-        partition_unref(task->partition);
-        if (partition_table_find_by_id(task->mirror->api->partition_table, &task->topic_id, task->index,
-                                       &task->partition) != PST_OK)
-            task->partition = NULL;
-    }
-    return task->partition != NULL;
+    struct partition *found;
+
+    if (task->partition != NULL &&
+        (task->is_busy || (!atomic_load(&task->partition->deleted) && partition_is_led(task->partition))))
+        return true;
+    if (partition_table_find_by_id(task->mirror->api->partition_table, &task->topic_id, task->index,
+                                   &found) != PST_OK)
+        return false;
+    partition_unref(task->partition);
+    task->partition = found;
+    return true;
 }
 
 static bool leads_copy(struct mirror_task *task)
